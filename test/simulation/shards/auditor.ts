@@ -9,6 +9,7 @@ import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import type { BodyPiece } from '../../../src/raft/bodies.ts';
 import type { ApplyMeta } from '../../../src/raft/state-machine.ts';
 import { Checker } from './checkers/checker.ts';
+import { sortedJson } from './checkers/effects.ts';
 import { CircuitAuditor } from './circuit-auditor.ts';
 import { compareCounts, compareEffects, compareState } from './model/compare.ts';
 import {
@@ -495,8 +496,5 @@ export class Auditor extends Checker {
 const isUncertain = (told: Decision | 'accepted' | undefined): boolean =>
   typeof told === 'object' && (told.kind === 'stale-topology' || told.kind === 'abandoned');
 
-/** A decision that has come from another node may have its fields in another order. */
 const plain = (outcome: Decision | 'accepted' | undefined): string =>
-  typeof outcome === 'object'
-    ? JSON.stringify(Object.fromEntries(Object.entries(outcome).sort(([a], [b]) => (a < b ? -1 : 1))))
-    : 'accepted';
+  typeof outcome === 'object' ? sortedJson(outcome) : 'accepted';

@@ -64,15 +64,18 @@ export class CircuitAuditor {
 
   /** Called after each entry. */
   followed({ queues, timeMs, isLeftOver }: ShardModel, { continuationWanted, nextDeadlineMs }: ShardMachine): void {
-    if (isLeftOver || continuationWanted) return;
-    const nextMs = Math.max(timeMs, nextDeadlineMs);
-    for (const queue of queues.values()) if (queue.circuit !== undefined) this.#check(queue, timeMs, nextMs);
+    for (const queue of queues.values()) {
+      if (queue.circuit === undefined) continue;
+      // An outage can begin while the shard is still busy with other work.
+      if (!this.#queues.has(queue.id))
+        this.#queues.set(queue.id, { successMs: timeMs, waitsSinceMs: undefined, failed: new Set() });
+      if (!isLeftOver && !continuationWanted) this.#check(queue, timeMs, Math.max(timeMs, nextDeadlineMs));
+    }
   }
 
   /** `nextMs`: the time until which nothing happens if no client does anything. */
   #check(queue: ModelQueue, timeMs: number, nextMs: number): void {
-    const found = this.#queues.get(queue.id) ?? { successMs: timeMs, waitsSinceMs: undefined, failed: new Set() };
-    this.#queues.set(queue.id, found);
+    const found = this.#queues.get(queue.id)!;
     const isWaiting = queue.consumers.some(
       one => canTake(one) && (queue.circuit!.openSinceMs !== undefined || !isOnTrial(queue, one)),
     );

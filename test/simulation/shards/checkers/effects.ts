@@ -42,6 +42,14 @@ export class EffectsChecker extends Checker {
 
 const FNV_PRIME = 0x01000193;
 
+/** Equal values have equal texts: a value that has come from another node may have its fields in another order. */
+export const sortedJson = (value: object): string =>
+  JSON.stringify(value, (_, one: unknown) =>
+    typeof one === 'object' && one !== null && !Array.isArray(one)
+      ? Object.fromEntries(Object.entries(one).sort(([a], [b]) => (a < b ? -1 : 1)))
+      : one,
+  );
+
 /** A hash of everything in it. */
 export function hashOf(effects: ShardEffects): number {
   const { deliveries, answers, refusals, consumersCancelled, queuesDeleted, bodiesAdded, bodiesReleased } = effects;
@@ -74,7 +82,7 @@ export function hashOf(effects: ShardEffects): number {
     mix(node);
     mix(incarnation);
     mix(throughSequence);
-    if (outcomes.length > 0) mix(crc32(utf8Encode(JSON.stringify(outcomes))));
+    if (outcomes.length > 0) mix(crc32(utf8Encode(sortedJson(outcomes))));
   }
   for (const address of consumersCancelled) mixAddress(address);
   for (const account of [bodiesAdded, bodiesReleased]) {
@@ -82,6 +90,6 @@ export function hashOf(effects: ShardEffects): number {
     mixAll(account.bytes);
   }
   const rare = [...deliveries.large, ...refusals, ...queuesDeleted];
-  if (rare.length > 0) mix(crc32(utf8Encode(JSON.stringify(rare))));
+  if (rare.length > 0) mix(crc32(utf8Encode(sortedJson(rare))));
   return hash;
 }
