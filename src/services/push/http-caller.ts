@@ -56,7 +56,10 @@ interface Attempt {
 type Failed = NoAnswer & { readonly isStale: boolean };
 
 /** Node.js passes the options of a request on to `createConnection` of its agent. */
-type CallOptions = RequestOptions & { readonly tunnel?: (() => Promise<Socket>) | undefined };
+type CallOptions = RequestOptions & {
+  readonly servername?: string;
+  readonly tunnel?: (() => Promise<Socket>) | undefined;
+};
 
 class Refused extends Error {}
 
@@ -200,7 +203,7 @@ export class HttpCaller {
       headers: login === undefined ? headers : { ...headers, 'proxy-authorization': basicAuthorization(login) },
       lookup: lookupOf(() => this.#deps.names.find(host)),
       // Otherwise the certificate of the proxy would be checked against the header `host`.
-      ...{ servername: isIP(host) === 0 ? host : '' },
+      servername: isIP(host) === 0 ? host : '',
     };
   }
 
