@@ -1,6 +1,7 @@
 import type { Channel, ConsumeMessage, Options } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { errorInfoOf, GrpcTestClient } from '../harness/clients/grpc-client.ts';
+import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -53,6 +54,27 @@ it.each([
   });
   expect(again.content.toString()).toBe('job');
   expect(again.fields.redelivered).toBe(true);
+});
+
+it('shows the timeout that applies to each consumer in the HTTP API', async () => {
+  const http = new HttpTestClient(cluster.ports[0]!.management);
+  const channel = await queueWith('shown', 'job');
+  await channel.assertQueue('shown with its own', { durable: true, arguments: { 'x-consumer-timeout': 70_000 } });
+  await channel.consume('shown', () => {}, { consumerTag: 'of the node' });
+  await channel.consume('shown with its own', () => {}, { consumerTag: 'of the queue' });
+  await channel.consume('shown with its own', () => {}, {
+    consumerTag: 'own',
+    arguments: { 'x-consumer-timeout': 80_000 },
+  });
+  await expect
+    .poll(
+      async () => {
+        const consumers = await http.get<{ consumer_tag: string; consumer_timeout: number }[]>('/api/consumers');
+        return Object.fromEntries(consumers.map(one => [one.consumer_tag, one.consumer_timeout]));
+      },
+      { timeout: 20_000 },
+    )
+    .toMatchObject({ 'of the node': 60_000, 'of the queue': 70_000, own: 80_000 });
 });
 
 it('ends the stream of such a gRPC consumer', async () => {

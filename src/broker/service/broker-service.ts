@@ -334,7 +334,7 @@ export class BrokerService implements InternalBroker {
 
   /** A page of this node's connections, channels or consumers. */
   list<List extends ClientList>(list: List, after: ListPosition): ClientPage<List> {
-    return clientPage(list, this.#listed(), after);
+    return clientPage(list, this.#listed(), after, this.#options.consumerTimeoutMs);
   }
 
   *#listed(): Iterable<Connection> {

@@ -111,7 +111,7 @@ export class ClientConsumer implements ListedConsumer, PartListener {
     return this.#parts.length === 0;
   }
 
-  row(): ReturnType<ListedConsumer['row']> {
+  row(defaultTimeoutMs: number): ReturnType<ListedConsumer['row']> {
     const { id, queue, request, unacked, heldForMs, outcomes } = this;
     const { tag, autoAck, exclusive } = request;
     return {
@@ -128,6 +128,7 @@ export class ClientConsumer implements ListedConsumer, PartListener {
       delivered: this.numbers.last,
       active: this.#isTaking,
       restsForMs: this.#deps.refused.suspendedWorkers.leftMs(this),
+      timeoutMs: this.#timeoutMs() ?? defaultTimeoutMs,
       arguments: encodedTable(request.arguments),
     };
   }
@@ -332,9 +333,13 @@ export class ClientConsumer implements ListedConsumer, PartListener {
 
   /** Returns the timeout if the client has exceeded it with an unacknowledged message. `timeoutMs` is the default; 0 is unlimited. */
   exceededMs(nowMs: number, timeoutMs: number): number | undefined {
-    const { settings } = this.#deps.gateway;
-    const ownMs = consumerTimeoutMs(this.request.arguments) ?? settings.consumerTimeoutMs(this.#queue) ?? timeoutMs;
+    const ownMs = this.#timeoutMs() ?? timeoutMs;
     return this.#parts.filter(part => part.isOverdue(nowMs, ownMs)).length > 0 ? ownMs : undefined;
+  }
+
+  /** Undefined if neither the consumer nor its queue has an acknowledgement timeout. */
+  #timeoutMs(): number | undefined {
+    return consumerTimeoutMs(this.request.arguments) ?? this.#deps.gateway.settings.consumerTimeoutMs(this.#queue);
   }
 
   /** Must be called regularly: see `SessionPrefetch`. */

@@ -129,6 +129,8 @@ export interface ConsumerRow {
   readonly active: boolean;
   /** The time for which an operator lets the client have no messages. Undefined if it gets them. */
   readonly restsForMs?: number | undefined;
+  /** The acknowledgement timeout; 0 is unlimited. Absent from nodes of an earlier release. */
+  readonly timeoutMs?: number;
   /** An encoded field table (`field-table-codec.ts`). */
   readonly arguments: Uint8Array;
 }
@@ -193,7 +195,7 @@ export interface ListedSession {
 
 export interface ListedConsumer {
   readonly handle: number;
-  row(): Omit<ConsumerRow, 'owner' | 'channel' | 'vhost'>;
+  row(defaultTimeoutMs: number): Omit<ConsumerRow, 'owner' | 'channel' | 'vhost'>;
 }
 
 export interface ClientCounts {
@@ -219,11 +221,12 @@ export function clientPage<List extends ClientList>(
   list: List,
   connections: Iterable<ListedConnection>,
   after: ListPosition,
+  defaultTimeoutMs: number,
 ): ClientPage<List> {
   const rows: ClientRows[ClientList][] = [];
   let bytes = 0;
   let last = after;
-  for (const [position, row] of rowsBehind(list, connections, after)) {
+  for (const [position, row] of rowsBehind(list, connections, after, defaultTimeoutMs)) {
     if (rows.length === PAGE_ROWS_MAX || bytes > PAGE_BYTES_MAX) {
       return { rows: rows as ClientRows[List][], next: last };
     }
@@ -238,6 +241,7 @@ function* rowsBehind(
   list: ClientList,
   connections: Iterable<ListedConnection>,
   [connectionAfter, sessionAfter, consumerAfter]: ListPosition,
+  defaultTimeoutMs: number,
 ): Iterable<readonly [ListPosition, ClientRows[ClientList]]> {
   for (const connection of connections) {
     const { owner } = connection;
@@ -261,7 +265,10 @@ function* rowsBehind(
       for (const consumer of session.consumers()) {
         if (isSame && serial === sessionAfter && consumer.handle <= consumerAfter) continue;
         const { channel } = channelRow;
-        yield [[number, serial, consumer.handle], { owner, clientName, channel, vhost, ...consumer.row() }];
+        yield [
+          [number, serial, consumer.handle],
+          { owner, clientName, channel, vhost, ...consumer.row(defaultTimeoutMs) },
+        ];
       }
     }
   }

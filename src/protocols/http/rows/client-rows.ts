@@ -179,6 +179,6 @@ export function consumerJson(
     rests_until: untilText(clock, row.restsForMs),
     activity_status: !row.active ? 'waiting' : row.singleActiveOf === undefined ? 'up' : 'single_active',
     arguments: tableJson(readTable(new ByteReader(row.arguments))),
-    consumer_timeout: 0,
+    consumer_timeout: row.timeoutMs ?? 0,
   };
 }

@@ -49,7 +49,7 @@ function readAll<List extends ClientList>(
   const names: string[] = [];
   let position = from;
   while (position !== undefined) {
-    const page: ReturnType<typeof clientPage<List>> = clientPage(list, of, position);
+    const page: ReturnType<typeof clientPage<List>> = clientPage(list, of, position, 0);
     pages.push(page.rows.length);
     for (const row of page.rows) {
       names.push(
@@ -86,7 +86,7 @@ it('large arguments make small pages', () => {
 
 it('what ends between two pages is no reason to leave others out or name them twice', () => {
   const of = connections(700, 1, 1);
-  const first = clientPage('connections', of, LIST_START);
+  const first = clientPage('connections', of, LIST_START, 0);
   const left = of.filter(({ owner }) => owner.connection > 100);
   const names = [
     ...first.rows.map(({ owner }) => String(owner.connection)),
