@@ -5,6 +5,19 @@ import { go, PageTest } from '../harness/page/page-test.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const LONG_MS = 90_000;
+
+/** The web UI takes the time from the answers of the node, so clients seem to have held their messages for `LONG_MS` more. */
+async function letTimePass(page: Page): Promise<void> {
+  await page.addInitScript(aheadMs => {
+    const { get } = Headers.prototype;
+    Object.assign(Headers.prototype, {
+      get(name: string) {
+        return name.toLowerCase() === 'date' ? new Date(Date.now() + aheadMs).toUTCString() : get.call(this, name);
+      },
+    });
+  }, LONG_MS);
+  await page.reload();
+}
 const LONG_NAME = 'payments.archive.europe.2026-12';
 
 let test: PageTest;
@@ -81,8 +94,7 @@ it('shows a queue of several parts once, and the parts on its page', async () =>
 
 it('says who holds messages when none is left to take', async () => {
   const page = await test.open('/queues/%2F/mails');
-  // The page is that much ahead of the clients, which so have held their messages for long.
-  await page.clock.setSystemTime(Date.now() + LONG_MS);
+  await letTimePass(page);
   await page.getByText(/^script holds 15 unacknowledged messages from basic.get, the oldest for \d+ min/).waitFor();
   const taker = rowOf(page, 'Consumers', 'script');
   expect(await taker.getByRole('cell').allTextContents()).toEqual(expect.arrayContaining(['15', 'basic.get']));
@@ -110,7 +122,7 @@ it('names the client that has a message alone, and says why it gets no more', as
   }
   await take('careful');
   const page = await test.open('/queues/%2F/parcels');
-  await page.clock.setSystemTime(Date.now() + LONG_MS);
+  await letTimePass(page);
   await page.getByText(/^careful has held a possible poison message for \d+ min/).waitFor();
   await page.close();
 });
