@@ -127,7 +127,10 @@ it('runs the commands of docs/operate/upgrade.md and docs/operate/nodes.md on a 
     return events.includes('cluster.handed-over') && events.includes('cluster.taken-over');
   });
 
-  const manual = ['nodes', 'upgrade'].map(page => readFileSync(join(ROOT, `docs/operate/${page}.md`), 'utf8')).join('');
+  // The sections about single releases name commands that are no steps of an upgrade.
+  const steps = (page: string): string =>
+    readFileSync(join(ROOT, `docs/operate/${page}.md`), 'utf8').split('\n## From ')[0]!;
+  const manual = ['nodes', 'upgrade'].map(steps).join('');
   const named = [...manual.matchAll(/(?:`|\$ )warren ([a-z][^`\n]*)/g)].map(match => match[1]!);
   expect(named.filter(command => !used.some(one => one.startsWith(command)))).toEqual([]);
 }, 500_000);

@@ -14,9 +14,9 @@ import { eventually } from '../harness/waiting.ts';
 const QUEUES = Array.from({ length: 24 }, (_, i) => `queue-${i}`);
 /** Makes a node behave as the last release without zones. */
 const BEFORE_ZONES = {
-  file: 'lib/versions.js',
-  find: 'NEWEST_VERSION = Math.max(...Object.values(VERSIONS))',
-  replace: `NEWEST_VERSION = ${VERSIONS.lateDeliveries}`,
+  file: 'lib/versions.ts',
+  find: 'Math.max(...Object.values(VERSIONS))',
+  replace: String(VERSIONS.lateDeliveries),
 };
 const LOAD = { queue: 'loaded', perSecond: 200, bodyBytes: 500, prefetch: 100 };
 
