@@ -83,6 +83,7 @@ try {
         await stored.storeDeploys(cluster);
         await stored.storeWebhooks(cluster);
       }
+      if (!stored.WITHOUT_ADDITIONS.includes(commit)) await stored.storeAdditions(cluster);
       if (!WITHOUT_STANDBY.includes(commit)) names.push(await stored.storeStandby(cluster));
     }
     writeFileSync(join(DIRECTORIES, `${commit}.json`), await warren(cluster, 'definitions', 'export'));

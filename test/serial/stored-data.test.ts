@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConsumeMessage, Message } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import {
@@ -24,12 +25,15 @@ import {
   open,
   PROPERTIES,
   PUSH_HOSTS,
+  queueOfWebhook,
   RATE_MAX,
   RESTARTED_AFTER_MS,
+  RESULT_PATH,
   storeStandby,
   UNPAID,
   WAITING,
   WEBHOOK_SECRET,
+  WITHOUT_ADDITIONS,
   WITHOUT_DEPLOYS,
   WITHOUT_PARTS,
   WITHOUT_PRIORITIES,
@@ -451,6 +455,28 @@ describe.each(UPGRADES)('three nodes on what $release has stored, the upgrade $u
     await client.close();
     endpoint.closeAllConnections();
     endpoint.close();
+  });
+
+  if (WITHOUT_ADDITIONS.includes(release)) return;
+
+  it('apply an additive policy next to the ordinary one', async () => {
+    const { client, channel } = await open(cluster, 0);
+    channel.sendToQueue('added', Buffer.from('the second'));
+    await expect(channel.waitForConfirms()).rejects.toThrow('nacked');
+    expect((await drain(channel, 'added')).map(({ body }) => body)).toEqual(['the first']);
+    await client.close();
+  });
+
+  it('have the final result that belongs to no message', async () => {
+    const http = new HttpTestClient(cluster.nodes[0]!.management);
+    expect(await http.get(RESULT_PATH)).toMatchObject({ results: [{ payload: '42' }] });
+    expect((await http.ask('PUT', RESULT_PATH, { payload: '43' })).status).toBe(409);
+  });
+
+  it('have the message of a paused webhook for an exchange', async () => {
+    const { client, channel } = await open(cluster, 0);
+    expect((await drain(channel, (await queueOfWebhook(cluster))!)).map(({ body }) => body)).toEqual(['an invoice']);
+    await client.close();
   });
 });
 

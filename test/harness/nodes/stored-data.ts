@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Channel, type ChannelModel, type ConfirmChannel, connect, type Message, type Options } from 'amqplib';
 import { listedStandbys } from '../../../src/cli/commands/cluster/standby.ts';
+import { assert } from '../../../src/lib/assert.ts';
+import { HttpTestClient } from '../clients/http-client.ts';
 import { eventually } from '../waiting.ts';
 import { wholeCluster } from './cluster-members.ts';
 import { PROGRAM, type ServerCluster, type WarrenCluster } from './warren-cluster.ts';
@@ -403,4 +405,45 @@ export async function storeWebhooks(cluster: ServerCluster): Promise<void> {
     const listed = await warren(cluster, 'queues', 'list', '--columns', 'name', '--json');
     return listed.includes('"signed"') && listed.includes('"unsigned"');
   });
+}
+
+/** Releases whose directories have nothing of `storeAdditions`. */
+export const WITHOUT_ADDITIONS: readonly string[] = [...WITHOUT_DEPLOYS, 'a874415b'];
+export const RESULT_PATH = '/api/warren/results/%2F/results/of-a-chord';
+
+/** Stores an additive policy, a result under any id, a schedule with ids in a header, and the message of a paused webhook for an exchange. */
+export async function storeAdditions(cluster: ServerCluster): Promise<void> {
+  const { channel } = await open(cluster, 0);
+  await warren(cluster, 'policies', 'set', 'one', '^added$', '{"max-length":1}');
+  await warren(cluster, 'policies', 'set', 'refusing', '^added$', '{"overflow":"reject-publish"}', '--additive');
+  await channel.assertQueue('added');
+  await channel.assertQueue('results', { arguments: { 'x-track': '365D' } });
+  const http = new HttpTestClient(cluster.nodes[0]!.management);
+  const { status, text } = await http.ask('PUT', RESULT_PATH, { payload: '42', final: true });
+  assert(status < 300, text);
+  await warren(cluster, 'schedules', 'set', 'leap-day', '0 0 29 2 *', '--key', 'results', '--id-header', 'id');
+
+  await channel.assertExchange('invoices', 'fanout');
+  const definition = {
+    'src-uri': 'amqp://',
+    'src-exchange': 'invoices',
+    'dest-uri-header': 'callback',
+    'dest-key-header': 'customer',
+    'dest-headers': { 'x-tenant': 'bank' },
+  };
+  await warren(cluster, 'shovels', 'add', 'invoices', JSON.stringify(definition));
+  await eventually('the queue of the webhook', async () => (await queueOfWebhook(cluster)) !== undefined);
+  await warren(cluster, 'shovels', 'pause', 'invoices');
+  const queue = (await queueOfWebhook(cluster))!;
+  await eventually('the webhook to pause', async () => (await channel.checkQueue(queue)).consumerCount === 0);
+  channel.publish('invoices', '', Buffer.from('an invoice'));
+  channel.sendToQueue('added', Buffer.from('the first'));
+  await channel.waitForConfirms();
+}
+
+/** The queue that is bound to the exchange `invoices`. */
+export async function queueOfWebhook(cluster: WarrenCluster): Promise<string | undefined> {
+  const http = new HttpTestClient(cluster.nodes[0]!.management);
+  const [binding] = await http.get<{ readonly destination: string }[]>('/api/exchanges/%2F/invoices/bindings/source');
+  return binding?.destination;
 }
