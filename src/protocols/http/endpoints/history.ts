@@ -95,7 +95,7 @@ const replay = action(
 export const HISTORY: Endpoints = {
   '/warren/queues/:vhost/:queue/history': {
     about:
-      'The numbers of [past messages](use/history.md#search-past-messages) over time; `POST` returns matching ones among the next thousands',
+      'The numbers of [past messages](use/history.md#search-past-messages) over time; `POST` returns matching ones among the next thousands, backwards with `newest_first`',
     GET: timeLine,
     POST: find,
   },
