@@ -67,7 +67,7 @@ describe('a disk that is lost under load', () => {
       return (await promisify(execFile)(process.execPath, [PROGRAM, ...words])).stdout;
     };
     expect(await recover()).toContain('Nothing was changed.');
-    expect(await recover('--accept-loss')).toContain(`The cluster goes on from ${survivor}`);
+    expect(await recover('--accept-loss')).toContain(`The cluster can now continue from ${survivor}`);
     for (const name of [survivor, ...lost]) cluster.startNode(name);
     await cluster.allServing();
     await wholeCluster(cluster);
