@@ -8,7 +8,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConsumeMessage, Message } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import {
@@ -468,9 +467,8 @@ describe.each(UPGRADES)('three nodes on what $release has stored, the upgrade $u
   });
 
   it('have the final result that belongs to no message', async () => {
-    const http = new HttpTestClient(cluster.nodes[0]!.management);
-    expect(await http.get(RESULT_PATH)).toMatchObject({ results: [{ payload: '42' }] });
-    expect((await http.ask('PUT', RESULT_PATH, { payload: '43' })).status).toBe(409);
+    expect(await cluster.ask(client => client.api('GET', RESULT_PATH))).toMatchObject({ results: [{ payload: '42' }] });
+    await expect(cluster.ask(client => client.api('PUT', RESULT_PATH, { payload: '43' }))).rejects.toThrow('final');
   });
 
   it('have the message of a paused webhook for an exchange', async () => {

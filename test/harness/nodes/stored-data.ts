@@ -4,8 +4,6 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Channel, type ChannelModel, type ConfirmChannel, connect, type Message, type Options } from 'amqplib';
 import { listedStandbys } from '../../../src/cli/commands/cluster/standby.ts';
-import { assert } from '../../../src/lib/assert.ts';
-import { HttpTestClient } from '../clients/http-client.ts';
 import { eventually } from '../waiting.ts';
 import { wholeCluster } from './cluster-members.ts';
 import { PROGRAM, type ServerCluster, type WarrenCluster } from './warren-cluster.ts';
@@ -409,7 +407,7 @@ export async function storeWebhooks(cluster: ServerCluster): Promise<void> {
 
 /** Releases whose directories have nothing of `storeAdditions`. */
 export const WITHOUT_ADDITIONS: readonly string[] = [...WITHOUT_DEPLOYS, 'a874415b'];
-export const RESULT_PATH = '/api/warren/results/%2F/results/of-a-chord';
+export const RESULT_PATH = 'warren/results/%2F/results/of-a-chord';
 
 /** Stores an additive policy, a result under any id, a schedule with ids in a header, and the message of a paused webhook for an exchange. */
 export async function storeAdditions(cluster: ServerCluster): Promise<void> {
@@ -418,9 +416,7 @@ export async function storeAdditions(cluster: ServerCluster): Promise<void> {
   await warren(cluster, 'policies', 'set', 'refusing', '^added$', '{"overflow":"reject-publish"}', '--additive');
   await channel.assertQueue('added');
   await channel.assertQueue('results', { arguments: { 'x-track': '365D' } });
-  const http = new HttpTestClient(cluster.nodes[0]!.management);
-  const { status, text } = await http.ask('PUT', RESULT_PATH, { payload: '42', final: true });
-  assert(status < 300, text);
+  await cluster.ask(client => client.api('PUT', RESULT_PATH, { payload: '42', final: true }));
   await warren(cluster, 'schedules', 'set', 'leap-day', '0 0 29 2 *', '--key', 'results', '--id-header', 'id');
 
   await channel.assertExchange('invoices', 'fanout');
@@ -443,7 +439,8 @@ export async function storeAdditions(cluster: ServerCluster): Promise<void> {
 
 /** The queue that is bound to the exchange `invoices`. */
 export async function queueOfWebhook(cluster: WarrenCluster): Promise<string | undefined> {
-  const http = new HttpTestClient(cluster.nodes[0]!.management);
-  const [binding] = await http.get<{ readonly destination: string }[]>('/api/exchanges/%2F/invoices/bindings/source');
+  const [binding] = await cluster.ask(client =>
+    client.api<{ readonly destination: string }[]>('GET', 'exchanges/%2F/invoices/bindings/source'),
+  );
   return binding?.destination;
 }
