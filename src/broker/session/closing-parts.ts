@@ -155,6 +155,8 @@ export class ClosingParts {
   }
 
   async #comeBack(one: Divided): Promise<void> {
+    // Nothing would resume the open part.
+    if (!this.#isDivided(one)) return;
     const { closing, open } = one;
     one.isTurning = true;
     // Another consumer would get the messages that are on their way to this one after later ones.
@@ -170,11 +172,14 @@ export class ClosingParts {
     return new Promise(resolve => this.#clock.after(delayMs, () => resolve(undefined)));
   }
 
-  /** The consumer may have ended in the meantime, or the queue may have only one part again. */
   #turn(one: Divided, from: PartConsumer, to: PartConsumer): void {
+    if (this.#isDivided(one)) to.credit.resume(from.credit.pause());
+  }
+
+  /** While a shard is asked, the consumer may end, or the queue may get only one part again. */
+  #isDivided(one: Divided): boolean {
     const { closing } = one;
-    if (closing.isConsuming && this.#queues.get(closing.queue.id)?.get(closing) === one)
-      to.credit.resume(from.credit.pause());
+    return closing.isConsuming && this.#queues.get(closing.queue.id)?.get(closing) === one;
   }
 }
 

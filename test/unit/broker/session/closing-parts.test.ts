@@ -23,13 +23,19 @@ class PartHome implements Home {
   readonly mayServe = true;
   readonly hasLeader = true;
   readonly takers = new Set<ConsumerId>();
+  /** Questions without an answer. Grants are among them while the shard `isSlow`. */
+  readonly asked: OnOutcome[] = [];
+  isSlow = false;
 
   grant(consumer: ConsumerId, { deliverThrough }: Credit, onOutcome: OnOutcome): void {
-    if (this.takers.has(consumer)) onOutcome({ kind: 'credit-held', last: 0, ready: 1 });
+    if (this.isSlow) this.asked.push(onOutcome);
+    else if (this.takers.has(consumer)) onOutcome({ kind: 'credit-held', last: 0, ready: 1 });
     else onOutcome(deliverThrough > 0 ? { kind: 'credit-left', last: 0 } : undefined);
   }
   introduce(): void {}
-  request(): void {}
+  request(_write: unknown, onOutcome: OnOutcome | undefined): void {
+    if (onOutcome !== undefined) this.asked.push(onOutcome);
+  }
   async count(): Promise<undefined> {}
   hasHeld(): boolean {
     return false;
@@ -56,7 +62,8 @@ const RECORD: QueueRecord = {
   home: { kind: 'shard', group: groupId(1) },
 } as const;
 
-it('a job in the closing part that needs a release gets the worker with it, although others are idle, too', async () => {
+/** A consumer for each of these workers, of a queue that has messages in two shards. */
+function divided(workers: readonly string[], isInOrder: boolean) {
   const clock = new ManualClock();
   const closingParts = new ClosingParts(clock);
   const limits = { messagesMax: 10, bytesMax: 1_000, bytesFirst: 1_000, nodeBytesMax: 100_000 };
@@ -67,7 +74,7 @@ it('a job in the closing part that needs a release gets the worker with it, alth
   });
   const ahead = new AheadBudget(limits, parked);
   const homes = [new PartHome(), new PartHome()];
-  const consumers = ['shop@1.42', 'shop@1.43'].map((worker, i) => {
+  const consumers = workers.map((worker, i) => {
     const base = { queue: 'q', tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: undefined };
     const request = { ...base, consumer: i };
     const options = {
@@ -107,17 +114,47 @@ it('a job in the closing part that needs a release gets the worker with it, alth
       part.answered(true);
       return part;
     });
-    new PartShares(0, undefined, false, closingParts).setParts(parts, false, undefined, NEWEST_VERSION);
-    return parts[0]!;
+    const shares = new PartShares(0, undefined, false, closingParts);
+    shares.setParts(parts, isInOrder, undefined, NEWEST_VERSION);
+    return { closing: parts[0]!, open: parts[1]!, shares };
   });
-  const isInClosingPart = async (): Promise<boolean[]> => {
+  const run = async (): Promise<void> => {
     for (let looks = 0; looks < 40; looks++) {
       clock.advance(50);
       await new Promise(resolve => setImmediate(resolve));
     }
-    return consumers.map(({ credit }) => !credit.isPaused);
+  };
+  return { closingParts, home: homes[0]!, consumers, run };
+}
+
+it('a job in the closing part that needs a release gets the worker with it, although others are idle, too', async () => {
+  const { home, consumers, run } = divided(['shop@1.42', 'shop@1.43'], false);
+  const isInClosingPart = async (): Promise<boolean[]> => {
+    await run();
+    return consumers.map(({ closing }) => !closing.credit.isPaused);
   };
   expect(await isInClosingPart()).toEqual([false, false]);
-  homes[0]!.takers.add(consumerId(1));
+  home.takers.add(consumerId(1));
   expect(await isInClosingPart()).toEqual([false, true]);
 });
+
+it.each([
+  { isInOrder: true, late: { kind: 'not-empty' } },
+  { isInOrder: false, late: { kind: 'credit-held', last: 0, ready: 1 } },
+] as const)(
+  'a consumer stays in the open part if the closing one has ended before its answer $late.kind',
+  async one => {
+    const { closingParts, home, consumers, run } = divided([''], one.isInOrder);
+    const { closing, open, shares } = consumers[0]!;
+    await run();
+    home.isSlow = true;
+    await run();
+    expect(home.asked).toHaveLength(1);
+    closing.credit.pause();
+    closingParts.remove(closing);
+    shares.setParts([open], one.isInOrder, undefined, NEWEST_VERSION);
+    home.asked[0]!(one.late);
+    await run();
+    expect(open.credit.wait).toBeUndefined();
+  },
+);
