@@ -17,6 +17,8 @@ export interface QueueHoldsDependencies {
 /** A hold that ends with its time unless the queue has left its shard. */
 interface MoveHold {
   readonly client: ShardClient;
+  /** The latest term in which a leader of the shard has asked for the hold. */
+  readonly term: number;
   readonly forMs: number;
   untilMs: number;
 }
@@ -43,10 +45,11 @@ export class QueueHolds {
   }
 
   /** Returns the number of the last command that the shard receives from this node before `release`, or before the time is over. */
-  hold({ id, home }: QueueRecord, forMs: number): number | undefined {
+  hold({ id, home }: QueueRecord, forMs: number, term = 0): number | undefined {
     const client = this.#hold(id, home);
     if (client === undefined) return undefined;
-    this.#moving.set(id, { client, forMs, untilMs: this.#deps.monotonicMs() + forMs });
+    const latest = Math.max(term, this.#moving.get(id)?.term ?? 0);
+    this.#moving.set(id, { client, term: latest, forMs, untilMs: this.#deps.monotonicMs() + forMs });
     return client.sendBuffer.lastSequence;
   }
 
@@ -81,6 +84,12 @@ export class QueueHolds {
     const client = this.#moving.get(queue)?.client;
     this.#moving.delete(queue);
     if (client !== undefined) this.#release(client);
+  }
+
+  /** The leader of this home in this term has given the move up. A hold for a later leader, or for another shard, goes on. */
+  giveUp(queue: QueueId, home: QueueRecord['home'], term: number): void {
+    const hold = this.#moving.get(queue);
+    if (hold !== undefined && hold.client === this.#deps.client(home) && hold.term <= term) this.release(queue);
   }
 
   /** The queue or part is gone. */

@@ -34,6 +34,9 @@ import { PATIENCE_MS, type Replacer } from './replacement.ts';
  * (`cluster/metadata/queue-mover.ts`). If the other shard loses its majority at this moment, publishes to the queue
  * wait until it has one again. Each node holds up to 16 MiB of them, and refuses more.
  *
+ * Steps 2 and 3 belong to one term of the shard, because each new leader releases the publishes that it finds held. A
+ * release names its term, so that a late one does not end the hold for a later leader.
+ *
  * The pause is some milliseconds. A queue that shares a held publish with this one, for example through a fanout
  * exchange, waits as well, because later publishes must not overtake it. If the queue cannot leave, the nodes send
  * their publishes, and the next pause is at least twenty times as far away as this one was long.
@@ -70,6 +73,8 @@ export interface QueueMove {
 interface HeldQueue {
   readonly queue: QueueId;
   readonly shard: GroupId;
+  /** The term in which the caller leads the shard. Nodes of earlier releases send none. */
+  readonly term?: number;
 }
 
 export interface QueueMovesDependencies {
@@ -92,8 +97,10 @@ export class QueueMoves {
     this.#deps = deps;
     const { calls } = deps;
     calls.answer(HOLD, (held: HeldQueue) => this.#hold(held));
-    calls.answer(RELEASE, (queue: QueueId) => {
-      deps.nodeSession()?.holds.release(queue);
+    calls.answer(RELEASE, (held: Required<HeldQueue> | QueueId) => {
+      const holds = deps.nodeSession()?.holds;
+      if (typeof held === 'number') holds?.release(held);
+      else holds?.giveUp(held.queue, { kind: 'shard', group: held.shard }, held.term);
       return true;
     });
     calls.answer(MOVE, async (move: QueueMove) => ({ refusal: await this.#move(move) }));
@@ -142,7 +149,9 @@ export class QueueMoves {
     const { nodeSession, replicas } = this.#deps;
     const present = nodeSession();
     const held = present?.holds.in(present.client({ kind: 'shard', group: shard })) ?? [];
-    for (const queue of held) if (!replicas.shard(shard)!.machine.isDeparting(queue)) this.#releaseAll(queue);
+    const { machine, driver } = replicas.shard(shard)!;
+    for (const queue of held)
+      if (!machine.isDeparting(queue)) this.#releaseAll({ queue, shard, term: driver.raft.term });
   }
 
   async #move(move: QueueMove): Promise<Obstacle | undefined> {
@@ -182,6 +191,8 @@ export class QueueMoves {
     const isEmpty = (): boolean => count() === 0;
     // A busy queue may never be empty, but would be soon if publishing stopped: its rate shows that messages stay only for moments.
     const drainsMs = (): number => (count() * 2_000) / rates.loadOf(queue);
+    const held = { queue, shard: shard.group, term: shard.driver.raft.term };
+    const isLeading = (): boolean => shard.driver.isServing && shard.driver.raft.term === held.term;
     let mayDivide = false;
     const refusal = await replacer.replace<SessionPosition>({
       queue,
@@ -206,7 +217,8 @@ export class QueueMoves {
         return undefined;
       },
       hold: async () => {
-        const senders = await replacer.all<SessionPosition>(HOLD, { queue, shard: shard.group });
+        if (!isLeading()) return undefined;
+        const senders = await replacer.all<SessionPosition>(HOLD, held);
         // Messages stay behind only if there are many, or if consumers keep them.
         if (senders !== undefined && (!mayDivide || drainsMs() <= DRAIN_MS)) await replacer.until(isEmpty, DRAIN_MS);
         // When the queue has left, its publishes depend on the other shard, which may have lost its majority in the meantime.
@@ -215,13 +227,13 @@ export class QueueMoves {
       handOver: async senders => {
         // A task may have begun in the meantime, or the queue may have been asked to get parts. All nodes that may route know of that.
         const late = obstacleTo(machine.topology.queueById(queue), machine);
-        if (late !== undefined || nodeSession()?.mayRoute() !== true) return late ?? 'unreachable';
+        if (late !== undefined || !isLeading() || nodeSession()?.mayRoute() !== true) return late ?? 'unreachable';
         const kind = mayDivide ? 'divide' : 'depart';
         return shard.departures.leave({ kind, queue, to, senders });
       },
       arriveMs: DRAIN_MS,
       // Otherwise the next leader continues: see `leads`.
-      release: () => shard.driver.isServing && this.#releaseAll(queue),
+      release: () => isLeading() && this.#releaseAll(held),
     });
     // Waits until all nodes know the new shard. A replica that has left this node, or is filled again, hears nothing of it.
     const isLeaving = (): boolean => replicas.shard(shard.group) === shard && shard.machine.isDeparting(queue);
@@ -238,16 +250,17 @@ export class QueueMoves {
   }
 
   /** Undefined if this node has no place in the cluster, or does not know that the queue is in the shard. */
-  #hold({ queue, shard }: HeldQueue): SessionPosition | undefined {
+  #hold({ queue, shard, term }: HeldQueue): SessionPosition | undefined {
     const present = this.#deps.nodeSession();
     const record = this.#deps.replicas.metadata.machine.topology.queueById(queue);
     if (record === undefined || shardOf(record) !== shard) return undefined;
-    const through = present?.holds.hold(record, HOLD_MS);
+    const through = present?.holds.hold(record, HOLD_MS, term);
     return through === undefined ? undefined : { ...present!.self, through };
   }
 
-  #releaseAll(queue: QueueId): void {
-    void this.#deps.calls.all(RELEASE, queue);
+  #releaseAll(held: Required<HeldQueue>): void {
+    const { calls, replicas } = this.#deps;
+    void calls.all(RELEASE, replicas.metadata.machine.version >= VERSIONS.v0_4_0 ? held : held.queue);
   }
 }
 

@@ -8,7 +8,8 @@ import { encodeProperties } from '../../../src/message/properties.ts';
 import { writeCommand } from '../../../src/queue/commands/command-table.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { message } from '../../harness/queue/shard-driver.ts';
-import { ShellCluster } from './shell-cluster.ts';
+import { type ShellClient, ShellCluster } from './shell-cluster.ts';
+import type { ShellNode } from './shell-node.ts';
 
 /** Has the queue move to the next shard, or to this one. */
 async function move(cluster: ShellCluster, name: string, to?: GroupId): Promise<Obstacle | undefined> {
@@ -216,6 +217,73 @@ it('publishes wait if the other shard loses its majority when the queue has left
   await cluster.world.until('all is answered', () => publisher.unanswered === 0);
   expect([...publisher.confirmedNumbers]).toEqual(numbers);
   expect(cluster.homeOf('q')).not.toBe(home);
+});
+
+/** A queue with a busy publisher on each node. The first node leads its shard. */
+async function withPublishers() {
+  const cluster = await ShellCluster.formed();
+  const { world } = cluster;
+  await (await cluster.client('node-0')).declare('q');
+  const home = cluster.homeOf('q');
+  const leader = cluster.leaderOf(home)!;
+  const nodes = [leader, ...cluster.running().filter(node => node !== leader)] as [ShellNode, ShellNode, ShellNode];
+  const publishers: ShellClient[] = [];
+  for (const { name } of nodes) publishers.push(await cluster.client(name));
+  const queue = leader.cluster!.replicas.metadata.machine.topology.queue('/', 'q')!;
+  let isOver = false;
+  const next = (): void => {
+    if (isOver) return;
+    for (const publisher of publishers) publisher.publish('q', 'x');
+    world.schedule(2, next);
+  };
+  next();
+  await world.run(50);
+  const lead = async (node: ShellNode): Promise<void> => {
+    cluster.leaderOf(home)!.cluster!.replicas.driver(home)!.raft.transferLeadership(node.cluster!.self);
+    await world.until(`${node.name} leads`, () => cluster.leaderOf(home) === node);
+  };
+  const begin = ({ cluster: node }: ShellNode) =>
+    node!.members.queueMoves.move({ queue: queue.id, to: groupId((home % 3) + 1) }, node!.self);
+  const refused = async (): Promise<number[]> => {
+    isOver = true;
+    await world.until('all is answered', () => publishers.every(({ unanswered }) => unanswered === 0));
+    return publishers.map(({ rejectedNumbers }) => rejectedNumbers.size);
+  };
+  return { cluster, queue, nodes, lead, begin, refused };
+}
+
+const isHolding = ({ cluster }: ShellNode): boolean => cluster!.nodeSession!.holds.size > 0;
+
+it('a node that leads the shard again does not continue a move that another leader has ended', async () => {
+  const { cluster, nodes, lead, begin, refused } = await withPublishers();
+  const [first, second, distant] = nodes;
+  const moving = begin(first);
+  await cluster.world.until('publishes are held', () => isHolding(distant));
+  // The move waits for the answer of this node.
+  cluster.network.cutOneWay(distant.name, first.name, 10_000);
+  await lead(second);
+  await cluster.world.run(100);
+  expect(nodes.some(isHolding)).toBe(false);
+  await lead(first);
+  cluster.healAll();
+  const refusal = await cluster.world.answer('an answer', moving);
+  expect(await refused()).toEqual([0, 0, 0]);
+  expect(refusal).toBe('unreachable');
+});
+
+it('a late release by a former leader does not end the hold of the next move', async () => {
+  const { cluster, queue, nodes, lead, begin, refused } = await withPublishers();
+  const [first, second, distant] = nodes;
+  // The second node begins to lead, and releases what it finds.
+  second.cluster!.nodeSession!.holds.hold(queue, 3_000);
+  cluster.network.cutOneWay(second.name, distant.name, 10_000);
+  await lead(second);
+  await lead(first);
+  const moving = begin(first);
+  await cluster.world.until('publishes are held', () => isHolding(distant));
+  cluster.healAll();
+  expect(await cluster.world.answer('an answer', moving)).toBeUndefined();
+  expect(await refused()).toEqual([0, 0, 0]);
 });
 
 it('queues with much work spread over the shards by themselves', async () => {
