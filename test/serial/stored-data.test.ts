@@ -450,7 +450,8 @@ describe.each(UPGRADES)('three nodes on what $release has stored, the upgrade $u
     const signed = await callOf('signed');
     const text = `${signed['webhook-id']}.${signed['webhook-timestamp']}.an invoice`;
     expect(signed['webhook-signature']).toBe(`v1,${createHmac('sha256', key).update(text).digest('base64')}`);
-    expect(await callOf('unsigned')).not.toHaveProperty('webhook-signature');
+    // Release 0.4.0 gives each new webhook a secret.
+    expect('webhook-signature' in (await callOf('unsigned'))).toBe(!WITHOUT_ADDITIONS.includes(release));
     await client.close();
     endpoint.closeAllConnections();
     endpoint.close();
