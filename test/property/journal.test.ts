@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Action, endingArb, modelAfter, runArb } from '../harness/storage/journal-runs.ts';
+import { type Action, endingArb, modelAfter, runArb, runJournal } from '../harness/storage/journal-runs.ts';
 
 /** The index of a segment gets lost together with what its head states of a group that goes on in it. */
 const ENTRY_WITHOUT_STATEMENT: Action[] = [
@@ -63,4 +63,11 @@ describe('the journal', () => {
       { numRuns: 200 },
     );
   });
+
+  it.each([839_060_461, 839_063_728])(
+    'survives a power failure after it has found an unsynced head: %i',
+    async seed => {
+      expect((await runJournal(seed)).violation).toBeUndefined();
+    },
+  );
 });

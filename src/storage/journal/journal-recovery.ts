@@ -141,7 +141,7 @@ export function recoverJournal(
       batch: lastBatch,
       segmentNumber: tail.number,
       spares,
-      repairs: [...leftovers(reading.files, replay.segments), ...lastBatchAgain(files, tail, end)],
+      repairs: [...lastBatchAgain(files, tail, end), ...leftovers(reading.files, replay.segments)],
     },
     options,
     allocate,
@@ -340,7 +340,10 @@ function scanTail(
   return result;
 }
 
-/** Deletes the segments that no head mentions, because their deletion was not durable. */
+/**
+ * Deletes the segments that the newest head does not mention, because their deletion was not done or not durable. That head may be the last
+ * batch, and must be durable first (R12).
+ */
 function leftovers(found: readonly FoundSegment[], known: readonly Segment[]): FileOperation[] {
   const last = known.at(-1)!.number;
   const unknown = found.filter(one => one.number < last && !known.some(segment => segment.number === one.number));

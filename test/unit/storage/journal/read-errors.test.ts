@@ -97,6 +97,21 @@ it('never writes the last batch again with other bytes, whichever read fails', (
   expect([...outcomes]).toEqual(['EIO', 'started']);
 });
 
+it('deletes a file that was given up only when the head that says so is on disk', () => {
+  const files = stopped();
+  files.remove(END_FILE);
+  files.failReads(NEWEST, WHOLE);
+  // The process ends before it has synced the head of the next segment.
+  const first = recovered(files, ACCEPTING).journal.takeWork()!;
+  const written = first.operations.findLastIndex(one => one.do === 'write');
+  files.perform({ ...first, operations: first.operations.slice(0, written + 1) });
+  files.endReadFaults();
+  const { operations } = recovered(files, LARGE).journal.takeWork()!;
+  const synced = operations.findIndex(one => one.do === 'sync' && one.file === segmentFile(3));
+  expect(synced).toBeGreaterThanOrEqual(0);
+  expect(operations.slice(synced)).toContainEqual({ do: 'delete', file: NEWEST });
+});
+
 it('does not take a journal of which it can read nothing for an unused one', () => {
   const files = stopped();
   files.remove(NEWEST);
