@@ -119,7 +119,7 @@ export class JournalReplay {
   cut(states: readonly ScannedRecord[]): void {
     reached('recovery.cut');
     this.damages.push('the end of the journal is missing, which was there when the node stopped');
-    this.#suspectedLosses.raise(this.#groups.keys());
+    this.#suspectedLosses.raise([...this.#groups.keys(), ...states.map(({ header }) => groupId(header.group))]);
     this.batch(this.segments.at(-1)!, states);
   }
 
@@ -211,7 +211,10 @@ export class JournalReplay {
 
   /** Sets the state from a group-state record. From then on, the log is exactly as the record states. */
   #establish(header: RecordHeader, payload: Uint8Array): void {
-    const group = this.#groupOf(groupId(header.group));
+    const id = groupId(header.group);
+    // The group may have begun in the hole. The first statement of a new group has an empty log, which ends the suspicion.
+    if (this.#hasNamelessHole && !this.#isAlone && !this.#groups.has(id)) this.#suspectedLosses.raise([id]);
+    const group = this.#groupOf(id);
     const { hardState, base, damaged } = decodeGroupStatement(payload, header.generation);
     this.#suspectedLosses.stated(group, header);
     group.hardState = hardState;

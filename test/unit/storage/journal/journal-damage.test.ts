@@ -269,6 +269,29 @@ describe('damage of the journal', () => {
     expect(damagedOf(files)).toEqual({ [A]: true });
   });
 
+  it.each(['in a hole', 'at the missing end'])('is noticed if a group began %s, and only its state is left', where => {
+    const files = disk();
+    const journal = open(files);
+    journal.append([appending(A, entry(1))]);
+    drain(journal, files);
+    const from = recordsOf(files, SEALED).at(-1)!.position + 56;
+    journal.appendBody(B, 1, entry(2));
+    journal.append([installed(B, 1, 3, 1)]);
+    drain(journal, files);
+    const lost = recordsOf(files, SEALED).filter(({ position }) => position >= from);
+    journal.append([state(C, 7)]);
+    drain(journal, files);
+    for (let quiet = 0; quiet < 3; quiet++) {
+      const idle = journal.takeIdleWork()!;
+      files.perform(idle);
+      journal.workCompleted(idle.number);
+    }
+    files.perform(journal.takeLastWork()!);
+    if (where === 'in a hole') for (const { position } of lost) wreck(files, 1, position + 40);
+    else files.cut(SEALED, from);
+    expect(damagedOf(files)).toEqual({ [A]: false, [B]: true, [C]: false });
+  });
+
   it('of one bit is undone wherever only this node has what it hit', () => {
     const files = disk();
     const journal = open(files);
