@@ -5,7 +5,7 @@ import type { LogBase, RecoveredGroup } from '../../raft/log-store.ts';
 import { EntryKind } from '../../raft/messages.ts';
 import { GroupLog, type Location } from './group-log.ts';
 import { segmentFile } from './journal-work.ts';
-import { NoteKind, type RecordHeader, RecordType } from './record-codec.ts';
+import { LATE_INDEX_BATCH, NoteKind, type RecordHeader, RecordType } from './record-codec.ts';
 import {
   decodeBaseMembership,
   decodeGroupStatement,
@@ -30,7 +30,7 @@ interface LostRecord extends Pick<Location, 'group' | 'index' | 'segment' | 'pos
 export class JournalReplay {
   readonly segments: Segment[] = [];
   readonly damages: string[] = [];
-  /** Whether a segment that the head lists is missing or incomplete. Most of them were deleted after the head was written. */
+  /** Whether a segment is missing or incomplete. Most missing ones were deleted after the head was written. */
   lacksSegments = false;
   readonly #files: JournalFiles;
   readonly #found: ReadonlyMap<number, number>;
@@ -105,8 +105,10 @@ export class JournalReplay {
   tail(segment: Segment, { damages, isIndexed }: ScanResult): void {
     segment.isSealed = true;
     this.segments.push(segment);
-    // Without an index, the next recovery reads this segment alone. Later segments then prove nothing.
+    // Without an index, the next recovery may read this segment alone. Later segments then prove nothing.
     if (!isIndexed) this.#suspectedLosses.confirmAll();
+    if (damages.length > 0) this.lacksSegments = true;
+    segment.needsIndex = damages.length > 0 && segment.usages.size > 0;
     for (const { group, position, isHole } of damages) {
       reached('recovery.damage-found');
       const whose = group === undefined ? 'any group' : `group ${group}`;
@@ -264,6 +266,7 @@ export class JournalReplay {
     segment.indexPosition = summary.indexPosition;
     const at = summary.indexPosition;
     const index = at === 0 ? undefined : (reader.recordAt(at) ?? reader.damagedRecordAt(at, undefined));
+    if (index?.header.batch === LATE_INDEX_BATCH) this.lacksSegments = true;
     if (index?.header.type === RecordType.segmentIndex) decodeSegmentIndex(index.payload, add);
     else this.#rebuildIndex(summary, Math.min(at || summary.end, bytes), add);
   }

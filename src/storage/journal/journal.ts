@@ -16,7 +16,14 @@ import {
   type JournalWork,
   segmentFile,
 } from './journal-work.ts';
-import { NoteKind, RECORD_ALIGNMENT, RECORD_HEADER_BYTES, RecordType, recordBytes } from './record-codec.ts';
+import {
+  LATE_INDEX_BATCH,
+  NoteKind,
+  RECORD_ALIGNMENT,
+  RECORD_HEADER_BYTES,
+  RecordType,
+  recordBytes,
+} from './record-codec.ts';
 import { encodeSegmentHead, encodeSegmentIndex, encodeVoids, encodeVote } from './record-payloads.ts';
 import { INDEX_RECORD_BYTES, Segment } from './segment.ts';
 import { SpareFiles, type Spares } from './spare-files.ts';
@@ -66,7 +73,7 @@ interface JournalState {
   readonly mayMissGroups: boolean;
   /** Number of the last complete batch. */
   readonly batch: number;
-  /** Whether a segment that the newest head lists is missing. */
+  /** Whether a segment is missing or incomplete. */
   readonly lacksSegments: boolean;
   /** New segments get numbers above this one. */
   readonly segmentNumber: number;
@@ -116,7 +123,7 @@ export class Journal {
   #headEnd = 0;
   #segmentNumber: number;
   #mayMissGroups: boolean;
-  /** Whether files were missing when the journal was recovered. Most of them were not needed any more. */
+  /** Whether files were missing or incomplete when the journal was recovered. Most missing ones were not needed any more. */
   readonly lacksSegments: boolean;
   #batch: number;
   #hasRecords = false;
@@ -151,7 +158,10 @@ export class Journal {
       reached('journal.tail-continued');
       this.#record(NOTE, EMPTY);
     } else {
+      // The head names the indexes, but is written first: they overwrite the proof that the last batch was damaged and not torn.
+      const indexes = state.segments.filter(({ needsIndex }) => needsIndex).flatMap(one => this.#lateIndex(one));
       this.#openSegment();
+      this.#gathering.operations.push(...indexes);
     }
     for (const file of state.givenUp ?? []) this.#gathering.operations.push({ do: 'delete', file });
   }
@@ -422,11 +432,31 @@ export class Journal {
     const segment = this.#open;
     this.#beginBatch();
     for (const usage of segment.usages.values()) for (const chunk of usage.chunks) chunk.trim();
-    const payload = encodeSegmentIndex(segment, id => this.#groups.get(id as GroupId)?.configurations ?? []);
-    segment.indexPosition = this.#writer.record({ ...PLAIN, type: RecordType.segmentIndex }, payload);
+    this.#recordIndex(segment, this.#writer);
     segment.isSealed = true;
     this.space.changed();
     this.#closePart();
+  }
+
+  /** Gives a damaged segment an index of the records that recovery has kept, because a snapshot may rely on them from now on. */
+  #lateIndex(segment: Segment): FileOperation[] {
+    reached('journal.late-index');
+    const writer = new BatchWriter(bytes => new Uint8Array(bytes));
+    writer.begin(segment.number, LATE_INDEX_BATCH, segment.end);
+    this.#recordIndex(segment, writer);
+    const { position, bytes, buffers } = writer.end();
+    segment.end = position + bytes;
+    segment.needsIndex = false;
+    const file = segmentFile(segment.number);
+    return [
+      { do: 'write', file, position, buffers },
+      { do: 'sync', file },
+    ];
+  }
+
+  #recordIndex(segment: Segment, writer: BatchWriter): void {
+    const payload = encodeSegmentIndex(segment, id => this.#groups.get(id as GroupId)?.configurations ?? []);
+    segment.indexPosition = writer.record({ ...PLAIN, type: RecordType.segmentIndex }, payload);
   }
 
   /** The head is a separate batch, and synced before anything refers to it, so that an older segment can be deleted (R12). */

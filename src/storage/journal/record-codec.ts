@@ -14,6 +14,8 @@ import { crc32 } from '../../lib/crc32.ts';
  */
 export const RECORD_HEADER_BYTES = 52;
 export const RECORD_ALIGNMENT = 8;
+/** The batch of an index that recovery adds to a damaged segment. All others have higher numbers, so a scan does not take it for one of them. */
+export const LATE_INDEX_BATCH = 0;
 export const RECORD_MAGIC = 0x5752;
 const PAYLOAD_CRC_AT = 44;
 const HEADER_CRC_AT = 48;

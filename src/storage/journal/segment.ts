@@ -30,6 +30,8 @@ export class Segment {
   end = 0;
   /** The position of the index record; 0: there is none, and the segment must be scanned. */
   indexPosition = 0;
+  /** Whether recovery has scanned the segment and found a hole. Without a new index, the next one may find other records. */
+  needsIndex = false;
   /** All data before this position is known to be on disk. */
   durableEnd = 0;
   /** The size of the file, which has room beyond the records. Only known while the segment is open. */

@@ -378,8 +378,8 @@ export class JournalModel {
 
   /**
    * Ends the process while it is idle, damages acknowledged data, and recovers, repeatedly. Each group is unchanged, or marked as damaged,
-   * or the damaged entry is found when it is read; or the whole journal reports a loss. A group that was once found intact stays intact. A
-   * group without any data may be missing at each recovery.
+   * or the damaged entry is found when it is read; or the whole journal reports a loss. A group that was once found intact stays intact, and a
+   * record that one recovery has found is found by the next. A group without any data may be missing at each recovery.
    */
   checkDamage(): void {
     this.checkBodies();
@@ -392,11 +392,15 @@ export class JournalModel {
       damageSegment(this.files, segments[which]!.name, which === segments.length - 1, this.#random);
     }
     let whole: ReadonlySet<GroupId> | undefined;
+    let held: string[] = [];
     const expected = new Set(this.groups.values());
     for (let restarts = 3; restarts > 0; restarts--) {
       const recovery = recoverJournal(this.files, this.#options);
       if (!recovery.recovered) return;
       this.#journal = recovery.journal;
+      const stillHeld = new Set(this.#heldRecords());
+      const gone = held.filter(record => !stillHeld.has(record));
+      assert(gone.length === 0, () => `records were there, and are not any more: ${gone}`);
       this.complete();
       this.#checkDamaged(expected, recovery);
       const isWhole = ({ group, damaged }: RecoveredGroup): boolean => this.groups.has(group) && !damaged;
@@ -405,7 +409,19 @@ export class JournalModel {
       assert(worse.length === 0, () => `group ${worse} was whole, and is not any more: ${recovery.report.damages}`);
       whole = found;
       this.#beginSegment();
+      held = this.#heldRecords();
     }
+  }
+
+  /** The records on which a snapshot may rely. */
+  #heldRecords(): string[] {
+    return [...this.groups.keys()].flatMap(id =>
+      this.#journal
+        .recordsThrough(id, Number.POSITIVE_INFINITY)
+        .flatMap(({ term, first, last }) =>
+          Array.from({ length: last - first + 1 }, (_, i) => `${id}/${first + i}@${term}`),
+        ),
+    );
   }
 
   #checkDamaged(expected: Set<ModelGroup>, { groups, journal }: Pick<Recovered, 'groups' | 'journal'>): void {

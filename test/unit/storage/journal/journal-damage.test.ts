@@ -363,6 +363,59 @@ describe('damage of the journal', () => {
     expect(damagedOf(files)).toEqual({ [Z]: false, [B]: false });
   });
 
+  it('in the newest segment leaves the records before it to the snapshot that has kept them, at any restart', () => {
+    const files = disk();
+    const journal = open(files);
+    journal.append([appending(A, entry(1), entry(2), entry(3))]);
+    drain(journal, files);
+    files.perform(journal.takeIdleWork()!);
+    wreck(files, 1, recordsOf(files, SEALED).find(isEntry(A, 3, 1))!.position + 40);
+    const again = open(files);
+    const kept = [{ term: 1, first: 1, last: 2 }];
+    expect([again.group(A)!.damaged, again.recordsThrough(A, 2)]).toEqual([true, kept]);
+    again.appendBody(A, 2, entry(3));
+    again.append([installed(A, 2, 3, 1)]);
+    again.setDamaged(A, false);
+    drain(again, files);
+    for (let restart = 1; restart <= 3; restart++) {
+      files.crash('power');
+      const { journal: later, report } = recovered(files);
+      expect([later.group(A)!.damaged, later.recordsThrough(A, 2), report.damages]).toEqual([false, kept, []]);
+      drain(later, files);
+      rotate(later, files);
+    }
+  });
+
+  it('is not forgotten wherever the start that has found it is cut off', () => {
+    const damaged = disk();
+    const journal = open(damaged);
+    journal.append([appending(A, entry(1), entry(2), entry(3))]);
+    drain(journal, damaged);
+    damaged.perform(journal.takeIdleWork()!);
+    wreck(damaged, 1, recordsOf(damaged, SEALED).find(isEntry(A, 3, 1))!.position + 40);
+    for (let done = 0, isOver = false; !isOver; done++) {
+      const files = damaged.copy();
+      const work = recovered(files).journal.takeWork()!;
+      files.perform({ ...work, operations: work.operations.slice(0, done) });
+      files.crash('power');
+      expect({ done, ...damagedOf(files) }).toEqual({ done, [A]: true });
+      isOver = done === work.operations.length;
+    }
+  });
+
+  it('has the living messages checked at each start, because bodies of a transfer may have been in the hole', () => {
+    const files = disk();
+    const journal = open(files);
+    journal.append([appending(A, entry(1))]);
+    journal.appendBody(A, 2, entry(2));
+    journal.setDamaged(A, false);
+    journal.append([installed(A, 2, 3, 1)]);
+    drain(journal, files);
+    files.perform(journal.takeIdleWork()!);
+    wreck(files, 1, recordsOf(files, SEALED).find(({ type }) => type === RecordType.body)!.position + 40);
+    expect([open(files).lacksSegments, open(files).lacksSegments]).toEqual([true, true]);
+  });
+
   it('does not hurt replicas that were filled again, at any restart', () => {
     const files = disk();
     const journal = open(files);
