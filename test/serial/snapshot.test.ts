@@ -107,6 +107,12 @@ const caughtUp = (cluster: ServerCluster): Promise<true> =>
     return nodes.every(({ up }) => up) && shards.every(({ lag }) => lag === 0);
   });
 
+/** Starts the nodes that an earlier test has stopped. */
+async function startAll(cluster: ServerCluster): Promise<void> {
+  await Promise.all(cluster.nodes.filter(({ running }) => !running).map(({ name }) => cluster.startNode(name)));
+  await cluster.allServing();
+}
+
 const countIn = (file: string, text: string): number => readFileSync(file, 'utf8').split(text).length - 1;
 
 describe('a node that comes back after the log has gone on without it', () => {
@@ -175,8 +181,7 @@ describe('a node that comes back after the log has gone on without it', () => {
   it.each(DAMAGES)(
     'is filled by the others when %s, and does not doubt itself afterwards',
     async (_, isSetAside, doDamage) => {
-      await Promise.all(cluster.nodes.filter(({ running }) => !running).map(({ name }) => cluster.startNode(name)));
-      await cluster.allServing();
+      await startAll(cluster);
       const first = await open(cluster, 'warren-0');
       const channel = await first.createChannel();
       await channel.assertQueue(QUEUE, { durable: true });
@@ -220,8 +225,11 @@ describe('a node that comes back after the log has gone on without it', () => {
   );
 
   it('refuses to start, in one sentence, when its journal is gone, and starts with an empty directory', async () => {
+    // Only a majority without the victim can take it in again (R16).
+    await startAll(cluster);
+    await caughtUp(cluster);
     const victim = cluster.nodes[1]!;
-    if (victim.running) await cluster.stopNode(victim.name, 'SIGTERM');
+    await cluster.stopNode(victim.name, 'SIGTERM');
     rmSync(join(cluster.dataDirectory(victim.name), 'journal'), { recursive: true });
     for (let attempt = 1; attempt <= 2; attempt++) {
       await cluster.revive(victim.name);
