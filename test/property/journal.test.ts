@@ -64,7 +64,7 @@ describe('the journal', () => {
     );
   });
 
-  it.each([839_060_461, 839_063_728])(
+  it.each([839_060_461, 839_063_728, 839_082_109, 839_087_707])(
     'survives a power failure after it has found an unsynced head: %i',
     async seed => {
       expect((await runJournal(seed)).violation).toBeUndefined();
