@@ -35,6 +35,7 @@ const QUEUE_FORMATS: Readonly<Record<string, number>> = {
   '9d97a566': 14,
   c9ecb694: 14,
   a874415b: 15,
+  '160a5841': 15,
 };
 /** The format follows the queue's id. */
 const formatOf = ({ key, bytes }: Page): number => (key.kind === PageKind.queue ? bytes![6]! : 0);
