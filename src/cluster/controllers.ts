@@ -1,7 +1,7 @@
 import type { MemberStanding } from '../broker/operators/member-row.ts';
 import type { Result } from '../broker/port/broker.ts';
 import { failed } from '../broker/port/broker-error.ts';
-import type { Clock } from '../lib/clock.ts';
+import { type Clock, until } from '../lib/clock.ts';
 import type { GroupId, NodeId } from '../lib/ids.ts';
 import type { Logger } from '../lib/logger.ts';
 import { VERSIONS } from '../lib/versions.ts';
@@ -29,6 +29,9 @@ import { QueueMoves } from './queue-moves/queue-moves.ts';
 import { Replacer } from './queue-moves/replacement.ts';
 import type { QueueRateSampler } from './shard/queue-rates.ts';
 import { LimitController } from './shared-limits/limit-controller.ts';
+
+/** The time for which a node that has lost its incarnation waits to see a change of its own standing. */
+const OWN_CHANGE_MS = 5_000;
 
 export interface ControllersDependencies {
   readonly replicas: Replicas;
@@ -125,7 +128,7 @@ export class Controllers {
 
   /** Changes the standing of a member. Refused if that would cost a shard its majority. */
   async change(name: string, standing: MemberStanding): Promise<Result<void>> {
-    const { replicas, nodeSession } = this.#deps;
+    const { replicas, nodeSession, clock } = this.#deps;
     const { members, version } = replicas.metadata.machine;
     if (version < VERSIONS.leavingMembers) {
       const text = 'nodes can leave only when the upgrade of the cluster is finished: warren cluster finish-upgrade';
@@ -139,8 +142,12 @@ export class Controllers {
         text: `there is no node ${name} in the cluster; there are ${names.join(', ')}`,
       });
     const changed = await nodeSession()?.setStanding(member.id, standing);
-    // A node that removes itself loses its incarnation by that change, and does not receive the answer.
-    if (members.get(member.id)?.standing === standing) return { ok: true, value: undefined };
+    // A node that removes itself loses its incarnation by that change, and does not receive the answer. A shard may end the incarnation
+    // before this node's replica of group 0 has the change.
+    const isUnanswered = changed?.ok === false && changed.error.code === 'unavailable' && member.id === this.#self;
+    const isChanged = (): boolean => replicas.metadata.machine.members.get(member.id)?.standing === standing;
+    if (await until(clock, isChanged, { forMs: isUnanswered ? OWN_CHANGE_MS : 0, everyMs: 20 }))
+      return { ok: true, value: undefined };
     return changed ?? failed({ code: 'unavailable', text: 'this node has no place in the cluster' });
   }
 

@@ -98,6 +98,28 @@ describe('shards on the move', () => {
     await receiveAll(cluster, 'node-2', queues, load.sent);
   });
 
+  it('let a node remove itself, also if a shard tells it of its removal before group 0 does', async () => {
+    const cluster = await ShellCluster.formed();
+    const { world, network } = cluster;
+    cluster.start('node-3');
+    await cluster.allReady();
+    await tell(cluster, 'node-3', 'leaving');
+    await world.until('node-3 is empty', () => held(cluster, 'node-3') === 0 && isSettled(cluster), 120_000);
+    const client = await cluster.client('node-3');
+    const queues = Array.from({ length: 9 }, (_, i) => `q${i}`);
+    for (const queue of queues) await client.declare(queue);
+    const load = publish(cluster, client, queues);
+    const node = cluster.node('node-3').cluster!;
+    const leader = cluster.leaderOf()!.name;
+    network.cutOneWay(leader, 'node-3', 60_000);
+    const answer = node.members.change('node-3', 'removed');
+    await world.until('a shard has refused node-3', () => node.nodeSession === undefined);
+    load.stop();
+    expect(node.replicas.metadata.machine.members.named('node-3')?.standing).toBe('leaving');
+    network.heal(leader, 'node-3');
+    expect(await world.answer('the removal', answer)).toEqual({ ok: true, value: undefined });
+  });
+
   it('lose nothing by moves that are cut off at any moment', async () => {
     const cluster = await ShellCluster.formed({ seed: 7 });
     const { world, random } = cluster;
