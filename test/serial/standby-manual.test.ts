@@ -90,6 +90,11 @@ it('runs the commands of docs/operate/upgrade.md and docs/operate/nodes.md on a 
 
   await restart(standby);
   await followed(standby);
+  // A node that has no link to the standby yet knows of no upgrade.
+  await eventually('warren-0 to know of the upgrade', async () => {
+    const { version, newestVersion } = (await cluster.status('warren-0')).upgrade;
+    return newestVersion > version;
+  });
   for (const name of nodes) {
     await expect(warren('cluster finish-upgrade')).rejects.toThrow('runs an earlier release');
     await restart(name);
