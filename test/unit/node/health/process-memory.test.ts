@@ -36,7 +36,8 @@ it('collects the young generation when the buffers have grown, and only then', (
     const profiler = new GCProfiler();
     profiler.start();
     memory.collectInput();
-    return profiler.stop().statistics.map(({ gcType }) => gcType);
+    // V8 may work on the old generation at any moment.
+    return profiler.stop().statistics.flatMap(({ gcType }) => (gcType === 'Scavenge' ? [gcType] : []));
   };
   // The second collection waits until the buffers of the first one are freed.
   collectGarbage('all');
