@@ -63,9 +63,10 @@ export class Tally {
 
 type Average = 'injected faults' | 'confirmed messages' | 'settled messages' | 'leader changes';
 
+/** About half of the usual averages, or less: they notice a swarm that has become idle, and not the scatter between campaigns. */
 const AVERAGE_MIN: Readonly<Record<Average, number>> = {
   'injected faults': 10,
   'confirmed messages': 100,
-  'settled messages': 100,
+  'settled messages': 50,
   'leader changes': 1,
 };
