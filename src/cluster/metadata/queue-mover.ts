@@ -63,8 +63,8 @@ export class QueueMover {
   }
 
   /**
-   * Resolves when every node that may route has applied the move; the returned index is that of the move or a later one. Rejects if a step
-   * was not answered. `leavesMessages`: the shard `from` keeps the messages of the queue.
+   * Resolves when group 0 has the move; the returned index is that of the move or a later one. If an earlier leader has made the move, other
+   * nodes may not have applied it yet. Rejects if a step was not answered. `leavesMessages`: the shard `from` keeps the messages of the queue.
    */
   async bring(departure: Departure, from: GroupId, leavesMessages: boolean): Promise<LogIndex> {
     const gateway = this.#gateway();
@@ -92,8 +92,8 @@ export class QueueMover {
 
   /**
    * Ends the part of a queue that has moved in its old shard, when nothing is `left` there. Resolves like `bring`, or with undefined if
-   * something is. Consumers leave the part when it has no more messages, even if dead letters are on their way. The new shard gets the
-   * numbers of the part.
+   * something is, or if this node does not know of the move yet. Consumers leave the part when it has no more messages, even if dead
+   * letters are on their way. The new shard gets the numbers of the part.
    */
   async endPart({ queue, move, left }: LeftPart, numbers: PartNumbers): Promise<LogIndex | undefined> {
     const gateway = this.#gateway();
@@ -102,6 +102,8 @@ export class QueueMover {
     // Another leader may have ended the part.
     for (const known of this.#told.keys()) if (!isInFormerShard(topology.queueById(known))) this.#told.delete(known);
     const record = topology.queueById(queue);
+    // This node has not applied the move yet, which an earlier leader has finished. Its record says nothing about this part.
+    if (record !== undefined && (record.moves ?? 0) < move) return undefined;
     // Group 0 has ended this part before, and an earlier leader did not hear the answer. The new shard has heard the last numbers, and may be
     // waiting for this one to take the queue back.
     if (record === undefined || (record.moves ?? 0) > move || !isInFormerShard(record)) return driver.applied.index;
@@ -131,7 +133,7 @@ export class QueueMover {
       throw new Error(`the shard of queue ${queue} has not heard the numbers: ${outcome.kind}`);
   }
 
-  /** Rejects while this node may lack changes of group 0 that others know: a queue without a record would seem to be deleted. */
+  /** Rejects while this node may lack changes that group 0 has answered: a queue without a record would seem to be deleted. */
   #gateway(): MoverGateway {
     const gateway = this.#deps.gateway();
     if (gateway?.mayRoute() !== true) throw new Error('this node has no contact with the cluster');

@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { shardOf } from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/queue-orders.ts';
 import type { FieldTable } from '../../../src/message/field-table.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
@@ -182,4 +183,40 @@ it('consumers that change the part get the messages that are on their way to the
   await world.run(20);
   isOver = true;
   expect(late).toEqual([]);
+});
+
+it('a leader of the old shard that has not heard of the move yet keeps the messages', async () => {
+  const [cluster, publisher] = await started();
+  const { world, network } = cluster;
+  await publish(cluster, publisher, 0, 3);
+  const { id } = recordOf(cluster);
+  const from = shardOf(recordOf(cluster))!;
+  const first = cluster.leaderOf()!;
+  const [mover, late] = cluster.running().filter(node => node !== first);
+  const to = first.cluster!.replicas.metadata.machine.shards.groups.find(group => group !== from)!;
+  const lead = async (group: typeof from, node: typeof first): Promise<void> => {
+    cluster.leaderOf(group)!.cluster!.replicas.driver(group)!.raft.transferLeadership(node.cluster!.self);
+    await world.until(`${node.name} leads`, () => node.cluster!.replicas.driver(group)!.isServing);
+  };
+  for (const group of [from, to]) await lead(group, mover!);
+  network.cut(first.name, late!.name, 10_000);
+  void mover!.cluster!.members.queueMoves.move({ queue: id, to }, mover!.cluster!.self);
+  await world.until('group 0 has the move', () => recordOf(cluster).previous !== undefined);
+  // The mover waits until all nodes know of the move. The next leader finds it done.
+  await lead(from, first);
+  await world.until('the move has ended', () => !first.cluster!.replicas.shard(from)!.machine.isDeparting(id));
+  await lead(from, mover!);
+  await lead(from, late!);
+  await world.run(200);
+  const { nodeSession } = late!.cluster!;
+  expect([nodeSession!.mayRoute(), nodeSession!.topology.queueById(id)!.moves]).toEqual([true, undefined]);
+  expect(late!.cluster!.replicas.shard(from)!.machine.queueCounts(id)?.ready).toBe(3);
+  network.heal(first.name, late!.name);
+  await publish(cluster, publisher, 3, 3);
+  const consumer = await cluster.client(mover!.name);
+  consumer.onDelivery = received => consumer.settle(received);
+  await consumer.consume('q', 1, { window: 5 });
+  await world.until('all have come', () => consumer.received.length === 6);
+  expect(consumer.bodies).toEqual(['0', '1', '2', '3', '4', '5']);
+  await world.until('the queue has one part', () => recordOf(cluster).previous === undefined);
 });

@@ -40,6 +40,29 @@ it.each([
   expect(ended).toEqual([]);
 });
 
+it.each([
+  { known: {}, move: 1, left: 'messages' },
+  { known: { moves: 1 }, move: 2, left: 'letters' },
+  // Group 0 would name the part for ever.
+  { known: { moves: 1 }, move: 2, left: undefined },
+  { known: { moves: 1, previous: {} }, move: 2, left: undefined },
+] as const)('does not end a part before this node has applied its move: %j', async ({ known, move, left }) => {
+  const queue = queueId(2);
+  const record = { id: queue, home: { kind: 'shard', group: groupId(3) }, ...known };
+  const tell = (): never => {
+    throw new Error('nobody must hear of the part');
+  };
+  const mover = new QueueMover({
+    metadata: () =>
+      ({
+        machine: { topology: { queueById: () => record } },
+        driver: { applied: { index: 7 } },
+      }) as unknown as MetadataGroup,
+    gateway: () => ({ home: tell, mayRoute: () => true, changePlaces: tell }),
+  });
+  expect(await mover.endPart({ queue, move, left }, partNumbers({}, []))).toBeUndefined();
+});
+
 it('tells a long list of groups less often than a short one, and the last numbers at once', async () => {
   const queue = queueId(2);
   const record = { id: queue, home: { kind: 'shard', group: groupId(3) }, moves: 1, previous: {} };
