@@ -166,6 +166,11 @@ export class ShardReader {
     return this.state.queues.get(id)?.totals?.elsewhere;
   }
 
+  /** Whether the queue is moving to another shard, or has moved and some node may not know that yet. */
+  hasLeft(queue: QueueId): boolean {
+    return this.state.departures.has(queue);
+  }
+
   isSealed(queue: QueueId): boolean {
     return this.state.departures.sealed.has(queue);
   }

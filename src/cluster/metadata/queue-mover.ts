@@ -63,8 +63,8 @@ export class QueueMover {
   }
 
   /**
-   * Resolves when group 0 has the move; the returned index is that of the move or a later one. If an earlier leader has made the move, other
-   * nodes may not have applied it yet. Rejects if a step was not answered. `leavesMessages`: the shard `from` keeps the messages of the queue.
+   * Resolves when every node that may route has applied the move; the returned index is that of the move or a later one. Rejects if a step
+   * was not answered. `leavesMessages`: the shard `from` keeps the messages of the queue.
    */
   async bring(departure: Departure, from: GroupId, leavesMessages: boolean): Promise<LogIndex> {
     const gateway = this.#gateway();
@@ -78,13 +78,15 @@ export class QueueMover {
       if (record?.home.kind !== 'shard' || record.home.group !== from) return true;
       return number !== undefined && (record.moves ?? 0) >= number;
     };
-    if (isThere()) return driver.applied.index;
-    const home = gateway.home({ kind: 'shard', group: to });
-    if (home === undefined) throw new Error('this node has no place in the cluster');
-    const outcome = await ask(home, { kind: 'adopt', queue, state }, state.length + COMMAND_HEAD_BYTES);
-    // The queue was deleted in its new shard, to which an earlier leader had moved it.
-    if (outcome !== undefined && outcome.kind !== 'no-such-queue')
-      throw new Error(`shard ${to} cannot take queue ${queue} now: ${outcome.kind}`);
+    if (!isThere()) {
+      const home = gateway.home({ kind: 'shard', group: to });
+      if (home === undefined) throw new Error('this node has no place in the cluster');
+      const outcome = await ask(home, { kind: 'adopt', queue, state }, state.length + COMMAND_HEAD_BYTES);
+      // The queue was deleted in its new shard, to which an earlier leader had moved it.
+      if (outcome !== undefined && outcome.kind !== 'no-such-queue')
+        throw new Error(`shard ${to} cannot take queue ${queue} now: ${outcome.kind}`);
+    }
+    // If an earlier leader has made the move, this changes nothing. But only the answer shows that the other nodes have applied it (R2).
     const moved = await gateway.changePlaces(moveQueue({ queue, from, to, number, leavesMessages }));
     if (!moved.ok || !isThere()) throw new Error(`group 0 has not moved queue ${queue}`);
     return driver.applied.index;
@@ -102,7 +104,7 @@ export class QueueMover {
     // Another leader may have ended the part.
     for (const known of this.#told.keys()) if (!isInFormerShard(topology.queueById(known))) this.#told.delete(known);
     const record = topology.queueById(queue);
-    // This node has not applied the move yet, which an earlier leader has finished. Its record says nothing about this part.
+    // This node has not applied the move yet, so its record says nothing about this part. Leaders of earlier releases may not wait for it.
     if (record !== undefined && (record.moves ?? 0) < move) return undefined;
     // Group 0 has ended this part before, and an earlier leader did not hear the answer. The new shard has heard the last numbers, and may be
     // waiting for this one to take the queue back.

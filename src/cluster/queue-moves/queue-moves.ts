@@ -150,8 +150,8 @@ export class QueueMoves {
     const present = nodeSession();
     const held = present?.holds.in(present.client({ kind: 'shard', group: shard })) ?? [];
     const { machine, driver } = replicas.shard(shard)!;
-    for (const queue of held)
-      if (!machine.isDeparting(queue)) this.#releaseAll({ queue, shard, term: driver.raft.term });
+    // Without a lease, this node may not know of a move that has ended. The shard would refuse the publishes.
+    for (const queue of held) if (!machine.hasLeft(queue)) this.#releaseAll({ queue, shard, term: driver.raft.term });
   }
 
   async #move(move: QueueMove): Promise<Obstacle | undefined> {

@@ -8,7 +8,7 @@ import type { Departure, LeftPart } from '../../queue/state/departures.ts';
 export interface ShardDeparturesDependencies {
   readonly machine: Pick<ShardMachine, 'departures' | 'isDeparting' | 'isSealed' | 'leftParts'>;
   readonly propose: (write: (out: ByteWriter) => void) => boolean;
-  /** Moves the queue to the other shard, and has group 0 tell all nodes. Resolves with an index of group 0's log that includes the move. */
+  /** Moves the queue to the other shard, and has group 0 tell all nodes. Resolves with the index of group 0's log at which they know. */
   readonly bring: (departure: Departure) => Promise<number>;
   /**
    * Has group 0 tell all nodes that no message of the queue is left here. Resolves like `bring`, or with undefined if the queue exists and

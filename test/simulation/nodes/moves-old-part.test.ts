@@ -185,38 +185,50 @@ it('consumers that change the part get the messages that are on their way to the
   expect(late).toEqual([]);
 });
 
-it('a leader of the old shard that has not heard of the move yet keeps the messages', async () => {
-  const [cluster, publisher] = await started();
-  const { world, network } = cluster;
-  await publish(cluster, publisher, 0, 3);
-  const { id } = recordOf(cluster);
-  const from = shardOf(recordOf(cluster))!;
-  const first = cluster.leaderOf()!;
-  const [mover, late] = cluster.running().filter(node => node !== first);
-  const to = first.cluster!.replicas.metadata.machine.shards.groups.find(group => group !== from)!;
-  const lead = async (group: typeof from, node: typeof first): Promise<void> => {
-    cluster.leaderOf(group)!.cluster!.replicas.driver(group)!.raft.transferLeadership(node.cluster!.self);
-    await world.until(`${node.name} leads`, () => node.cluster!.replicas.driver(group)!.isServing);
-  };
-  for (const group of [from, to]) await lead(group, mover!);
-  network.cut(first.name, late!.name, 10_000);
-  void mover!.cluster!.members.queueMoves.move({ queue: id, to }, mover!.cluster!.self);
-  await world.until('group 0 has the move', () => recordOf(cluster).previous !== undefined);
-  // The mover waits until all nodes know of the move. The next leader finds it done.
-  await lead(from, first);
-  await world.until('the move has ended', () => !first.cluster!.replicas.shard(from)!.machine.isDeparting(id));
-  await lead(from, mover!);
-  await lead(from, late!);
-  await world.run(200);
-  const { nodeSession } = late!.cluster!;
-  expect([nodeSession!.mayRoute(), nodeSession!.topology.queueById(id)!.moves]).toEqual([true, undefined]);
-  expect(late!.cluster!.replicas.shard(from)!.machine.queueCounts(id)?.ready).toBe(3);
-  network.heal(first.name, late!.name);
-  await publish(cluster, publisher, 3, 3);
-  const consumer = await cluster.client(mover!.name);
-  consumer.onDelivery = received => consumer.settle(received);
-  await consumer.consume('q', 1, { window: 5 });
-  await world.until('all have come', () => consumer.received.length === 6);
-  expect(consumer.bodies).toEqual(['0', '1', '2', '3', '4', '5']);
-  await world.until('the queue has one part', () => recordOf(cluster).previous === undefined);
-});
+it.each([{ mayRoute: true }, { mayRoute: false }])(
+  'a leader of the old shard that has not heard of the move keeps its messages and held publishes: %j',
+  async ({ mayRoute }) => {
+    const [cluster] = await started();
+    const { world, network } = cluster;
+    const first = cluster.leaderOf()!;
+    const [mover, late] = cluster.running().filter(node => node !== first);
+    const nodeSession = late!.cluster!.nodeSession!;
+    const publisher = await cluster.client(late!.name);
+    await publish(cluster, publisher, 0, 3);
+    const { id } = recordOf(cluster);
+    const from = shardOf(recordOf(cluster))!;
+    const to = first.cluster!.replicas.metadata.machine.shards.groups.find(group => group !== from)!;
+    const oldShard = () => cluster.leaderOf(from)!.cluster!.replicas.shard(from)!.machine;
+    const lead = async (group: typeof from, node: typeof first): Promise<void> => {
+      cluster.leaderOf(group)!.cluster!.replicas.driver(group)!.raft.transferLeadership(node.cluster!.self);
+      await world.until(`${node.name} leads`, () => node.cluster!.replicas.driver(group)!.isServing);
+      await world.run(100);
+    };
+    for (const group of [from, to]) await lead(group, mover!);
+    network.cut(first.name, late!.name, 10_000);
+    void mover!.cluster!.members.queueMoves.move({ queue: id, to }, mover!.cluster!.self);
+    await world.until('group 0 has the move', () => recordOf(cluster).previous !== undefined);
+    for (const body of ['3', '4', '5']) publisher.publish('q', body);
+    // The next leader finds the move in group 0. It must wait for all nodes that may route, too.
+    await lead(from, first);
+    if (!mayRoute) {
+      network.cut(mover!.name, late!.name, 10_000);
+      await world.until('the move has ended', () => !nodeSession.mayRoute() && !oldShard().isDeparting(id));
+      network.heal(mover!.name, late!.name);
+    }
+    expect(oldShard().isDeparting(id)).toBe(mayRoute);
+    await lead(from, mover!);
+    await lead(from, late!);
+    expect([nodeSession.mayRoute(), nodeSession.topology.queueById(id)!.moves]).toEqual([mayRoute, undefined]);
+    expect(oldShard().queueCounts(id)?.ready).toBe(3);
+    network.heal(first.name, late!.name);
+    await world.until('all is answered', () => publisher.unanswered === 0);
+    expect(publisher.rejectedNumbers.size).toBe(0);
+    const consumer = await cluster.client(mover!.name);
+    consumer.onDelivery = received => consumer.settle(received);
+    await consumer.consume('q', 1, { window: 5 });
+    await world.until('all have come', () => consumer.received.length === 6);
+    expect(consumer.bodies).toEqual(['0', '1', '2', '3', '4', '5']);
+    await world.until('the queue has one part', () => recordOf(cluster).previous === undefined);
+  },
+);
