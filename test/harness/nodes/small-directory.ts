@@ -44,7 +44,7 @@ export class SmallDirectory {
   readonly #sockets = new Set<Socket>();
   readonly #certificate: Certificate | undefined;
   readonly #server = createServer(socket => this.#serve(socket));
-  #isSilent = false;
+  isSilent = false;
   /** Whether only accounts that have logged in may search. */
   needsLogin = false;
   /** Entries in one answer, at most. Those who ask page by page get the others, too. */
@@ -76,12 +76,12 @@ export class SmallDirectory {
 
   /** Accepts requests and does not answer. */
   fallSilent(): void {
-    this.#isSilent = true;
+    this.isSilent = true;
   }
 
   /** Answers new connections again. */
   wake(): void {
-    this.#isSilent = false;
+    this.isSilent = false;
     this.disconnect();
   }
 
@@ -105,7 +105,7 @@ export class SmallDirectory {
       for (let length = lengthOf(rest); length !== undefined; length = lengthOf(rest)) {
         const message = rest.subarray(0, length);
         rest = rest.subarray(length);
-        if (!this.#isSilent) this.#answer(socket, message, state);
+        if (!this.isSilent) this.#answer(socket, message, state);
       }
     });
   }

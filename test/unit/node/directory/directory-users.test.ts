@@ -18,11 +18,17 @@ const GROUPS = 'ou=groups,dc=example,dc=com';
 const TRADERS = `cn=traders,${GROUPS}`;
 const READER = { userDn: 'cn=reader,dc=example,dc=com', password: 'r' };
 
-/** The time of the node, with real timers. */
+/** Long enough for a busy machine. */
+const TIMEOUT_MS = 25_000;
+
+/** The time of the node, with real timers. Only a request to a silent directory has its timeout early. */
 class ShiftedClock extends SystemClock {
   shiftMs = 0;
   override monotonicMs(): number {
     return super.monotonicMs() + this.shiftMs;
+  }
+  override after(delayMs: number, callback: () => void): () => void {
+    return super.after(delayMs === TIMEOUT_MS && server.isSilent ? 100 : delayMs, callback);
   }
 }
 
@@ -256,7 +262,7 @@ it('changes the rights of connected users with their groups', async () => {
 });
 
 it('ends nothing while the directory does not answer, or shows nothing', async () => {
-  await open({ timeoutMs: 100 });
+  await open({ timeoutMs: TIMEOUT_MS });
   const alice = await entered();
   for (const name of [PEOPLE, GROUPS, TRADERS, `uid=alice,${PEOPLE}`]) server.remove(name);
   clock.shiftMs += 300_000;
@@ -273,12 +279,12 @@ it('ends nothing while the directory does not answer, or shows nothing', async (
   server.fallSilent();
   clock.shiftMs += 300_000;
   users.recheck([alice]);
-  await expect.poll(() => directory.trouble).toMatch(/no answer within 0.1 s/);
+  await expect.poll(() => directory.trouble).toMatch(/no answer within 25 s/);
   expect(alice.endsAtMs).toBe(Infinity);
 });
 
 it('accepts again what it accepted before, if the directory does not answer', async () => {
-  await open({ timeoutMs: 100 });
+  await open({ timeoutMs: TIMEOUT_MS });
   const alice = await entered();
   server.fallSilent();
   for (let i = 0; i < 3; i++) {
@@ -296,7 +302,7 @@ it('accepts again what it accepted before, if the directory does not answer', as
 });
 
 it('accepts nothing again an hour after the last answer, however often it is used', async () => {
-  await open({ timeoutMs: 100 });
+  await open({ timeoutMs: TIMEOUT_MS });
   await entered();
   server.fallSilent();
   for (let i = 0; i < 17; i++) {
@@ -308,7 +314,7 @@ it('accepts nothing again an hour after the last answer, however often it is use
 });
 
 it('does not accept a user again whose lock it has seen before the directory fell silent', async () => {
-  await open({ timeoutMs: 100 });
+  await open({ timeoutMs: TIMEOUT_MS });
   await entered();
   server.put(`uid=alice,${PEOPLE}`, { userAccountControl: ['514'] }, 'secret');
   expect(await login('alice', CERTIFIED)).toMatch(/account is locked/);
