@@ -11,7 +11,7 @@ import { eventually } from '../harness/waiting.ts';
 interface Work {
   /** Turns of event loops with work for Warren, without those of an idle cluster, and without those in which V8 only marks. */
   readonly turns: number;
-  /** Requests to the threads that write the journals. */
+  /** Requests to the threads that write the journals, without the one in each tick for the replica that no commit waits for. */
   readonly handovers: number;
   /** Collections of the whole heap, which memory outside of the heap for bodies causes. */
   readonly collections: number;
@@ -52,6 +52,7 @@ async function workSoFar(): Promise<Work> {
     rmSync(file);
     for (const kind of KINDS) sum[kind] += counts[kind];
     sum.turns -= counts.ticks * TURNS_PER_TICK;
+    sum.handovers -= counts.ticks / cluster.nodes.length;
   }
   return sum;
 }
