@@ -243,6 +243,10 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
     return this.#mender.wanted();
   }
 
+  hasUnreadable(group: GroupId): boolean {
+    return this.#mender.hasUnreadable(group);
+  }
+
   findEntry({ group, index, term }: EntryName, done: (found: Entry | 'damaged' | 'missing') => void): void {
     const location = this.#journal.locate(group, index);
     // An empty record means that its messages were moved. A group with unknown losses may also have lost this entry.

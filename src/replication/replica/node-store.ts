@@ -110,6 +110,8 @@ export interface SnapshotStore {
 export interface MendingStore {
   /** Returns the entries of which only the names are left here. */
   missingEntries(): readonly MissingEntry[];
+  /** Whether the disk fails to read an entry of the group. The replica then acknowledges nothing. */
+  hasUnreadable(group: GroupId): boolean;
   /** Finds an entry by its name. `damaged`: only the name is left. */
   findEntry(name: EntryName, done: (found: Entry | 'damaged' | 'missing') => void): void;
   /** Called with an intact copy from another replica. */

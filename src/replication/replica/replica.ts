@@ -145,7 +145,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
     this.#checkpointer.makeRoom(through, isUrgent);
   }
   step(message: RaftMessage): void {
-    this.driver.step(message);
+    if (!this.#isWithheld(message)) this.driver.step(message);
   }
   tick(): void {
     this.driver.tick();
@@ -184,6 +184,14 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
     this.#source.stop();
     this.#sink.stop();
     await this.#checkpointer.suspend();
+  }
+
+  /**
+   * A replica with an unreadable entry acknowledges nothing, so it neither gives nor takes answers to heartbeats. A leader that needs it
+   * then steps down, and no starting node gives up its own data because of that leader (R11).
+   */
+  #isWithheld({ type }: RaftMessage): boolean {
+    return type === 'heartbeat-response' && this.#deps.store.hasUnreadable(this.group);
   }
 
   /** Stores whether the replica has all acknowledged data (R16), so that it is known after a restart. */
@@ -225,7 +233,9 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
         listener,
         snapshotsWanted: peers => this.#source.wanted(peers),
         install: install => this.#sink.begin(install),
-        send: message => send(message, group),
+        send: message => {
+          if (!this.#isWithheld(message)) send(message, group);
+        },
         wake: () => wake(group),
         monotonicMs,
         after,

@@ -79,6 +79,13 @@ export class RecordMender {
       .map(({ location, isUnreadable }) => (isUnreadable ? { ...location, isUnreadable } : location));
   }
 
+  /** Whether the disk fails to read a record of the group. */
+  hasUnreadable(group: GroupId): boolean {
+    for (const { location, isUnreadable } of this.#damaged.values())
+      if (isUnreadable && location.group === group) return true;
+    return false;
+  }
+
   /** Runs the callback when no record of the group is missing, which is usually at once. */
   whenWhole(group: GroupId, then: () => void): void {
     if (this.#damaged.size === 0 && this.#held.size === 0) {

@@ -28,8 +28,15 @@ function failAtEnd(cluster: ShellCluster, name: string): void {
 
 const count = async (cluster: ShellCluster, name: string) => (await cluster.client(name)).count('q');
 
-it.each([1, 35, 82, 98])('no confirmed message is lost in run %i with read errors', async seed => {
-  expect(await runReadErrors(seed)).toMatchObject({ seed, violation: undefined });
+it.each([1, 35, 82, 98, 52_294_356, 52_294_596])(
+  'no confirmed message is lost in run %i with read errors',
+  async seed => {
+    expect(await runReadErrors(seed)).toMatchObject({ seed, violation: undefined, hasLostMajority: false });
+  },
+);
+
+it('a shard whose leader cannot read a record while it fills another node continues when the disk works again', async () => {
+  expect(await runReadErrors(70_000_128)).toMatchObject({ violation: undefined, hasLostMajority: true });
 });
 
 it('a node with an unreadable end elects no leader that lacks its messages, and is filled when there is one', async () => {
@@ -126,4 +133,35 @@ it('a leader that can never read a message again stops, and others deliver it', 
   const isWhole = () =>
     cluster.node(leader.name).isReady && cluster.node(leader.name).cluster!.replicas.problems().size === 0;
   await cluster.world.until('it is filled', () => !cluster.node(leader.name).life.isOver && isWhole());
+});
+
+it.each(['leads', 'follows'])(
+  'a node keeps its unreadable files while a node that %s cannot read a message',
+  async role => {
+    const { cluster, leader: stuck, files } = await withUnreadableMessage(3, (from, to) => ({ from, to }));
+    const home = cluster.homeOf('q');
+    await (await cluster.client(stuck.name)).consume('q', 1);
+    await cluster.world.until('the read fails', () => files.readErrors > 0);
+    if (role === 'follows') {
+      await publish(cluster, stuck.name, 1);
+      await cluster.world.until('another node leads', () => (cluster.leaderOf(home) ?? stuck) !== stuck);
+    }
+    const starting = cluster.names.find(name => name !== stuck.name && name !== cluster.leaderOf(home)!.name)!;
+    cluster.kill(starting);
+    failAtEnd(cluster, starting);
+    const starts = new ReadErrorStarts(cluster);
+    starts.start(starting);
+    await cluster.world.run(10_000);
+    expect(starts.accepted).toBe(0);
+    files.endReadFaults();
+    await cluster.world.until('it starts', () => starts.accepted === 1);
+    await cluster.allReady();
+    await cluster.world.until('it is filled', () => cluster.node(starting).cluster!.replicas.problems().size === 0);
+  },
+);
+
+it('another node delivers a message that the leader cannot read, without waiting for the leader to stop', async () => {
+  const { cluster, leader } = await withUnreadableMessage(3, (from, to) => ({ from, to }));
+  await takeAll(cluster, leader.name);
+  expect(leader.life.isOver).toBe(false);
 });

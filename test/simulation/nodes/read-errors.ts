@@ -1,5 +1,6 @@
 import { LeaderWatch } from '../../../src/cluster/leader-watch.ts';
 import { decodeFormation } from '../../../src/cluster/metadata/formation.ts';
+import type { GroupId } from '../../../src/lib/ids.ts';
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
 import { groupsNeedingLeaders } from '../../../src/node/store/read-errors.ts';
 import { isReadError } from '../../../src/storage/files/read-bytes.ts';
@@ -15,6 +16,8 @@ const PASSING = 'passing';
 const ROUNDS = 2;
 const SEGMENT_BYTES = 24 * 1024;
 const RESTART_MS = 500;
+/** Longer than a node waits before it gives up an unreadable record. */
+const STOPPED_MS = 60_000;
 const REPAIR_MS_MAX = 120_000;
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} };
 
@@ -29,6 +32,8 @@ export interface ReadErrorReport {
   /** Starts that were allowed to give up files. */
   readonly acceptedStarts: number;
   readonly replacedDisks: number;
+  /** Whether the disk that fails for good had to work again, because two replicas of a group were not intact. */
+  readonly hasLostMajority: boolean;
 }
 
 /** Starts nodes as `openDiskStore` does, which waits for the leaders of other nodes after a read error. */
@@ -118,6 +123,7 @@ class ReadErrorRun {
   #broken: string | undefined;
   #published = 0;
   #replacedDisks = 0;
+  #hasLostMajority = false;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed).fork('read-errors');
@@ -135,6 +141,7 @@ class ReadErrorRun {
       refusedStarts: this.#starts.refused,
       acceptedStarts: this.#starts.accepted,
       replacedDisks: this.#replacedDisks,
+      hasLostMajority: this.#hasLostMajority,
     };
   }
 
@@ -251,11 +258,28 @@ class ReadErrorRun {
     return running.length === names.length && areWhole && (names.length === 1 || this.cluster.isRedundant);
   }
 
+  /**
+   * The limit in the manual: a group stops if one node has given up its data, and another one cannot read a record before the first is
+   * filled. It must continue when that disk works again.
+   */
+  #endLossOfMajority(): void {
+    const running = this.cluster.running();
+    const stuck = running.find(({ name }) => name === this.#broken);
+    const isDamaged = (group: GroupId): boolean =>
+      running.some(node => node !== stuck && node.store.writtenState(group)?.damaged);
+    if (!stuck?.store.missingEntries().some(({ group, isUnreadable }) => isUnreadable && isDamaged(group))) return;
+    this.cluster.diskOf(stuck.name).files.endReadFaults();
+    this.#broken = undefined;
+    this.#hasLostMajority = true;
+  }
+
   /** Starts nodes that have ended, until the condition holds. */
   async #operate(what: string | (() => string), holds: () => boolean): Promise<void> {
     const { names, world } = this.cluster;
-    for (const endMs = world.nowMs + REPAIR_MS_MAX; !holds(); await world.run(RESTART_MS)) {
-      if (world.nowMs > endMs) throw new Error(`never happened: ${typeof what === 'string' ? what : what()}`);
+    for (const beginMs = world.nowMs; !holds(); await world.run(RESTART_MS)) {
+      if (world.nowMs > beginMs + REPAIR_MS_MAX)
+        throw new Error(`never happened: ${typeof what === 'string' ? what : what()}`);
+      if (world.nowMs > beginMs + STOPPED_MS) this.#endLossOfMajority();
       for (const name of names.filter(one => this.#starts.isDown(one))) {
         if (name === this.#broken && this.#starts.hopeless.has(name)) {
           this.#newDisk(name);
