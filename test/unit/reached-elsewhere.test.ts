@@ -1,3 +1,5 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { DeliveryPipeline } from '../../src/cluster/shard/delivery-pipeline.ts';
 import { ShardClient } from '../../src/cluster/shard/shard-client.ts';
@@ -164,8 +166,21 @@ const PATHS: Readonly<Record<string, () => void>> = {
   },
 };
 
-it.each(Object.entries(REACHED_ELSEWHERE))('%s is reached here: %s', mark => {
+it.each(Object.keys(PATHS))('%s is reached here', mark => {
   const reached = countReached();
   PATHS[mark]!();
   expect(reached.get(mark)).toBeGreaterThan(0);
+});
+
+/** The marks that other unit tests must reach to pass. */
+function expectedByUnitTests(): string[] {
+  return readdirSync(import.meta.dirname, { recursive: true, encoding: 'utf8' })
+    .filter(name => name.endsWith('.test.ts'))
+    .flatMap(name => readFileSync(join(import.meta.dirname, name), 'utf8').match(/^ +expectToReach\([^)]*\)/gm) ?? [])
+    .flatMap(call => [...call.matchAll(/'([^']+)'/g)].map(([, mark]) => mark!));
+}
+
+it('a unit test reaches each mark that a campaign need not reach', () => {
+  const tested = new Set([...Object.keys(PATHS), ...expectedByUnitTests()]);
+  expect(Object.keys(REACHED_ELSEWHERE).filter(mark => !tested.has(mark))).toEqual([]);
 });

@@ -13,6 +13,7 @@ import {
   THREE,
   TWO,
 } from '../../harness/cluster/raft-replica.ts';
+import { expectToReach } from '../../harness/expect-to-reach.ts';
 import { DEFAULT_OPTIONS } from '../../scenario/replica.ts';
 
 const follower = (id: NodeId, turn: number): Raft =>
@@ -121,6 +122,7 @@ describe('a learner whose log is ahead of that of a candidate', () => {
   };
 
   it('campaigns by its own log, for the other may count on its vote, and hands over what it wins', () => {
+    expectToReach('raft.learner-campaigns');
     const raft = newRaft({ log, membership: learner });
     wait(raft);
     expect(raft.role).toBe('follower');

@@ -14,6 +14,7 @@ import {
   THREE_VOTERS,
   TWO,
 } from '../../harness/cluster/raft-replica.ts';
+import { expectToReach } from '../../harness/expect-to-reach.ts';
 import { DEFAULT_OPTIONS } from '../../scenario/replica.ts';
 
 describe('a group of one', () => {
@@ -113,6 +114,7 @@ describe('a follower', () => {
   });
 
   it('asks for a snapshot once, and gives it up when the log overtakes it', () => {
+    expectToReach('raft.snapshot-overtaken');
     const raft = newRaft();
     const snapshot = { last: { term: 1, index: 4 }, membership: THREE_VOTERS };
     const offer: RaftMessage = { type: 'snapshot-offer', from: TWO, to: ONE, term: 1, snapshot };
@@ -267,6 +269,22 @@ describe('a leader', () => {
     expect(raft.takeReady()!.messages).toMatchObject([{ type: 'snapshot-offer', to: THREE, snapshot }]);
     expect(raft.takeReady()).toBeUndefined();
     raft.step({ type: 'snapshot-response', from: THREE, to: ONE, term: 2, installed: true, match: 1 });
+    expect(raft.takeReady()!.messages).toMatchObject([{ type: 'append-request', to: THREE, previous: { index: 1 } }]);
+  });
+
+  it('probes a peer that has refused a snapshot behind the entry that it names, once heartbeats show no progress', () => {
+    expectToReach('raft.snapshot-refused');
+    const raft = newLeader({}, {}, [TWO]);
+    raft.appliedTo(1);
+    raft.compactTo({ term: 2, index: 1 });
+    raft.step(rejected(THREE, 2, 0));
+    expect(raft.takeReady()!.snapshotsWanted).toEqual([THREE]);
+    raft.snapshotStarted(THREE, { last: { term: 2, index: 1 }, membership: THREE_VOTERS });
+    raft.takeReady();
+    raft.step({ type: 'snapshot-response', from: THREE, to: ONE, term: 2, installed: false, match: 1 });
+    expect(raft.takeReady()).toBeUndefined();
+    for (let beat = 0; beat < DEFAULT_OPTIONS.electionTimeoutTicks; beat++)
+      raft.step({ type: 'heartbeat-response', from: THREE, to: ONE, term: 2, readRound: 0, lastIndex: 1 });
     expect(raft.takeReady()!.messages).toMatchObject([{ type: 'append-request', to: THREE, previous: { index: 1 } }]);
   });
 

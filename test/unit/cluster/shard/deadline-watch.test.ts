@@ -4,6 +4,7 @@ import { DELAY_MAX_MS } from '../../../../src/lib/clock.ts';
 import { queueId } from '../../../../src/lib/ids.ts';
 import { NEVER } from '../../../../src/queue/commands/shard-time.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 import { ALICE, declare, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
 
@@ -84,6 +85,7 @@ it('sets no timer above a day', () => {
 });
 
 it('tries again when the entry could not be proposed', () => {
+  expectToReach('leader.expiry-not-proposed');
   const watched = new Watched();
   watched.isFull = true;
   watched.setTo(10);

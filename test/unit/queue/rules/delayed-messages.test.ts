@@ -4,7 +4,8 @@ import { consumerId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
-import { countOf, failuresIn } from '../../../../src/queue/commands/limits.ts';
+import { countOf, failuresIn, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   BOB,
@@ -112,4 +113,20 @@ it('counts no failure of a message that consumers release, however often, and de
   expect(driver.lead(writeContinue).deliveries.deliveryCounts.map(failuresIn)).toEqual([1]);
   driver.run(ALICE, settle(Settlement.failed, 1, 70_003, 70_003));
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 0, resting: 0, unacked: 0 });
+});
+
+it('makes messages ready in steps when more are due than one entry may handle, also over a restart', () => {
+  expectToReach('shard.rests-left-over');
+  const driver = new ShardDriver({ ...STEP_SHARES, expiries: 2 });
+  const bodies = ['a', 'b', 'c', 'd', 'e'];
+  driver.run(ALICE, declare(), ...bodies.map(body => enqueue(body)), consume(1));
+  driver.run(ALICE, out => writeSettle(out, Settlement.postponed, consumerId(1), [1, 5], { pauseMs: 1_000 }));
+  expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 0, resting: 5 });
+  driver.waitedMs = 2_000;
+  const step = () => [driver.bodies(driver.lead(writeContinue)), driver.machine.continuationWanted];
+  expect(step()).toEqual([['a', 'b'], true]);
+  driver.restore();
+  expect(step()).toEqual([['c', 'd'], true]);
+  expect(step()).toEqual([['e'], false]);
+  driver.machine.checkInvariants();
 });

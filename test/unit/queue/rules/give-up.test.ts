@@ -5,6 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { LetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
 import { LETTER_STUCK_MS, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import type { LengthLimit, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   consume,
@@ -160,6 +161,7 @@ describe('a dead letter from elsewhere', () => {
   });
 
   it('is taken by all of its queues or by none', () => {
+    expectToReach('shard.letter-refused');
     const length: LengthLimit = { maxMessages: 0, overflow: 'reject-publish' };
     const driver = queueWith({ length });
     driver.run(ALICE, declare(OTHER));

@@ -7,6 +7,7 @@ import type { MoveObstacle } from '../../../../src/queue/commands/effects.ts';
 import { HELD_GROUPS_MAX } from '../../../../src/queue/commands/limits.ts';
 import { withPart } from '../../../../src/queue/commands/part-numbers.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   adopt,
   count,
@@ -96,6 +97,7 @@ describe('a queue that moves with its messages', () => {
   });
 
   it('ends in the old shard with the last message and dead letter, and is remembered there', () => {
+    expectToReach('shard.queue-adopted', 'shard.part-ended');
     const { from, to } = divided();
     const left = () => [...from.machine.leftParts()].map(one => one.left);
     from.lead(out => writeCommand(out, { kind: 'departed', queue: QUEUE, topologyIndex: 5 }));

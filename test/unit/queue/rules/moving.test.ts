@@ -12,6 +12,7 @@ import { NEVER } from '../../../../src/queue/commands/shard-time.ts';
 import { moveNumberOf } from '../../../../src/queue/rules/moving.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   adopt,
   count,
@@ -244,6 +245,7 @@ describe('a queue that moves to another shard', () => {
     });
 
     it('does not wait for a node that has ended, and for others no longer than a few seconds', () => {
+      expectToReach('shard.consumers-have-not-followed');
       for (const end of ['fence', 'time'] as const) {
         const { to } = moved(ttl);
         to.run(ALICE, ...follow(1), enqueue('a'));

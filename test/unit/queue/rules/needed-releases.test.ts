@@ -5,6 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { NEEDED_RELEASES_MAX } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   consume,
@@ -109,6 +110,7 @@ it('gives a getter the jobs of its release, and one without a name all', () => {
 });
 
 it('lets all workers have the jobs of a release that an operator forgets, but not later ones', () => {
+  expectToReach('shard.release-forgotten');
   const driver = driverWith({}, job('1', '1.43'), job('2', '1.44'), worker(1, '1.42', 5));
   expect(driver.machine.browser.releasesOf(QUEUE)).toEqual([
     { release: '1.42', workers: 1, waiting: 0 },

@@ -5,6 +5,7 @@ import { type CommandOf, writeCommand } from '../../../../src/queue/commands/com
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   consume,
@@ -72,6 +73,7 @@ describe('a part that takes over messages from another one', () => {
   });
 
   it('recognises what the other part has had, and nothing that another queue of the shard has had', () => {
+    expectToReach('shard.repeats-taken-over');
     const [from, to] = [new ShardDriver(), new ShardDriver()];
     from.run(ALICE, declare(QUEUE, PART), declare(OTHER), marked(1), marked(2, OTHER));
     const repeats = from.machine.parts.repeats(QUEUE);

@@ -7,6 +7,7 @@ import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import type { LimitUse } from '../../../../src/queue/rules/permits.ts';
 import { Wish } from '../../../../src/queue/state/permits.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   BOB,
@@ -68,6 +69,7 @@ it('asks for the next permit at once, also when an entry has made all its delive
 });
 
 it('drops a permit that nobody can use any more', () => {
+  expectToReach('shard.unused-permits-dropped');
   const driver = limited({}, enqueue('a'), consume(1));
   driver.run(ALICE, command({ kind: 'cancel', consumer: consumerId(1) }));
   permit(driver);
@@ -77,6 +79,7 @@ it('drops a permit that nobody can use any more', () => {
 });
 
 it('refuses permits of an earlier term', () => {
+  expectToReach('shard.old-permits-refused');
   const driver = limited({}, enqueue('a'), consume(1));
   expect(
     driver.run(BOB, command({ kind: 'give-permits', term: TERM + 1, to: queueId(0), count: 0 })).hasNewLimiter,

@@ -7,6 +7,7 @@ import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   BOB,
@@ -95,6 +96,7 @@ class Fleet {
 }
 
 it('gives a new release 5 % of the messages, and everything that it can take within ten minutes if it works', () => {
+  expectToReach('shard.release-grows');
   const fleet = new Fleet();
   fleet.start('1.42', 4);
   fleet.minutes(1, 100);
@@ -122,6 +124,7 @@ it('keeps the share over 2,000 messages with a prefetch of 10', () => {
 });
 
 it('stops a release that fails a third of its messages, which the others then do', () => {
+  expectToReach('shard.release-stopped');
   const fleet = new Fleet();
   fleet.start('1.42', 4);
   fleet.start('1.43', 4);

@@ -4,6 +4,7 @@ import { Parameters } from '../../../../src/broker/policies/parameters.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { declareQueueIn, emptyTopology } from '../../../harness/broker/metadata.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   consume,
@@ -20,6 +21,7 @@ const setRate =
     writeCommand(out, { kind: 'set-rate', queue: QUEUE, perSecond });
 
 it('replaces the rate of the settings until it is taken back, within the limit of operators', () => {
+  expectToReach('shard.rate-set');
   const driver = new ShardDriver();
   const limit = () => driver.machine.queueCounts(QUEUE)!.rateLimit;
   driver.run(ALICE, declare(QUEUE, { rate: { perSecond: 0.01, burst: 1 } }), enqueue('a'), enqueue('b'), enqueue('c'));

@@ -3,6 +3,7 @@ import { consumerId, incarnation, type NodeId, queueId } from '../../../../src/l
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
   BOB,
@@ -59,6 +60,7 @@ describe('a queue with a single active consumer', () => {
   });
 
   it('passes over consumers whose clients are suspended, and takes them up again in their order', () => {
+    expectToReach('shard.resting-consumer-passed-over');
     const resting = { deliverThrough: 0, bytesThrough: 0 };
     const driver = alone(consume(1, resting), consume(2, resting));
     expect(statesOf(driver)).toEqual(['1 active', '2 waiting']);

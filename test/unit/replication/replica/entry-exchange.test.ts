@@ -3,6 +3,7 @@ import { type NodeId, nodeId } from '../../../../src/lib/ids.ts';
 import type { Entry } from '../../../../src/raft/messages.ts';
 import { EntryExchange } from '../../../../src/replication/replica/entry-exchange.ts';
 import { RecordType } from '../../../../src/storage/journal/record-codec.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import { A, appending, basing, disk, entry } from '../../../harness/storage/journal-fixture.ts';
 import { recordsOf } from '../../../harness/storage/segment-records.ts';
 import type { SimulatedFiles } from '../../../harness/storage/simulated-files.ts';
@@ -112,6 +113,7 @@ describe('replicas that miss records', () => {
     ['no other node ever had it', undefined],
     ['the leader does not have it any more', THREE],
   ])('have to be filled by a leader when %s', async (_, who) => {
+    expectToReach('exchange.entry-nowhere');
     leader = who;
     const one = await start(ONE, ENTRIES, 5);
     if (who === undefined) await start(TWO, ENTRIES.slice(0, 4));

@@ -5,6 +5,7 @@ import { FrameKind } from '../../../../src/replication/transport/frames.ts';
 import { LinkController } from '../../../../src/replication/transport/link-controller.ts';
 import type { Lane, NodeIdentity, PeerLink } from '../../../../src/replication/transport/transport.ts';
 import { RecordingListener } from '../../../harness/cluster/recording-listener.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
 const TICK_MS = 500;
@@ -142,6 +143,7 @@ describe('links to nodes that a third one hears', () => {
   });
 
   it('end when a frame was lost on the way, and are opened again', () => {
+    expectToReach('links.silent', 'relay.linked', 'relay.gap');
     wires.carries = (from, to) => !cut(from, to);
     wires.run(3_000);
     const [first, other] = [linkOf(a!, 'b')!, linkOf(b!, 'a')!];
@@ -168,6 +170,7 @@ describe('links to nodes that a third one hears', () => {
   });
 
   it('are not opened to a node that no other one hears any more', () => {
+    expectToReach('relay.not-carried');
     wires.carries = (from, to) => from !== 'b' && to !== 'b';
     wires.run(10_000);
     expect([linkOf(a!, 'b'), linkOf(c!, 'b'), linkOf(b!, 'a')]).toEqual([undefined, undefined, undefined]);

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
-import { type GroupId, groupId } from '../../../../src/lib/ids.ts';
+import { type GroupId, groupId, nodeId } from '../../../../src/lib/ids.ts';
 import { EntryKind } from '../../../../src/raft/messages.ts';
 import { isGivenUp, markMissing } from '../../../../src/replication/replica/given-up.ts';
 import { assessReplica, recoverReplica } from '../../../../src/replication/replica/replica-start.ts';
 import type { Journal } from '../../../../src/storage/journal/journal.ts';
 import { segmentFile } from '../../../../src/storage/journal/journal-work.ts';
 import { type RecordHeader, RecordType } from '../../../../src/storage/journal/record-codec.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   C,
   damage,
@@ -26,6 +27,7 @@ import {
   disk,
   drain,
   entry,
+  OPTIONS,
   open,
   recovered,
 } from '../../../harness/storage/journal-fixture.ts';
@@ -290,6 +292,43 @@ describe('damage of the journal', () => {
     if (where === 'in a hole') for (const { position } of lost) wreck(files, 1, position + 40);
     else files.cut(SEALED, from);
     expect(damagedOf(files)).toEqual({ [A]: false, [B]: true, [C]: false });
+  });
+
+  it('is noticed if the end is missing, and concerns only the groups that have written there', () => {
+    expectToReach('recovery.cut');
+    const files = disk();
+    const journal = open(files);
+    journal.append([appending(A, entry(1)), appending(B, entry(1))]);
+    drain(journal, files);
+    const kept = recordsOf(files, SEALED).length;
+    journal.append([appending(B, entry(2))]);
+    drain(journal, files);
+    files.perform(journal.takeLastWork()!);
+    files.cut(SEALED, recordsOf(files, SEALED)[kept]!.position);
+    expect(recovered(files).report.damages).toContainEqual(
+      expect.stringContaining('the end of the journal is missing'),
+    );
+    expect(damagedOf(files)).toEqual({ [A]: false, [B]: true });
+  });
+
+  it('is assumed in a copy of a running node for the groups that other nodes have, too, and is remembered', () => {
+    expectToReach('recovery.outdated');
+    const files = disk();
+    const journal = open(files);
+    const alone = { ...basing(B, 0, 0).base!, membership: { voters: [nodeId(1)], outgoing: [], learners: [] } };
+    journal.append([basing(A, 0, 0), { ...basing(B, 0, 0), base: alone }]);
+    journal.append([appending(A, entry(1)), appending(B, entry(1))]);
+    drain(journal, files);
+    expect(damagedOf(files)).toEqual({ [A]: false, [B]: false });
+    const options = { ...OPTIONS, isOutdated: true };
+    const copy = recovered(files, options);
+    expect(copy.report.damages).toEqual([expect.stringContaining('a copy that was made while the node ran')]);
+    expect(copy.groups).toMatchObject([
+      { group: A, damaged: true },
+      { group: B, damaged: false },
+    ]);
+    drain(copy.journal, files);
+    expect(damagedOf(files)).toEqual({ [A]: true, [B]: false });
   });
 
   it('of one bit is undone wherever only this node has what it hit', () => {
