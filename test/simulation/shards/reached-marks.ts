@@ -11,8 +11,6 @@ const NO_CANARIES = 'its queues give no share to new releases';
  * would depend on luck. `test/unit/reached-elsewhere.test.ts` checks that a unit test reaches each of them.
  */
 export const REACHED_ELSEWHERE: Readonly<Record<string, string>> = {
-  'client.abandoned':
-    'the simulated node puts a new gateway in the place of the old one and asks nothing of that any more',
   'client.delivery-missed': 'its streams lose frames only with the connection, and then the client attaches again',
   'client.unknown-consumer-cancelled': 'only a shard that broke its word forgets a consumer that it has confirmed',
   'leader.delivery-waits-for-network': 'its streams take whatever they are given',
