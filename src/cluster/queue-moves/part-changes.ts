@@ -229,7 +229,9 @@ export class PartChanges {
     const others = parts.filter((_, i) => all[i]!.isPaused !== isPaused);
     for (const part of others) this.#handover.pause(part, isPaused);
     if (others.length > 0) return 'pause';
-    const { length } = nodeSession()!.settings.of(queue);
+    const present = nodeSession();
+    if (present === undefined) return 'unreachable';
+    const { length } = present.settings.of(queue);
     const shareOf = (limit = Number.POSITIVE_INFINITY): number =>
       Math.ceil((limit * queue.partCount!) / queue.partsChange!.wanted);
     const isLong = ({ ready, readyBytes }: PartState): boolean =>
@@ -251,8 +253,8 @@ export class PartChanges {
       hold: async () => {
         if ((await this.#step(queue, { isHeld: true })) !== undefined) return undefined;
         held = this.#recordOf(queue.id) ?? queue;
-        const { step, isHeld } = held.partsChange!;
-        return isHeld ? replacer.all<NodeMarks>(MARKS, { part: held.id, step }) : undefined;
+        const change = held.partsChange;
+        return change?.isHeld ? replacer.all<NodeMarks>(MARKS, { part: held.id, step: change.step }) : undefined;
       },
       handOver: async marks => {
         const { step, wanted } = held.partsChange!;

@@ -48,8 +48,11 @@ export class PartHandover {
   /** Hands over to each part that gets messages from this one. The caller has checked that no publish is under way. */
   async give(part: QueueRecord, queue: QueueRecord): Promise<Obstacle | undefined> {
     const present = this.#deps.nodeSession();
-    const { parts: view, timeMs } = this.#deps.replacer.ledShard(part.id)!.machine;
-    const settings = present!.settings.of(part);
+    const shard = this.#deps.replacer.ledShard(part.id);
+    // While the caller waited, the queue may have been deleted, or this node may have lost the shard or its incarnation.
+    if (present === undefined || shard === undefined) return 'unreachable';
+    const { parts: view, timeMs } = shard.machine;
+    const settings = present.settings.of(part);
     const { left, isApart } = view.of(part.id);
     if (!isApart) {
       void this.introduce(part);
@@ -99,7 +102,9 @@ export class PartHandover {
   async #ask(part: QueueRecord, command: PartCommand, bytes?: number): Promise<Decision | undefined> {
     const present = this.#deps.nodeSession();
     const home = present?.home(part.home);
-    if (home === undefined) return { kind: 'abandoned' };
+    // A part that was deleted in the meantime must not be created again.
+    const isRemoved = this.#deps.replicas.metadata.machine.topology.isRemoved(part.id);
+    if (home === undefined || isRemoved) return { kind: 'abandoned' };
     home.introduce(part.id, present!.settings.of(part));
     return ask(home, { ...command, queue: part.id } as Command, bytes);
   }

@@ -289,3 +289,30 @@ it('a repeated id or mark is known, whichever part it comes to', async () => {
     expect([await clients[0]!.count('q'), await clients[0]!.count('marked')]).toEqual([60, 60]);
   }
 });
+
+it.each(['gets parts', 'moves'])('a queue can be deleted at any moment while it %s', async how => {
+  const cluster = await formed();
+  for (let step = 0; step < 150; step++) {
+    const name = cluster.names[step % 3]!;
+    const client = await cluster.client(name);
+    await client.declare('q');
+    await publish(cluster, client, 0, 1);
+    const { id } = recordOf(cluster);
+    if (how === 'moves') {
+      void cluster.node(name).cluster!.members.queueMoves.relocate(id);
+    } else {
+      await change(cluster, 3, false);
+      await cluster.world.until('publishes are held', () => recordOf(cluster).partsChange!.isHeld);
+    }
+    const ids = partsOf(recordOf(cluster)).map(part => part.id);
+    await cluster.world.run(step * (how === 'moves' ? 2 : 0.01));
+    const deleting = client.session.deleteQueue({ name: 'q', ifEmpty: false, ifUnused: false });
+    expect(await client.answer('it is deleted', deleting)).toMatchObject({ ok: true });
+    const shards = cluster.running().flatMap(node => [...node.cluster!.replicas.shards()]);
+    await cluster.world.until(`no shard has it in step ${step}`, () =>
+      shards.every(({ machine }) => ids.every(part => machine.queueCounts(part) === undefined)),
+    );
+    await client.answer('it ends', client.session.close());
+  }
+  expect(cluster.running()).toHaveLength(3);
+});
