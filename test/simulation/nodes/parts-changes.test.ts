@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { changeParts } from '../../../src/admin/collect/queue-places.ts';
+import { StoredMessages } from '../../../src/admin/messages/stored-messages.ts';
 import { arePartsChanging, partsOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/queue-orders.ts';
 import { groupId } from '../../../src/lib/ids.ts';
@@ -7,6 +8,7 @@ import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
+import { askAt, bodiesIn } from './task-controllers.ts';
 
 const sorted = (bodies: readonly string[]): string[] => bodies.toSorted((a, b) => Number(a) - Number(b));
 const ascending = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`);
@@ -288,6 +290,27 @@ it('a repeated id or mark is known, whichever part it comes to', async () => {
     await repeat();
     expect([await clients[0]!.count('q'), await clients[0]!.count('marked')]).toEqual([60, 60]);
   }
+});
+
+it('a backup is refused if the part whose ids it reads next has ended', async () => {
+  const cluster = await formed();
+  const client = await cluster.client('node-0');
+  const known = { 'x-message-deduplication': { type: 'boolean', value: true }, 'x-cache-ttl': int(600_000) } as const;
+  await client.declare('q', { arguments: table({ ...known, 'x-parts': int(3) }) });
+  for (let i = 0; i < 30; i++) {
+    const headers = table({ 'x-deduplication-header': text(`${i}`) });
+    client.publish('q', `${i}`, '', { headers: () => headers, properties: encodeProperties({ headers }) });
+  }
+  await cluster.world.until('all is confirmed', () => client.unanswered === 0);
+  expect(await bodiesIn(cluster, 'q')).toHaveLength(30);
+  const { clock } = cluster.node('node-0');
+  const [ask] = cluster.names.map(name => askAt(cluster, name));
+  const stored = new StoredMessages({ questions: { ask } as never, gateway: client.gateway, clock });
+  const pages = stored.readIds({ vhost: '/', queue: 'q', exchange: undefined });
+  const nextPage = async () => (await client.answer('a page', pages.next())).value;
+  expect([await nextPage(), await nextPage()]).toMatchObject([{ ok: true }, { ok: true }]);
+  await change(cluster, 2);
+  expect(await nextPage()).toMatchObject({ ok: false, error: { code: 'unavailable' } });
 });
 
 it.each(['gets parts', 'moves'])('a queue can be deleted at any moment while it %s', async how => {
