@@ -15,6 +15,7 @@ export class Faults {
   readonly #kinds: (() => void)[];
   readonly counts = new Map<string, number>();
   #drawn = 0;
+  #hasEnded = false;
 
   constructor(cluster: ShellCluster, slots: Slots, random: Random) {
     this.#cluster = cluster;
@@ -74,6 +75,7 @@ export class Faults {
   /** Nothing is wrong any more, but for a node that stays dead if it is given. */
   end(chosen: string | undefined): void {
     const { world, names } = this.#cluster;
+    this.#hasEnded = true;
     const dead = this.#cluster.isRedundant ? chosen : undefined;
     if (dead !== undefined && !this.#cluster.node(dead).life.isOver) this.#kill(dead);
     for (const name of names) {
@@ -236,7 +238,7 @@ export class Faults {
     this.#cluster.world.schedule(this.#random.integer(100, 20_000), () => {
       // Until the node has been filled again, the others are needed.
       if (this.#cluster.running().length < this.#cluster.names.length || !this.#cluster.isRedundant) return;
-      if (this.#cluster.diskOf(name) !== former) return;
+      if (this.#hasEnded || this.#cluster.diskOf(name) !== former) return;
       // The cluster is not calm after an earlier `heal`.
       this.#drawn++;
       this.#kill(name);

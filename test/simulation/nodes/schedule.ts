@@ -42,6 +42,9 @@ export interface ScheduleReport {
 const FAULTS_PER_RUN = 16;
 /** Longer than an incarnation's lease, and than a stream waits until it reports. */
 const QUIET_MS = 16_000;
+/** The time between two checks of what must soon be true. A check looks at all queues. */
+const CHECK_MS = 20;
+const UNTIL_MS_MAX = 60_000;
 
 /** With more than three nodes some have no replica of a shard, and serve its queues all the same. */
 const nodesOf = (seed: number): number => {
@@ -344,10 +347,11 @@ class Run {
 
   /** Until the list of what is missing is empty. */
   async #until(what: string, missing: () => readonly string[]): Promise<void> {
-    try {
-      await this.cluster.world.until(what, () => missing().length === 0 || this.auditor.violations.length > 0, 60_000);
-    } catch {
-      this.auditor.violation(`never happened: ${what}; ${missing().slice(0, 5).join('; ')}`);
+    const { world } = this.cluster;
+    const endMs = world.nowMs + UNTIL_MS_MAX;
+    while (this.auditor.violations.length === 0 && missing().length > 0) {
+      if (world.nowMs > endMs) this.auditor.violation(`never happened: ${what}; ${missing().slice(0, 5).join('; ')}`);
+      await world.run(CHECK_MS);
     }
   }
 

@@ -42,7 +42,8 @@ export class PartChanger {
 
   /** Queues whose parts are still changing. */
   unfinished(): string[] {
-    const { topology } = this.#cluster.leaderOf()!.cluster!.replicas.metadata.machine;
+    const topology = this.#cluster.leaderOf()?.cluster?.replicas.metadata.machine.topology;
+    if (topology === undefined) return ['group 0 has no leader'];
     return topology.changingQueues().map(({ name, partsChange }) => `${name}: ${JSON.stringify(partsChange)}`);
   }
 }
