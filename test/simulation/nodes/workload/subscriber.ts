@@ -108,7 +108,10 @@ export class Subscriber extends Worker {
     };
     const asked = client.session.consume({ queue: this.#slot.name, arguments: new Map(), ...request });
     void this.ask(client, `consume from ${this.#slot.name}`, asked).then(result => {
-      if (this.client === client && this.#state === 'asking') this.#state = result.ok ? 'consuming' : 'idle';
+      if (this.client !== client || this.#state !== 'asking') return;
+      this.#state = result.ok ? 'consuming' : 'idle';
+      // While a queue is deleted, a later partition can deliver although the first one refuses the consumer. The messages return.
+      if (!result.ok && this.#slot.kind === 'churning') this.#unsettled = [];
     });
   }
 
