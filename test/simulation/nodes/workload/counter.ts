@@ -41,8 +41,12 @@ export class Counter extends Worker {
       return counted.ok ? counted.value.messageCount : undefined;
     };
     const before = await count();
-    if (before !== undefined && !numbers.every(number => client.confirmedNumbers.has(number))) {
-      this.auditor.violation(`${name}: a count overtook the confirms of what was published before`);
+    if (before !== undefined) {
+      const unconfirmed = numbers.filter(number => !client.confirmedNumbers.has(number));
+      if (unconfirmed.some(number => !client.rejectedNumbers.has(number)))
+        this.auditor.violation(`${name}: a count overtook the confirms of what was published before`);
+      else if (unconfirmed.length > 0)
+        this.auditor.violation(`${name} is healthy and rejected ${unconfirmed.length} of ${numbers.length} messages`);
     }
     if (before !== undefined && before !== numbers.length) {
       this.auditor.violation(`${name} has ${numbers.length} messages and counts ${before}`);
