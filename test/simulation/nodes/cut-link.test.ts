@@ -135,3 +135,31 @@ describe('a cluster with one link cut, of which no socket tells', () => {
     expect(leading(group)).toBe(friend);
   });
 });
+
+it('the first publish of a node to a shard is refused if the shard forgets another queue before it arrives, and the next is stored (R3)', async () => {
+  const cluster = await ShellCluster.formed();
+  const { world, network } = cluster;
+  await world.run(20_000);
+  const first = cluster.leaderOf()!.name;
+  const [leader, far] = cluster.names.filter(name => name !== first) as [string, string];
+  const near = await cluster.client(leader);
+  await near.declare('q');
+  await near.declare('other');
+  expect(cluster.homeOf('other')).toBe(cluster.homeOf('q'));
+  expect(cluster.leaderOf(cluster.homeOf('q'))!.name).toBe(leader);
+  const publisher = await cluster.client(far);
+  network.cut(far, leader, 60_000);
+  publisher.publish('q', 'x');
+  await near.answer('delete', near.session.deleteQueue({ name: 'other', ifUnused: false, ifEmpty: false }));
+  await world.run(200);
+  // The shard learns that its only client session has seen the deletion.
+  await near.declare('later');
+  near.publish('later', 'y');
+  await world.run(200);
+  network.heal(far, leader);
+  await world.until('it is answered', () => publisher.unanswered === 0);
+  expect([publisher.rejectedNumbers.size, await publisher.count('q')]).toEqual([1, 0]);
+  publisher.publish('q', 'x');
+  await world.until('it is confirmed', () => publisher.confirmedNumbers.size === 1);
+  expect(await publisher.count('q')).toBe(1);
+});
