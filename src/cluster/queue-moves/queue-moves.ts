@@ -39,7 +39,7 @@ import { PATIENCE_MS, type Replacer } from './replacement.ts';
  *
  * The pause is some milliseconds. A queue that shares a held publish with this one, for example through a fanout
  * exchange, waits as well, because later publishes must not overtake it. If the queue cannot leave, the nodes send
- * their publishes, and the next pause is at least twenty times as far away as this one was long.
+ * their publishes, and the next pause is twenty times as far away as this one was long, up to 40 seconds.
  */
 
 /**

@@ -13,6 +13,8 @@ const CHECK_MS = 5;
 export const PATIENCE_MS = 5_000;
 /** After a failed attempt, publishes to the queue are not held again for this many times as long as they were held. */
 const BACKOFF_FACTOR = 20;
+/** The maximum of that time. An attempt lasts longer than two seconds if it waits for a node that has failed, which says nothing about the next one. */
+const BACKOFF_MS_MAX = 40_000;
 /** The maximum number of queues that back off. A policy can change the parts of all queues at once. Beyond it, the oldest are tried again too early. */
 const BACKING_OFF_MAX = 100_000;
 
@@ -59,7 +61,7 @@ export class Replacer {
     const obstacle = marks ? await this.insist(handOver, one => one === 'publishes', to.arriveMs) : 'unreachable';
     if (obstacle === undefined) return undefined;
     await to.release();
-    this.backOff(to.queue, (clock.monotonicMs() - sinceMs) * BACKOFF_FACTOR);
+    this.backOff(to.queue, Math.min((clock.monotonicMs() - sinceMs) * BACKOFF_FACTOR, BACKOFF_MS_MAX));
     return obstacle;
   }
 

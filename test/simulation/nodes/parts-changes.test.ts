@@ -128,6 +128,27 @@ it('a change that is asked for while parts leave is not lost', async () => {
   }
 });
 
+it('a change that has waited for silent nodes is tried again within 40 seconds', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 5 });
+  const leader = cluster.leaderOf()!;
+  const client = await cluster.client(leader.name);
+  await client.declare('q');
+  void leader.cluster!.members.partChanges.change(recordOf(cluster), 3);
+  await cluster.world.until('publishes are held', () => recordOf(cluster).partsChange?.isHeld === true);
+  // The hold waits for the routing lease of the first node, and the release for that of the second.
+  for (const name of cluster.names.filter(name => name !== leader.name).slice(0, 2)) {
+    cluster.isolate(name, 1_500);
+    await cluster.world.run(1_500);
+  }
+  await cluster.world.run(2_000);
+  cluster.healAll();
+  await cluster.world.run(30_000);
+  // Another leader would not know of the attempt.
+  expect(cluster.leaderOf()).toBe(leader);
+  expect(recordOf(cluster)).toMatchObject({ partCount: 1, partsChange: { isHeld: false } });
+  await cluster.world.until('there are three parts', () => recordOf(cluster).partCount === 3, 11_000);
+});
+
 it('a client subscribes while parts come and leave', async () => {
   const cluster = await formed();
   const client = await cluster.client('node-2');
