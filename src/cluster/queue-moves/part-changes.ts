@@ -12,7 +12,7 @@ import {
   shardOf,
 } from '../../broker/records/topology-records.ts';
 import { shardsAfter } from '../../broker/topology/queue-parts.ts';
-import type { Clock } from '../../lib/clock.ts';
+import { type Clock, pause } from '../../lib/clock.ts';
 import { type GroupId, incarnation, type QueueId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { VERSIONS } from '../../lib/versions.ts';
@@ -244,7 +244,7 @@ export class PartChanges {
 
   /** The parts take over messages from each other while all nodes hold their publishes. */
   #deal(queue: QueueRecord): Replacement<NodeMarks> {
-    const { replacer, calls } = this.#deps;
+    const { replacer, calls, clock } = this.#deps;
     const given = new Set<QueueId>();
     let held = queue;
     return {
@@ -265,7 +265,9 @@ export class PartChanges {
             if (given.has(part.id)) return undefined;
             const senders = marks.map(mark => ({ ...mark, through: mark.through[parts.indexOf(part)]! }));
             const handOver = { part: part.id, shard: shardOf(part), step, senders };
-            const answer = await calls.leader<{ obstacle?: Obstacle }>(part.home, HAND_OVER, handOver);
+            const call = calls.leader<{ obstacle?: Obstacle }>(part.home, HAND_OVER, handOver);
+            // A call to this node itself has no timeout, and would wait for a new part that has lost its majority.
+            const answer = await Promise.race([call, pause(clock, HOLD_MS).then(() => undefined)]);
             if (answer !== undefined && answer.obstacle === undefined) given.add(part.id);
             return answer === undefined ? 'unreachable' : answer.obstacle;
           }),

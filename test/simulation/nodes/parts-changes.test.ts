@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { changeParts } from '../../../src/admin/collect/queue-places.ts';
 import { StoredMessages } from '../../../src/admin/messages/stored-messages.ts';
-import { arePartsChanging, partsOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
+import { arePartsChanging, partsOf, type QueueRecord, shardOf } from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/queue-orders.ts';
 import { groupId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -147,6 +147,35 @@ it('a change that has waited for silent nodes is tried again within 40 seconds',
   expect(cluster.leaderOf()).toBe(leader);
   expect(recordOf(cluster)).toMatchObject({ partCount: 1, partsChange: { isHeld: false } });
   await cluster.world.until('there are three parts', () => recordOf(cluster).partCount === 3, 11_000);
+});
+
+it('publishes go on if a new part loses its majority while the leader of group 0 hands over to it', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 5 });
+  await cluster.world.run(3_000);
+  const leader = cluster.leaderOf()!;
+  const client = await cluster.client(leader.name);
+  await client.declare('q');
+  expect(cluster.leaderOf(cluster.homeOf('q'))).toBe(leader);
+  void leader.cluster!.members.partChanges.change(recordOf(cluster), 5);
+  await cluster.world.until('publishes are held', () => recordOf(cluster).partsChange?.isHeld === true);
+  const { shards, members } = leader.cluster!.replicas.metadata.machine;
+  const nodesOf = (part: QueueRecord): string[] =>
+    shards
+      .list()
+      .find(({ group }) => group === shardOf(part))!
+      .replicas.map(id => members.get(id)!.name);
+  const spare = cluster.names.filter(name => !nodesOf(recordOf(cluster)).includes(name));
+  const target = partsOf(recordOf(cluster)).find(part => spare.every(name => nodesOf(part).includes(name)))!;
+  const { sendBuffer } = client.gateway.client(target.home)!;
+  const before = sendBuffer.lastSequence;
+  await cluster.world.until('the hand-over has begun', () => sendBuffer.lastSequence > before);
+  for (const name of spare) cluster.isolate(name, 1_500);
+  await publish(cluster, client, 0, 10);
+  expect(recordOf(cluster).partCount).toBe(1);
+  cluster.healAll();
+  await cluster.world.until('there are five parts', () => recordOf(cluster).partCount === 5);
+  await publish(cluster, client, 10, 10);
+  expect(await client.count('q')).toBe(20);
 });
 
 it('a client subscribes while parts come and leave', async () => {
