@@ -417,8 +417,9 @@ export class Auditor extends Checker {
     const key = keyOf(consumer, number);
     const delivery = this.#deliveries.get(key)!;
     delivery.end = 'returned';
-    this.rests.returned(message, consumer);
-    this.#fates.get(fateKey(message.queue, delivery.id))!.how = 'ready';
+    const fate = this.#fates.get(fateKey(message.queue, delivery.id))!;
+    fate.how = 'ready';
+    this.rests.returned(message, consumer, this.model(fate.group)!);
     if (!this.#isFenced(consumer)) this.#object({ message, id: delivery.id, how: 'returned', delivery: key });
   }
 
@@ -446,7 +447,7 @@ export class Auditor extends Checker {
     fate.how = how;
     fate.endedBy = key;
     if (how === 'settled' && delivery !== undefined) {
-      this.rests.succeeded(message, delivery.consumer, this.model(fate.group)!.timeMs);
+      this.rests.succeeded(message, delivery.consumer, this.model(fate.group)!);
     }
     if (how === 'purged') this.cluster.statistics.purged++;
     if (how === 'expired') this.cluster.statistics.expired++;

@@ -1,8 +1,8 @@
 import type { QueueId } from '../../../src/lib/ids.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
-import { isOnTrial } from './model/model-circuits.ts';
+import { isExempt, isOnTrial } from './model/model-circuits.ts';
 import { available } from './model/model-message-groups.ts';
-import { isPseudo, type ModelConsumer, type ModelMessage, type ModelQueue } from './model/model-state.ts';
+import type { ModelConsumer, ModelMessage, ModelQueue } from './model/model-state.ts';
 import { canTake } from './model/model-turns.ts';
 import type { ShardModel } from './model/shard-model.ts';
 
@@ -38,16 +38,16 @@ export class CircuitAuditor {
     if (found !== undefined) found.waitsSinceMs = undefined;
   }
 
-  returned(message: ModelMessage, consumer: ModelConsumer): void {
+  returned(message: ModelMessage, consumer: ModelConsumer, { version }: ShardModel): void {
     const failures = message.attempts - message.pardons;
     const isFirst = failures > 0 && (this.#failures.get(message) ?? 0) === 0;
     this.#failures.set(message, failures);
-    if (isFirst && !isPseudo(consumer)) this.#queues.get(message.queue)?.failed.add(message);
+    if (isFirst && !isExempt(consumer, version)) this.#queues.get(message.queue)?.failed.add(message);
   }
 
-  succeeded(message: ModelMessage, consumer: ModelConsumer, timeMs: number): void {
+  succeeded(message: ModelMessage, consumer: ModelConsumer, { timeMs, version }: ShardModel): void {
     const queue = this.#queues.get(message.queue);
-    if (queue === undefined || isPseudo(consumer)) return;
+    if (queue === undefined || isExempt(consumer, version)) return;
     queue.successMs = timeMs;
     queue.failed.clear();
   }

@@ -1,7 +1,7 @@
 import type { Random } from '../../../../src/lib/random.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
-import { isPseudo } from '../model/model-state.ts';
+import { isExempt } from '../model/model-circuits.ts';
 import type { OutageSwarm } from '../swarm.ts';
 import type { Gone, WorkloadPart } from './part.ts';
 import type { Workload } from './workload.ts';
@@ -52,12 +52,12 @@ export class Outages implements WorkloadPart {
   /** A queue gives up a message that has failed too often. */
   objection({ message, delivery }: Gone): string | undefined {
     const { auditor } = this.#workload;
-    const config = auditor.model(this.#workload.homeOf(message.queue))!.queues.get(message.queue)?.config;
+    const { queues, version } = auditor.model(this.#workload.homeOf(message.queue))!;
+    const config = queues.get(message.queue)?.config;
     if (delivery === undefined || config?.deliveryLimit === undefined) return 'its queue has no delivery limit';
     const failures = message.attempts - message.pardons;
     if (failures < config.deliveryLimit) return `it had failed ${failures} times before`;
-    const isGot = isPseudo(auditor.delivery(delivery)!.consumer);
-    return isGot ? undefined : auditor.rests.objection(message);
+    return isExempt(auditor.delivery(delivery)!.consumer, version) ? undefined : auditor.rests.objection(message);
   }
 
   /** How a consumer of such a queue fails its messages; undefined: it does not. */
