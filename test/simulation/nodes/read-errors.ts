@@ -18,7 +18,8 @@ const SEGMENT_BYTES = 24 * 1024;
 const RESTART_MS = 500;
 /** Longer than a node waits before it gives up an unreadable record. */
 const STOPPED_MS = 60_000;
-const REPAIR_MS_MAX = 120_000;
+/** A node gives up one group after the other, each after half a minute. Five nodes have six groups. */
+const REPAIR_MS_MAX = 240_000;
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} };
 
 export interface ReadErrorReport {
