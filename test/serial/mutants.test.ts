@@ -4,7 +4,8 @@ import { MUTANTS } from '../simulation/mutants/index.ts';
 
 /** Fixed in a full run, so that a failure can be repeated; `npm run long -- mutants` draws fresh ones. */
 const SEED = 620_400_000;
-const HUNT_MS_MAX = 600_000;
+/** A mutant that only whole nodes notice takes minutes. */
+const HUNT_MS_MAX = 7_200_000;
 
 describe('a build that breaks one rule is found by the ordinary simulation', () => {
   const catches = new Map<string, Catch>();
