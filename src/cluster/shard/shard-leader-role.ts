@@ -238,7 +238,8 @@ export class ShardLeaderRole implements ShardLeaderPort {
     link.attached(request.incarnation, request.attach, lastSequence, unknown);
     for (const list of held) for (let i = 0; i < list.length; i++) pipeline.deliver(list, i, true);
     for (const view of machine.consumersOf(node, request.incarnation)) {
-      if (view.state === 'queue-deleted') {
+      // The node may have missed the notice that the queue was deleted, or that the history ended (R25).
+      if (view.state === 'queue-deleted' || view.state === 'dismissed') {
         reached('leader.deletion-told-again');
         pipeline.consumerCancelled(view.consumer);
       }

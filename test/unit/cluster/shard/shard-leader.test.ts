@@ -1,10 +1,11 @@
 import { expect, it } from 'vitest';
-import { incarnation, type QueueId, queueId } from '../../../../src/lib/ids.ts';
+import { type ConsumerId, consumerId, incarnation, type QueueId, queueId } from '../../../../src/lib/ids.ts';
 import { NEWEST_VERSION } from '../../../../src/lib/versions.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
+import { historyId } from '../../../../src/queue/commands/histories.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
-import { ALICE, declare, ShardDriver, type Write } from '../../../harness/queue/shard-driver.ts';
+import { ALICE, consume, declare, ShardDriver, type Write } from '../../../harness/queue/shard-driver.ts';
 
 const QUEUE = queueId(7);
 const silent = {
@@ -84,6 +85,28 @@ it('asks for a hundred names at a time when thousands of queues go at once', asy
   }
   expect(shard.machine.pendingNameRemovals()).toEqual([]);
   expect(new Set(asked).size).toBe(250);
+});
+
+it('cancels the reader of a history that ended while its node was not attached', () => {
+  const shard = new LeadingShard();
+  const sender = new ShardDriver();
+  const cancelled: ConsumerId[] = [];
+  const link = { ...silent, consumerCancelled: (consumer: ConsumerId) => cancelled.push(consumer) };
+  const attach = { node: ALICE, incarnation: incarnation(1), attach: 1, answeredThrough: 0, consumers: [] };
+  shard.leader.attach(attach, link);
+  const reader = consume(1, { queue: historyId(QUEUE), offset: { from: 'first' } });
+  shard.leader.batch(
+    ALICE,
+    sender.batch(ALICE, [declare(QUEUE, { history: {} }), reader, consume(2, { queue: QUEUE })]),
+  );
+  shard.commitAll();
+  shard.leader.batch(ALICE, sender.batch(ALICE, [declare(QUEUE, { revision: 1 })]));
+  shard.leader.detach(ALICE);
+  shard.commitAll();
+  expect(cancelled).toEqual([]);
+  const consumers = [1, 2].map(id => ({ consumer: consumerId(id), last: 0 }));
+  shard.leader.attach({ ...attach, attach: 2, consumers }, link);
+  expect(cancelled).toEqual([1]);
 });
 
 it('serves those who attached before it was ready once it is', () => {
