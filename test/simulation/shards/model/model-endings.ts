@@ -75,10 +75,10 @@ export class ModelEndings {
     this.#queues.listener.departed(queue.ready.shift()!, 'expired', undefined, undefined);
   }
 
-  /** Histories drop what came with this entry or before. */
+  /** Histories drop what came with this entry or before. The results of messages stay. */
   cutHistories(through: number): void {
     for (const queue of this.#queues.all.values()) {
-      if (!isHistory(queue.id)) continue;
+      if (!isHistory(queue.id) || !isStream(queue)) continue;
       const over = queue.ready.filter(({ pieces }) => pieces[0]!.entry <= through);
       for (const _ of over) this.#expireFirst(queue);
     }
