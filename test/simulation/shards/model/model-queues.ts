@@ -186,8 +186,10 @@ export class ModelQueues {
     queue.totals[isPseudo(consumer) ? 'got' : 'delivered']++;
     if (isStream(queue)) consumer.cursor = message.place + 1;
     else {
-      consumer.isAlone = queue.suspects.includes(message);
-      if (consumer.isAlone) queue.suspects.splice(queue.suspects.indexOf(message), 1);
+      const isSuspect = queue.suspects.includes(message);
+      // A getter that takes a chosen message beside its suspect still has the suspect.
+      consumer.isAlone ||= isSuspect;
+      if (isSuspect) queue.suspects.splice(queue.suspects.indexOf(message), 1);
       else queue.ready.splice(queue.ready.indexOf(message), 1);
       this.counters.ready--;
       this.counters.checkedOut++;
