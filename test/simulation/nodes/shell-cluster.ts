@@ -380,6 +380,14 @@ export class ShellClient implements SessionListener {
     return client;
   }
 
+  /** Whether an operator has removed the client's node, which may not know that yet. */
+  get isOfRemovedNode(): boolean {
+    const { node } = this.gateway.self;
+    const isRemovedAt = ({ cluster }: ShellNode): boolean =>
+      cluster?.replicas.metadata.machine.members.get(node)?.standing === 'removed';
+    return this.#cluster.running().some(isRemovedAt);
+  }
+
   // ---- Calls ----
 
   async declareExchange(name: string, type: string, exchangeArguments: FieldTable = EMPTY_TABLE) {
