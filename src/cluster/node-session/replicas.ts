@@ -7,7 +7,6 @@ import { emptyReplica, isGivenUp, isInUse, markMissing } from '../../replication
 import type { GroupDriver } from '../../replication/replica/group-driver.ts';
 import type { GroupHost } from '../../replication/replica/group-host.ts';
 import { type CleaningOptions, JournalCleaner } from '../../replication/replica/journal-cleaner.ts';
-import { lacksBodies } from '../../replication/replica/missing-bodies.ts';
 import { RefillPace } from '../../replication/replica/refill-pace.ts';
 import {
   Replica,
@@ -37,6 +36,7 @@ import { addLiveBodies, ReplicatedShard, type ReplicatedShardDependencies } from
 import type { ShardLeaderRoleDependencies } from '../shard/shard-leader-role.ts';
 import { StateComparison } from '../shard/state-comparison.ts';
 import { decodeCut, encodeCut, HistoryRoom, type HistoryRoomOptions } from './history-room.ts';
+import { lacksMessages } from './missing-messages.ts';
 
 export interface ReplicasOptions {
   readonly self: NodeId;
@@ -305,8 +305,7 @@ export class Replicas {
     const { store, host } = this.#deps;
     const loaded = start.from === 'checkpoint' ? start.loaded : undefined;
     const machine = loaded ? ShardMachine.restore(loaded.pages, loaded.at) : new ShardMachine();
-    const live = machine.liveReferences(0, machine.applied);
-    if (loaded && !this.#isOnlyReplica(group) && (await lacksBodies(group, live, store, this.#deps.nextTurn))) {
+    if (loaded && !this.#isOnlyReplica(group) && (await lacksMessages(group, machine, this.#deps))) {
       await this.#openShard(group, await waitForLeader(group, 'messages are missing in its journal', this.#deps));
       return;
     }

@@ -153,3 +153,37 @@ describe('a cluster of one node whose operator accepts the loss of damaged messa
     await world.until('it is confirmed', () => reader.unanswered === 0);
   });
 });
+
+it('a replica is intact after a restart although its snapshot had no bodies of messages that were gone already', async () => {
+  const cluster = await ShellCluster.formed({ change: withShortLogs });
+  const { world } = cluster;
+  const client = await cluster.client('node-0');
+  await client.declare('q');
+  client.onDelivery = received => client.settle(received);
+  await client.consume('q', 1);
+  const name = cluster.names.findLast(one => one !== 'node-0' && one !== cluster.leaderOf()!.name)!;
+  const publish = (): void => {
+    if (client.connection.mayPublish) client.publish('q', '.'.repeat(300));
+    world.schedule(2, publish);
+  };
+  publish();
+  cluster.diskOf(name).segmentBytesMax = 24 * 1024;
+  const count = (text: string): number => cluster.log.filter(line => line.includes(text)).length;
+  for (let round = 1; round <= 5; round++) {
+    cluster.kill(name, 'process');
+    await world.run(3_000);
+    cluster.start(name);
+    const before = count('installed a snapshot');
+    await world.until('it has a snapshot', () => count('installed a snapshot') > before);
+    await world.run(40 * round);
+    cluster.kill(name, 'process');
+    cluster.start(name);
+    await cluster.allReady();
+  }
+  expect(cluster.log.filter(line => line.includes('damaged'))).toEqual([]);
+});
+
+function withShortLogs(options: ClusterOptions): ClusterOptions {
+  const checkpoints = { ...options.replica.checkpoints, entries: 300, trailingEntries: 50, trailingBytesMax: 20_000 };
+  return { ...options, replica: { ...options.replica, checkpoints } };
+}
