@@ -107,7 +107,7 @@ export class ShardReader {
     return this.#liveSession(node, incarnation)?.outcomesAfter(sequence) ?? [];
   }
 
-  /** Ascending by consumer id. Nodes must still be told about consumers with the state `queue-deleted`. */
+  /** Ascending by consumer id. Nodes must still be told about consumers with the state `queue-deleted` or `dismissed`. */
   consumersOf(node: NodeId, incarnation: Incarnation): ConsumerView[] {
     const session = this.#liveSession(node, incarnation);
     return session ? consumersOf(session) : [];
