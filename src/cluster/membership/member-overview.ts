@@ -160,6 +160,8 @@ export function memberRow(
 ): MemberRow {
   const held = shards.filter(({ group, replicas }) => {
     const report = reports.get(group);
+    // Only a leader knows that a change of members has ended. Until then, the shard may need the vote of a node that leaves.
+    if (report === undefined && standing !== 'staying') return true;
     return replicas.includes(id) || report?.voters.includes(id) || report?.others?.includes(id);
   });
   const groups = [METADATA_GROUP, ...held.map(({ group }) => group)];

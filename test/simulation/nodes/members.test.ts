@@ -67,3 +67,23 @@ describe('a node that joins', () => {
     await cluster.world.until('everything has come', () => reader.received.length === queues.length);
   });
 });
+
+it('a node that leaves is not reported as empty while a shard has no leader, which may still need its vote', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 5 });
+  const { world } = cluster;
+  const { members, replicas } = cluster.node('node-4').cluster!;
+  const held = async () =>
+    (await world.answer('the list', members.overview.list())).find(({ name }) => name === 'node-4')!.shards;
+  expect(await world.answer('it leaves', members.change('node-4', 'leaving'))).toMatchObject({ ok: true });
+  for (let seconds = 0; seconds < 60 && (await held()) > 0; seconds++) await world.run(1_000);
+  expect(await held()).toBe(0);
+  const [shard] = replicas.metadata.machine.shards.list();
+  const stopped = cluster.names.filter(name => shard!.replicas.includes(cluster.idOf(name))).slice(0, 2);
+  for (const name of stopped) cluster.kill(name);
+  await world.run(3_000);
+  expect(await held()).toBeGreaterThan(0);
+  for (const name of stopped) cluster.start(name);
+  await cluster.allReady();
+  await world.run(3_000);
+  expect(await held()).toBe(0);
+});
