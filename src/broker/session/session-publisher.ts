@@ -48,6 +48,9 @@ type Ended = ((end: PublishEnd) => void) | undefined;
 
 const NO_ROUTE: Route = [];
 const NO_NAME = new Uint8Array(0);
+/** A durable queue has no home only when the incarnation has ended. An unroutable message would be confirmed. */
+const ENDED: BrokerError = { code: 'unavailable', text: 'this node has no place in the cluster' };
+const isDurable = ({ home }: Route[number]): boolean => home.kind === 'shard';
 
 /** The consumer that holds a message, and the number of the delivery. */
 export interface Holder {
@@ -112,7 +115,7 @@ export class SessionPublisher implements PublishOrigin {
 
     this.lastRoute = route;
     this.#count(publish, route.length);
-    if (plan === undefined || plan.targets.length === 0) return 'unroutable';
+    if (plan === undefined || plan.targets.length === 0) return route.some(isDurable) ? ENDED : 'unroutable';
     this.#handOver(publish, this.#fields.of(publish, asked, plan, version), asked, plan, ended);
     return 'routed';
   }

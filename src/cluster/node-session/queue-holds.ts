@@ -120,7 +120,9 @@ export class QueueHolds {
     const route = held.flatMap(queue => topology.queueById(queue) ?? []);
     const targets = new PartTargets(route, gateway).of(message, number);
     const { notBeforeEachMs: times } = message;
-    if (targets.length === 0) origin?.published(number, number, { kind: 'no-such-queue' });
+    // Queues that exist have no home only when the incarnation has ended. A message for deleted queues is confirmed.
+    if (targets.length === 0)
+      origin?.published(number, number, { kind: route.length > 0 ? 'abandoned' : 'no-such-queue' });
     const split = oneResult(origin, targets.length);
     for (const { home, queues, configs } of targets) {
       for (let i = 0; i < queues.length; i++) home.introduce(queues[i]!, configs[i]!);

@@ -3,6 +3,7 @@ import { shardOf } from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/queue-orders.ts';
 import type { FieldTable } from '../../../src/message/field-table.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { plainPublish } from '../../harness/broker/plain-publish.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 
 const recordOf = (cluster: ShellCluster, name = 'q') =>
@@ -232,3 +233,19 @@ it.each([{ mayRoute: true }, { mayRoute: false }])(
     await world.until('the queue has one part', () => recordOf(cluster).previous === undefined);
   },
 );
+
+it('a publish is not confirmed if its node loses its lease while it is held for a move, or before it is sent', async () => {
+  const [cluster, publisher] = await started();
+  await publisher.declare('other');
+  await publish(cluster, publisher, 0, 1);
+  publisher.gateway.holds.hold(recordOf(cluster), 3_000);
+  const number = publisher.publish('q', 'held');
+  let late: unknown;
+  publisher.onDecided = () => {
+    late ??= publisher.session.publish(plainPublish('other', 'late', { sequence: number + 1 }));
+  };
+  cluster.isolate('node-0', 1_000);
+  await cluster.world.until('the lease is lost', () => publisher.gateway.isEnded);
+  expect.soft([publisher.confirmedNumbers.size, [...publisher.rejectedNumbers]]).toEqual([1, [number]]);
+  expect(late).toMatchObject({ code: 'unavailable' });
+});
