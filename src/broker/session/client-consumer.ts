@@ -186,7 +186,12 @@ export class ClientConsumer implements ListedConsumer, PartListener {
 
   /** Called when the queue has moved to another shard (R33), or when its parts have changed (R34). */
   follow(): void {
-    if (!this.#isTaking || !this.#arrange()) return;
+    if (!this.#isTaking) return;
+    if (!this.#arrange()) {
+      // The consumer may be only in a shard that the queue has left, and that shard does not report the deletion.
+      this.#lose();
+      return;
+    }
     // An exclusive consumer needs the whole queue in one shard.
     if (this.request.exclusive && this.#parts.some(({ hasShare }) => hasShare)) this.lost(this.#parts[0]!);
     else for (const part of this.#parts) if (part.isNew) void this.#join(part);
@@ -380,8 +385,7 @@ export class ClientConsumer implements ListedConsumer, PartListener {
   /** The queue ends with its first part. Another one may just have left it, which this node hears later. */
   lost(part: PartConsumer): void {
     if (part.queue.id === this.#queue.id) {
-      void this.close();
-      this.#listener.lost(this);
+      this.#lose();
       return;
     }
     void this.#end(part);
@@ -391,6 +395,12 @@ export class ClientConsumer implements ListedConsumer, PartListener {
     this.#closeWindows(this.#parts);
     this.#share();
     void this.#deps.queues.changed().then(() => this.follow());
+  }
+
+  /** Ends the consumer, and notifies the client. */
+  #lose(): void {
+    void this.close();
+    this.#listener.lost(this);
   }
 
   /** Returns all unsettled messages to the queue. Resolves when this is done. */

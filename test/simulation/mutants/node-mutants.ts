@@ -229,8 +229,8 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     name: 'consumers-stay-behind',
     breaks: 'consumers of a queue that has moved wait in its old shard (R33)',
     file: 'src/broker/session/client-consumer.ts',
-    find: 'if (!this.#isTaking || !this.#arrange()) return;',
-    replace: 'if (this.handle !== undefined) return;',
+    find: 'if (!this.#isTaking) return;\n    if (!this.#arrange()) {',
+    replace: 'if (this.handle !== undefined) return;\n    if (!this.#arrange()) {',
     runsMax: 12,
   },
   {

@@ -94,9 +94,12 @@ it('a client may acknowledge messages of a part that has ended before the others
   const queue = gateway.topology.queue('/', 'q')!;
   const [part] = queue.siblings!;
   gateway.topology.removeQueue(queue.id);
+  // The consumer would end when it looks at its queue again.
+  gateway.changed = () => new Promise(() => {});
   const ended = { queue: part!.id, ifUnused: false, ifEmpty: false };
   gateway.home(part!.home)!.request(out => writeCommand(out, { kind: 'delete-queue', ...ended }), undefined);
   await gateway.settle();
+  expect(client.cancelled).toEqual([]);
   client.session.settle(1, 1, 48, 'settle');
   await gateway.settle();
   const unacked = [queue, queue.siblings![1]!].map(({ id }) => gateway.machine('shard').queueCounts(id)!.unacked);
@@ -160,6 +163,22 @@ it('a consumer that is cancelled before its queue has moved gets nothing', async
   await client.consume('q', 1);
   await client.flush();
   expect([client.taken, await countOf('q')]).toEqual([[], '1/0']);
+});
+
+it('a consumer is cancelled if its queue is deleted while a shard that will not report this accepts it', async () => {
+  const client = await Client.connect();
+  await client.declare('q');
+  const queue = gateway.topology.queue('/', 'q')!;
+  const home = gateway.home(queue.home)!;
+  const consume = home.consume.bind(home);
+  // The shard still has its part, like one that the queue has left with messages.
+  home.consume = (...request) => {
+    consume(...request);
+    gateway.topology.removeQueue(queue.id);
+  };
+  await client.consume('q', 1);
+  expect(client.cancelled).toEqual([1]);
+  expect(gateway.machine('shard').queueCounts(queue.id)!.consumers).toBe(0);
 });
 
 it('a consumer that has just returned a message that it cannot receive gets those of new parts', async () => {
