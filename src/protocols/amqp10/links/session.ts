@@ -58,6 +58,8 @@ export class AmqpSession implements SessionListener, AttachingSession {
   /** Links by handle. Undefined while a link is being attached, and after this side has ended it until the client answers. */
   readonly #links = new Map<number, AttachedLink | undefined>();
   readonly #consumers = new Map<ConsumerHandle, { readonly handle: number; readonly link: OutgoingLink }>();
+  /** The consumers of links that are being attached. One that is cancelled in the meantime is removed. */
+  readonly #attaching = new Set<ConsumerHandle>();
   #lastConsumer = 0;
   #nextIncomingId: number;
   #incomingWindow: number;
@@ -246,7 +248,9 @@ export class AmqpSession implements SessionListener, AttachingSession {
     }
     this.#links.set(handle, undefined);
     const consumer = ++this.#lastConsumer;
+    this.#attaching.add(consumer);
     const attached = await attachLink(attach, consumer, this);
+    const isCancelled = !this.#attaching.delete(consumer);
     if (this.#hasEnded) return;
     if ('condition' in attached) {
       this.#answer(attach, NULL, NULL);
@@ -258,6 +262,7 @@ export class AmqpSession implements SessionListener, AttachingSession {
     if (kept.outgoing !== undefined) this.#consumers.set(consumer, { handle, link: kept.outgoing });
     this.#answer(attach, source, target, properties);
     open?.();
+    if (isCancelled) this.consumerCancelled(consumer);
   }
 
   #answer(
@@ -364,6 +369,7 @@ export class AmqpSession implements SessionListener, AttachingSession {
   }
 
   consumerCancelled(consumer: ConsumerHandle): void {
+    this.#attaching.delete(consumer);
     const cancelled = this.#consumers.get(consumer);
     if (cancelled === undefined) return;
     const { queue } = cancelled.link;

@@ -278,6 +278,17 @@ describe('a link for consuming', () => {
     expect(await send(flow(0xffff_ffff, 0, 0xffff_ffff))).toEqual(['transfer 0 last', 'transfer 1 last']);
   });
 
+  it('ends if its consumer is cancelled before the broker has answered', async () => {
+    const consume = session.broker.consume.bind(session.broker);
+    session.broker.consume = async request => {
+      const consumed = await consume(request);
+      broker.queues.delete('q');
+      session.consumerCancelled(request.consumer);
+      return consumed;
+    };
+    expect(await send(attach(0, true, [string('/queues/q')]))).toEqual(['attach', 'detach amqp:resource-deleted']);
+  });
+
   it('sends nothing about a link that has ended', async () => {
     await begin(0);
     fill(1);
