@@ -242,7 +242,7 @@ it('a publish is not confirmed if its node loses its lease while it is held for 
   const number = publisher.publish('q', 'held');
   let late: unknown;
   publisher.onDecided = () => {
-    late ??= publisher.session.publish(plainPublish('other', 'late', { sequence: number + 1 }));
+    late ??= publisher.session.publish(plainPublish('other', 'late', { sequence: 3 }));
   };
   cluster.isolate('node-0', 1_000);
   await cluster.world.until('the lease is lost', () => publisher.gateway.isEnded);
