@@ -122,7 +122,6 @@ export class NodeSession implements ClusterGateway {
         return this.client(home);
       },
       wakeClient: deps.wakeClient,
-      isEnded: () => this.#isEnded,
       monotonicMs: deps.monotonicMs,
     });
     this.#copy = new OwnCopy({ ...deps, mayRoute: () => this.mayRoute() });

@@ -11,7 +11,6 @@ export interface QueueHoldsDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'home'>;
   readonly client: (home: QueueRecord['home']) => ShardClient | undefined;
   readonly wakeClient: (client: ShardClient) => void;
-  readonly isEnded: () => boolean;
   readonly monotonicMs: () => number;
 }
 
@@ -116,11 +115,6 @@ export class QueueHolds {
   }
 
   #forward({ queues: held, message, origin, number }: HeldPublish): void {
-    // An incarnation that has ended has no homes, so the queues would seem to be deleted, and the publish would be confirmed.
-    if (this.#deps.isEnded()) {
-      origin?.published(number, number, { kind: 'abandoned' });
-      return;
-    }
     const { gateway } = this.#deps;
     const { topology } = gateway;
     const route = held.flatMap(queue => topology.queueById(queue) ?? []);

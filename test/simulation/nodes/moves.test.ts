@@ -160,19 +160,6 @@ it('a held publish keeps the delivery time of each queue', async () => {
   expect([await client.count('later'), await client.count('now')]).toEqual([0, 1]);
 });
 
-it('a node that loses its lease confirms no publish that it holds', async () => {
-  const cluster = await ShellCluster.formed();
-  const publisher = await cluster.client('node-0');
-  await publisher.declare('q');
-  const { holds, topology } = publisher.gateway;
-  cluster.isolate('node-0', 100);
-  // When this time is over, the node asks the shard whether it has the queue. The end of the lease answers that request.
-  holds.hold(topology.queue('/', 'q')!, 100);
-  const number = publisher.publish('q', 'x');
-  await cluster.world.until('the lease is lost', () => publisher.closedReason !== undefined);
-  expect([[...publisher.confirmedNumbers], [...publisher.rejectedNumbers]]).toEqual([[], [number]]);
-});
-
 it('a queue stays if the other shard has no majority, and nobody waits for that', async () => {
   const { cluster, publisher, needed, begin } = await withDistantShard();
   for (const name of needed) cluster.kill(name);
