@@ -1,12 +1,10 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { createServer } from 'node:net';
-import { NODES_MAX, PORTS, portOf } from '../../../src/cli/server/dev-nodes.ts';
+import { NODES_MAX, PORTS, portOf, TLS_OFFSET_MAX } from '../../../src/cli/server/dev-nodes.ts';
 import { PORT_NAMES } from '../../../src/node/config/client-ports.ts';
 
 const ATTEMPTS_MAX = 1_000;
 const OFFSET_MIN = 100;
-/** Above it, the ports of STOMP with TLS would pass 65,535. */
-const OFFSET_MAX = 3_600;
 
 /**
  * The reservations of this process, by offset. A TCP port is free while its node starts or is down, so a test in another process could
@@ -20,7 +18,7 @@ const reserved = new Map<number, readonly Socket[]>();
  */
 export async function freePortOffset(nodes = 3, distance = 0): Promise<number> {
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
-    const offset = OFFSET_MIN + Math.floor(Math.random() * (OFFSET_MAX - nodes - distance - OFFSET_MIN));
+    const offset = OFFSET_MIN + Math.floor(Math.random() * (TLS_OFFSET_MAX - nodes - distance - OFFSET_MIN));
     if (await reservePorts(offset, nodes, distance)) return offset;
   }
   throw new Error(`found no offset with free ports in ${ATTEMPTS_MAX} attempts; this process holds ${reserved.size}`);
