@@ -64,7 +64,9 @@ export class Administrator extends Worker {
     // A bind that is on its way may come behind it, or before.
     slot.unsettle({ endsQueue: false });
     if (slot.bindings.has(key)) slot.bindings.set(key, false);
+    slot.unbinding.add(request);
     await this.ask(client, `unbind ${slot.name}`, client.session.unbindQueue(request));
+    slot.unbinding.delete(request);
     slot.unsettle({ endsQueue: false });
     if (slot.bindings.has(key)) slot.bindings.set(key, false);
   }

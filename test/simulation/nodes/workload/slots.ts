@@ -32,6 +32,8 @@ export class Slot {
   ending = 0;
   /** Keys of the workload's exchange by which messages come; false: perhaps. */
   readonly bindings = new Map<string, boolean>();
+  /** Unbinds without an answer. Each may follow a bind that began later and was answered first. */
+  readonly unbinding = new Set<{ readonly routingKey: string }>();
   /** When the queue began to leave its shard, as long as it has not arrived in the next one. */
   movesSinceMs: number | undefined;
   /** The node of a volatile queue. */
@@ -126,7 +128,8 @@ export class Slots {
   }
 
   bound(slot: Slot, key: string): void {
-    if (slot.isSure) slot.bindings.set(key, true);
+    const isContested = [...slot.unbinding].some(({ routingKey }) => routingKey === key);
+    if (slot.isSure && !isContested) slot.bindings.set(key, true);
   }
 
   /** These nodes may lose their incarnations; with two of them at once, no node can keep its own. */
