@@ -54,6 +54,8 @@ export interface FollowedGroups {
   readonly groups: () => Iterable<GroupId>;
   /** Returns the last entry of a group that the standby may apply. */
   readonly heldAt: (group: GroupId) => LogIndex;
+  /** False once the standby has agreed to take over with the logs that it has. */
+  readonly takesSnapshots: boolean;
 }
 
 export interface ReplicasDependencies extends Omit<ReplicaDependencies, 'wake' | 'isStandby' | 'refillPace'> {
@@ -179,7 +181,7 @@ export class Replicas {
   }
 
   snapshotReceived(from: NodeId, group: GroupId, chunk: SnapshotChunk): void {
-    this.#replica(group)?.snapshotReceived(from, chunk);
+    if (this.#deps.followed?.takesSnapshots !== false) this.#replica(group)?.snapshotReceived(from, chunk);
   }
 
   stateHashReceived(from: NodeId, group: GroupId, payload: Uint8Array): void {

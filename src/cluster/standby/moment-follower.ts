@@ -35,6 +35,7 @@ export class MomentFollower implements FollowedGroups {
   #kept: Moment[] = [];
   #isSaving = false;
   #isShortOfRoom = false;
+  #takesSnapshots = true;
   /** Called when a moment is kept. */
   #waiting: (() => void)[] = [];
 
@@ -58,6 +59,10 @@ export class MomentFollower implements FollowedGroups {
     return this.#kept[0]?.ends.find(end => end[0] === group)?.[1] ?? 0;
   }
 
+  get takesSnapshots(): boolean {
+    return this.#takesSnapshots;
+  }
+
   state(): StandbyState {
     const last = this.#kept.at(-1);
     if (last?.ends.every(end => this.#canReturnTo(end)) !== true) return { behindMs: this.#behindMs };
@@ -68,6 +73,18 @@ export class MomentFollower implements FollowedGroups {
   hasMomentFrom(index: LogIndex): boolean {
     const ends = this.state().upToMs === undefined ? [] : this.#kept.at(-1)!.ends;
     return ends.some(end => end[0] === METADATA_GROUP && end[1] >= index);
+  }
+
+  /**
+   * Returns whether this node has such a moment and can keep it until it stops. If so, it installs no more snapshots: they would replace
+   * the logs that the moment needs, and a primary that has ended sends no further moment.
+   */
+  pinMomentFrom(index: LogIndex): boolean {
+    const isInstalling = (group: GroupId): boolean =>
+      this.#deps.replicas().driver(group)?.raft.installing !== undefined;
+    if (!this.hasMomentFrom(index) || [...this.groups()].some(isInstalling)) return false;
+    this.#takesSnapshots = false;
+    return true;
   }
 
   tick(): void {

@@ -12,11 +12,11 @@ export interface Offer extends HandOver {
   readonly isWithdrawn: boolean;
 }
 
-/** `yes` and `no` are final for a hand-over, also after a restart. `not-yet`: the standby lacks entries. */
+/** `yes` and `no` are final for a hand-over, also after a restart. `not-yet`: the standby lacks entries, or receives a snapshot. */
 export type OfferAnswer = 'yes' | 'no' | 'not-yet';
 
 export interface SuccessionDependencies {
-  readonly follower: Pick<MomentFollower, 'hasMomentFrom'>;
+  readonly follower: Pick<MomentFollower, 'pinMomentFrom'>;
   readonly store: Pick<NodeStore, 'moments'>;
   readonly clock: Pick<Clock, 'after' | 'wallMs'>;
   readonly listener: { takesOver(): void };
@@ -57,7 +57,7 @@ export class Succession {
       this.#save({ declinedThrough: number });
       return 'no';
     }
-    if (sealedAt === 0 || !follower.hasMomentFrom(sealedAt)) return 'not-yet';
+    if (sealedAt === 0 || !follower.pinMomentFrom(sealedAt)) return 'not-yet';
     this.#save({ takeOver: { clusterId, atMs: Math.floor(clock.wallMs()) } });
     void this.#saved.then(() => clock.after(LAST_ANSWER_MS, () => listener.takesOver()));
     return 'yes';

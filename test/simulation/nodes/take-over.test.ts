@@ -27,6 +27,10 @@ describe('a planned take-over', () => {
     expect(await runTakeOver(seed)).toMatchObject({ violation: undefined });
   });
 
+  it('is finished although a leader offers the standby a snapshot after its yes', async () => {
+    expect(await runTakeOver(852_644_204)).toMatchObject({ violation: undefined });
+  });
+
   it('holds clients without an answer, also after mistyped names and restarts, until it is cancelled', async () => {
     const { cluster, world, client, operator, handOver } = await followed({ change: withFewEntries });
     const first = operator.planned('node-1');
@@ -62,6 +66,26 @@ describe('a planned take-over', () => {
     expect(operator.primary.map(name => cluster.node(name).life.isOver)).toEqual([false, true, true]);
     await world.until('the asked node ends', () => cluster.node('node-0').life.isOver, 10_000);
     await cluster.allReady();
+  });
+
+  it.each([30, 33, 36, 39, 42])('waits for a snapshot that is on its way to the standby (%i ms)', async lateMs => {
+    const { cluster, world, operator, handOver } = await followed({ change: withFewEntries });
+    const first = operator.planned('node-0');
+    const follower = () => cluster.node(SITE).cluster!.standbys.follower!;
+    await world.until('the standby could say yes', () =>
+      follower().hasMomentFrom(handOver()?.sealedAt || Number.POSITIVE_INFINITY),
+    );
+    cluster.kill(SITE, 'process');
+    // The logs grow, and lose their older entries.
+    cluster.kill('node-1');
+    cluster.start('node-1');
+    expect(await world.answer('the command', first)).toMatchObject(refusedWith('has not answered'));
+    const second = operator.planned('node-0');
+    // The command asks at fixed intervals, and one question must arrive during the transfer.
+    await world.run(1_000 + lateMs);
+    cluster.start(SITE);
+    expect(await world.answer('the command', second)).toMatchObject({ ok: true });
+    await world.until('the standby serves', () => cluster.node(SITE).isReady && !cluster.node(SITE).life.isOver);
   });
 
   it('ends a standby that has taken over although that was cancelled, and not the primary', async () => {
