@@ -61,7 +61,7 @@ export class LateEntries {
     this.#postponed.clear();
   }
 
-  /** 0 while nothing is known: entries of an earlier leader count as late. */
+  /** 0 while nothing is known. */
   get #usualMs(): number {
     const shortestMs = Math.min(this.#shortestMs, this.#shortestBeforeMs);
     return shortestMs === Number.POSITIVE_INFINITY ? 0 : shortestMs;

@@ -61,7 +61,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   readonly #time: ShardTime;
   readonly #late = new LateEntries();
   /** Shard time minus monotonic time when the last entry was written. */
-  #aheadMs: number;
+  #aheadMs = 0;
   readonly replica: Replica<ShardEffects>;
   readonly leaderRole: ShardLeaderRole;
   readonly departures: ShardDepartures;
@@ -77,7 +77,6 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     const { group } = options;
     const { machine, store, version, fenced, removeName, after, letters, settings } = deps;
     this.#time = new ShardTime(machine.timeMs, deps.monotonicMs());
-    this.#aheadMs = machine.timeMs - deps.monotonicMs();
     const timeMs = (): number => this.#timeMs();
     this.replica = deps.replicate({
       group,
@@ -177,7 +176,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       journal.releaseLive(this.group, bodiesReleased.entries[i]!, bodiesReleased.bytes[i]!, id.index);
     }
     if (!leading) return;
-    this.#noteLate(effects);
+    this.#noteLate(id, effects);
     this.leaderRole.perform(effects);
     this.departures.applied(effects);
   }
@@ -191,8 +190,10 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   }
 
   /** Reports late messages to the shard before they leave, so that no answer to them comes first. */
-  #noteLate({ paced }: ShardEffects): void {
+  #noteLate({ term }: EntryId, { paced }: ShardEffects): void {
     const { machine, monotonicMs } = this.#deps;
+    // The age of an entry is unknown if another leader wrote it, or if shard time has jumped since.
+    if (term !== this.driver.raft.term || machine.timeMs < this.#time.jumpedToMs) return;
     const reports = this.#late.applied(machine.timeMs, monotonicMs() + this.#aheadMs, paced);
     if (reports.length === 0 || machine.version < VERSIONS.lateDeliveries) return;
     this.#propose(out => {

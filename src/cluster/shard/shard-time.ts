@@ -37,11 +37,17 @@ export class ShardTime {
   #isTold = false;
   /** Whether no call of `now` has compared the clocks since another replica led. */
   #begins = true;
+  #jumpedToMs = 0;
 
   /** `timeMs` is the shard's time in the last applied entry. */
   constructor(timeMs: number, monotonicMs: number) {
     this.#timeMs = timeMs;
     this.#monotonicMs = monotonicMs;
+  }
+
+  /** The time after the last jump that this replica made as the leader. The distance to an earlier time is not a duration. */
+  get jumpedToMs(): number {
+    return this.#jumpedToMs;
   }
 
   /** Called when another replica leads. Its time may be a little behind that of the previous leader. */
@@ -53,6 +59,7 @@ export class ShardTime {
   /** Called when another leader's entry was applied. If this replica leads later, it continues from that time. */
   follow(timeMs: number, monotonicMs: number): void {
     this.#begins = true;
+    this.#jumpedToMs = 0;
     if (timeMs <= this.#saidMs) return;
     // An entry is applied some time after it was written, so the leader's clock has moved on by at least this much.
     const leastMs = this.#timeMs + (monotonicMs - this.#monotonicMs) * (1 - SLOWING);
@@ -88,7 +95,13 @@ export class ShardTime {
   #compare(reachedMs: number, elapsed: number, isFree: boolean): void {
     const behind = reachedMs - this.#timeMs;
     if (behind < -TOLERANCE_MS) this.#timeMs -= Math.min(elapsed * SLOWING, -TOLERANCE_MS - behind);
-    else if (isFree || behind > JUMP_MS) this.#timeMs = Math.max(this.#timeMs, reachedMs - TOLERANCE_MS);
-    else if (this.#begins && !this.#isTold) this.#timeMs = Math.max(this.#timeMs, reachedMs - UNTOLD_MS);
+    else if (isFree || behind > JUMP_MS) this.#jump(reachedMs - TOLERANCE_MS);
+    else if (this.#begins && !this.#isTold) this.#jump(reachedMs - UNTOLD_MS);
+  }
+
+  #jump(toMs: number): void {
+    if (toMs <= this.#timeMs) return;
+    this.#timeMs = toMs;
+    this.#jumpedToMs = toMs;
   }
 }

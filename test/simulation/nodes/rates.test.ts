@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { keyOf } from './network.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 const STALL_MS = 400;
@@ -71,4 +72,31 @@ it('hands out no more of a queue than its rate allows while a majority answers l
   expect(most(TOLERANCE_MS)).toBeLessThanOrEqual(2);
   expect(most(1_000)).toBeLessThanOrEqual(32);
   expect(times.length).toBeGreaterThan((RUN_MS / 1_000) * 30 * 0.25);
+});
+
+it('continues at its rate after a failover in which the new leader applies entries of the old one', async () => {
+  const cluster = await ShellCluster.formed();
+  const { world } = cluster;
+  const first = await cluster.client('node-0');
+  await first.declare('q', { arguments: table({ 'x-rate-limit': int(30) }) });
+  const leader = () => cluster.leaderOf(cluster.homeOf('q'));
+  const old = leader()!.name;
+  const client = await cluster.client(cluster.names.find(name => name !== old)!);
+  for (let i = 0; i < MESSAGES; i++) client.publish('q', 'x');
+  client.onDelivery = received => client.settle(received);
+  await client.consume('q', 1);
+  await world.run(1_000);
+  const followers = cluster.running().filter(({ name }) => name !== old);
+  for (const { name } of followers) cluster.network.slowLinks.set(keyOf(name, old), 30);
+  await world.run(500);
+  for (const node of followers) {
+    const { raft } = node.cluster!.replicas.driver(cluster.homeOf('q')!)!;
+    expect(raft.lastId.index).toBeGreaterThan(raft.commit);
+  }
+  cluster.kill(old);
+  await world.until('there is a new leader', () => leader() !== undefined);
+  const before = client.received.length;
+  await world.run(2_000);
+  expect(client.received.length - before).toBeGreaterThan(50);
+  expect(client.received.length - before).toBeLessThan(70);
 });
