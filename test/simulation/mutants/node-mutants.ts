@@ -247,7 +247,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     file: 'src/cluster/shard/held-publishes.ts',
     find: 'queues: queues.map(this.#wholeOf)',
     replace: 'queues',
-    runsMax: 20,
+    runsMax: 100,
   },
   {
     name: 'shards-wait-for-each-other',
