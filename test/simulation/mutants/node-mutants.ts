@@ -287,7 +287,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     file: 'src/queue/rules/queue-commands.ts',
     find: "if (departures.has(command.queue)) return { kind: 'moving' };",
     replace: '',
-    runsMax: 20,
+    runsMax: 100,
   },
   {
     name: 'held-publishes-not-sent',
