@@ -118,6 +118,26 @@ describe('a shard under any history of commands', () => {
 });
 
 describe('work in steps', () => {
+  it('accepts progress from a closed consumer for a message that is not returned yet', () => {
+    const entry = (...actions: object[]): Step => ({
+      do: 'entry',
+      batches: [{ node: 0, hasSeen: false, topology: 0, actions: actions as Action[] }],
+    });
+    const job = { do: 'enqueue', slots: [0], bytes: 0, group: 0 };
+    const credit = { prefetch: 0, through: 10, bytesThrough: 100_000 };
+    const progress = (number: number) => ({ do: 'note', slot: 0, consumer: 0, number, note: 'progress', bytes: 0 });
+    const { model } = runAll(
+      [
+        entry({ do: 'declare', slot: 0 }, job, job, { do: 'consume', slot: 0, consumer: 0, priority: 0, ...credit }),
+        entry({ do: 'release', consumer: 0 }, progress(1), progress(2)),
+        { do: 'continue' },
+      ],
+      { ...STEP_SHARES, settlements: 1 },
+    );
+    const { ready } = [...model.queues.values()][0]!;
+    expect(ready.map(({ notes }) => notes.progress !== undefined)).toEqual([false, true]);
+  });
+
   it('is found again by a replica that restarts in the midst of it', () => {
     const endingArb = fc.constantFrom('release', 'fence', 'purge', 'delete', 'settle', 'return', 'double purge');
     fc.assert(

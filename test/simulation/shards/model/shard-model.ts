@@ -430,7 +430,8 @@ export class ShardModel {
     if ((flags & EnqueueFlag.checked) !== 0) reader.u32();
     const body = this.#pieceHere(reader, end);
     if (resultOf !== undefined) {
-      const consumer = consumerOf(session, consumerId(resultOf.consumer));
+      // A consumer that is closed in steps still has the messages that are not returned yet.
+      const consumer = session.consumers.get(consumerId(resultOf.consumer));
       const queue = this.queues.get(queues[0]!);
       const outcome =
         resultOf.note === undefined
