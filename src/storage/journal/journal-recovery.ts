@@ -235,7 +235,7 @@ function readJournal(files: JournalFiles, { isOutdated = false }: RecoveryOption
       reached('recovery.segment-without-head');
       continue;
     }
-    end = scanTail(files, replay, segment, end.batch + 1, false);
+    end = scanTail(files, replay, segment, end.batch + 1, segment !== newer.at(-1));
     tail = segment;
   }
   const noted = readEnd(files);

@@ -402,6 +402,27 @@ describe('damage of the journal', () => {
     expect(damagedOf(files)).toEqual({ [Z]: false, [B]: false });
   });
 
+  it('at the end of a segment without a head is not taken for a torn write if another segment follows', () => {
+    const files = disk();
+    const journal = open(files);
+    journal.append([appending(A, entry(1))]);
+    rotate(journal, files);
+    // The second of these entries does not fit into segment 2, so the first is in one batch with the index.
+    journal.append([appending(A, entry(2, OPTIONS.segmentBytesMax - 1_000), entry(3, 2_000))]);
+    drain(journal, files);
+    files.perform(journal.takeIdleWork()!);
+    const end = recordsOf(files, segmentFile(2)).at(-1)!;
+    expect(recordsOf(files, segmentFile(2)).find(isEntry(A, 2, 1))!.batch).toBe(end.batch);
+    const isHead = ({ type }: RecordHeader): boolean => type === RecordType.segmentHead;
+    damage(files, 2, isHead, isIndex, ({ position }) => position === end.position);
+    damage(files, 3, isHead);
+    for (let restart = 1; restart <= 3; restart++) {
+      const later = open(files);
+      expect({ restart, kept: later.locate(A, 2)?.segment }).toEqual({ restart, kept: 2 });
+      rotate(later, files);
+    }
+  });
+
   it('in the newest segment leaves the records before it to the snapshot that has kept them, at any restart', () => {
     const files = disk();
     const journal = open(files);
