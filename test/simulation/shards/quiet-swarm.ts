@@ -62,6 +62,7 @@ export const QUIET_SWARM: Complete<Swarm> = {
     discards: undefined,
     progress: undefined,
     forgets: undefined,
+    leaves: undefined,
     multiples: undefined,
     autoDeletes: undefined,
     singleActives: undefined,

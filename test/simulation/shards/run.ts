@@ -30,6 +30,8 @@ function withLatest(number: number, run: Run): Run {
     ...((number % 8 === 1 || number % 8 === 2) && { policyMs: { min: 20, max: [200, 600, 2_000][number % 3]! } }),
     ...(number % 6 >= 4 && { histories: true }),
     ...(number % 4 === 2 && { progress: 0.5 }),
+    // A consumer seldom holds messages when the plan disconnects it, because most plans keep the cluster from delivering.
+    ...(number % 11 < 2 && { leaves: 0.4 }),
     ...(number % 7 === 3 && { accounts: [1, 4, 30][number % 3]! }),
     // Not in those with priorities, where there are no groups.
     ...(number % 7 === 5 && number % 4 !== 1 && { accounts: [2, 5, 30][number % 3]!, turns: true }),

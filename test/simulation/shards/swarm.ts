@@ -143,6 +143,8 @@ export interface WorkloadSwarm {
   readonly progress?: number | undefined;
   /** Deliveries that are not answered until the consumer goes. */
   readonly forgets?: number | undefined;
+  /** Share of deliveries after which a consumer that holds several messages disconnects. */
+  readonly leaves?: number | undefined;
   /** Answers that speak for all earlier deliveries, too. */
   readonly multiples?: number | undefined;
   /** Share of the queues that go with their last consumer. */

@@ -67,7 +67,8 @@ class Consumer {
       subscription.connection.node.enter(() => {
         if (settling && subscription.held.size > 0) this.#settle(subscription, [...subscription.held.keys()]);
         this.#asked.closed.add(subscription.keyOf(0).slice(0, -1));
-        const isOrderly = this.#withdraw(subscription) && subscription.id % 4 === 0;
+        const leavesOften = this.#workload.swarm.leaves !== undefined;
+        const isOrderly = this.#withdraw(subscription) && (leavesOften || subscription.id % 4 === 0);
         if (isOrderly && this.#workload.cluster.version >= VERSIONS.orderlyEnds) subscription.end();
         subscription.close();
       });
@@ -161,13 +162,18 @@ class Consumer {
   }
 
   #delivered(subscription: Subscription, number: number): void {
-    const { forgets, progress } = this.#workload.swarm;
+    const { forgets, progress, leaves } = this.#workload.swarm;
     if (!this.#isCalm && progress !== undefined && this.#random.next() < progress)
       this.#saveLater(subscription, number);
     if (!this.#isCalm && forgets !== undefined && this.#random.next() < forgets) {
       this.#forgotten.add(subscription.keyOf(number));
     } else {
       this.#answerLater(subscription, number);
+    }
+    if (!this.#isCalm && leaves !== undefined && subscription.held.size > 1 && this.#random.next() < leaves) {
+      this.#workload.cluster.world.after(0, () => {
+        if (this.#subscription === subscription) this.disconnect({ settling: false });
+      });
     }
   }
 
