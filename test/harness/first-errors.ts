@@ -4,6 +4,15 @@ import type { Reporter } from 'vitest/node';
 
 const MESSAGE_CHARACTERS_MAX = 1_200;
 
+interface Failure {
+  readonly message: string;
+  readonly cause?: Failure | undefined;
+}
+
+/** A failed property has its seed in the message, and the failed assertion in the cause. */
+const describe = ({ message, cause }: Failure): string =>
+  `  ${String(message).slice(0, MESSAGE_CHARACTERS_MAX)}\n${cause ? describe(cause) : ''}`;
+
 /**
  * Writes the first error of each failed test to `TEST_FAILURES_FILE`, which `npm test` prints at its end. The last error in Vitest's own
  * report is often that of a clean-up, which only follows from the first.
@@ -12,9 +21,8 @@ export const firstErrors: Reporter = {
   onTestRunEnd(modules, unhandled) {
     const file = process.env.TEST_FAILURES_FILE;
     if (file === undefined) return;
-    const write = (where: string, errors: readonly { readonly message: string }[] = []): void => {
-      if (errors.length > 0)
-        appendFileSync(file, `${where}\n  ${errors[0]!.message.slice(0, MESSAGE_CHARACTERS_MAX)}\n`);
+    const write = (where: string, errors: readonly Failure[] = []): void => {
+      if (errors.length > 0) appendFileSync(file, `${where}\n${describe(errors[0]!)}`);
     };
     for (const module of modules) {
       const path = relative(process.cwd(), module.moduleId);
