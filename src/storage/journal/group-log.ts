@@ -225,17 +225,22 @@ export class GroupLog {
     return base;
   }
 
-  /** The terms of all entries after the base, and the index of the first gap. Void records exist only at or below the base. */
+  /**
+   * The terms of the entries after the base, up to the first gap. A void record is a gap, too. It is after the base only if the record of
+   * the snapshot that has replaced it is lost.
+   */
   termRuns(): { readonly runs: TermRun[]; readonly missingFrom: LogIndex | undefined } {
     const runs: { term: Term; first: LogIndex; last: LogIndex }[] = [];
     let next = this.base.last.index + 1;
     for (const chunk of this.#entries) {
       if (chunk.last < next) continue;
-      if (chunk.first > next) break;
+      const first = next;
+      while (chunk.slotOf(next) >= 0) next++;
+      if (next === first) break;
       const previous = runs.at(-1);
-      if (previous !== undefined && previous.term === chunk.term) previous.last = chunk.last;
-      else runs.push({ term: chunk.term, first: next, last: chunk.last });
-      next = chunk.last + 1;
+      if (previous !== undefined && previous.term === chunk.term) previous.last = next - 1;
+      else runs.push({ term: chunk.term, first, last: next - 1 });
+      if (next <= chunk.last) break;
     }
     return { runs, missingFrom: next <= this.lastIndex ? next : undefined };
   }

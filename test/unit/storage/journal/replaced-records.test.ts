@@ -57,6 +57,23 @@ describe('damage of the journal', () => {
     expect(isDamaged || again.locate(A, 2)?.term !== 1).toBe(true);
   });
 
+  it('ends the log before an entry that a body has replaced, if the installation of that snapshot is lost', () => {
+    const files = disk();
+    const journal = open(files);
+    journal.append([appending(A, entry(1), entry(2), entry(3))]);
+    rotate(journal, files);
+    journal.appendBody(A, 1, entry(2, 100, 3));
+    journal.append([installed(A, 1, 9, 3)]);
+    drain(journal, files);
+    files.perform(journal.takeIdleWork()!);
+    damage(files, 2, ({ type }) => type === RecordType.base);
+    for (let restart = 1; restart <= 3; restart++) {
+      const { log, damaged } = recovered(files).groups.find(({ group }) => group === A)!;
+      expect({ restart, log, damaged }).toEqual({ restart, log: [{ term: 1, first: 1, last: 1 }], damaged: true });
+      rotate(open(files), files);
+    }
+  });
+
   /** Ends segment 2, whose messages have been moved, so that it goes; segment 1 stays for a message of B. */
   function cleanSecond(
     journal: Journal,
