@@ -11,6 +11,7 @@ import type { ShardState } from '../state/shard-state.ts';
 /** A part of a queue, as far as it matters for a change of the number of parts (R34). */
 export interface PartState {
   readonly left: 'messages' | 'letters' | undefined;
+  /** What counts for the length limit, which includes delayed messages. Other nodes know these fields by their names. */
   readonly ready: number;
   readonly readyBytes: number;
   /** Whether groups wait here for messages in other parts. */
@@ -38,8 +39,8 @@ export class PartView {
     const { messages, totals, exclusiveConsumer, pausedMs, rateSet, repeats } = queue ?? {};
     return {
       left: queue && contentOf(queue),
-      ready: messages?.waiting ?? 0,
-      readyBytes: messages?.readyBytes ?? 0,
+      ready: messages === undefined ? 0 : messages.waiting + messages.delayed,
+      readyBytes: messages === undefined ? 0 : messages.readyBytes + messages.delayedBytes,
       isHolding: (totals?.heldFrom?.size ?? 0) > 0,
       hasExclusive: exclusiveConsumer !== undefined,
       isPaused: pausedMs !== undefined,

@@ -312,6 +312,28 @@ it('a queue gets no parts while it has settings that its parts could not share',
   await world.until('the queue has three parts', () => recordOf(cluster).partCount === 3);
 });
 
+it.each([
+  ['x-max-length', 4],
+  ['x-max-length-bytes', 4_400],
+])('a queue gets no further parts while delayed messages fill it above its new share of %s', async (name, limit) => {
+  const cluster = await formed();
+  const client = await cluster.client('node-0');
+  await client.declare('q', { arguments: table({ [name]: int(limit) }) });
+  const laterMs = BigInt(Math.round(client.node.clock.wallMs()) + 3_600_000);
+  const headers = table({ 'x-opt-delivery-time': { type: 'int64', value: laterMs } });
+  const delayed = { headers: () => headers, properties: encodeProperties({ headers }) };
+  for (let i = 0; i < 4; i++) client.publish('q', `${i}`.repeat(1_000), '', i < 2 ? {} : delayed);
+  await cluster.world.until('all is confirmed', () => client.unanswered === 0);
+  expect(lengths(cluster)).toEqual([2]);
+  await change(cluster, 2, false);
+  await cluster.world.run(2_000);
+  // A smaller share would drop the ready messages first.
+  expect(lengths(cluster)).toEqual([2, 0]);
+  expect(recordOf(cluster).partCount).toBe(1);
+  await client.answer('the queue is purged', client.session.purgeQueue('q'));
+  await cluster.world.until('the queue has two parts', () => recordOf(cluster).partCount === 2);
+});
+
 it('a repeated id or mark is known, whichever part it comes to', async () => {
   const cluster = await formed();
   const clients = await Promise.all(cluster.names.map(node => cluster.client(node)));
