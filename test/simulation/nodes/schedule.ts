@@ -429,17 +429,20 @@ class Run {
     });
   }
 
-  /** Replicas that applied the same are the same. */
+  /** Closes the replicas, and checks that those with the same entries have the same state. */
   #compareReplicas(): void {
     const pages = new Map<string, string>();
     for (const { name, cluster } of this.cluster.running()) {
-      const { machine, driver } = cluster!.replicas.metadata;
-      const group0 = { group: METADATA_GROUP, machine, driver };
+      const { machine, replica } = cluster!.replicas.metadata;
+      const group0 = { group: METADATA_GROUP, machine, replica };
       const shards = [...cluster!.replicas.shards()];
       for (const { machine } of shards) machine.checkInvariants();
-      for (const { group, machine, driver } of [group0, ...shards]) {
-        const key = `group ${group} at ${driver.applied.index}`;
-        const state = JSON.stringify(pagesOf(machine, driver.applied));
+      for (const { group, machine, replica } of [group0, ...shards]) {
+        const { applied } = replica.driver;
+        // A snapshot in transfer, also to a node that has just failed, holds the machine's only full cut.
+        void replica.close();
+        const key = `group ${group} at ${applied.index}`;
+        const state = JSON.stringify(pagesOf(machine, applied));
         const known = pages.get(key);
         if (known !== undefined && known !== state) this.auditor.violation(`${key} differs at ${name}`);
         pages.set(key, state);
