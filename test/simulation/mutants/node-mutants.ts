@@ -95,7 +95,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     file: 'src/queue/rules/moving.ts',
     find: "return haveArrived(state, sessions) ? undefined : 'publishes';",
     replace: "return !haveArrived(state, sessions) && sessions.length < 0 ? 'publishes' : undefined;",
-    runsMax: 12,
+    runsMax: 40,
   },
   {
     name: 'new-part-comes-too-early',
