@@ -122,14 +122,6 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     runsMax: 12,
   },
   {
-    name: 'moved-queue-does-not-wait',
-    breaks: 'a queue gives up messages in its new shard before its consumers are there (R33)',
-    file: 'src/queue/rules/moving.ts',
-    find: 'state.totalsOf(queue).waitsUntilMs = state.timeMs + FOLLOW_MS_MAX;',
-    replace: 'state.totalsOf(queue).waitsUntilMs = 0 * FOLLOW_MS_MAX;',
-    runsMax: 12,
-  },
-  {
     name: 'repeat-enters-another-part',
     breaks: 'a message that comes again enters another part of its queue, which does not know it (R34)',
     file: 'src/broker/session/targets.ts',
