@@ -231,7 +231,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     file: 'src/cluster/metadata/record-codec.ts',
     find: 'const moved = (flags & Flag.parted) === 0 ? queue',
     replace: 'const moved = (flags & Flag.parted) === 0 || (flags & Flag.divided) !== 0 ? queue',
-    runsMax: 20,
+    runsMax: 100,
   },
   {
     name: 'held-publish-names-its-part',
