@@ -380,12 +380,13 @@ export class ShellClient implements SessionListener {
     return client;
   }
 
-  /** Whether an operator has removed the client's node, which may not know that yet. */
-  get isOfRemovedNode(): boolean {
-    const { node } = this.gateway.self;
-    const isRemovedAt = ({ cluster }: ShellNode): boolean =>
-      cluster?.replicas.metadata.machine.members.get(node)?.standing === 'removed';
-    return this.#cluster.running().some(isRemovedAt);
+  /** Whether the cluster has removed the client's node, or ended its incarnation. The node may not know that yet. */
+  get isOfFencedNode(): boolean {
+    const { node, incarnation } = this.gateway.self;
+    return this.#cluster.running().some(({ cluster }) => {
+      const member = cluster?.replicas.metadata.machine.members.get(node);
+      return member !== undefined && (member.standing === 'removed' || member.fencedThrough >= incarnation);
+    });
   }
 
   // ---- Calls ----

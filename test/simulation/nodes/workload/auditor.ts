@@ -125,4 +125,4 @@ const newCopy = (slot: Slot, isExcused: boolean): Copy => ({
 
 /** Settlements of a client are repeated until the shard has them, while its node's incarnation lives. */
 const isStillResponsible = (client: ShellClient): boolean =>
-  !client.node.life.isOver && !client.gateway.isEnded && !client.isOfRemovedNode;
+  !client.node.life.isOver && !client.gateway.isEnded && !client.isOfFencedNode;
