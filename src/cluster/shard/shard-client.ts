@@ -35,7 +35,7 @@ import type { ShardDelivery, ShardLeaderPort, ShardLink } from './shard-link.ts'
  *
  * - A publish is confirmed only by an answer of the shard, never because it was sent.
  * - Only the next delivery of a consumer is accepted. A gap ends the attachment, and the next one fills it.
- * - Frames for an earlier attachment or incarnation are ignored.
+ * - Frames for an earlier attachment or incarnation are ignored, and so is a leader that lacks an answered command.
  * - A node whose lease has ended passes no delivery on, because the message may belong to another consumer by now
  *   (R24).
  */
@@ -377,6 +377,8 @@ export class ShardClient implements ShardLink, Home {
 
   attached(started: Incarnation, attach: number, lastSequence: number, unknown: readonly ConsumerId[]): void {
     if (started !== this.#options.incarnation || attach !== this.#attach || this.#state !== 'attaching') return;
+    // A deposed leader, for example after a pause, lacks commands that its successor has answered, and their consumers.
+    if (lastSequence < this.sendBuffer.firstUnanswered - 1) return;
     this.#state = 'attached';
     this.#attachTimeoutMs = this.#options.attachTimeoutMs;
     this.sendBuffer.resendAfter(lastSequence);

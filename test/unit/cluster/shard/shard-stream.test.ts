@@ -245,6 +245,19 @@ describe('a stream to a shard', () => {
     expect(shard.machine.overview().messages.enqueued).toBe(1);
   });
 
+  it('keeps its consumers when it reaches a deposed leader that has not heard of them', () => {
+    node.port = shard.leader;
+    node.consume(1);
+    settleAll();
+    node.port = new LeadingShard().leader;
+    node.turn();
+    expect(node.cancelled).toEqual([]);
+    node.port = shard.leader;
+    node.publish('a');
+    settleAll();
+    expect(node.received).toEqual(['a']);
+  });
+
   it('takes nothing behind a delivery that got lost, and has both sent again', () => {
     const port = new SlowPort(shard, node);
     node.port = port;
