@@ -42,7 +42,9 @@ export class CircuitAuditor {
     const failures = message.attempts - message.pardons;
     const isFirst = failures > 0 && (this.#failures.get(message) ?? 0) === 0;
     this.#failures.set(message, failures);
-    if (isFirst && !isExempt(consumer, version)) this.#queues.get(message.queue)?.failed.add(message);
+    // Circuit breakers ignore a job whose consumer stopped or disconnected.
+    if (isFirst && !message.wasLost && !isExempt(consumer, version))
+      this.#queues.get(message.queue)?.failed.add(message);
   }
 
   succeeded(message: ModelMessage, consumer: ModelConsumer, { timeMs, version }: ShardModel): void {
