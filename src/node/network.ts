@@ -1,15 +1,15 @@
+import { isIP } from 'node:net';
 import type { ListenerFacts } from '../broker/operators/node-facts.ts';
 import type { Formation } from '../cluster/metadata/formation.ts';
 import { NodeLinks } from '../cluster/node-links.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Random } from '../lib/random.ts';
-import type { GrpcTransport } from '../replication/transport/grpc-transport.ts';
+import { GrpcTransport } from '../replication/transport/grpc-transport.ts';
 import { LinkController } from '../replication/transport/link-controller.ts';
-import { linkControllerOptions } from './cluster-options.ts';
+import { linkControllerOptions, transportBounds } from './cluster-options.ts';
 import type { Config } from './config/config.ts';
 import { type OpenedPort, remedy } from './listeners/open-port.ts';
 import type { RootLogger } from './log/logging.ts';
-import { newTransport, ownAddress } from './node-transport.ts';
 import type { NodeResources } from './resources.ts';
 import { linkSecurity } from './tls/node-links.ts';
 
@@ -74,12 +74,20 @@ export class NodeNetwork {
     });
     const security = linkSecurity(identity, logger, config.tls);
     this.#isTls = security !== undefined;
-    this.#transport = newTransport(config, addresses.cluster, {
-      listener: this.#linkController,
-      clock,
-      random: random.fork('transport'),
-      security,
-    });
+    this.#transport = new GrpcTransport(
+      {
+        listenHosts: addresses.cluster,
+        listenPort: config.listen.clusterPort,
+        secret: config.secret,
+        bounds: transportBounds,
+      },
+      {
+        listener: this.#linkController,
+        clock,
+        random: random.fork('transport'),
+        security,
+      },
+    );
   }
 
   /** Opens the port for other nodes. */
@@ -115,4 +123,11 @@ export class NodeNetwork {
   close(): Promise<void> {
     return this.#transport.close();
   }
+}
+
+/** Returns the address of this node for others: from the list of peers, from its settings, or else where it listens. */
+function ownAddress({ nodeName, peers, listen }: Config, host: string): string {
+  const own = peers.find(({ name }) => name === nodeName);
+  if (own !== undefined) return own.address;
+  return listen.clusterAddress || `${isIP(host) === 6 ? `[${host}]` : host}:${listen.clusterPort}`;
 }

@@ -8,8 +8,7 @@ import type { Config } from './config/config.ts';
 import type { Directory } from './directory/directory.ts';
 import { type ListenAddresses, listenAddresses } from './listeners/listen-addresses.ts';
 import type { RootLogger } from './log/logging.ts';
-import { type OpenStoreDependencies, openDiskStore } from './open-store.ts';
-import type { DiskStore } from './store/disk-store.ts';
+import { DiskStore, type DiskStoreDependencies } from './store/disk-store.ts';
 import { readStoredFormation, type StoredFormation } from './store/stored-formation.ts';
 import { TlsIdentity } from './tls/identity.ts';
 import type { TokenSource } from './tokens/token-source.ts';
@@ -60,7 +59,11 @@ export async function openResources(config: Config, deps: ResourceDependencies):
   const tracing = config.tracing.endpoint === '' ? undefined : await openTracing(config, { clock, logger });
   if (typeof tracing === 'string') return { ok: false, error: tracing };
   const pulse = new Pulse(pulseOptions, clock);
-  const opened = await openStore(config, stored, { clock, pulse, logger, identity, failed: fatal });
+  const opened = await openStore(config, stored, {
+    clock: pulse,
+    logger: logger.child({ component: 'store' }),
+    failed: fatal,
+  });
   if (!opened.ok) return opened;
   const addresses = await listenAddresses(config.listen, { logger });
   if (typeof addresses === 'string') return { ok: false, error: addresses };
@@ -77,11 +80,14 @@ type OpenedStore =
   | { readonly ok: false; readonly error: string };
 
 /** Opens the data directory, and finishes the take-over that a standby has begun in it. */
-async function openStore(config: Config, stored: StoredFormation, deps: OpenStoreDependencies): Promise<OpenedStore> {
+async function openStore(config: Config, stored: StoredFormation, deps: DiskStoreDependencies): Promise<OpenedStore> {
   if (!stored.ok) return stored;
   const { logger } = deps;
-  const { formation } = stored;
-  const opened = await openDiskStore(config, stored, deps);
+  const { formation, directoryId } = stored;
+  const opened = await DiskStore.open(
+    { directory: config.dataDir, id: directoryId, freeBytesMin: config.diskFreeBytesMin },
+    deps,
+  );
   if (!opened.ok) return opened;
   const mayTakeOver = formation?.isStandby === true || formation?.recoveries?.at(-1)?.by === config.nodeName;
   const finished = mayTakeOver && (await finishTakeOver(opened.store));

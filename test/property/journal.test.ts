@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Action, endingArb, modelAfter, runArb, runJournal } from '../harness/storage/journal-runs.ts';
+import { type Action, modelAfter, runArb, runJournal } from '../harness/storage/journal-runs.ts';
 
 /** The index of a segment gets lost together with what its head states of a group that goes on in it. */
 const ENTRY_WITHOUT_STATEMENT: Action[] = [
@@ -54,13 +54,6 @@ describe('the journal', () => {
           [{ actions: GROUP_WITHOUT_RECORDS, seed: 29, scale: 1 }],
         ],
       },
-    );
-  });
-
-  it('marks each group that may have lost records in files that it gives up, also over further crashes', () => {
-    fc.assert(
-      fc.property(runArb, endingArb, (run, ending) => modelAfter(run).checkAcceptedReadErrors(ending)),
-      { numRuns: 200 },
     );
   });
 

@@ -136,22 +136,22 @@ describe('one of three nodes', () => {
   it.each([
     ['the end of its journal', (node: string) => [lastPage(node)]],
     ['its key-value store', levelLogs],
-  ])('that cannot read %s waits for the node that has its messages, too, and is filled', async (_, faultsOf) => {
+  ])('that cannot read %s exits and keeps its files, although the others run', async (_, faultsOf) => {
     await start(3);
     await publish('warren-0', 30);
     await cluster.stopNode('warren-2');
     await publish('warren-0', 3);
-    await Promise.all([cluster.stopNode('warren-0', 'SIGTERM'), cluster.stopNode('warren-1', 'SIGTERM')]);
-    failReads(...faultsOf('warren-1'));
-    cluster.startNode('warren-1');
+    await cluster.stopNode('warren-1', 'SIGTERM');
     cluster.startNode('warren-2');
-    await expect.poll(() => logOf('warren-1')).toMatch(/waiting up to 60 s for other nodes[\s\S]*linked/);
-    cluster.startNode('warren-0');
+    await cluster.serving('warren-2');
+    const journal = checksums(pathOf('warren-1', 'journal'));
+    failReads(...faultsOf('warren-1'));
+    expect(run('warren-1', 'server')).toMatchObject(READ_ERROR);
+    expect(checksums(pathOf('warren-1', 'journal'))).toEqual(journal);
+    failReads();
+    cluster.startNode('warren-1');
     await cluster.allServing();
-    expect(logOf('warren-1')).toMatch(/given up|set aside/);
-    const areWhole = async () =>
-      (await cluster.status('warren-1')).shards.every(({ problem, lag }) => !problem && lag === 0);
-    await expect.poll(areWhole).toBe(true);
+    expect(logOf('warren-1')).not.toMatch(/damaged|set aside/);
     await cluster.stopNode('warren-0');
     expect(await takeAll('warren-1')).toBe(33);
   });

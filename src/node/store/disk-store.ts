@@ -17,8 +17,6 @@ export interface DiskStoreOptions {
   /** The id by which the cluster knows the directory. Undefined: it belongs to no cluster. */
   readonly id?: string | undefined;
   readonly freeBytesMin: number;
-  /** Other nodes lead all groups of this directory, so data that the disk cannot read may be given up (R11). */
-  readonly acceptsReadErrors?: boolean;
   /** See `GroupStoreDependencies`. */
   readonly isOffline?: boolean;
 }
@@ -32,11 +30,10 @@ export interface DiskStoreDependencies {
 
 export type OpenedStore = { readonly ok: true; readonly store: DiskStore } | Refusal;
 
-/** `error` is a text for operators. `readError`: its first part, if the disk has failed to read the journal or the key-value store. */
+/** `error` is a text for operators. */
 export interface Refusal {
   readonly ok: false;
   readonly error: string;
-  readonly readError?: string;
 }
 
 const RETRY_MS = 500;
@@ -80,7 +77,7 @@ export class DiskStore extends GroupStore {
 
   /** Opens a data directory, or returns an error text. */
   static async open(options: DiskStoreOptions, { clock, logger, failed }: DiskStoreDependencies): Promise<OpenedStore> {
-    const { freeBytesMin, acceptsReadErrors = false, isOffline = false } = options;
+    const { freeBytesMin, isOffline = false } = options;
     let directory: DataDirectory;
     let room: DiskRoom;
     try {
@@ -95,7 +92,7 @@ export class DiskStore extends GroupStore {
     let level: LevelStore;
     try {
       const opened = await openLevel(
-        { directory: directory.level, isLeftover: directory.isNew, acceptsReadErrors, ...LEVEL },
+        { directory: directory.level, isLeftover: directory.isNew, ...LEVEL },
         { failed, room: isRetry => room.available(isRetry) },
       );
       if (opened.setAside !== undefined) logger.error({}, opened.setAside);
@@ -104,11 +101,10 @@ export class DiskStore extends GroupStore {
       room.close();
       return levelRefusal(options.directory, error as Error);
     }
-    const opened = await openJournal(
-      directory,
-      { after: (delayMs, callback) => clock.after(delayMs, callback), failed },
-      { acceptsReadErrors },
-    );
+    const opened = await openJournal(directory, {
+      after: (delayMs, callback) => clock.after(delayMs, callback),
+      failed,
+    });
     if ('error' in opened) {
       room.close();
       await level.close();
@@ -184,7 +180,7 @@ export class DiskStore extends GroupStore {
 export async function openJournal(
   directory: DataDirectory,
   deps: Parameters<typeof openDiskJournal>[1],
-  mode: { readonly isUnchanged?: boolean; readonly acceptsReadErrors?: boolean },
+  mode: { readonly isUnchanged?: boolean } = {},
 ): Promise<Extract<OpenedJournal, { opened: true }> | Refusal> {
   try {
     const mustExist = directory.readFormation() !== undefined;
@@ -209,10 +205,10 @@ export function journalRefusal(directory: string, error: NodeJS.ErrnoException):
   return refusal(`the journal in ${directory} could not be read: ${error.message}`, error);
 }
 
-const refusal = (sentence: string, error: Error): Refusal =>
-  isReadError(error)
-    ? { ok: false, error: `${sentence}; ${READ_ERROR_ADVICE}`, readError: sentence }
-    : { ok: false, error: sentence };
+const refusal = (sentence: string, error: Error): Refusal => ({
+  ok: false,
+  error: isReadError(error) ? `${sentence}; ${READ_ERROR_ADVICE}` : sentence,
+});
 
 /** LevelDB reports `LEVEL_LOCKED` for any error with its lock file. */
 export function levelRefusal(directory: string, error: Error): Refusal {

@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync } fr
 import { dirname, join } from 'node:path';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { syncDirectory, writeDurably } from '../files/durable-file.ts';
-import { isReadError, readThrough } from '../files/read-bytes.ts';
+import { readThrough } from '../files/read-bytes.ts';
 import { ALL_CHECKPOINTS } from './keyspace.ts';
 import {
   isBadSector,
@@ -23,8 +23,6 @@ const TABLE_BYTES_MAX = 256 * 1024 * 1024;
 interface OpenLevelOptions extends LevelStoreOptions {
   /** The journal that the store belonged to is gone. */
   readonly isLeftover?: boolean;
-  /** Other nodes have the data, so a store that the disk cannot read may be set aside (R11). */
-  readonly acceptsReadErrors?: boolean;
 }
 
 interface OpenedLevel {
@@ -49,22 +47,15 @@ export async function openLevel(
       ...deps,
       unreadable: reason => writeDurably(directory, UNREADABLE_FILE, utf8Encode(reason)),
     });
-  let damage: string | undefined;
-  try {
-    damage = options.isLeftover ? leftoverIn(directory) : damageInDirectory(directory);
-    const opened = damage ?? (await tryOpen(directory, open));
-    if (typeof opened !== 'string') return { store: opened, setAside: undefined };
-    damage = opened;
-  } catch (error) {
-    if (!options.acceptsReadErrors || !isReadError(error)) throw error;
-    damage = (error as Error).message;
-  }
+  const damage = options.isLeftover ? leftoverIn(directory) : damageInDirectory(directory);
+  const opened = damage ?? (await tryOpen(directory, open));
+  if (typeof opened !== 'string') return { store: opened, setAside: undefined };
   const aside = `${directory}.damaged`;
   rmSync(aside, { recursive: true, force: true });
   renameSync(directory, aside);
   mkdirSync(directory);
   syncDirectory(dirname(directory));
-  const sentence = `the key-value store could not be read and was set aside as ${aside}; this node gets its data again from the other nodes: ${damage}`;
+  const sentence = `the key-value store could not be read and was set aside as ${aside}; this node gets its data again from the other nodes: ${opened}`;
   return { store: await open(), setAside: sentence };
 }
 

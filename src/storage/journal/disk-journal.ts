@@ -41,8 +41,6 @@ interface DiskJournalOptions extends JournalDriverOptions {
   readonly mustExist: boolean;
   /** The journal is an older copy: see `recoverJournal`. */
   readonly isOutdated?: boolean;
-  /** Other nodes have the data: see `recoverJournal`. */
-  readonly acceptsReadErrors?: boolean;
   /** Nothing is written: for a look at the journal of a node that does not run. */
   readonly isUnchanged?: boolean;
 }
@@ -66,11 +64,9 @@ export async function openDiskJournal(
   const isThere = statSync(options.directory, { throwIfNoEntry: false }) !== undefined;
   if (options.mustExist && !isThere) return { opened: false, reason: 'there is none' };
   const arena = new Arena();
-  const { isOutdated = false, acceptsReadErrors = false } = options;
+  const { isOutdated = false } = options;
   const files = directoryFiles(options.directory);
-  const recovery = recoverJournal(files, { ...options.journal, isOutdated, acceptsReadErrors }, bytes =>
-    arena.allocate(bytes),
-  );
+  const recovery = recoverJournal(files, { ...options.journal, isOutdated }, bytes => arena.allocate(bytes));
   if (!recovery.recovered) return { opened: false, reason: recovery.reason };
   if (options.mustExist && recovery.report.segments === 0) return { opened: false, reason: 'there is none' };
   const journal = new JournalDriver(options, recovery.journal, {

@@ -16,7 +16,6 @@ import {
   segmentFile,
   spareFile,
 } from './journal-work.ts';
-import { ReadablePages } from './readable-pages.ts';
 import {
   correctRecordHeader,
   payloadMatches,
@@ -75,14 +74,7 @@ export type JournalRecovery =
 interface RecoveryOptions {
   /** The journal is an older copy: it may lack what the node has told others (R16). */
   readonly isOutdated?: boolean;
-  /** Other nodes have the data, so files that the disk cannot read may be given up (R11). */
-  readonly acceptsReadErrors?: boolean;
 }
-
-/** Recovery ends with the system's error if the disk fails at further places in each of this many readings. */
-const READINGS_MAX = 4;
-/** More batches than unreadable files can have had. If such a file is left and can be read again, none of its batches seems to be new. */
-const UNREAD_BATCHES = 2 ** 32;
 
 interface FoundSegment {
   readonly number: number;
@@ -111,17 +103,14 @@ type JournalReading =
 /**
  * Reads the journal: the index of sealed segments, and all records of the newest one. The journal's first work must be completed before the
  * recovered data is used: it makes data durable that may only have been in the system's memory. Throws the system's error if a read
- * fails, unless that is accepted.
+ * fails, because the data may be intact.
  */
 export function recoverJournal(
   files: JournalFiles,
   options: JournalOptions & RecoveryOptions,
   allocate?: Allocate,
 ): JournalRecovery {
-  const { reading, unreadable } = options.acceptsReadErrors
-    ? readDespiteErrors(files, options)
-    : { reading: readJournal(files, options), unreadable: undefined };
-  if (unreadable !== undefined) return withoutUnreadable(files, reading, unreadable, options, allocate);
+  const reading = readJournal(files, options);
   if (reading.found === 'lost') return { recovered: false, reason: 'no segment of the journal has a readable head' };
   if (reading.found === 'unused') return start(options, allocate, reading.spares);
   const { replay, tail, end, lastBatch, groups, spares } = reading;
@@ -152,62 +141,6 @@ export function recoverJournal(
     damages: replay.damages,
   };
   return { recovered: true, journal, groups, lost: replay.lost, report };
-}
-
-/** Continues in a new segment, without the files that the disk cannot read. All groups are damaged, so leaders fill them again (R16). */
-function withoutUnreadable(
-  files: JournalFiles,
-  reading: JournalReading,
-  { error, unreadableFiles: givenUp }: ReadablePages,
-  options: JournalOptions,
-  allocate: Allocate | undefined,
-): JournalRecovery {
-  if (reading.found !== 'journal' || !reading.groups.every(isShared)) throw error;
-  const { replay, tail, end, lastBatch, spares } = reading;
-  replay.giveUp(givenUp);
-  const groups = replay.groups.map(group => recoveredGroup(files, group, replay.damages));
-  const journal = new Journal(
-    {
-      segments: replay.segments,
-      open: false,
-      groups: replay.groups,
-      mayMissGroups: true,
-      lacksSegments: true,
-      batch: lastBatch + UNREAD_BATCHES,
-      segmentNumber: reading.files.at(-1)!.number,
-      spares,
-      repairs: givenUp.includes(segmentFile(tail.number)) ? [] : lastBatchAgain(files, tail, end),
-      givenUp,
-    },
-    options,
-    allocate,
-  );
-  const damages = [`files are given up that the disk cannot read: ${givenUp.join(', ')}`, ...replay.damages];
-  const report = { segments: reading.files.length, tornBytes: 0, damages };
-  return { recovered: true, journal, groups, lost: [], report };
-}
-
-/** Reads the journal until no further page fails, because a reading must find the same bytes each time it looks at a page. */
-function readDespiteErrors(
-  files: JournalFiles,
-  options?: RecoveryOptions,
-): { readonly reading: JournalReading; readonly unreadable: ReadablePages | undefined } {
-  const pages = new ReadablePages(files);
-  for (let left = READINGS_MAX; left > 0; left--) {
-    const before = pages.unreadablePages;
-    const reading = readJournal(pages, options);
-    if (pages.unreadablePages === before) return { reading, unreadable: pages.error && pages };
-  }
-  throw pages.error;
-}
-
-/**
- * The groups in the parts of a journal that the disk can read, if other nodes may have all of them. Undefined: some exist only here, or the
- * groups are unknown.
- */
-export function sharedGroups(files: JournalFiles): readonly RecoveredGroup[] | undefined {
-  const { reading } = readDespiteErrors(files);
-  return reading.found === 'journal' && reading.groups.every(isShared) ? reading.groups : undefined;
 }
 
 /** Whether other nodes may have a replica of the group. */

@@ -153,19 +153,6 @@ export class JournalReplay {
     for (const { group } of groups) this.#groupOf(group).damaged = true;
   }
 
-  /** Gives up segments that the disk cannot read completely. They may have had records of any group, and the end of the journal. */
-  giveUp(files: readonly string[]): void {
-    for (const segment of this.segments.splice(0)) {
-      if (!files.includes(segmentFile(segment.number))) this.segments.push(segment);
-      else for (const group of this.#groups.values()) group.removeSegment(segment);
-    }
-    this.#losers.add(undefined);
-    for (const group of this.#groups.values()) {
-      group.damaged = true;
-      this.#closeGap(group);
-    }
-  }
-
   #apply(segment: Segment, { header, payload, isLost, hole }: ScannedRecord): void {
     const { type, index, term, generation } = header;
     if (hole !== undefined) {

@@ -80,8 +80,6 @@ interface JournalState {
   readonly spares: Spares;
   /** The beginning of the first work: it makes the recovered data durable. */
   readonly repairs: readonly FileOperation[];
-  /** Files that are deleted when the head of the new segment is durable. */
-  readonly givenUp?: readonly string[];
 }
 
 /** The parts of a group that other classes may read. */
@@ -163,7 +161,6 @@ export class Journal {
       this.#openSegment();
       this.#gathering.operations.push(...indexes);
     }
-    for (const file of state.givenUp ?? []) this.#gathering.operations.push({ do: 'delete', file });
   }
 
   /** Whether a group without records may have been here, and have lost all of them. */

@@ -73,8 +73,6 @@ export class JournalModel {
   readonly counts = {
     /** Starts that have ended with a read error. */
     refusedStarts: 0,
-    /** Starts that have given up files. */
-    acceptedStarts: 0,
     /** Starts at which the newest file had records of an earlier segment after its end. */
     startsBeforeOldRecords: 0,
   };
@@ -278,50 +276,13 @@ export class JournalModel {
     this.#continue(this.#recover());
   }
 
-  /** Starts while the disk fails to read, and no other node has the data. Nothing is missing when the disk works again. */
+  /** Starts while the disk fails to read. Nothing is missing when the disk works again. */
   restartWithReadErrors(loss: Ending): void {
     this.#end(loss);
     addReadFaults(this.files, this.#random);
-    const recovery = this.#tryRecover({ acceptsReadErrors: false });
+    const recovery = this.#tryRecover();
     this.files.endReadFaults();
     this.#continue(recovery ?? this.#recover());
-  }
-
-  /**
-   * Starts repeatedly while the disk fails to read, for a while or for good, and other nodes have the data. Some starts are cut off. Each
-   * group is complete, or known to be damaged or missing.
-   */
-  checkAcceptedReadErrors(loss: Ending): void {
-    this.files.nextSync = 'done';
-    this.#end(loss);
-    addReadFaults(this.files, this.#random);
-    let hasGivenUp = false;
-    for (let starts = 4; starts > 0; starts--) {
-      const recovery = this.#tryRecover({ acceptsReadErrors: true });
-      if (recovery?.report.damages.length === 0 && !recovery.journal.mayMissGroups) {
-        assert(!hasGivenUp, 'the journal has forgotten that it gave up files');
-        this.files.endReadFaults();
-        this.#continue(recovery);
-        this.checkBodies();
-        return;
-      }
-      if (recovery !== undefined) {
-        this.counts.acceptedStarts++;
-        const whole = recovery.groups.filter(({ damaged }) => !damaged).map(({ group }) => group);
-        assert(whole.length === 0, () => `group ${whole} counts as whole after: ${recovery.report.damages}`);
-        assert(recovery.journal.mayMissGroups, 'a group may have vanished silently');
-        this.#journal = recovery.journal;
-        this.begin();
-        if (this.#random.next() < 0.6) {
-          this.complete();
-          hasGivenUp = true;
-        }
-        this.#end(this.#random.next() < 0.5 ? 'process' : 'power');
-      }
-      const change = this.#random.next();
-      if (change < 0.3) this.files.endReadFaults();
-      else if (change < 0.5) addReadFaults(this.files, this.#random);
-    }
   }
 
   #end(loss: Ending): void {
@@ -339,9 +300,9 @@ export class JournalModel {
   }
 
   /** Undefined: the start has ended with a read error. */
-  #tryRecover(mode: { readonly acceptsReadErrors: boolean }): Recovered | undefined {
+  #tryRecover(): Recovered | undefined {
     try {
-      return this.#recover(mode);
+      return this.#recover();
     } catch (error) {
       if (!isReadError(error)) throw error;
       this.counts.refusedStarts++;
@@ -547,8 +508,8 @@ export class JournalModel {
     return describe({ ...recovered, id: recovered.group, entries, lastIndex });
   }
 
-  #recover(mode = { acceptsReadErrors: false }): Recovered {
-    const recovery = recoverJournal(this.files, { ...this.#options, ...mode });
+  #recover(): Recovered {
+    const recovery = recoverJournal(this.files, this.#options);
     assert(recovery.recovered, () => (recovery.recovered ? '' : recovery.reason));
     return recovery;
   }

@@ -109,14 +109,15 @@ export interface JournalReport {
   readonly counts?: JournalModel['counts'];
 }
 
-/** One run of the model with all its faults. At the end, the disk fails to read while other nodes have the data. */
+/** One run of the model with all its faults. At the end, the disk fails to read. */
 export async function runJournal(seed: number): Promise<JournalReport> {
   const [[run, ending]] = fc.sample(fc.tuple(runArb, endingArb), { seed, numRuns: 1, unbiased: true }) as [
     [JournalRun, Ending],
   ];
   try {
     const model = modelAfter(run);
-    model.checkAcceptedReadErrors(ending);
+    model.files.nextSync = 'done';
+    model.restartWithReadErrors(ending);
     return { seed, violation: undefined, counts: model.counts };
   } catch (error) {
     return { seed, violation: (error as Error).message.slice(0, 500) };

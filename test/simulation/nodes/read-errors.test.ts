@@ -1,11 +1,10 @@
 import { expect, it } from 'vitest';
-import { WATCH_MS_MAX } from '../../../src/cluster/leader-watch.ts';
 import { segmentFile } from '../../../src/storage/journal/journal-work.ts';
 import { RECORD_HEADER_BYTES, RecordType, recordBytes } from '../../../src/storage/journal/record-codec.ts';
 import { recordsOf } from '../../harness/storage/segment-records.ts';
 import type { ReadFault } from '../../harness/storage/simulated-files.ts';
 import { withFewEntries } from './disasters.ts';
-import { ReadErrorStarts, runReadErrors } from './read-errors.ts';
+import { runReadErrors, tryStart } from './read-errors.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 const PAGE_BYTES = 4096;
@@ -28,54 +27,30 @@ function failAtEnd(cluster: ShellCluster, name: string): void {
 
 const count = async (cluster: ShellCluster, name: string) => (await cluster.client(name)).count('q');
 
-it.each([1, 35, 82, 98, 52_294_356, 52_294_596])(
+it.each([1, 35, 82, 98, 52_294_356, 52_294_596, 70_000_128])(
   'no confirmed message is lost in run %i with read errors',
   async seed => {
-    expect(await runReadErrors(seed)).toMatchObject({ seed, violation: undefined, hasLostMajority: false });
+    expect(await runReadErrors(seed)).toMatchObject({ seed, violation: undefined });
   },
 );
 
-it('a shard whose leader cannot read a record while it fills another node continues when the disk works again', async () => {
-  expect(await runReadErrors(70_000_128)).toMatchObject({ violation: undefined, hasLostMajority: true });
-});
-
-it('a node with an unreadable end elects no leader that lacks its messages, and is filled when there is one', async () => {
+it('a node with an unreadable end does not start, and its messages are there when the disk works again', async () => {
   const cluster = await ShellCluster.formed();
-  const starts = new ReadErrorStarts(cluster);
   await publish(cluster, 'node-0', 20);
   cluster.kill('node-2');
   await publish(cluster, 'node-0', 20);
-  for (const name of ['node-0', 'node-1']) cluster.kill(name);
-  failAtEnd(cluster, 'node-1');
-  for (const name of ['node-1', 'node-2']) starts.start(name);
-  await cluster.world.run(10_000);
-  expect([cluster.leaderOf(), starts.accepted]).toEqual([undefined, 0]);
-  starts.start('node-0');
-  await cluster.world.until('it starts', () => starts.accepted === 1);
+  cluster.kill('node-1');
+  cluster.start('node-2');
   await cluster.allReady();
-  await cluster.world.until('it is filled', () => cluster.node('node-1').cluster!.replicas.problems().size === 0);
-  expect(cluster.diskOf('node-1').files.list()).not.toContainEqual(expect.objectContaining({ name: FIRST }));
-  cluster.kill('node-0');
+  failAtEnd(cluster, 'node-1');
+  const { files } = cluster.diskOf('node-1');
+  const before = files.list();
+  expect([tryStart(cluster, 'node-1'), files.list()]).toEqual([false, before]);
+  for (const name of ['node-0', 'node-2']) cluster.kill(name);
+  files.endReadFaults();
+  for (const name of ['node-1', 'node-2']) cluster.start(name);
   await cluster.allReady();
   expect(await count(cluster, 'node-1')).toBe(40);
-});
-
-it('two of three nodes with read errors end and keep everything', async () => {
-  const cluster = await ShellCluster.formed();
-  const starts = new ReadErrorStarts(cluster);
-  const failing = ['node-0', 'node-1'];
-  cluster.kill('node-2');
-  await cluster.allReady();
-  await publish(cluster, 'node-0', 20);
-  for (const name of failing) cluster.kill(name);
-  for (const name of failing) failAtEnd(cluster, name);
-  for (const name of cluster.names) starts.start(name);
-  await cluster.world.run(WATCH_MS_MAX + 1_000);
-  expect([starts.refused, starts.accepted]).toEqual([2, 0]);
-  for (const name of failing) cluster.diskOf(name).files.endReadFaults();
-  for (const name of failing) starts.start(name);
-  await cluster.allReady();
-  expect(await count(cluster, 'node-2')).toBe(20);
 });
 
 /** A cluster that has started again, whose leader cannot read a part of the first of five large messages. */
@@ -128,37 +103,14 @@ it('a leader that can never read a message again stops, and others deliver it', 
   }));
   await takeAll(cluster, cluster.names.find(name => name !== leader.name)!);
   await cluster.world.until('the former leader stops', () => leader.life.isOver);
-  const starts = new ReadErrorStarts(cluster);
-  starts.start(leader.name);
+  if (!tryStart(cluster, leader.name)) {
+    cluster.replaceDisk(leader.name);
+    cluster.start(leader.name);
+  }
   const isWhole = () =>
     cluster.node(leader.name).isReady && cluster.node(leader.name).cluster!.replicas.problems().size === 0;
   await cluster.world.until('it is filled', () => !cluster.node(leader.name).life.isOver && isWhole());
 });
-
-it.each(['leads', 'follows'])(
-  'a node keeps its unreadable files while a node that %s cannot read a message',
-  async role => {
-    const { cluster, leader: stuck, files } = await withUnreadableMessage(3, (from, to) => ({ from, to }));
-    const home = cluster.homeOf('q');
-    await (await cluster.client(stuck.name)).consume('q', 1);
-    await cluster.world.until('the read fails', () => files.readErrors > 0);
-    if (role === 'follows') {
-      await publish(cluster, stuck.name, 1);
-      await cluster.world.until('another node leads', () => (cluster.leaderOf(home) ?? stuck) !== stuck);
-    }
-    const starting = cluster.names.find(name => name !== stuck.name && name !== cluster.leaderOf(home)!.name)!;
-    cluster.kill(starting);
-    failAtEnd(cluster, starting);
-    const starts = new ReadErrorStarts(cluster);
-    starts.start(starting);
-    await cluster.world.run(10_000);
-    expect(starts.accepted).toBe(0);
-    files.endReadFaults();
-    await cluster.world.until('it starts', () => starts.accepted === 1);
-    await cluster.allReady();
-    await cluster.world.until('it is filled', () => cluster.node(starting).cluster!.replicas.problems().size === 0);
-  },
-);
 
 it('another node delivers a message that the leader cannot read, without waiting for the leader to stop', async () => {
   const { cluster, leader } = await withUnreadableMessage(3, (from, to) => ({ from, to }));

@@ -1,14 +1,9 @@
-import { LeaderWatch } from '../../../src/cluster/leader-watch.ts';
-import { decodeFormation } from '../../../src/cluster/metadata/formation.ts';
-import type { GroupId } from '../../../src/lib/ids.ts';
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
-import { groupsNeedingLeaders } from '../../../src/node/store/read-errors.ts';
 import { isReadError } from '../../../src/storage/files/read-bytes.ts';
 import { addReadFaults } from '../../harness/storage/read-faults.ts';
 import { withFewEntries } from './disasters.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import { pick } from './workload/worker.ts';
-import { Life, WorldClock } from './world.ts';
 
 const QUEUES = ['a', 'b'];
 /** Its messages are taken at once, so that files are recycled. */
@@ -16,11 +11,8 @@ const PASSING = 'passing';
 const ROUNDS = 2;
 const SEGMENT_BYTES = 24 * 1024;
 const RESTART_MS = 500;
-/** Longer than a node waits before it gives up an unreadable record. */
-const STOPPED_MS = 60_000;
 /** A node gives up one group after the other, each after half a minute. Five nodes have six groups. */
 const REPAIR_MS_MAX = 240_000;
-const SILENT = { info: () => {}, warn: () => {}, error: () => {} };
 
 export interface ReadErrorReport {
   readonly seed: number;
@@ -30,74 +22,17 @@ export interface ReadErrorReport {
   readonly readErrors: number;
   /** Starts that have ended with a read error. */
   readonly refusedStarts: number;
-  /** Starts that were allowed to give up files. */
-  readonly acceptedStarts: number;
   readonly replacedDisks: number;
-  /** Whether the disk that fails for good had to work again, because two replicas of a group were not intact. */
-  readonly hasLostMajority: boolean;
 }
 
-/** Starts nodes as `openDiskStore` does, which waits for the leaders of other nodes after a read error. */
-export class ReadErrorStarts {
-  refused = 0;
-  accepted = 0;
-  /** Nodes whose last start has ended at once, without a wait for leaders. */
-  readonly hopeless = new Set<string>();
-  readonly #cluster: ShellCluster;
-  readonly #watching = new Map<string, Life>();
-
-  constructor(cluster: ShellCluster) {
-    this.#cluster = cluster;
-  }
-
-  isDown(name: string): boolean {
-    return this.#cluster.node(name).life.isOver && !this.#watching.has(name);
-  }
-
-  start(name: string): void {
-    const { world, network } = this.#cluster;
-    this.hopeless.delete(name);
-    if (this.#tryStart(name, false)) return;
-    const { files, directoryId, formation: bytes } = this.#cluster.diskOf(name);
-    const formation = bytes && decodeFormation(bytes);
-    const groups = formation && groupsNeedingLeaders(formation, files);
-    if (formation === undefined || groups === undefined) {
-      this.refused++;
-      this.hopeless.add(name);
-      return;
-    }
-    const life = new Life();
-    const options = { nodeName: name, clusterName: 'shell', directoryId, address: `${name}:1`, peers: [] };
-    const watch = new LeaderWatch(options, { clock: new WorldClock(world, life, 0), logger: SILENT }, formation);
-    this.#watching.set(name, life);
-    network.join(name, watch, life);
-    void watch.groupsWithoutLeader(groups).then(left => {
-      this.#endWatch(name);
-      if (left.length === 0 && this.#tryStart(name, true)) this.accepted++;
-      else this.refused++;
-    });
-  }
-
-  kill(name: string, loss: 'process' | 'power'): void {
-    if (this.#watching.has(name)) this.#endWatch(name);
-    else if (!this.isDown(name)) this.#cluster.kill(name, loss);
-  }
-
-  #endWatch(name: string): void {
-    this.#watching.get(name)!.isOver = true;
-    this.#watching.delete(name);
-    this.#cluster.network.leave(name);
-  }
-
-  #tryStart(name: string, acceptsReadErrors: boolean): boolean {
-    this.#cluster.diskOf(name).acceptsReadErrors = acceptsReadErrors;
-    try {
-      this.#cluster.start(name);
-      return true;
-    } catch (error) {
-      if (!isReadError(error)) throw error;
-      return false;
-    }
+/** Returns false if the start has ended with a read error. */
+export function tryStart(cluster: ShellCluster, name: string): boolean {
+  try {
+    cluster.start(name);
+    return true;
+  } catch (error) {
+    if (!isReadError(error)) throw error;
+    return false;
   }
 }
 
@@ -118,19 +53,17 @@ export async function runReadErrors(seed: number): Promise<ReadErrorReport> {
 class ReadErrorRun {
   readonly cluster: ShellCluster;
   readonly #random: Random;
-  readonly #starts: ReadErrorStarts;
   readonly #confirmed = new Set<string>();
   /** The node whose disk fails for good. */
   #broken: string | undefined;
   #published = 0;
   #replacedDisks = 0;
-  #hasLostMajority = false;
+  #refusedStarts = 0;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed).fork('read-errors');
     const nodes = pick(this.#random, [1, 1, 3, 3, 3, 3, 3, 5]);
     this.cluster = new ShellCluster({ seed, nodes, ...(this.#random.next() < 0.6 && { change: withFewEntries }) });
-    this.#starts = new ReadErrorStarts(this.cluster);
   }
 
   counts(): Omit<ReadErrorReport, 'seed' | 'violation'> {
@@ -139,10 +72,8 @@ class ReadErrorRun {
       nodes: names.length,
       confirmed: this.#confirmed.size,
       readErrors: names.reduce((sum, name) => sum + this.cluster.diskOf(name).files.readErrors, 0),
-      refusedStarts: this.#starts.refused,
-      acceptedStarts: this.#starts.accepted,
+      refusedStarts: this.#refusedStarts,
       replacedDisks: this.#replacedDisks,
-      hasLostMajority: this.#hasLostMajority,
     };
   }
 
@@ -169,16 +100,16 @@ class ReadErrorRun {
     const loss = () => pick(random, ['process', 'power'] as const);
     await this.#publish(random.integer(5, 40));
     const absent = names.length > 1 && random.next() < 0.7 ? pick(random, names) : undefined;
-    if (absent !== undefined) this.#starts.kill(absent, loss());
+    if (absent !== undefined) this.#kill(absent, loss());
     await this.#publish(random.integer(1, 8));
     const others = names.filter(name => name !== absent);
     const failing = new Set([pick(random, others), ...names.filter(() => random.next() < 0.25)]);
     if (this.#broken !== undefined) failing.add(this.#broken);
     const areAllDown = random.next() < 0.7;
-    for (const name of names) if (areAllDown || failing.has(name)) this.#starts.kill(name, loss());
+    for (const name of names) if (areAllDown || failing.has(name)) this.#kill(name, loss());
     for (const name of failing) addReadFaults(this.cluster.diskOf(name).files, random);
     const late = random.next() < 0.5 ? others.findLast(name => !failing.has(name)) : undefined;
-    for (const name of names) if (name !== late && this.#starts.isDown(name)) this.#starts.start(name);
+    for (const name of names) if (name !== late && this.#isDown(name)) this.#start(name);
     await world.run(random.integer(500, 6_000));
     this.#endPassingFaults();
     await this.#operate('all replicas are whole again', () => this.#isWhole());
@@ -212,7 +143,7 @@ class ReadErrorRun {
   /** Restarts all nodes, so that messages come from the disks, which fail again meanwhile. */
   async #takeAll(): Promise<void> {
     const { names, world } = this.cluster;
-    for (const name of names) this.#starts.kill(name, 'process');
+    for (const name of names) this.#kill(name, 'process');
     // The other nodes have the data of the disk that fails for good, and start without it.
     await this.#operate('all nodes have started again', () => this.#isWhole());
     const failing = names.filter(name => name === this.#broken || this.#random.next() < 0.7);
@@ -244,11 +175,10 @@ class ReadErrorRun {
     return this.cluster.client(pick(this.#random, ready()).name);
   }
 
-  /** The disks work again, except for the broken one. Nodes that wait for leaders are restarted, which saves the rest of their minute. */
+  /** The disks work again, except for the broken one. */
   #endPassingFaults(): void {
     for (const name of this.cluster.names.filter(one => one !== this.#broken)) {
       this.cluster.diskOf(name).files.endReadFaults();
-      if (this.cluster.node(name).life.isOver) this.#starts.kill(name, 'process');
     }
   }
 
@@ -259,19 +189,18 @@ class ReadErrorRun {
     return running.length === names.length && areWhole && (names.length === 1 || this.cluster.isRedundant);
   }
 
-  /**
-   * The limit in the manual: a group stops if one node has given up its data, and another one cannot read a record before the first is
-   * filled. It must continue when that disk works again.
-   */
-  #endLossOfMajority(): void {
-    const running = this.cluster.running();
-    const stuck = running.find(({ name }) => name === this.#broken);
-    const isDamaged = (group: GroupId): boolean =>
-      running.some(node => node !== stuck && node.store.writtenState(group)?.damaged);
-    if (!stuck?.store.missingEntries().some(({ group, isUnreadable }) => isUnreadable && isDamaged(group))) return;
-    this.cluster.diskOf(stuck.name).files.endReadFaults();
-    this.#broken = undefined;
-    this.#hasLostMajority = true;
+  #isDown(name: string): boolean {
+    return this.cluster.node(name).life.isOver;
+  }
+
+  #kill(name: string, loss: 'process' | 'power'): void {
+    if (!this.#isDown(name)) this.cluster.kill(name, loss);
+  }
+
+  #start(name: string): boolean {
+    const hasStarted = tryStart(this.cluster, name);
+    if (!hasStarted) this.#refusedStarts++;
+    return hasStarted;
   }
 
   /** Starts nodes that have ended, until the condition holds. */
@@ -280,13 +209,10 @@ class ReadErrorRun {
     for (const beginMs = world.nowMs; !holds(); await world.run(RESTART_MS)) {
       if (world.nowMs > beginMs + REPAIR_MS_MAX)
         throw new Error(`never happened: ${typeof what === 'string' ? what : what()}`);
-      if (world.nowMs > beginMs + STOPPED_MS) this.#endLossOfMajority();
-      for (const name of names.filter(one => this.#starts.isDown(one))) {
-        if (name === this.#broken && this.#starts.hopeless.has(name)) {
-          this.#newDisk(name);
-          this.#replacedDisks++;
-        }
-        this.#starts.start(name);
+      for (const name of names.filter(one => this.#isDown(one))) {
+        if (this.#start(name) || name !== this.#broken) continue;
+        this.#newDisk(name);
+        this.#replacedDisks++;
       }
     }
   }

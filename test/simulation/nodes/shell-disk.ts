@@ -29,8 +29,6 @@ export class ShellDisk {
   isOutdated = false;
   /** Whether replicas on this disk may still wait for what a copy lacks. */
   isBehind = false;
-  /** Whether the next start may give up data that the disk cannot read. */
-  acceptsReadErrors = false;
   /** The size of the segments that are begun from the next start on. */
   segmentBytesMax = JOURNAL.segmentBytesMax;
 
@@ -95,9 +93,9 @@ export class ShellStore extends GroupStore {
 
   constructor(deps: ShellStoreDependencies) {
     const { disk, later, after, defer, log, failed } = deps;
-    const { isOutdated, acceptsReadErrors, segmentBytesMax } = disk;
+    const { isOutdated, segmentBytesMax } = disk;
     const deadBytesReserve = RESERVE_SEGMENTS * segmentBytesMax;
-    const options = { ...JOURNAL, segmentBytesMax, deadBytesReserve, isOutdated, acceptsReadErrors };
+    const options = { ...JOURNAL, segmentBytesMax, deadBytesReserve, isOutdated };
     const recovery = recoverJournal(disk.files, options);
     if (!recovery.recovered) throw new Error(recovery.reason);
     const threads: Writer[] = [];

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { nodeId } from '../../../../src/lib/ids.ts';
-import { recoverJournal, sharedGroups } from '../../../../src/storage/journal/journal-recovery.ts';
+import { recoverJournal } from '../../../../src/storage/journal/journal-recovery.ts';
 import { END_FILE, segmentFile } from '../../../../src/storage/journal/journal-work.ts';
 import {
   A,
@@ -19,17 +19,15 @@ import type { SimulatedFiles } from '../../../harness/storage/simulated-files.ts
 
 const PAGE_BYTES = 4096;
 const LARGE = { ...OPTIONS, segmentBytesMax: 8 * PAGE_BYTES };
-const ACCEPTING = { ...LARGE, acceptsReadErrors: true };
 const [OLDER, NEWEST] = [segmentFile(1), segmentFile(2)];
 const WHOLE = { from: 0, to: Number.POSITIVE_INFINITY };
 const ENTRIES = 50;
 
 /** A journal of two segments whose node has stopped in order. */
-function stopped(votersOfB = [1, 2, 3]): SimulatedFiles {
+function stopped(): SimulatedFiles {
   const files = disk();
   const journal = open(files, LARGE);
-  const base = { ...basing(B, 0, 0).base!, membership: { voters: votersOfB.map(nodeId), outgoing: [], learners: [] } };
-  journal.append([basing(A, 0, 0), { ...basing(B, 0, 0), base }]);
+  journal.append([basing(A, 0, 0), basing(B, 0, 0)]);
   journal.append([{ ...appending(A), hardState: { term: 7, vote: nodeId(2), commit: 0 } }]);
   for (let index = 1; index <= ENTRIES; index++) {
     journal.append([appending(A, entry(index, 900))]);
@@ -63,19 +61,12 @@ describe.each(FAULTS)('a journal in which the disk cannot read %s', (_, name, pl
     expect(() => recoverJournal(failing(stopped()), LARGE)).toThrow(`EIO: i/o error, read '${name}'`);
   });
 
-  it('is not recovered if only this node has one of its groups', () => {
-    expect(() => recoverJournal(failing(stopped([1])), ACCEPTING)).toThrow('EIO');
-    expect(sharedGroups(failing(stopped([1])))).toBeUndefined();
-  });
-
-  it('continues without the file if other nodes have the data, and remembers that its groups are damaged', () => {
+  it('is whole when the disk works again', () => {
     const files = failing(stopped());
-    drain(recovered(files, ACCEPTING).journal, files);
-    expect(files.list().map(file => file.name)).not.toContain(name);
-    const { groups, journal } = recovered(files, LARGE);
-    expect(groups.map(({ damaged }) => damaged)).toEqual([true, true]);
-    expect(groups.find(({ group }) => group === A)!.hardState).toMatchObject({ term: 7, vote: 2 });
-    expect(journal.mayMissGroups).toBe(true);
+    expect(() => open(files, LARGE)).toThrow('EIO');
+    files.endReadFaults();
+    const { groups, report } = recovered(files, LARGE);
+    expect([groups.find(({ group }) => group === A)!.log.at(-1)!.last, report.damages]).toEqual([ENTRIES, []]);
   });
 });
 
@@ -97,32 +88,11 @@ it('never writes the last batch again with other bytes, whichever read fails', (
   expect([...outcomes]).toEqual(['EIO', 'started']);
 });
 
-it('deletes a file that was given up only when the head that says so is on disk', () => {
-  const files = stopped();
-  files.remove(END_FILE);
-  files.failReads(NEWEST, WHOLE);
-  // The process ends before it has synced the head of the next segment.
-  const first = recovered(files, ACCEPTING).journal.takeWork()!;
-  const written = first.operations.findLastIndex(one => one.do === 'write');
-  files.perform({ ...first, operations: first.operations.slice(0, written + 1) });
-  files.endReadFaults();
-  const { operations } = recovered(files, LARGE).journal.takeWork()!;
-  const synced = operations.findIndex(one => one.do === 'sync' && one.file === segmentFile(3));
-  expect(synced).toBeGreaterThanOrEqual(0);
-  expect(operations.slice(synced)).toContainEqual({ do: 'delete', file: NEWEST });
-});
-
 it('does not take a journal of which it can read nothing for an unused one', () => {
   const files = stopped();
   files.remove(NEWEST);
   files.failReads(OLDER, WHOLE);
-  expect(() => recoverJournal(files, ACCEPTING)).toThrow('EIO');
-});
-
-it('gives up nothing if the disk works again', () => {
-  const files = stopped();
-  files.failReads(OLDER, { ...WHOLE, count: 1 });
-  expect(recovered(files, ACCEPTING).report.damages).toEqual([]);
+  expect(() => recoverJournal(files, LARGE)).toThrow('EIO');
 });
 
 it('deletes a dead segment with a read error, which would be a bad spare', () => {
