@@ -109,7 +109,11 @@ it('says who holds messages when none is left to take', async () => {
 });
 
 it('names the client that has a message alone, and says why it gets no more', async () => {
-  await test.fill('parcels', Array(20).fill('x'));
+  await test.asClient(async channel => {
+    await channel.assertQueue('parcels', { arguments: { 'x-delivery-limit': 20 } });
+    for (let i = 0; i < 20; i++) channel.sendToQueue('parcels', Buffer.from('x'));
+    await channel.waitForConfirms();
+  });
   const take = async (name: string): Promise<void> => {
     await client(name, async channel => {
       await channel.prefetch(10);

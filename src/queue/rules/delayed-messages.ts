@@ -8,7 +8,8 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { noteReturn } from './expiry-tracking.ts';
 import { takeOut } from './give-up.ts';
-import { comeBackToMessageGroup, findTurn, hasPlaceAlone, lineUpAgain, rejoin } from './message-group-turns.ts';
+import { mayIsolate } from './isolation.ts';
+import { comeBackToMessageGroup, findTurn, lineUpAgain, rejoin } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { noteReadiness, reserve, standBehind, turnMs } from './waiting.ts';
 
@@ -145,7 +146,7 @@ function waitsOn(state: ShardState, queue: QueueState): boolean {
   const isOver = (storage!.times?.[slot] ?? NEVER) <= state.timeMs;
   if (storage!.states[slot] !== ReferenceState.delayed || isOver) return false;
   // A suspect is the first message of its group, or needs a place there.
-  const isSuspect = storage!.isSuspect(slot) && hasPlaceAlone(state, queue, chunk, slot, false);
+  const isSuspect = storage!.isSuspect(slot) && mayIsolate(state, queue, chunk, slot, false);
   if (!isSuspect && turnMs(queue, chunk, slot) <= state.timeMs) return false;
   state.tracker.touch(queue);
   state.tracker.touch(chunk);

@@ -1,6 +1,5 @@
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { SUSPECT_LOSSES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
@@ -90,20 +89,11 @@ export function rejoin(turns: TurnList, chunk: ReferenceChunk, i: number, wasOut
   else if (now !== ReferenceState.delayed) turns.putBehind(turn, chunk.positionAt(i));
 }
 
-/** Whether a suspect has a place in its message group, and may wait for a consumer of its own. If not, it is no suspect until its next loss. */
-export function hasPlaceAlone(
-  state: ShardState,
-  { turns }: QueueState,
-  chunk: ReferenceChunk,
-  i: number,
-  wasOut: boolean,
-): boolean {
+/** Whether a suspect has a place in its message group, and may wait for a consumer of its own. */
+export function hasPlaceAlone({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
   const turn = turns?.turnWith(chunk, i);
   const concurrency = turns?.config.groupConcurrency;
-  if (turn === undefined || concurrency === undefined || turn.out - (wasOut ? 1 : 0) < concurrency) return true;
-  state.tracker.touch(chunk);
-  chunk.storage!.setLosses(i, SUSPECT_LOSSES - 1);
-  return false;
+  return turn === undefined || concurrency === undefined || turn.out - (wasOut ? 1 : 0) < concurrency;
 }
 
 /** Whether a message that has just arrived has its turn, or will have it at a known time. If it must not wait, it needs its turn now. */

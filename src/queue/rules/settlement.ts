@@ -25,8 +25,9 @@ import { noteReturn } from './expiry-tracking.ts';
 import { attemptOf, noteFailure } from './failures.ts';
 import { isExempt } from './gate.ts';
 import { countRemoved, giveUp } from './give-up.ts';
+import { mayIsolate } from './isolation.ts';
 import { isOutdated } from './last-messages.ts';
-import { comeBackToMessageGroup, hasPlaceAlone } from './message-group-turns.ts';
+import { comeBackToMessageGroup } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { noteWork } from './release-start.ts';
 import { forgetResult } from './results.ts';
@@ -289,7 +290,7 @@ function comeBack(
     delay(state, queue, position, state.timeMs + pauseMs);
     return;
   }
-  if (storage.isSuspect(i) && timeMs > state.timeMs && hasPlaceAlone(state, queue, chunk, i, true)) {
+  if (storage.isSuspect(i) && timeMs > state.timeMs && mayIsolate(state, queue, chunk, i, true)) {
     suspect(state, queue, position);
     return;
   }

@@ -203,7 +203,7 @@ export const SINGLE_DRAWS: readonly Draw[] = Object.entries<Hold>(SITUATIONS).fl
 
 /** The jobs that the new worker gets. The jobs of the drawn kind appear when the holds have begun. */
 export function gotByNew(holds: readonly Hold[], way: Way, kind: Draw['kind']): readonly string[] {
-  const jobs = new GateJobs(way, Object.assign({}, ...holds.map(({ declared }) => declared)));
+  const jobs = new GateJobs(way, Object.assign({ deliveryLimit: 1_000 }, ...holds.map(({ declared }) => declared)));
   const job = (): Job => ({ body: kind, needs: kind === 'needing' ? '1.1' : undefined, ...holds[0]?.job });
   if (kind === 'suspect') {
     jobs.publish(JOBS, job);

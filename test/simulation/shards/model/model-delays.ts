@@ -1,3 +1,4 @@
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { hasPlaceAlone } from './model-message-groups.ts';
@@ -15,9 +16,10 @@ export function rest(queue: ModelQueue, message: ModelMessage, untilMs: number, 
 }
 
 /** In line with the others, or, if it may have killed its consumers, for one that holds nothing else. */
-export function waits(queue: ModelQueue, message: ModelMessage, timeMs: number): void {
+export function waits(queue: ModelQueue, message: ModelMessage, timeMs: number, version: number): void {
+  const isNeeded = queue.config.deliveryLimit !== undefined || version < VERSIONS.v0_5_0;
   const isSuspect = message.losses >= SUSPECT_LOSSES && message.expiryMs > timeMs;
-  if (isSuspect && !hasPlaceAlone(queue, message)) message.losses = SUSPECT_LOSSES - 1;
+  if (isSuspect && !(isNeeded && hasPlaceAlone(queue, message))) message.losses = SUSPECT_LOSSES - 1;
   if (!isSuspect || message.losses < SUSPECT_LOSSES) makeReady(queue, message);
   else {
     message.restsUntilMs = timeMs + SUSPECT_WAIT_MS;
@@ -54,10 +56,10 @@ export const nextOf = ({ resting, suspects }: ModelQueue): ModelMessage =>
   );
 
 /** Returns messages whose waiting time is over to the line. */
-export function wakeDue(queue: ModelQueue, timeMs: number, counters: MessageCounters): void {
+export function wakeDue(queue: ModelQueue, timeMs: number, counters: MessageCounters, version: number): void {
   for (const message of queue.suspects.filter(one => endOf(one) <= timeMs)) wake(queue, message, counters);
   for (const message of queue.resting.filter(one => endOf(one) <= timeMs)) {
     endDelay(queue, message, counters);
-    waits(queue, message, timeMs);
+    waits(queue, message, timeMs, version);
   }
 }

@@ -289,7 +289,7 @@ export class ModelQueues {
       return;
     }
     this.counters.ready++;
-    waits(queue, message, this.timeMs);
+    waits(queue, message, this.timeMs, this.version);
   }
 
   raiseVersion(version: number): void {

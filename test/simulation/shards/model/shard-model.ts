@@ -176,7 +176,7 @@ export class ShardModel {
       this.#all.returns.continue();
       this.#all.returns.left = this.#shares.settlements;
       for (const queue of this.queues.values()) {
-        wakeDue(queue, this.#all.timeMs, this.#all.counters);
+        wakeDue(queue, this.#all.timeMs, this.#all.counters, this.#all.version);
         dropPermits(queue, this.#all.timeMs);
       }
       this.#all.endings.expire();

@@ -24,7 +24,7 @@ const lose = (consumer: number) => (out: ByteWriter) =>
 
 it('hands a message that lost two consumers to one that holds nothing else, and that one nothing else', () => {
   const driver = new ShardDriver();
-  driver.run(ALICE, declare(), enqueue('poison'), enqueue('a'), enqueue('b'));
+  driver.run(ALICE, declare(QUEUE, { deliveryLimit: 20 }), enqueue('poison'), enqueue('a'), enqueue('b'));
   for (const consumer of [1, 2]) {
     expect(driver.bodies(driver.run(ALICE, consume(consumer, { prefetch: 3 })))).toEqual(['poison', 'a', 'b']);
     driver.run(ALICE, lose(consumer));
@@ -40,6 +40,17 @@ it('hands a message that lost two consumers to one that holds nothing else, and 
   ]);
   const next = driver.run(ALICE, settle(Settlement.settle, 3, 1, 1));
   expect(driver.deliveries(next)).toMatchObject([{ node: ALICE, body: 'b' }]);
+});
+
+it('isolates nothing in a queue without a delivery limit', () => {
+  const driver = new ShardDriver();
+  driver.run(ALICE, declare(), enqueue('a'), enqueue('b'), enqueue('c'));
+  for (const consumer of [1, 2, 3, 4]) {
+    expect(driver.bodies(driver.run(ALICE, consume(consumer)))).toEqual(['a', 'b', 'c']);
+    driver.restore();
+    expect(driver.machine.suspectHolders(QUEUE)).toEqual([]);
+    driver.run(ALICE, lose(consumer));
+  }
 });
 
 it('gives up a message that kills its consumers, and counts the others with it no further', () => {
@@ -67,7 +78,7 @@ it.each([1, 2])('spares the messages with such a one when the limit is %i', deli
 
 it('lets a suspect wait for a minute, then it is in line with the others', () => {
   const driver = new ShardDriver();
-  driver.run(ALICE, declare(), enqueue('x'));
+  driver.run(ALICE, declare(QUEUE, { deliveryLimit: 20 }), enqueue('x'));
   for (const consumer of [1, 2]) {
     driver.run(ALICE, consume(consumer));
     driver.run(ALICE, lose(consumer));

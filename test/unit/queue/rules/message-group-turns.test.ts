@@ -51,7 +51,7 @@ function inTurn(driver: ShardDriver, count: number): string[] {
 
 describe('groups with several messages out', () => {
   it('have no more out than they may when a suspect no longer waits for a consumer of its own', () => {
-    const driver = driverWith({ groupConcurrency: 2 }, 'a1', 'a2', 'a3');
+    const driver = driverWith({ groupConcurrency: 2, deliveryLimit: 20 }, 'a1', 'a2', 'a3');
     driver.run(ALICE, consume(1, { prefetch: 2 }));
     driver.run(ALICE, out => writeSettle(out, Settlement.postponed, consumerId(1), [1, 1], { pauseMs: 60_000 }));
     // The others are lost twice.

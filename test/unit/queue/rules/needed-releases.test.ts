@@ -90,7 +90,7 @@ it('expires a job that waits for a release', () => {
 });
 
 it('delivers a suspect alone, but only to a worker with its release', () => {
-  const driver = driverWith({}, job('poison', '1.43'), job('a'));
+  const driver = driverWith({ deliveryLimit: 20 }, job('poison', '1.43'), job('a'));
   for (const consumer of [1, 2]) {
     driver.run(ALICE, worker(consumer, '1.43', 2));
     driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(consumer) }));

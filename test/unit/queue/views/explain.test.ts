@@ -47,7 +47,7 @@ it('names a consumer without credit, and no more consumers than it is asked for'
 it('says that a message which was lost twice waits for a consumer without others', () => {
   const needs = { release: '1.43', queue: 0 };
   const poison: Write = out => writeEnqueue(out, [QUEUE], { ...message('poison'), needs });
-  const driver = driverWith({}, poison);
+  const driver = driverWith({ deliveryLimit: 20 }, poison);
   for (const number of [1, 2]) {
     driver.run(ALICE, worker(number, '1.43'));
     driver.run(ALICE, lose(number));
