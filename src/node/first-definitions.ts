@@ -7,7 +7,6 @@ import type { Management } from '../admin/management.ts';
 import { GUEST } from '../broker/access/initial-access.ts';
 import type { ClusterGateway } from '../broker/gateway/gateway.ts';
 import { claim } from '../broker/internal/claim.ts';
-import { InternalClient } from '../broker/internal/internal-client.ts';
 import { AWAITED_DEFINITIONS } from '../broker/policies/parameter-records.ts';
 import type { InternalBroker } from '../broker/port/broker.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -58,15 +57,15 @@ export class FirstDefinitions {
 
   async #read(): Promise<void> {
     const { broker, logger } = this.#deps;
-    const opened = await InternalClient.open(broker, { vhost: AWAITED_DEFINITIONS.vhost! }, () => {});
-    if (!opened.ok) return;
+    const holder = await claim(broker, { vhost: AWAITED_DEFINITIONS.vhost! }, CLAIM);
+    if (holder === undefined) return;
     try {
-      if (!(await claim(opened.value, CLAIM)) || !this.areAwaited) return;
+      if (!this.areAwaited) return;
       const read = readFirstDefinitions(this.#config.definitionsFile);
       if (typeof read === 'string') logger.error({}, read);
       else await this.#take(read);
     } finally {
-      opened.value.close();
+      holder.close();
     }
   }
 

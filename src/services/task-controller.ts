@@ -1,4 +1,5 @@
 import type { ClusterGateway } from '../broker/gateway/gateway.ts';
+import type { InternalClient } from '../broker/internal/internal-client.ts';
 import type { ParametersView } from '../broker/policies/parameters.ts';
 import { tasksIn } from '../service-definitions/task.ts';
 import { Clearing, type ClearingDependencies } from './clearing/clearing.ts';
@@ -10,7 +11,7 @@ import type { TaskRunDependencies, WantedTask } from './task/task-run.ts';
 
 export interface TaskControllerDependencies
   extends SingletonControllerDependencies,
-    Omit<RedriveDependencies & ReplayDependencies, keyof TaskRunDependencies | 'broker'> {
+    Omit<RedriveDependencies & ReplayDependencies, keyof TaskRunDependencies | 'broker' | 'giveUp'> {
   readonly gateway: () => ClusterGateway | undefined;
 }
 
@@ -37,8 +38,13 @@ const WORKERS: Readonly<
 /** Runs this node's share of the tasks that operators have started. */
 export function newTaskController(deps: TaskControllerDependencies): TaskController {
   const ended = (): void => controller.check();
-  const begin = (wanted: WantedTask): AnyTaskRun =>
-    new WORKERS[wanted.task.order.kind]!(wanted, { ...deps, ended, gateway: deps.gateway()! });
+  const begin = (wanted: WantedTask, holder: InternalClient): AnyTaskRun =>
+    new WORKERS[wanted.task.order.kind]!(wanted, {
+      ...deps,
+      ended,
+      giveUp: () => holder.close(),
+      gateway: deps.gateway()!,
+    });
   const controller: TaskController = new SingletonController({ kind: 'job', wanted: wantedTasks, begin }, deps);
   return controller;
 }

@@ -72,8 +72,8 @@ export class InternalClient implements ConnectionListener, SessionListener {
   }
 
   /**
-   * Opens a connection. Permissions and limits apply only if the request names a user. `ended` is called when the connection has ended,
-   * because the client that it represents has returned, or because the node stops. `holdChanged` reports why publishes wait.
+   * Opens a connection. Permissions and limits apply only if the request names a user. `ended` is called once when the connection has
+   * ended, for whatever reason: a call of `close` calls it, too. `holdChanged` reports why publishes wait.
    */
   static async open(
     broker: InternalBroker,

@@ -148,8 +148,9 @@ export class BrokerService implements InternalBroker {
   }
 
   async connect(request: ConnectRequest, listener: ConnectionListener): Promise<Result<BrokerConnection>> {
-    if (this.#connections.size >= this.#options.connectionsMax) {
-      const text = `this node has its maximum of ${this.#options.connectionsMax} connections`;
+    const { connectionsMax } = this.#options;
+    if (this.#connections.size >= connectionsMax && this.connectionCount >= connectionsMax) {
+      const text = `this node has its maximum of ${connectionsMax} connections`;
       return { ok: false, error: { code: 'unavailable', text } };
     }
     const by = this.#deps.audit.actor(request.identity.name, request.peerAddress, request.protocol);

@@ -29,6 +29,8 @@ import { type KeptMessage, StreamSource } from './stream-source.ts';
 export interface ReplayDependencies extends TaskRunDependencies {
   readonly broker: InternalBroker;
   readonly ask: AskLeader;
+  /** Releases the claim, so that the next worker continues. */
+  readonly giveUp: () => void;
 }
 
 const remark = (count: number, what: string): readonly string[] =>
@@ -142,7 +144,7 @@ export class Replay extends TaskRun<KeptMessage> {
     const held = (reason: HoldReason | undefined): void =>
       listener.held(reason?.kind === 'alarm' ? reason.text : undefined);
     const ended = (): void => {
-      if (!isClosed) this.abandon();
+      if (!isClosed) this.#deps.giveUp();
     };
     const opened = await InternalClient.open(this.#deps.broker, { vhost: target.vhost }, ended, held);
     if (!opened.ok) return { ok: false, reason: brokerErrorText(opened.error) };

@@ -1,4 +1,5 @@
 import type { ParametersView } from '../../broker/policies/parameters.ts';
+import { DIRECT } from '../../broker/port/broker.ts';
 import { SCHEDULE } from '../../service-definitions/schedule/definition.ts';
 import { SingletonController, type SingletonControllerDependencies } from '../singleton/singleton-controller.ts';
 import type { SingletonDefinition } from '../singleton/singleton-service.ts';
@@ -13,7 +14,12 @@ export interface ScheduleControllerDependencies extends SingletonControllerDepen
 /** One node publishes for all schedules of a virtual host. If it is lost, another one takes over. */
 export const newScheduleController = (deps: ScheduleControllerDependencies): ScheduleController =>
   new SingletonController(
-    { kind: 'schedule', wanted: vhostsWithSchedules, begin: one => new ScheduleRunner(one, deps) },
+    {
+      kind: 'schedule',
+      protocol: DIRECT,
+      wanted: vhostsWithSchedules,
+      begin: (one, holder) => new ScheduleRunner(one, holder, deps),
+    },
     deps,
   );
 

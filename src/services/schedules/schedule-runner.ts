@@ -1,8 +1,7 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { InternalClient, type InternalMessage } from '../../broker/internal/internal-client.ts';
+import type { InternalClient, InternalMessage } from '../../broker/internal/internal-client.ts';
 import type { ScheduleRow } from '../../broker/operators/schedule-row.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
-import { DIRECT, type InternalBroker } from '../../broker/port/broker.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { SCHEDULE, scheduleConsent, scheduleOf } from '../../service-definitions/schedule/definition.ts';
 import { progressIn, progressOf, progressParameter } from '../../service-definitions/schedule/progress.ts';
@@ -10,7 +9,6 @@ import type { SingletonDefinition, SingletonRun } from '../singleton/singleton-s
 import { ScheduledWork, type ScheduledWorkDependencies } from './scheduled-work.ts';
 
 export interface ScheduleRunnerDependencies {
-  readonly broker: InternalBroker;
   readonly gateway: () =>
     | Pick<ClusterGateway, 'parameters' | 'changeParameter' | 'mayRoute' | 'router' | 'settings'>
     | undefined;
@@ -40,7 +38,9 @@ export class ScheduleRunner implements SingletonRun {
   readonly #vhost: string;
   readonly #deps: ScheduleRunnerDependencies;
   readonly #schedules = new Map<string, Known>();
-  #client: InternalClient | undefined;
+  /** The client that holds the claim, so no run is published without it. */
+  readonly #client: InternalClient;
+  #hasHadLease = false;
   #isBusy = false;
   #isOver = false;
   #changes = -1;
@@ -52,7 +52,8 @@ export class ScheduleRunner implements SingletonRun {
   #nextNoteMs = Number.NEGATIVE_INFINITY;
   #cancelTimer = (): void => {};
 
-  constructor({ vhost }: SingletonDefinition, deps: ScheduleRunnerDependencies) {
+  constructor({ vhost }: SingletonDefinition, client: InternalClient, deps: ScheduleRunnerDependencies) {
+    this.#client = client;
     this.#vhost = vhost;
     this.#deps = deps;
     this.check();
@@ -72,13 +73,11 @@ export class ScheduleRunner implements SingletonRun {
     this.#cancelTimer();
     await Promise.all(this.#works.map(work => work.settled()));
     await this.#note();
-    this.#client?.close();
   }
 
   abandon(): void {
     this.#isOver = true;
     this.#cancelTimer();
-    this.#client?.close();
   }
 
   get #works(): ScheduledWork[] {
@@ -88,28 +87,15 @@ export class ScheduleRunner implements SingletonRun {
   async #go(): Promise<void> {
     this.#isBusy = true;
     this.#cancelTimer();
-    const client = this.#client ?? (await this.#open());
-    const parameters = this.#deps.gateway()?.parameters;
-    if (client !== undefined && parameters !== undefined) await this.#publishDue(client, parameters);
+    const gateway = this.#deps.gateway();
+    // A node without a lease may not know the progress that the previous node has stored (R2).
+    this.#hasHadLease ||= gateway?.mayRoute() === true;
+    if (gateway !== undefined && this.#hasHadLease) await this.#publishDue(gateway.parameters);
     this.#isBusy = false;
   }
 
-  async #open(): Promise<InternalClient | undefined> {
-    const { broker, gateway } = this.#deps;
-    const opened = await InternalClient.open(broker, { vhost: this.#vhost, protocol: DIRECT }, () => this.abandon());
-    if (!opened.ok) return undefined;
-    const cluster = gateway();
-    // A node without a lease may not know the progress that the previous node has stored (R2).
-    if (this.#isOver || cluster?.mayRoute() !== true) {
-      opened.value.close();
-      return undefined;
-    }
-    this.#client = opened.value;
-    return opened.value;
-  }
-
-  async #publishDue(client: InternalClient, parameters: ParametersView): Promise<void> {
-    if (parameters.changes !== this.#changes) await this.#read(parameters, client);
+  async #publishDue(parameters: ParametersView): Promise<void> {
+    if (parameters.changes !== this.#changes) await this.#read(parameters);
     const nowMs = this.#deps.wallMs();
     for (const work of this.#works) await work.check(nowMs);
     if (this.#isOver) return;
@@ -126,11 +112,11 @@ export class ScheduleRunner implements SingletonRun {
   }
 
   /** Reads the schedules, which may be added, changed and paused at any time. */
-  async #read(parameters: ParametersView, client: InternalClient): Promise<void> {
+  async #read(parameters: ParametersView): Promise<void> {
     this.#changes = parameters.changes;
     const { clock, nextTurn } = this.#deps;
     const deps: Omit<ScheduledWorkDependencies, 'notedMs'> = {
-      client,
+      client: this.#client,
       clock,
       nextTurn,
       note: () => this.#note(),

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { ClaimKind } from '../../broker/internal/claim.ts';
-import { InternalClient } from '../../broker/internal/internal-client.ts';
+import { type ClaimKind, claim } from '../../broker/internal/claim.ts';
+import type { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
-import type { InternalBroker } from '../../broker/port/broker.ts';
+import type { InternalBroker, InternalRequest } from '../../broker/port/broker.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type SingletonDefinition, type SingletonRun, SingletonService } from './singleton-service.ts';
 
@@ -16,7 +16,7 @@ export interface SingletonControllerDependencies {
   readonly broker: InternalBroker;
   readonly clock: Clock;
   /** Undefined while the node has no place in the cluster. */
-  readonly gateway: () => Pick<ClusterGateway, 'self' | 'parameters'> | undefined;
+  readonly gateway: () => Pick<ClusterGateway, 'self' | 'parameters' | 'topology'> | undefined;
   /** The other nodes that are reachable. */
   readonly others: () => Iterable<number>;
 }
@@ -27,7 +27,10 @@ export interface KeptWork<One extends SingletonDefinition, Doing extends Singlet
   readonly wanted: (parameters: ParametersView) => readonly One[];
   /** Returns another value when the result of `wanted` may have changed although no parameter has. */
   readonly revision?: () => unknown;
-  readonly begin: (one: One) => Doing;
+  /** The protocol under which the traffic of the clients that hold the claims is counted. */
+  readonly protocol?: InternalRequest['protocol'];
+  /** `holder` is the client that holds the claim. */
+  readonly begin: (one: One, holder: InternalClient) => Doing;
 }
 
 /** Does this node's share of the cluster's work. Each piece of work is done by one node. If that node is lost, another one takes over. */
@@ -35,8 +38,6 @@ export class SingletonController<One extends SingletonDefinition, Doing extends 
   readonly #kept: KeptWork<One, Doing>;
   readonly #deps: SingletonControllerDependencies;
   readonly #singletons = new Map<string, SingletonService<One, Doing>>();
-  /** Clients by vhost. A client holds the claims of this node, which end with it. */
-  readonly #clients = new Map<string, Promise<InternalClient | undefined>>();
   readonly #stopChecking: () => void;
   #seen: { readonly parameters: ParametersView; readonly changes: number; readonly revision: unknown } | undefined;
 
@@ -58,12 +59,12 @@ export class SingletonController<One extends SingletonDefinition, Doing extends 
     this.#singletons.clear();
     await new Promise<void>(resolve => {
       const cancel = this.#deps.clock.after(STOP_MS, resolve);
-      void Promise.all(singletons.map(singleton => singleton.end(undefined))).then(() => {
+      void Promise.all(singletons.map(singleton => singleton.end())).then(() => {
         cancel();
         resolve();
       });
     });
-    for (const client of this.#clients.values()) (await client)?.close();
+    for (const singleton of singletons) singleton.release();
   }
 
   /** Called every second. */
@@ -78,12 +79,7 @@ export class SingletonController<One extends SingletonDefinition, Doing extends 
       this.#seen = { parameters, changes, revision };
       this.#readParameters(parameters);
     }
-    for (const singleton of this.#singletons.values()) void this.#reconcile(singleton);
-  }
-
-  async #reconcile(singleton: SingletonService<One, Doing>): Promise<void> {
-    const client = await this.#clientIn(singleton.vhost);
-    if (client !== undefined) await singleton.reconcile(client);
+    for (const singleton of this.#singletons.values()) void singleton.reconcile();
   }
 
   #readParameters(parameters: ParametersView): void {
@@ -91,7 +87,7 @@ export class SingletonController<One extends SingletonDefinition, Doing extends 
     for (const [key, singleton] of this.#singletons) {
       if (wanted.has(key)) continue;
       this.#singletons.delete(key);
-      void this.#clients.get(singleton.vhost)?.then(client => singleton.end(client));
+      void singleton.end();
     }
     for (const [key, one] of wanted) {
       const singleton = this.#singletons.get(key);
@@ -101,25 +97,16 @@ export class SingletonController<One extends SingletonDefinition, Doing extends 
   }
 
   #newSingleton(one: One): SingletonService<One, Doing> {
-    const { kind, begin } = this.#kept;
-    return new SingletonService(one, { kind, begin, rank: () => this.#rankFor(one) });
-  }
-
-  #clientIn(vhost: string): Promise<InternalClient | undefined> {
-    let opening = this.#clients.get(vhost);
-    if (opening !== undefined) return opening;
-    opening = InternalClient.open(this.#deps.broker, { vhost }, () => this.#clientEnded(vhost)).then(opened => {
-      if (opened.ok) return opened.value;
-      this.#clients.delete(vhost);
-      return undefined;
+    const { kind, protocol, begin } = this.#kept;
+    const { broker, gateway } = this.#deps;
+    const { vhost } = one;
+    return new SingletonService(one, {
+      kind,
+      begin,
+      isClaimed: name => gateway()?.topology.queue(vhost, name) !== undefined,
+      claim: (name, ended) => claim(broker, { vhost, ...(protocol && { protocol }) }, name, ended),
+      rank: () => this.#rankFor(one),
     });
-    this.#clients.set(vhost, opening);
-    return opening;
-  }
-
-  #clientEnded(vhost: string): void {
-    this.#clients.delete(vhost);
-    for (const singleton of this.#singletons.values()) if (singleton.vhost === vhost) singleton.abandon();
   }
 
   /** Returns the number of other nodes with priority for the work. It follows from a hash, so all nodes agree on the order. */

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { type ClaimKind, claim, claimName, isClaimed, release } from '../../broker/internal/claim.ts';
+import { type ClaimKind, claimName } from '../../broker/internal/claim.ts';
 import type { InternalClient } from '../../broker/internal/internal-client.ts';
 
 /**
@@ -16,6 +16,9 @@ import type { InternalClient } from '../../broker/internal/internal-client.ts';
  *   because another node may be starting it.
  *
  * A service must therefore be able to continue after any step of its predecessor.
+ *
+ * A claim never outlives its work. Each claim has a client of its own, which is open only while the work runs. Work that
+ * cannot go on closes that client; it is then abandoned, and free for all nodes.
  */
 
 /** The definition of a piece of work. */
@@ -34,13 +37,18 @@ export interface SingletonRun {
   check(): void;
   /** Ends the work, and resolves after all of its operations. */
   stop(): Promise<void>;
-  /** Ends the work at once, because another node may be starting it. */
+  /** Ends the work at once, because its claim has ended. The work itself never calls this: it closes the client of the claim. */
   abandon(): void;
 }
 
 export interface SingletonDependencies<One extends SingletonDefinition, Doing extends SingletonRun> {
   readonly kind: ClaimKind;
-  readonly begin: (wanted: One) => Doing;
+  /** `holder` is the client that holds the claim. */
+  readonly begin: (wanted: One, holder: InternalClient) => Doing;
+  /** Whether a node has the claim with this name, as far as this node knows. */
+  readonly isClaimed: (name: string) => boolean;
+  /** See `claim`. */
+  readonly claim: (name: string, ended: () => void) => Promise<InternalClient | undefined>;
   /** Returns the number of nodes that have priority for the work. Each work has its own order of nodes. */
   readonly rank: () => number;
 }
@@ -52,6 +60,8 @@ const NAME_LENGTH_MAX = 60;
 export class SingletonService<One extends SingletonDefinition, Doing extends SingletonRun> {
   readonly #deps: SingletonDependencies<One, Doing>;
   #wanted: One;
+  /** The client that holds the claim. */
+  #holder: InternalClient | undefined;
   #running: { readonly work: Doing; readonly text: string } | undefined;
   /** The number of consecutive checks in which no node had the work. */
   #freeChecks = 0;
@@ -63,10 +73,6 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
     this.#deps = deps;
   }
 
-  get vhost(): string {
-    return this.#wanted.vhost;
-  }
-
   want(wanted: One): void {
     this.#wanted = wanted;
   }
@@ -76,31 +82,37 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
     return this.#running?.work;
   }
 
-  /** Called every second. `client` is this node's client in the vhost of the work. */
-  async reconcile(client: InternalClient): Promise<void> {
+  /** Called every second. */
+  async reconcile(): Promise<void> {
     if (this.#isBusy) return;
     this.#isBusy = true;
-    await this.#reconcile(client);
+    await this.#reconcile();
     this.#isBusy = false;
   }
 
   /** Called when the work is no longer wanted, or another node takes over. */
-  async end(client: InternalClient | undefined): Promise<void> {
+  async end(): Promise<void> {
     const running = this.#running;
     this.#hasEnded = true;
     this.#running = undefined;
     await running?.work.stop();
-    if (running !== undefined && client !== undefined) await release(client, this.#claimName);
+    this.release();
   }
 
-  /** Called when this node has lost its claim, so another node may have started the work. */
-  abandon(): void {
-    this.#running?.work.abandon();
+  /** Lets other nodes claim the work. */
+  release(): void {
+    this.#holder?.close();
+  }
+
+  /** Called when the claim has ended, so another node may have started the work. */
+  #abandon(): void {
+    const running = this.#running;
     this.#running = undefined;
     this.#freeChecks = 0;
+    running?.work.abandon();
   }
 
-  async #reconcile(client: InternalClient): Promise<void> {
+  async #reconcile(): Promise<void> {
     if (this.#running !== undefined) {
       const { work, text } = this.#running;
       if (text === this.#wanted.text) {
@@ -109,21 +121,22 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
       }
       await work.stop();
       // Otherwise the claim was lost, or the work is no longer wanted.
-      if (this.#running?.work === work) this.#run();
+      if (this.#running?.work === work) this.#run(this.#holder!);
       return;
     }
     const name = this.#claimName;
-    if (isClaimed(client, name)) {
+    if (this.#deps.isClaimed(name)) {
       this.#freeChecks = 0;
       return;
     }
-    if (this.#freeChecks++ < this.#deps.rank() || !(await claim(client, name)) || client.isOver) return;
-    if (this.#hasEnded) await release(client, name);
-    else this.#run();
+    if (this.#freeChecks++ < this.#deps.rank()) return;
+    this.#holder = await this.#deps.claim(name, () => this.#abandon());
+    if (this.#hasEnded) this.release();
+    else if (this.#holder?.isOver === false) this.#run(this.#holder);
   }
 
-  #run(): void {
-    this.#running = { work: this.#deps.begin(this.#wanted), text: this.#wanted.text };
+  #run(holder: InternalClient): void {
+    this.#running = { work: this.#deps.begin(this.#wanted, holder), text: this.#wanted.text };
   }
 
   /** The name of an exclusive queue that belongs to the node with the work. */

@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { claim, claimName, isClaimed, release } from '../../../broker/internal/claim.ts';
+import { claim, claimName, isClaimed } from '../../../broker/internal/claim.ts';
 import { InternalClient } from '../../../broker/internal/internal-client.ts';
 import type { AbsentClient, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
@@ -100,7 +100,6 @@ export class Wills {
   #open(): Promise<InternalClient | undefined> {
     this.#opening ??= InternalClient.open(this.#deps.broker, { vhost: this.#vhost }, () => {
       this.#opening = undefined;
-      this.#own = undefined;
     }).then(opened => {
       if (opened.ok) return opened.value;
       this.#opening = undefined;
@@ -113,9 +112,11 @@ export class Wills {
   }
 
   async #openOwn(): Promise<OwnWills | undefined> {
-    const opened = await this.#open();
-    if (opened === undefined) return undefined;
     const queue = PREFIX + randomBytes(NAME_BYTES).toString('base64url');
+    const opened = await this.#claim(queue, () => {
+      this.#own = undefined;
+    });
+    if (opened === undefined) return undefined;
     const needed = new Map<string, ForgetWill | undefined>();
     const take = (delivery: Delivery): void => {
       const { messageId = '' } = decodeProperties(decodeMessageBlock(delivery.content).properties) ?? {};
@@ -124,11 +125,14 @@ export class Wills {
       if (needed.has(messageId)) needed.set(messageId, takeOut);
       else takeOut();
     };
-    const declared =
-      (await claim(opened, keeperOf(queue))) &&
-      (await opened.session.declareQueue({ name: queue, passive: false, ...FLAGS })).ok;
-    const consumed = declared && (await opened.consume({ queue, ...CONSUMING }, take)).ok;
-    return consumed ? { opened, queue, needed } : undefined;
+    const declared = await opened.session.declareQueue({ name: queue, passive: false, ...FLAGS });
+    if (declared.ok && (await opened.consume({ queue, ...CONSUMING }, take)).ok) return { opened, queue, needed };
+    opened.close();
+    return undefined;
+  }
+
+  #claim(queue: string, ended?: () => void): Promise<InternalClient | undefined> {
+    return claim(this.#deps.broker, { vhost: this.#vhost }, keeperOf(queue), ended);
   }
 
   /** Searches for queues without an owner. This costs nothing while there are none. */
@@ -137,14 +141,13 @@ export class Wills {
     this.#isChecking = true;
     const opened = await this.#open();
     for (const queue of opened?.session.queuesNamed(PREFIX) ?? []) {
-      if (!isClaimed(opened!, keeperOf(queue)) && (await claim(opened!, keeperOf(queue)))) {
-        void this.#takeOver(opened!, queue);
-      }
+      const holder = isClaimed(opened!, keeperOf(queue)) ? undefined : await this.#claim(queue);
+      if (holder !== undefined) void this.#takeOver(holder, queue);
     }
     this.#isChecking = false;
   }
 
-  /** Publishes the wills of a failed node. */
+  /** Publishes the wills of a failed node. Closing `opened` releases the claim, so that a later check finds what is left. */
   async #takeOver(opened: InternalClient, queue: string): Promise<void> {
     const { session } = opened;
     let found = await session.declareQueue({ name: queue, passive: true, ...FLAGS });
@@ -156,7 +159,7 @@ export class Wills {
     let left = found.ok ? found.value.messageCount : 0;
     const end = async (): Promise<void> => {
       await session.deleteQueue({ name: queue, ifUnused: false, ifEmpty: true });
-      await release(opened, keeperOf(queue));
+      opened.close();
     };
     if (left === 0) return end();
     const take = (delivery: Delivery): void => {
@@ -168,7 +171,7 @@ export class Wills {
         if (--left === 0) void end();
       });
     };
-    await opened.consume({ queue, ...CONSUMING }, take);
+    if (!(await opened.consume({ queue, ...CONSUMING }, take, () => opened.close())).ok) opened.close();
   }
 
   #wait(delayMs: number): Promise<void> {

@@ -1,4 +1,5 @@
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { InternalClient } from '../../../../src/broker/internal/internal-client.ts';
 import type { FieldValue } from '../../../../src/message/field-table.ts';
 import { decodeMessageBlock } from '../../../../src/message/message-block.ts';
 import { decodeProperties } from '../../../../src/message/properties.ts';
@@ -10,24 +11,24 @@ import { begin, Client, clock, gateway, service } from '../../../harness/broker/
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 let client: Client;
+let holder: InternalClient;
 let runner: ScheduleRunner;
 
 const newRunner = (wallMs = () => clock.wallMs()) =>
-  new ScheduleRunner(
-    { vhost: '/', name: 'all', text: '' },
-    {
-      broker: service,
-      gateway: () => gateway,
-      clock,
-      wallMs,
-      nextTurn: () => new Promise(resolve => setImmediate(resolve)),
-    },
-  );
+  new ScheduleRunner({ vhost: '/', name: 'all', text: '' }, holder, {
+    gateway: () => gateway,
+    clock,
+    wallMs,
+    nextTurn: () => new Promise(resolve => setImmediate(resolve)),
+  });
 
 beforeEach(async () => {
   begin();
   client = await Client.connect();
   await client.declare('jobs');
+  const opened = await InternalClient.open(service, { vhost: '/' }, () => {});
+  if (!opened.ok) throw new Error(opened.error.code);
+  holder = opened.value;
   runner = newRunner();
 });
 afterEach(() => runner.abandon());
