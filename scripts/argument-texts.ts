@@ -45,8 +45,11 @@ function typeOf({ value: { form, choices } }: Argument): string {
   return form === 'text' ? 'string' : form;
 }
 
-const textOf = (outcome: Outcome | Scope): string =>
-  hasEffect(outcome) ? 'effective' : outcome === 'of-others' ? '406' : outcome;
+function textOf(outcome: Outcome | Scope, { unchecked }: Argument): string {
+  if (hasEffect(outcome)) return 'effective';
+  return outcome === 'of-others' && unchecked !== 'all' ? '406' : 'ignored';
+}
+
 const PRECEDENCE = { smaller: 'smaller', argument: 'argument', 'by-type': 'by type', policy: 'policy' } as const;
 
 /** docs/reference/arguments.md with its tables as they have to be: between comments that name them. */
@@ -66,8 +69,8 @@ export function withArgumentTables(page: string): string {
 
 const cellsOf = (argument: Argument): string[] => [
   `\`${argument.name}\``,
-  textOf(argument.queues),
-  textOf(argument.streams),
+  textOf(argument.queues, argument),
+  textOf(argument.streams, argument),
   valueCell(argument),
 ];
 

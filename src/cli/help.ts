@@ -1,12 +1,13 @@
 import { fileURLToPath } from 'node:url';
 import { INSTALLATION } from '../lib/installation.ts';
+import { isNear } from '../lib/near-names.ts';
 import { OPTIONS } from '../node/config/config.ts';
 import { environmentName } from '../node/config/environment.ts';
 import { VERSION } from '../node/config/version.ts';
 import { COMMAND_WORDS, findCommand, HEADINGS, offeredCommands } from './command-table.ts';
 import { EXAMPLES } from './examples.ts';
 import { CONNECTION_FLAGS } from './lib/admin-client.ts';
-import { type FlagSpec, isNear } from './lib/arguments.ts';
+import type { FlagSpec } from './lib/arguments.ts';
 import { type Command, optionsOf, typed } from './lib/command.ts';
 import { equivalentOf } from './rabbitmq/equivalents.ts';
 

@@ -15,7 +15,7 @@ import { defaultQueueType, protectionSetting } from '../../broker/policies/vhost
 import { DEFAULT_EXCHANGE, RESERVED_PREFIX } from '../../broker/port/names.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
 import { tableToJson } from '../../broker/records/json-arguments.ts';
-import type { ExchangeRecord, QueueRecord } from '../../broker/records/topology-records.ts';
+import { declaredArguments, type ExchangeRecord, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
 import { accessRecords } from '../lists/access-rows.ts';
 import { type BindingRow, bindingRows } from '../lists/topology-rows.ts';
@@ -220,7 +220,7 @@ function queueJson(
   // The queue may be older than the default type of its vhost, which an import would give it.
   const isOlder = !queue.arguments.has(QUEUE_TYPE) && defaultQueueType(parameters, vhost) === 'quorum';
   const type = isOlder ? 'classic' : undefined;
-  return entryJson({ name, ...place, type, durable, auto_delete: autoDelete, ...order }, queue.arguments);
+  return entryJson({ name, ...place, type, durable, auto_delete: autoDelete, ...order }, declaredArguments(queue));
 }
 
 function exchangeJson(exchange: ExchangeRecord, isWhole: boolean): string {

@@ -1,3 +1,4 @@
+import { whyIgnored } from '../../broker/arguments/ignored-arguments.ts';
 import { patternOf } from '../../broker/exchange-types/header-patterns.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
@@ -7,7 +8,7 @@ import type { QueueRow } from '../rows/cluster-questions.ts';
 
 /** A probable mistake in a topology. */
 export interface Finding {
-  readonly kind: 'unconsumed' | 'never-matches' | 'dead-letters-nowhere' | 'cycle';
+  readonly kind: 'unconsumed' | 'never-matches' | 'dead-letters-nowhere' | 'cycle' | 'ignored-argument';
   readonly text: string;
   readonly about: { readonly kind: 'exchange' | 'queue'; readonly name: string };
 }
@@ -86,6 +87,13 @@ class Linter {
     for (const circle of circlesIn(this.#exchangesBehind)) {
       const text = `exchanges are bound to each other in a cycle (${circle.join(' -> ')}): a message passes each of them once`;
       yield { kind: 'cycle', text, about: { kind: 'exchange', name: circle[0]! } };
+    }
+    // These come last, so that they cannot displace the others.
+    for (const queue of topology.queues(this.#vhost)) {
+      for (const name of queue.ignoredArguments?.keys() ?? []) {
+        const text = `argument '${name}' of queue '${queue.name}' has no effect: ${whyIgnored(queue, name)}`;
+        yield { kind: 'ignored-argument', text, about: { kind: 'queue', name: queue.name } };
+      }
     }
   }
 

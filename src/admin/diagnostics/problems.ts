@@ -335,17 +335,20 @@ const MENDED: Readonly<Record<Finding['kind'], string>> = {
   unconsumed: 'start its consumers',
   'never-matches': 'replace the binding by one with the right key or headers',
   'dead-letters-nowhere': 'declare what is missing, or change where the queue sends its dead letters',
+  'ignored-argument': 'if you need an effect, set it in a policy',
   cycle: 'remove one binding or dead-letter exchange of the cycle',
 };
 
 function* ofTopology({ findings }: Facts): Generator<Problem> {
   for (const { vhost, kind, text, about } of findings.slice(0, FINDINGS_TOLD_MAX)) {
-    yield { level: 'warning', text, next: MENDED[kind], about: { ...about, vhost }, kind };
+    const level = kind === 'ignored-argument' ? 'note' : 'warning';
+    yield { level, text, next: MENDED[kind], about: { ...about, vhost }, kind };
   }
   const more = findings.length - FINDINGS_TOLD_MAX;
   if (more <= 0) return;
   const next = 'see the topology of each virtual host';
-  yield { level: 'warning', text: `${more} more problems in the topology`, next };
+  const isHarmless = findings.slice(FINDINGS_TOLD_MAX).every(({ kind }) => kind === 'ignored-argument');
+  yield { level: isHarmless ? 'note' : 'warning', text: `${more} more problems in the topology`, next };
 }
 
 /** Causes come before their effects, but lost work matters more than its causes. */

@@ -1,4 +1,5 @@
 import { whyIdle } from '../../broker/arguments/idle-arguments.ts';
+import { whyIgnored } from '../../broker/arguments/ignored-arguments.ts';
 import { askedParts, obstacleInParts, PARTS } from '../../broker/arguments/part-arguments.ts';
 import { QUORUM_PRIORITIES } from '../../broker/arguments/quorum-priorities.ts';
 import type { QueueSettings } from '../../broker/gateway/queue-settings.ts';
@@ -65,6 +66,9 @@ export function explainSettings(settings: QueueSettings, queue: QueueRecord): Ma
   }
   for (const [name, winner] of winners) {
     if (!effective.has(name)) add(name, winner, obstacleInParts(queue.arguments, name));
+  }
+  for (const [name, value] of queue.ignoredArguments ?? []) {
+    if (!found.has(name)) add(name, { value, source: 'argument' }, whyIgnored(queue, name));
   }
   if (queue.hasPriorities) {
     const value = { type: 'int64', value: BigInt(QUORUM_PRIORITIES.maxPriority ?? 0) } as const;

@@ -1,3 +1,4 @@
+import type { FieldTable } from '../../message/field-table.ts';
 import type { ArgumentValue } from './argument-values.ts';
 import type { QueueType } from './queue-type.ts';
 
@@ -22,6 +23,11 @@ export interface Argument {
   readonly streams: Outcome;
   /** A misspelt name that clients send. It is accepted, but only docs/reference/arguments.md lists it. */
   readonly isMisspelt?: true;
+  /**
+   * What RabbitMQ 4.2 accepts without a check: any `value`, or `all`, which is any value, at any type of queue, and another one in a
+   * redeclaration. If the value is invalid or the queue cannot have it, the argument is ignored.
+   */
+  readonly unchecked?: 'value' | 'all';
 }
 
 /**
@@ -31,6 +37,14 @@ export interface Argument {
 export type Scope = 'message' | 'group' | 'order' | 'pace' | 'queue' | 'shared';
 
 export const hasEffect = (outcome: Scope | Outcome): boolean => !['ignored', 'refused', 'of-others'].includes(outcome);
+
+/** Whether RabbitMQ accepts the argument although Warren can do nothing with it. */
+export function isUseless(argument: Argument, kind: 'queues' | 'streams', all: FieldTable): boolean {
+  const { name, value, unchecked } = argument;
+  if (unchecked === undefined) return false;
+  if (argument[kind] === 'refused' || argument[kind] === 'of-others') return unchecked === 'all';
+  return value.check(all.get(name)!, all) !== undefined;
+}
 
 /** Whether users see the argument: it has an effect, and the right name. */
 export const isEffective = ({ queues, streams, isMisspelt }: QueueArgument): boolean =>

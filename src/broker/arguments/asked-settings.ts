@@ -1,3 +1,4 @@
+import { INTEGERS } from '../../message/erlang-term.ts';
 import { type FieldTable, quantityOf } from '../../message/field-table.ts';
 import { TRACK_MS_MAX } from '../../queue/commands/limits.ts';
 import {
@@ -61,7 +62,10 @@ export const isSingleActive = (queueArguments: FieldTable): boolean =>
 export const expiresMs = (queueArguments: FieldTable): number | undefined => numberOf(queueArguments, 'x-expires');
 
 /** The time for which a consumer may keep a message without acknowledging it; 0 is unlimited. Consumers have this argument, too. */
-export const consumerTimeoutMs = (table: FieldTable): number | undefined => numberOf(table, 'x-consumer-timeout');
+export function consumerTimeoutMs(table: FieldTable): number | undefined {
+  const field = table.get('x-consumer-timeout');
+  return field !== undefined && INTEGERS.has(field.type) ? limitOf(table, 'x-consumer-timeout') : undefined;
+}
 
 /** The header in which the queue finds the delivery times of its messages. */
 export const deliveryTimeHeader = (table: FieldTable): string | undefined => textOf(table, 'x-delivery-time-header');

@@ -25,7 +25,8 @@ export const CONSUMER_ARGUMENTS: readonly Argument[] = [
     meaning: 'Consumers continue when the leader changes.',
     value: BOOLEAN,
     queues: 'ignored',
-    streams: 'of-others',
+    streams: 'ignored',
+    unchecked: 'all',
   },
   {
     name: 'x-consumer-timeout',
@@ -34,7 +35,8 @@ export const CONSUMER_ARGUMENTS: readonly Argument[] = [
     unit: 'ms',
     value: duration(),
     queues: 'effective',
-    streams: 'of-others',
+    streams: 'effective',
+    unchecked: 'all',
   },
   {
     name: STREAM_OFFSET,
@@ -65,7 +67,7 @@ export function checkConsumerArguments(
 ): BrokerError | undefined {
   if (received.size === 0) return undefined;
   const kind = kindOf(queueArguments);
-  const ofKind = CONSUMER_ARGUMENTS.filter(argument => argument[kind] !== 'of-others');
+  const ofKind = CONSUMER_ARGUMENTS.filter(argument => argument[kind] !== 'of-others' && !argument.unchecked);
   return checkValues(declared, received, ofKind) ?? checkKind(declared, received, CONSUMER_ARGUMENTS, queueArguments);
 }
 

@@ -6,6 +6,7 @@ import { checkArgument, type Declared } from '../records/argument-equivalence.ts
 import type { QueueArgument } from './argument.ts';
 import { checkKind, checkValues, invalidArgument, kindOf, wordsOf } from './argument-checks.ts';
 import { isName } from './argument-values.ts';
+import { splitArguments } from './ignored-arguments.ts';
 import { PARTS, undividable } from './part-arguments.ts';
 import { QUEUE_ARGUMENTS } from './queue-arguments.ts';
 import { QUEUE_TYPE, queueType } from './queue-type.ts';
@@ -13,15 +14,13 @@ import { QUEUE_TYPE, queueType } from './queue-type.ts';
 const DEAD_LETTER_EXCHANGE = 'x-dead-letter-exchange';
 const NAMES = [DEAD_LETTER_EXCHANGE, 'x-dead-letter-routing-key'];
 
-/**
- * Checks the arguments of a new queue like RabbitMQ. Then it refuses `x-` arguments that are not supported, so that users do not rely on a
- * missing limit. Other arguments are stored and ignored. `version` is the cluster's, because every replica must answer the same.
- */
+/** Checks the arguments of a new queue like RabbitMQ. `version` is the cluster's, because every replica must answer the same. */
 export function checkQueueArguments(
   declared: Declared,
-  received: FieldTable,
+  given: FieldTable,
   version = NEWEST_VERSION,
 ): BrokerError | undefined {
+  const received = splitArguments(given, version).arguments;
   const kind = kindOf(received);
   const known = QUEUE_ARGUMENTS.filter(argument => isKnownIn(version, argument));
   const always = known.filter(argument => isCheckedAlways(argument) && argument[kind] !== 'of-others');
@@ -60,6 +59,7 @@ function checkNames(declared: Declared, received: FieldTable): BrokerError | und
   return tooLong === undefined ? undefined : invalidArgument(declared, tooLong, 'name_too_long');
 }
 
+/** Before version `v0_5_0`, a cluster refuses the `x-` arguments that it cannot use. */
 function checkOutcomes(declared: Declared, received: FieldTable, version: number): BrokerError | undefined {
   const kind = kindOf(received);
   for (const name of [...received.keys()].filter(one => one.startsWith('x-')).sort()) {
@@ -94,6 +94,7 @@ export function checkQueueArgumentsEquivalent(
 
 const isCompared = (argument: QueueArgument, current: FieldTable, version: number): boolean =>
   isKnownIn(version, argument) &&
+  (version < VERSIONS.v0_5_0 || argument.unchecked !== 'all') &&
   (isComparedOnAll(version) || argument.comparedOn === undefined || argument.comparedOn.includes(queueType(current)));
 
 /** Whether the queue is not a stream. Classic, quorum and no type count as one type here. */

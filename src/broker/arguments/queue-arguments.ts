@@ -32,6 +32,7 @@ const limit = (name: QueueArgument['name'], clients: string): QueueArgument => (
   value: ANY_INTEGER,
   queues: 'message',
   streams: 'of-others',
+  unchecked: 'all',
 });
 
 const ignored = (name: QueueArgument['name'], meaning: string): QueueArgument => ({
@@ -231,6 +232,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'ignored',
     streams: 'ignored',
     since: VERSIONS.argumentsWithoutEffect,
+    unchecked: 'all',
   },
   {
     name: 'x-single-active-consumer',
@@ -250,6 +252,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'message',
     streams: 'of-others',
     since: VERSIONS.deadLetters,
+    unchecked: 'value',
     policy: { precedence: 'smaller', ofOperators: true },
   },
   {
@@ -380,6 +383,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'ignored',
     streams: 'of-others',
     since: VERSIONS.argumentsWithoutEffect,
+    unchecked: 'value',
     comparedOn: ['classic'],
     policy: { ofOperators: true, notOf: ['quorum', 'stream'] },
   },
@@ -404,6 +408,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'message',
     streams: 'refused',
     since: VERSIONS.liveSettings,
+    unchecked: 'all',
     policy: { precedence: 'smaller', ofOperators: true, isZeroUnlimited: true },
   },
   {
@@ -415,6 +420,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'ignored',
     streams: 'of-others',
     since: VERSIONS.disconnectedTimeout,
+    unchecked: 'all',
     comparedOn: ['quorum'],
     policy: { ofOperators: true },
   },
@@ -426,6 +432,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'ignored',
     streams: 'ignored',
     since: VERSIONS.newerArguments,
+    unchecked: 'all',
     comparedOn: [],
     policy: { ofOperators: true, key: 'target-group-size' },
   },
@@ -437,6 +444,7 @@ export const QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     queues: 'ignored',
     streams: 'ignored',
     since: VERSIONS.newerArguments,
+    unchecked: 'all',
     comparedOn: [],
     policy: { accepts: isIntegerFrom(16), notOf: ['classic', 'quorum'] },
   },

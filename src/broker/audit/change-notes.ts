@@ -6,7 +6,7 @@ import { isJsonObject, parseJson } from '../policies/json-value.ts';
 import { isPolicy, type Parameter } from '../policies/parameter-records.ts';
 import { VHOST_SETTINGS } from '../policies/vhost-settings.ts';
 import { tableToJson } from '../records/json-arguments.ts';
-import type { ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
+import { declaredArguments, type ExchangeRecord, type QueueRecord } from '../records/topology-records.ts';
 import type { BindRequest, TopologyView } from '../topology/topology.ts';
 import type { Actor } from './audit-trail.ts';
 import type { AuditEntry } from './events.ts';
@@ -72,7 +72,8 @@ export const isPassing = ({ exclusiveOwner, autoDelete }: QueueRecord): boolean 
 
 /** With the settings of the queue before or after the change. */
 export function queueEntry(event: 'queue.created' | 'queue.deleted', queue: QueueRecord): AuditEntry {
-  const { vhost, name: object, durable, arguments: table } = queue;
+  const { vhost, name: object, durable } = queue;
+  const table = declaredArguments(queue);
   const settings = { durable, arguments: JSON.parse(tableToJson(table)) as object };
   return { event, vhost, object, ...(event === 'queue.created' ? { after: settings } : { before: settings }) };
 }

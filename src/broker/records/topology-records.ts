@@ -34,7 +34,7 @@ export interface PartsChange {
 /**
  * A declared queue, or a part of one. The record only changes when the queue moves to another shard (R33), or when its parts change (R34).
  * The optional fields depend on the state of the queue. An ordinary queue, whose messages are all in one place, has none of them except
- * `hasPriorities` and `moves`.
+ * `ignoredArguments`, `hasPriorities` and `moves`.
  */
 export interface QueueRecord {
   readonly id: QueueId;
@@ -46,6 +46,8 @@ export interface QueueRecord {
   /** The connection with which the queue ends. Undefined: the queue is not exclusive. */
   readonly exclusiveOwner: ConnectionOwner | undefined;
   readonly arguments: FieldTable;
+  /** The `x-` arguments that were unknown or unusable at the declaration. They are shown, and never have an effect. */
+  readonly ignoredArguments?: FieldTable | undefined;
   /** The place of new messages. It changes with a move. */
   readonly home: QueueHome;
   /** Whether messages have the priorities of RabbitMQ's quorum queues, 0 to 31, although the queue has no `x-max-priority`. */
@@ -77,6 +79,12 @@ export interface QueueRecord {
   /** In a queue with `x-parts`: the last change of the number of its parts. Undefined: it has never changed. */
   readonly partsChange?: PartsChange | undefined;
 }
+
+export type QueueArguments = Pick<QueueRecord, 'arguments' | 'ignoredArguments'>;
+
+/** All arguments with which the queue was declared. */
+export const declaredArguments = ({ arguments: used, ignoredArguments }: QueueArguments): FieldTable =>
+  ignoredArguments === undefined ? used : new Map([...used, ...ignoredArguments]);
 
 /**
  * Whether the number of parts is still changing, parts that have left the queue remain to be removed, or the last one remains to become an

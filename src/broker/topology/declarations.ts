@@ -149,11 +149,12 @@ export function checkQueueEquivalent(
   current: QueueRecord,
   version = NEWEST_VERSION,
 ): BrokerError | undefined {
+  const compared = new Map([...request.arguments].filter(([name]) => !current.ignoredArguments?.has(name)));
   return (
     checkExclusiveDeclare(current, request.exclusive, request.owner) ??
     checkProperty(declared, 'durable', isDurable(request), current.durable) ??
     checkProperty(declared, 'auto_delete', request.autoDelete, current.autoDelete) ??
-    checkQueueArgumentsEquivalent(declared, request.arguments, current.arguments, version)
+    checkQueueArgumentsEquivalent(declared, compared, current.arguments, version)
   );
 }
 

@@ -2,6 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import { type GroupId, type QueueId, queueId } from '../../lib/ids.ts';
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
+import { splitArguments } from '../arguments/ignored-arguments.ts';
 import { hasQuorumPriorities } from '../arguments/quorum-priorities.ts';
 import { exchangeType } from '../exchange-types/exchange-type.ts';
 import type { Result } from '../port/broker.ts';
@@ -152,7 +153,8 @@ export class Topology extends TopologyView {
       return existing.ok ? { ok: true, value: { queue: existing.value, created: false } } : existing;
     const { vhost, owner, exclusive, autoDelete } = request;
     const name = withoutLineBreaks(request.name);
-    const error = checkNewQueue({ kind: 'queue', vhost, name }, request, version);
+    const split = splitArguments(request.arguments, version);
+    const error = checkNewQueue({ kind: 'queue', vhost, name }, { ...request, ...split }, version);
     if (error) return failed(error);
     const { node, incarnation } = owner;
     const durable = isDurable(request);
@@ -169,7 +171,7 @@ export class Topology extends TopologyView {
       durable,
       autoDelete,
       exclusiveOwner: exclusive ? owner : undefined,
-      arguments: request.arguments,
+      ...split,
       home: home.value,
       ...(hasPriorities && { hasPriorities }),
     };

@@ -78,6 +78,6 @@ export const TOPOLOGY_COMMAND: Command = {
   ],
   help: 'Show the connections between exchanges and queues, and probable mistakes',
   details:
-    'Probable mistakes are queues with messages but no consumer, bindings that never match, dead letters without a queue, and cycles.',
+    'Probable mistakes are queues with messages but no consumer, bindings that never match, dead letters without a queue, cycles, and arguments without an effect.',
   run: showTopology,
 };

@@ -1,3 +1,5 @@
+import { isNear } from '../../lib/near-names.ts';
+
 /** Options of a command line: `--name value`, `--name=value`, `--switch`. */
 export interface FlagSpec {
   readonly name: string;
@@ -84,15 +86,6 @@ function unknownFlag(flag: string, flags: readonly FlagSpec[]): string {
   const known = flags.map(({ name }) => `--${name}`);
   const near = known.find(name => name.startsWith(flag) || flag.startsWith(name) || isNear(name, flag));
   return ` does not know ${flag}; ${near === undefined ? `it knows ${known.join(', ')}` : `did you mean ${near}?`}`;
-}
-
-/** Whether the texts differ by one missing, additional, changed or swapped letter. */
-export function isNear(a: string, b: string): boolean {
-  let start = 0;
-  while (start < a.length && a[start] === b[start]) start++;
-  const rest = (text: string, skip: number): string => text.slice(start + skip);
-  const swapped = a[start] === b[start + 1] && a[start + 1] === b[start] && rest(a, 2) === rest(b, 2);
-  return swapped || rest(a, 1) === rest(b, 1) || rest(a, 1) === rest(b, 0) || rest(a, 0) === rest(b, 1);
 }
 
 /** Returns the whole number in an option, or an error text. */

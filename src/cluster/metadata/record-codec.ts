@@ -1,16 +1,5 @@
 import { readTable, writeTable } from '../../broker/records/field-table-codec.ts';
-import {
-  type BindingRecord,
-  type ConnectionOwner,
-  destinationExchange,
-  type ExchangeRecord,
-  exchangeDestination,
-  type QueueHome,
-  type QueueRecord,
-  queueDestination,
-  shardOf,
-  withSiblings,
-} from '../../broker/records/topology-records.ts';
+import { type BindingRecord, type ConnectionOwner, destinationExchange, type ExchangeRecord, exchangeDestination, type QueueHome, type QueueRecord, queueDestination, shardOf, withSiblings, type QueueArguments } from '../../broker/records/topology-records.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, groupId, incarnation, nodeId, type QueueId, queueId } from '../../lib/ids.ts';
 import { flags, type Layout, layout, list, number, record, text } from '../../lib/layout.ts';
@@ -40,6 +29,23 @@ function readSiblings(reader: ByteReader, queue: QueueRecord): QueueRecord {
   return withSiblings(queue, places, partCount, change);
 }
 
+/** An entry of a queue's arguments that says that a second table follows, with the ignored ones. No known argument has this name. */
+const HAS_IGNORED = 'x-';
+
+function writeArguments(out: ByteWriter, { arguments: used, ignoredArguments }: QueueRecord): void {
+  writeTable(out, ignoredArguments === undefined ? used : new Map(used).set(HAS_IGNORED, { type: 'void' }));
+  if (ignoredArguments !== undefined) writeTable(out, ignoredArguments);
+}
+
+function readArguments(reader: ByteReader): QueueArguments {
+  const table = readTable(reader);
+  if (!table.has(HAS_IGNORED)) return { arguments: table };
+  return {
+    arguments: new Map([...table].filter(([name]) => name !== HAS_IGNORED)),
+    ignoredArguments: readTable(reader),
+  };
+}
+
 /** Marks a binding's destination as an exchange; the rest is its id. Queue ids never reach this value. */
 const EXCHANGE_BIT = 2 ** 47;
 
@@ -59,7 +65,7 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
       (queue.siblings === undefined ? 0 : Flag.divided),
   );
   if (exclusiveOwner) writeOwner(out, exclusiveOwner);
-  writeTable(out, queue.arguments);
+  writeArguments(out, queue);
   if (home.kind === 'volatile') {
     out.u32(home.node);
     out.u32(home.incarnation);
@@ -86,7 +92,7 @@ export function readQueue(reader: ByteReader): QueueRecord {
   const name = reader.string();
   const flags = reader.u8();
   const exclusiveOwner = (flags & Flag.exclusive) !== 0 ? readOwner(reader) : undefined;
-  const queueArguments = readTable(reader);
+  const queueArguments = readArguments(reader);
   const home: QueueHome =
     (flags & Flag.volatile) !== 0
       ? { kind: 'volatile', node: nodeId(reader.u32()), incarnation: incarnation(reader.u32()) }
@@ -98,7 +104,7 @@ export function readQueue(reader: ByteReader): QueueRecord {
     durable: (flags & Flag.durable) !== 0,
     autoDelete: (flags & Flag.autoDelete) !== 0,
     exclusiveOwner,
-    arguments: queueArguments,
+    ...queueArguments,
     home,
     ...((flags & Flag.prioritized) !== 0 && { hasPriorities: true }),
     ...((flags & Flag.moved) !== 0 && { moves: reader.u32() }),

@@ -4,6 +4,7 @@ import { QUEUE_TYPE } from '../../../broker/arguments/queue-type.ts';
 import type { BrokerSession } from '../../../broker/port/broker.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import { tableKey } from '../../../broker/records/field-table-codec.ts';
+import { declaredArguments } from '../../../broker/records/topology-records.ts';
 import { queueKind } from '../../../broker/session/traffic.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
 import { crc32 } from '../../../lib/crc32.ts';
@@ -164,7 +165,7 @@ async function described(status: number, name: string, context: ManagementContex
   const shard = home.kind === 'shard' ? shards.find(({ id }) => id === home.group) : undefined;
   const leader = known ?? shard?.leader ?? '';
   const type = string(queueKind(record));
-  const fields = fromTable(record.arguments, string);
+  const fields = fromTable(declaredArguments(record), string);
   return response(
     status,
     map([

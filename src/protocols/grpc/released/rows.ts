@@ -10,6 +10,7 @@ import type { PermissionRecord, TopicPermissionRecord, UserRecord } from '../../
 import type { TokenExplanation } from '../../../broker/access/tokens/explanation.ts';
 import type { MemberRow } from '../../../broker/operators/member-row.ts';
 import type { QueueNumbers } from '../../../broker/operators/queue-statistics.ts';
+import { declaredArguments } from '../../../broker/records/topology-records.ts';
 import {
   DelayedMessageSchema,
   MemberSchema,
@@ -82,7 +83,7 @@ export function queueRow({ record, counts, leader }: QueueRow, { policy, operato
     type: type?.type === 'string' ? type.value : 'classic',
     durable,
     autoDelete,
-    arguments: fromFieldTable(record.arguments),
+    arguments: fromFieldTable(declaredArguments(record)),
     ...given({
       exclusiveOwner: exclusiveOwner && connectionId(exclusiveOwner),
       shard: home.kind === 'shard' ? home.group : undefined,

@@ -148,7 +148,8 @@ const listFindings = action('management', async (call: Call) => {
 const graph = { about: 'Exchanges, queues and their connections, with rates', GET: showTopology };
 
 const mistakes = {
-  about: 'Probable mistakes: queues without consumers, bindings that never match, dead letters without a queue, cycles',
+  about:
+    'Probable mistakes: queues without consumers, bindings that never match, dead letters without a queue, cycles, arguments without an effect',
   GET: listFindings,
 };
 

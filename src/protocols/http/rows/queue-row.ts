@@ -3,6 +3,7 @@ import type { ParameterAdministration } from '../../../admin/parameters/paramete
 import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../../admin/rows/queue-numbers.ts';
 import type { QueueNumbers, QueueStatistics } from '../../../broker/operators/queue-statistics.ts';
+import { declaredArguments } from '../../../broker/records/topology-records.ts';
 import { queueKind } from '../../../broker/session/traffic.ts';
 import { type Json, type JsonObject, tableJson } from '../requests/json.ts';
 import type { Fields } from '../requests/list-query.ts';
@@ -58,7 +59,7 @@ export function queueJson(
     exclusive: record.exclusiveOwner !== undefined,
     exclusive_owner: record.exclusiveOwner && connectionId(record.exclusiveOwner),
     shard: record.home.kind === 'shard' ? record.home.group : undefined,
-    arguments: isWanted('arguments') ? tableJson(record.arguments) : undefined,
+    arguments: isWanted('arguments') ? tableJson(declaredArguments(record)) : undefined,
     node: leader && rabbitName(leader),
     policy: words?.policy ?? null,
     additive_policies: words?.additivePolicies,

@@ -227,7 +227,6 @@ describe('unsupported parts of a document', () => {
       "policy 'plugin' in vhost '/'",
       "setting 'unheard-of' of policy 'newer' in vhost '/'",
       "policy 'pattern' in vhost '/'",
-      "queue 'q' in vhost '/'",
       "queue 'amq.mine' in vhost '/'",
       "section 'federation'",
     ]);

@@ -65,7 +65,6 @@ describe('the arguments of a new queue', () => {
     ['x-single-active-consumer', text('true'), '{unacceptable_type,longstr}'],
     ['x-quorum-initial-group-size', int(0), '{value_zero,0}'],
     ['x-queue-leader-locator', text('odd'), 'invalid_queue_locator_arg'],
-    ['x-queue-master-locator', text('odd'), 'invalid_queue_locator_arg'],
   ])('are refused in the words of RabbitMQ when a value is wrong: %s', (key, value, fault) => {
     expect(checkQueueArguments(q, table({ [key]: value }))).toEqual({
       code: 'invalid',
@@ -125,7 +124,7 @@ describe('the arguments of a new queue', () => {
         text: expect.stringContaining('finish-upgrade'),
       });
       expect(checkQueueArguments(q, given, VERSIONS.newerArguments)).toBeUndefined();
-      expect(checkQueueArguments(q, table({ [name]: text('3') }))?.code).toBe('invalid');
+      expect(checkQueueArguments(q, table({ [name]: text('3') }), VERSIONS.v0_4_0)?.code).toBe('invalid');
     },
   );
 
@@ -133,13 +132,13 @@ describe('the arguments of a new queue', () => {
     const timeout = (value: FieldValue) => table({ 'x-consumer-timeout': value });
     expect(checkQueueArguments(q, timeout(int(0)))).toBeUndefined();
     expect(checkQueueArguments(q, timeout(int(1)), VERSIONS.singleWithdrawal)?.code).toBe('not-implemented');
-    expect(checkQueueArguments(q, timeout(int(-1)))).toMatchObject({
+    expect(checkQueueArguments(q, timeout(int(-1)), VERSIONS.v0_4_0)).toMatchObject({
       text: "invalid arg 'x-consumer-timeout' for queue 'q' in vhost '/': {value_negative,-1}",
     });
   });
 
-  it('are refused by name when they would have no effect', () => {
-    expect(checkQueueArguments(q, table({ 'x-unheard-of': int(1) }))).toEqual({
+  it('are refused by name beside nodes of 0.4.0 when they would have no effect', () => {
+    expect(checkQueueArguments(q, table({ 'x-unheard-of': int(1) }), VERSIONS.v0_4_0)).toEqual({
       code: 'not-implemented',
       text: "argument 'x-unheard-of' for queue 'q' in vhost '/' is not supported",
     });
@@ -208,9 +207,7 @@ describe('the arguments of a consumer', () => {
     expect(check(table({ 'x-priority': text('x') }))).toMatchObject({
       text: `invalid arg 'x-priority' for queue 'q' in vhost '/': "expected integer, got longstr"`,
     });
-    expect(check(table({ 'x-cancel-on-ha-failover': text('x') }))).toMatchObject({
-      text: "invalid arg 'x-cancel-on-ha-failover' for queue 'q' in vhost '/': {unacceptable_type,longstr}",
-    });
+    expect(check(table({ 'x-cancel-on-ha-failover': text('x') }))).toBeUndefined();
     expect(check(table({ 'x-stream-offset': text('first') }))).toMatchObject({
       text: "invalid arg 'x-stream-offset' for queue 'q' in vhost '/' of queue type rabbit_classic_queue",
     });

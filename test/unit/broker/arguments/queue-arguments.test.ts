@@ -60,7 +60,7 @@ describe('the table of arguments', () => {
   it.each(ofKinds(OF_KINDS))('says of %s that it is %s for %s, and so it is', (name, outcome, kind, argument) => {
     for (const value of valuesOf(argument)) {
       const code = checkQueueArguments(q, new Map([...companionsOf(kind, name), [name, value]]))?.code;
-      expect(code).toBe(CODES[outcome as keyof typeof CODES]);
+      expect(code).toBe(argument.unchecked === 'all' ? undefined : CODES[outcome as keyof typeof CODES]);
     }
   });
 

@@ -78,10 +78,10 @@ describe('the arguments of a new stream', () => {
     });
   });
 
-  it('may ask for nothing, and are refused by name when they ask for what is not there', () => {
+  it('may ask for nothing, or for what is not there', () => {
     const nothing = { 'x-initial-cluster-size': int(3), 'x-queue-leader-locator': text('balanced') };
     expect(checkQueueArguments(q, stream(nothing))).toBeUndefined();
-    expect(checkQueueArguments(q, stream({ 'x-unheard-of': int(1) }))?.code).toBe('not-implemented');
+    expect(checkQueueArguments(q, stream({ 'x-unheard-of': int(1) }))).toBeUndefined();
   });
 });
 
@@ -204,7 +204,7 @@ describe('the arguments of a reader of a stream', () => {
     });
   });
 
-  it.each(['x-priority', 'x-cancel-on-ha-failover'])('do not include %s', name => {
+  it.each(['x-priority'])('do not include %s', name => {
     expect(check({ [name]: text('odd') })).toEqual({
       code: 'invalid',
       text: `invalid arg '${name}' for queue 'q' in vhost '/' of queue type rabbit_stream_queue`,

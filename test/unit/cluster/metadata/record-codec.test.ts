@@ -3,7 +3,7 @@ import { partsOf, type QueueRecord, withSiblings } from '../../../../src/broker/
 import { readQueue, writeQueue } from '../../../../src/cluster/metadata/record-codec.ts';
 import { ByteReader, ByteWriter } from '../../../../src/lib/bytes.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
-import { declareQueueIn, emptyTopology } from '../../../harness/broker/metadata.ts';
+import { declareQueueIn, emptyTopology, int, table } from '../../../harness/broker/metadata.ts';
 
 it('a queue that has moved keeps the shard of its earlier messages, or that dead letters are left there', () => {
   const queue = declareQueueIn(emptyTopology().topology, 'q');
@@ -25,4 +25,13 @@ it('a part says whether it takes new messages', () => {
     partsOf(withSiblings(queue, places, partCount, { step: 1, wanted, isHeld: false })).map(({ state }) => state);
   expect(statesOf(2, 3)).toEqual([undefined, undefined, 'new', 'closing']);
   expect(statesOf(1, 1)).toEqual([undefined, 'closing', 'closing', 'closing']);
+});
+
+it('a queue keeps its ignored arguments apart from the others', () => {
+  const given = table({ 'x-max-length': int(1), 'x-max-retries': int(3), 'x-': int(0) });
+  const queue = declareQueueIn(emptyTopology().topology, 'q', { arguments: given });
+  expect([...queue.ignoredArguments!.keys()]).toEqual(['x-max-retries', 'x-']);
+  const out = new ByteWriter();
+  writeQueue(out, queue);
+  expect(readQueue(new ByteReader(out.finish()))).toEqual(queue);
 });

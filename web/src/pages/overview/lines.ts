@@ -26,6 +26,7 @@ const TOGETHER: Readonly<Record<string, readonly [text: string, next?: string]>>
     'queues have no dead-letter queue for their dead letters',
     'declare what is missing, or change where the queues send their dead letters',
   ],
+  'ignored-argument': ['arguments of queues have no effect'],
   cycle: ['cycles in the topology'],
 };
 
