@@ -1,5 +1,17 @@
 import { readTable, writeTable } from '../../broker/records/field-table-codec.ts';
-import { type BindingRecord, type ConnectionOwner, destinationExchange, type ExchangeRecord, exchangeDestination, type QueueHome, type QueueRecord, queueDestination, shardOf, withSiblings, type QueueArguments } from '../../broker/records/topology-records.ts';
+import {
+  type BindingRecord,
+  type ConnectionOwner,
+  destinationExchange,
+  type ExchangeRecord,
+  exchangeDestination,
+  type QueueArguments,
+  type QueueHome,
+  type QueueRecord,
+  queueDestination,
+  shardOf,
+  withSiblings,
+} from '../../broker/records/topology-records.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, groupId, incarnation, nodeId, type QueueId, queueId } from '../../lib/ids.ts';
 import { flags, type Layout, layout, list, number, record, text } from '../../lib/layout.ts';
