@@ -4,6 +4,7 @@ import { reached } from '../lib/reached.ts';
 import { lastOf } from '../lib/steps.ts';
 import { VERSIONS } from '../lib/versions.ts';
 import type { Checkpointable, CheckpointCut, CheckpointScope, Page } from '../raft/checkpoint.ts';
+import { epochOf, firstTermOf } from '../raft/epochs.ts';
 import type { EntryId } from '../raft/messages.ts';
 import type { ApplyMeta, StateMachine } from '../raft/state-machine.ts';
 import { readCommand } from './commands/command-table.ts';
@@ -89,6 +90,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
     state.tracker.touch(state.pending);
     const previous = state.applied;
     state.applied = meta.index;
+    state.lettersFloor = firstTermOf(epochOf(meta.term));
     if (payload.length > 0) this.#applyPayload(payload);
     state.hash.mixWide(state.counters.ready);
     state.hash.mixWide(state.counters.checkedOut);

@@ -2,6 +2,7 @@ import { assert } from '../lib/assert.ts';
 import type { LogIndex, NodeId, Term } from '../lib/ids.ts';
 import type { Random } from '../lib/random.ts';
 import { reached } from '../lib/reached.ts';
+import { epochOf, firstTermOf } from './epochs.ts';
 import { decodeMembership, MembershipHistory } from './membership.ts';
 import { type Entry, type EntryId, EntryKind, type Membership, type RaftMessage } from './messages.ts';
 import type { Progress } from './progress.ts';
@@ -111,6 +112,11 @@ export class Core {
   healedAt: LogIndex | undefined;
   installing: SnapshotInstall | undefined;
 
+  /** The first term of the latest epoch that this replica knows of (`epochs.ts`). With a lower term, it is fenced. */
+  firstTerm: Term;
+  /** Whether a leader of a later epoch has asked for this replica, whose data belongs to an earlier one. */
+  isSuperseded = false;
+
   hardStateChanged = false;
   commitWritten: LogIndex;
   pendingWrites: PendingWrite[] = [];
@@ -132,6 +138,7 @@ export class Core {
     this.#term = hardState.term;
     this.#vote = hardState.vote;
     assert(this.#term >= this.log.lastTerm, () => `term ${this.#term} below the log's term ${this.log.lastTerm}`);
+    this.firstTerm = firstTermOf(epochOf(hardState.term));
     this.commitWritten = hardState.commit;
     this.damagedTerm = recovered.damaged ? hardState.term : undefined;
     this.mustRaiseTerm = recovered.damaged;
@@ -159,7 +166,7 @@ export class Core {
    * being removed campaigns until its removal is committed, because it may be the only one that has the entry (thesis 4.2.2).
    */
   get promotable(): boolean {
-    if (this.damaged) return false;
+    if (this.damaged || this.#term < this.firstTerm) return false;
     const mayHelp = this.isLogNeeded && this.options.isStandby !== true;
     return this.hasVote || (mayHelp && this.memberships.current.learners.includes(this.id));
   }

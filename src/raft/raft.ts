@@ -11,6 +11,7 @@ import {
   tickWithoutLead,
 } from './candidate.ts';
 import { Core, type RaftOptions, type Role } from './core.ts';
+import { beginEpoch, fence, isOfOwnEpoch } from './epochs.ts';
 import { answerOffer, stepFromLeader } from './follower.ts';
 import {
   flushLeader,
@@ -140,6 +141,11 @@ export class Raft {
     return this.#core.damaged;
   }
 
+  /** Whether the owner must delete this replica, so that it can join a later epoch (`epochs.ts`). */
+  get isSuperseded(): boolean {
+    return this.#core.isSuperseded;
+  }
+
   /** The snapshot that is being installed; undefined after it was installed, has failed, or is no longer needed. */
   get installing(): SnapshotInstall | undefined {
     return this.#core.installing;
@@ -165,7 +171,7 @@ export class Raft {
 
   /** Takes a message from another replica. */
   step(message: RaftMessage): void {
-    if (message.to !== this.#core.id || message.from === this.#core.id) return;
+    if (message.to !== this.#core.id || message.from === this.#core.id || !isOfOwnEpoch(this.#core, message)) return;
     switch (message.type) {
       case 'vote-request':
       case 'pre-vote-request':
@@ -225,6 +231,16 @@ export class Raft {
   /** Campaigns now if this replica may lead. Voters that hear a leader refuse. */
   campaign(reason: 'leader-gone' | 'preferred'): void {
     campaign(this.#core, reason);
+  }
+
+  /** Called when the group is known to continue in this epoch. A replica of an earlier one takes part no more. */
+  fence(epoch: number): void {
+    fence(this.#core, epoch);
+  }
+
+  /** Continues the group from this replica alone. Only one replica may ever begin an epoch. */
+  beginEpoch(epoch: number): void {
+    beginEpoch(this.#core, epoch);
   }
 
   /** Called when the peer's process is gone: a connection was refused or reset. */

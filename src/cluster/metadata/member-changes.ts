@@ -139,6 +139,20 @@ export function setShardReplicas(
   return DONE;
 }
 
+/** Refused if a node has returned since the replicas were compared: the shard may have its majority again. */
+export function recoverShard(machine: ChangedMachine, command: CommandOf<'recover-shard'>): MetadataReply {
+  const { group, epoch, survivor, running } = command;
+  const { members, shards } = machine.state;
+  const present = members.list().map(({ id }) => id);
+  const hasReturned = present.some(id => members.currentIncarnation(id) !== undefined && !running.includes(id));
+  if (hasReturned || !present.includes(survivor) || epoch <= shards.epochOf(group))
+    return refused({ code: 'unavailable', text: 'the cluster has changed in the meantime; repeat the command' });
+  machine.pages.beforeClusterChange('shards');
+  shards.recover(group, command);
+  machine.effects.shardsChanged = true;
+  return DONE;
+}
+
 /** Called when the lease of the incarnation has ended, and again while its queues still have names. */
 export function expireIncarnation(machine: ChangedMachine, start: CommandOf<'expire-incarnation'>): MetadataReply {
   if (machine.state.members.isCurrent(start)) fence(machine, start.node, start.incarnation);

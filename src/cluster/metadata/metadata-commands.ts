@@ -29,7 +29,7 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { foundingMembers } from './formation.ts';
 import { standingLayout } from './member-list.ts';
 import { exchangeFields, readOwner, writeOwner } from './record-codec.ts';
-import { shardLayout } from './shard-map.ts';
+import { recoveryFields, shardLayout } from './shard-map.ts';
 
 /** The maximum number of unanswered requests of one node, and of the replies that are kept for repeats. */
 export const REQUEST_WINDOW = 256;
@@ -151,6 +151,8 @@ const COMMANDS = new Variants({
    * `revoke`: an operator has cancelled it without an answer of the standby.
    */
   'hand-over': [25, { step: oneOf(['begin', 'seal', 'decline', 'revoke'] as const), node, clusterId: text() }],
+  /** Lets a shard continue from one replica, for an operator. `running`: the nodes whose replicas were compared. */
+  'recover-shard': [30, { group: number<GroupId>('u32'), ...recoveryFields, running: list('u32', node) }],
 });
 type Stored = ValueOf<typeof COMMANDS>;
 
@@ -185,6 +187,7 @@ export const updateAddress = make('update-address');
 export const setStanding = make('set-standing');
 export const setZone = make('set-zone');
 export const setShardReplicas = make('set-shard-replicas');
+export const recoverShard = make('recover-shard');
 export const changeAccess = (change: AccessCommand) => make('change-access')({ change });
 export const changeParameter = (change: ParameterCommand) => make('change-parameter')({ change });
 export const declareExchange = make('declare-exchange');

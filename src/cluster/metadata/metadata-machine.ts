@@ -31,6 +31,7 @@ import {
   expireIncarnation,
   handOver,
   join,
+  recoverShard,
   registerStart,
   setShardReplicas,
   setStanding,
@@ -259,6 +260,8 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
         return setStanding(machine, command);
       case 'set-shard-replicas':
         return setShardReplicas(machine, command);
+      case 'recover-shard':
+        return recoverShard(machine, command);
       case 'raise-version':
         this.#raiseVersion(command.version);
         return DONE;

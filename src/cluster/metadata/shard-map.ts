@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, groupId, type NodeId } from '../../lib/ids.ts';
-import { type Layout, list, number, record } from '../../lib/layout.ts';
+import { type Layout, list, map, number, record, type ValueOf } from '../../lib/layout.ts';
 
 /** A shard and the nodes that should hold it. Raft's own configuration follows it. */
 export interface ShardRecord {
@@ -21,10 +21,16 @@ export const shardLayout: Layout<ShardRecord> = record({
 
 const shards = list('u32', shardLayout);
 
-/** Marks the end of the founders; no shard has this number. */
-const END_OF_FOUNDERS = 0;
+/** The last recovery of a shard: its new epoch, the node that begins it, and the last entry that this node had. */
+export const recoveryFields = { epoch: number('u32'), survivor: number<NodeId>('u32'), lastIndex: number('u48') };
+const recovery = record(recoveryFields);
+const recoveries = map('u32', number<GroupId>('u32'), recovery);
+type Recovery = ValueOf<typeof recovery>;
 
-export type ShardMapView = Omit<ShardMap, 'set' | 'replace' | 'restore'>;
+/** Marks the end of a list; no shard has this number. */
+const END_OF_LIST = 0;
+
+export type ShardMapView = Omit<ShardMap, 'set' | 'replace' | 'recover' | 'restore'>;
 
 /** The shards and their nodes. Shards are added, but never removed. */
 export class ShardMap {
@@ -35,6 +41,7 @@ export class ShardMap {
   readonly #founders = new Map<GroupId, readonly NodeId[]>();
   /** Shards that were created after the cluster was formed, each with the lowest id of the exchanges declared after it. */
   readonly #youngerExchanges = new Map<GroupId, number>();
+  readonly #recoveries = new Map<GroupId, Recovery>();
 
   /** The number of changes. */
   get version(): number {
@@ -52,6 +59,20 @@ export class ShardMap {
   /** In ascending order. */
   get groups(): readonly GroupId[] {
     return this.#groups;
+  }
+
+  get recoveries(): ReadonlyMap<GroupId, Recovery> {
+    return this.#recoveries;
+  }
+
+  /** Returns 0 for a shard that was never recovered. */
+  epochOf(group: GroupId): number {
+    return this.#recoveries.get(group)?.epoch ?? 0;
+  }
+
+  /** The highest epoch of all shards. A recovery exceeds it, because queues take the numbers of their dead letters to other shards. */
+  get lastEpoch(): number {
+    return Math.max(0, ...[...this.#recoveries.values()].map(({ epoch }) => epoch));
   }
 
   /** Returns all shards, ascending by group. */
@@ -103,6 +124,12 @@ export class ShardMap {
     }
   }
 
+  /** Makes the survivor the only replica. */
+  recover(group: GroupId, { epoch, survivor, lastIndex }: Recovery): void {
+    this.#recoveries.set(group, { epoch, survivor, lastIndex });
+    this.set({ group, replicas: [survivor], preferredLeader: survivor });
+  }
+
   encode(out: ByteWriter): void {
     out.u48(this.#version);
     shards.write(out, this.list());
@@ -110,12 +137,15 @@ export class ShardMap {
       out.u32(group);
       nodes.write(out, founders);
     }
-    if (this.#youngerExchanges.size === 0) return;
-    out.u32(END_OF_FOUNDERS);
+    if (this.#youngerExchanges.size + this.#recoveries.size === 0) return;
+    out.u32(END_OF_LIST);
     for (const [group, exchange] of this.#youngerExchanges) {
       out.u32(group);
       out.u48(exchange);
     }
+    if (this.#recoveries.size === 0) return;
+    out.u32(END_OF_LIST);
+    recoveries.write(out, this.#recoveries);
   }
 
   restore(reader: ByteReader): void {
@@ -123,10 +153,15 @@ export class ShardMap {
     for (const shard of shards.read(reader)) this.set(shard);
     while (reader.remaining > 0) {
       const group = reader.u32();
-      if (group === END_OF_FOUNDERS) break;
+      if (group === END_OF_LIST) break;
       this.#founders.set(groupId(group), nodes.read(reader));
     }
-    while (reader.remaining > 0) this.#youngerExchanges.set(groupId(reader.u32()), reader.u48());
+    while (reader.remaining > 0) {
+      const group = reader.u32();
+      if (group === END_OF_LIST) break;
+      this.#youngerExchanges.set(groupId(group), reader.u48());
+    }
+    if (reader.remaining > 0) for (const [group, last] of recoveries.read(reader)) this.#recoveries.set(group, last);
     this.#version = version;
   }
 }

@@ -131,6 +131,7 @@ export class Replicas {
     this.#cleaner.tick();
     this.#sweep.tick();
     this.#comparison.tick();
+    for (const { group, driver } of this.#shards.values()) if (driver.raft.isSuperseded) void this.#supersede(group);
   }
 
   /** Whether no group has received entries since the last call, and all leaders are heard: then nothing is urgent. */
@@ -159,6 +160,11 @@ export class Replicas {
 
   driver(group: GroupId): Pick<GroupDriver<unknown>, 'isServing' | 'raft'> | undefined {
     return group === METADATA_GROUP ? this.metadata.driver : this.#shards.get(group)?.driver;
+  }
+
+  /** Whether the replica is being opened or deleted. */
+  isOpening(group: GroupId): boolean {
+    return this.#opening.has(group) && !this.#lost.has(group);
   }
 
   /** See `GroupDriver.hold`. */
@@ -247,6 +253,7 @@ export class Replicas {
     const { self } = this.#options;
     const { logger, store, followed } = this.#deps;
     const { shards } = this.metadata.machine;
+    for (const [group, { epoch }] of shards.recoveries) this.#shards.get(group)?.driver.fence(epoch);
     const named = new Set([...shards.groups, ...(followed?.groups() ?? [])]);
     for (const group of [...named].filter(one => one !== METADATA_GROUP)) {
       const { replicas = [] } = shards.get(group) ?? {};
@@ -279,10 +286,10 @@ export class Replicas {
   }
 
   /** Deletes the replica of a shard that other nodes hold, as its leader has confirmed. If the shard returns, a leader fills it again. */
-  async giveUp(group: GroupId): Promise<void> {
+  async giveUp(group: GroupId, reason = 'a shard has moved to other nodes'): Promise<void> {
     const shard = this.#shards.get(group);
     if (shard === undefined) return;
-    this.#deps.logger.info({ group }, 'a shard has moved to other nodes: deleting its replica on this node');
+    this.#deps.logger.info({ group }, `${reason}: deleting its replica on this node`);
     this.#deps.host.remove(group);
     this.#shards.delete(group);
     this.#opening.add(group);
@@ -291,6 +298,12 @@ export class Replicas {
     this.#givenUp.add(group);
     this.#opening.delete(group);
     await this.openShards();
+  }
+
+  async #supersede(group: GroupId): Promise<void> {
+    await this.giveUp(group, 'an operator has recovered a shard from another node');
+    // The moments of a standby name entries of the deleted log.
+    if (this.#deps.followed !== undefined) this.hold(group, 0);
   }
 
   /** The shard map may change while the disk is read. */
@@ -325,6 +338,7 @@ export class Replicas {
         diverged: divergence => this.#comparison.differs(group, divergence),
       },
     );
+    shard.driver.fence(this.metadata.machine.shards.epochOf(group));
     this.#shards.set(group, shard);
     host.add(shard.replica);
   }

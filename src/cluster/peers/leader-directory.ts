@@ -40,7 +40,14 @@ export class LeaderDirectory {
     return isOwn ? volatile()?.leaderRole : undefined;
   }
 
+  /** A replica from before a recovery of its shard may still take itself for the leader. */
   leaderFor(home: QueueHome): ShardLeaderPort | undefined {
+    const leader = this.#latestLeader(home);
+    const epoch = home.kind === 'shard' ? this.#deps.replicas().metadata.machine.shards.epochOf(home.group) : 0;
+    return leader !== undefined && leader.epoch >= epoch ? leader : undefined;
+  }
+
+  #latestLeader(home: QueueHome): ShardLeaderPort | undefined {
     const { self, replicas, peers, gossip } = this.#deps;
     const group = groupOfHome(home);
     if (home.kind === 'volatile') {

@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import type { GroupId, NodeId } from '../../lib/ids.ts';
+import { epochOf } from '../../raft/epochs.ts';
 import type { RaftMessage } from '../../raft/messages.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import { encodeRaftMessage, laneOf } from '../../replication/transport/raft-wire.ts';
@@ -89,7 +90,7 @@ export class Peers {
     let leader = peer.leaders.get(key);
     if (leader === undefined) {
       for (const old of peer.leaders.keys()) if (old.startsWith(`${group}/`)) peer.leaders.delete(old);
-      leader = new RemoteShardLeader(peer.link, group, this.#queuedBytesMax);
+      leader = new RemoteShardLeader(peer.link, group, this.#queuedBytesMax, epochOf(term));
       peer.leaders.set(key, leader);
     }
     return leader;

@@ -1,6 +1,7 @@
 import { ByteWriter } from '../../lib/bytes.ts';
-import { type GroupId, incarnation, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
+import { type GroupId, incarnation, METADATA_GROUP, type NodeId, type Term } from '../../lib/ids.ts';
 import { NEWEST_VERSION } from '../../lib/versions.ts';
+import { firstTermOf } from '../../raft/epochs.ts';
 import type { GroupWrite, RecoveredGroup } from '../../raft/log-store.ts';
 import { encodeMembership, NO_MEMBERS } from '../../raft/membership.ts';
 import { type Entry, type EntryId, EntryKind } from '../../raft/messages.ts';
@@ -129,9 +130,13 @@ export async function goOnAlone(
     await store.saveFormation(encodeFormation({ ...formation, clusterId, recoveries, version, isStandby: false }));
   const named = [METADATA_GROUP, ...metadata.shards.groups];
   for (const group of [...store.recovered.keys()]) if (!named.includes(group)) await discard(group, store);
-  for (const group of absent) await beginAnew(group, self, store);
-  for (const group of whole)
-    await continueAlone(recovered.get(group)!, self, store, { rest: rests.get(group), at: checkpoints.get(group) });
+  // A replica from before a recovery of its shard would be fenced.
+  const firstTerm = (group: GroupId): Term => firstTermOf(metadata.shards.epochOf(group));
+  for (const group of absent) await beginAnew(group, self, store, firstTerm(group));
+  for (const group of whole) {
+    const beginning = { rest: rests.get(group), at: checkpoints.get(group), firstTerm: firstTerm(group) };
+    await continueAlone(recovered.get(group)!, self, store, beginning);
+  }
   const map = metadata.shards
     .list()
     .map(({ group }) => setShardReplicas({ group, replicas: [self], preferredLeader: self }));
@@ -164,6 +169,7 @@ function payloadOf(commands: readonly MetadataCommand[]): Uint8Array {
 interface Beginning {
   readonly rest?: ShardRest | undefined;
   readonly command?: Uint8Array;
+  readonly firstTerm?: Term;
   /** The last entry whose effects the checkpoint contains. */
   readonly at: EntryId | undefined;
 }
@@ -172,10 +178,10 @@ async function continueAlone(
   found: RecoveredGroup,
   self: NodeId,
   store: NodeStore,
-  { rest, command, at = NOTHING }: Beginning,
+  { rest, command, at = NOTHING, firstTerm = 0 }: Beginning,
 ): Promise<void> {
   const { group, hardState } = found;
-  const term = hardState.term + 1;
+  const term = Math.max(hardState.term, firstTerm) + 1;
   const replaced = rest?.entries ?? [];
   const { index } = replaced.at(-1) ?? lastIdOf(found);
   const payload = encodeMembership({ ...NO_MEMBERS, voters: [self] });
@@ -198,10 +204,12 @@ async function discard(group: GroupId, store: NodeStore): Promise<void> {
   await store.setDamaged(group, false);
 }
 
-async function beginAnew(group: GroupId, self: NodeId, store: NodeStore): Promise<void> {
+async function beginAnew(group: GroupId, self: NodeId, store: NodeStore, firstTerm: Term): Promise<void> {
+  const isBehind = (store.writtenState(group)?.hardState.term ?? 0) < firstTerm;
+  const hardState = isBehind ? { term: firstTerm + 1, vote: undefined, commit: 0 } : undefined;
   const membership = { ...NO_MEMBERS, voters: [self] };
   const base = { last: NOTHING, membership, generation: store.lastGenerationOf(group) + 1 };
-  await written(store, { group, hardState: undefined, entries: [], base });
+  await written(store, { group, hardState, entries: [], base });
   await store.setDamaged(group, false);
 }
 

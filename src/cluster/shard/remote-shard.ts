@@ -21,8 +21,10 @@ export class RemoteShardLeader implements ShardLeaderPort {
   readonly #link: PeerLink;
   readonly #group: GroupId;
   readonly #queuedBytesMax: number;
+  readonly epoch: number;
 
-  constructor(link: PeerLink, group: GroupId, queuedBytesMax: number) {
+  constructor(link: PeerLink, group: GroupId, queuedBytesMax: number, epoch = 0) {
+    this.epoch = epoch;
     this.#link = link;
     this.#group = group;
     this.#queuedBytesMax = queuedBytesMax;

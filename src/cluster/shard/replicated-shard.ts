@@ -13,6 +13,7 @@ import { NEVER } from '../../queue/commands/shard-time.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import type { Departure, LeftPart } from '../../queue/state/departures.ts';
 import type { LiveReferences } from '../../raft/bodies.ts';
+import { epochOf } from '../../raft/epochs.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { GroupDriver, GroupListener } from '../../replication/replica/group-driver.ts';
@@ -110,6 +111,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       machine,
       bodies,
       log: this.replica,
+      epoch: () => epochOf(this.driver.raft.term),
       timeMs,
       version,
       fenced,

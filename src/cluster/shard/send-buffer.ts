@@ -85,8 +85,8 @@ export class SendBuffer {
   #unsent = 0;
   #keptBytes = 0;
   #upload = 0;
-  /** Queues that the shard knows from this node, with the revision of their settings. */
-  readonly #introduced = new Map<QueueId, number>();
+  /** Queues that the shard knows from this node, with their settings. */
+  readonly #introduced = new Map<QueueId, QueueConfig>();
   /** Introductions without an answer, by sequence number. */
   readonly #introducing = new Map<number, QueueId>();
   /** Queues whose introduction failed, and the last command that may have been affected. */
@@ -145,11 +145,11 @@ export class SendBuffer {
     const known = this.#introduced.get(queue);
     // The caller has an old record of a queue that has moved: the shard would create another queue with its id.
     if (known === undefined && this.#deps.isElsewhere?.(queue)) return;
-    if (known === undefined || known < (config.revision ?? 0)) this.configure(queue, config, undefined);
+    if (known === undefined || (known.revision ?? 0) < (config.revision ?? 0)) this.configure(queue, config, undefined);
   }
 
   configure(queue: QueueId, config: QueueConfig, onOutcome: OnOutcome | undefined): void {
-    this.#introduced.set(queue, config.revision ?? 0);
+    this.#introduced.set(queue, config);
     this.#introducing.set(this.#ring.next, queue);
     this.request(
       out => writeCommand(out, { kind: 'ensure-queue', queue, config }),
@@ -298,15 +298,31 @@ export class SendBuffer {
   }
 
   /** Ends the stream with this outcome for all waiting commands, because this node's incarnation or the shard has ended. */
-  abandon(outcome: Decision): void {
+  abandon(outcome: Decision, beforeAnswers?: () => void): void {
     this.#close();
+    const through = this.lastSequence;
     const outcomes: { sequence: number; outcome: Decision }[] = [];
-    for (let sequence = this.#ring.first; sequence < this.#ring.next; sequence++) outcomes.push({ sequence, outcome });
+    for (let sequence = this.#ring.first; sequence <= through; sequence++) outcomes.push({ sequence, outcome });
     for (const { bytes } of this.#batches) Arena.release(bytes);
     this.#batches = [];
     this.#unsent = 0;
     this.#keptBytes = 0;
-    this.#ring.answer(this.#ring.next - 1, outcomes);
+    beforeAnswers?.();
+    this.#ring.answer(through, outcomes);
+  }
+
+  /**
+   * Gives up all waiting commands after a recovery of the shard, and introduces the queues again. One number stays unused, so the
+   * leader sees from the next attach that it must restart the client session. `first` adds the first commands of the new stream.
+   */
+  restart(first: () => void): void {
+    this.request(() => {}, undefined);
+    this.abandon({ kind: 'abandoned' }, () => {
+      first();
+      const queues = [...this.#introduced];
+      this.#introduced.clear();
+      for (const [queue, config] of queues) this.introduce(queue, config);
+    });
   }
 
   /** Sends a body that exceeds one entry in pieces, followed by the enqueue that refers to them (R6). */

@@ -38,6 +38,8 @@ import type { ShardDelivery, ShardLeaderPort, ShardLink } from './shard-link.ts'
  * - Frames for an earlier attachment or incarnation are ignored, and so is a leader that lacks an answered command.
  * - A node whose lease has ended passes no delivery on, because the message may belong to another consumer by now
  *   (R24).
+ * - A leader of a later epoch may lack answered commands and deliveries. It gets no command from before: waiting
+ *   ones fail, and consumers are cancelled.
  */
 
 /** The factor by which the timeout of an attach may grow. */
@@ -82,6 +84,8 @@ export interface ShardClientDependencies {
   readonly mayServe: () => boolean;
   /** Called when the shard refuses this node's incarnation: the node must stop serving clients (R24). */
   readonly fenced: () => void;
+  /** Called when the stream starts again, before its other commands. */
+  readonly restarted?: () => void;
 }
 
 /** What the shard knows of the use of a queue. */
@@ -105,6 +109,8 @@ export class ShardClient implements ShardLink, Home {
   #leader: ShardLeaderPort | undefined;
   #state: 'detached' | 'attaching' | 'attached' = 'detached';
   #attach = 0;
+  /** The epoch of the shard to which the stream belongs. Undefined before the first attachment. */
+  #epoch: number | undefined;
   /** The earliest time of the next attach. */
   #nextAttachMs = Number.NEGATIVE_INFINITY;
   #attachTimeoutMs: number;
@@ -287,17 +293,29 @@ export class ShardClient implements ShardLink, Home {
   process(): void {
     if (this.#used.size > 0) this.#reconcileUses();
     const leader = this.#deps.leader();
-    if (leader !== this.#leader) {
+    if (leader !== this.#leader || (leader !== undefined && leader.epoch !== (this.#epoch ?? leader.epoch))) {
       this.#leader = leader;
       this.#loseAttachment();
       this.#nextAttachMs = Number.NEGATIVE_INFINITY;
       this.#attachTimeoutMs = this.#options.attachTimeoutMs;
     }
-    if (leader === undefined || !this.#hasBusiness) return;
+    if (leader === undefined || !this.#isInEpoch(leader.epoch) || !this.#hasBusiness) return;
     if (this.#state !== 'attached' && this.#deps.monotonicMs() >= this.#nextAttachMs) this.#sendAttach(leader);
     if (this.#state !== 'attached') return;
     this.sendBuffer.flush(leader);
     this.#report(leader);
+  }
+
+  /** Starts the stream again if the epoch is a later one. Returns false if it is an earlier one. */
+  #isInEpoch(epoch: number): boolean {
+    if (this.#epoch === undefined || epoch === this.#epoch) return true;
+    if (epoch < this.#epoch || this.#ended !== undefined) return false;
+    this.#epoch = epoch;
+    const consumers = [...this.#consumers.values()];
+    this.#consumers.clear();
+    this.sendBuffer.restart(() => this.#deps.restarted?.());
+    for (const { receiver } of consumers) receiver.cancelled();
+    return true;
   }
 
   get #hasBusiness(): boolean {
@@ -380,6 +398,7 @@ export class ShardClient implements ShardLink, Home {
     // A deposed leader, for example after a pause, lacks commands that its successor has answered, and their consumers.
     if (lastSequence < this.sendBuffer.firstUnanswered - 1) return;
     this.#state = 'attached';
+    this.#epoch ??= this.#leader!.epoch;
     this.#attachTimeoutMs = this.#options.attachTimeoutMs;
     this.sendBuffer.resendAfter(lastSequence);
     for (const consumer of unknown) {

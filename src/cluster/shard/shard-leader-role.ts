@@ -44,6 +44,8 @@ export interface ShardLeaderRoleDependencies {
   readonly bodies: BodyReader;
   /** Adds batches to the next entry; returns false if there is no room now. */
   readonly log: { propose(batch: Uint8Array): boolean };
+  /** The epoch of this replica; without it, the shard is never recovered. */
+  readonly epoch?: () => number;
   /** The cluster's version according to group 0. */
   readonly version: () => number;
   /** Nodes whose incarnations up to `through` are fenced (R24). */
@@ -147,6 +149,10 @@ export class ShardLeaderRole implements ShardLeaderPort {
     return this.#deps.timeMs();
   }
 
+  get epoch(): number {
+    return this.#deps.epoch?.() ?? 0;
+  }
+
   get isServing(): boolean {
     return this.#isServing;
   }
@@ -222,6 +228,13 @@ export class ShardLeaderRole implements ShardLeaderPort {
       return;
     }
     this.detach(node);
+    const lastSequence = machine.lastSequenceOf(node, request.incarnation) ?? 0;
+    if (lastSequence < request.answeredThrough && this.epoch > 0) {
+      // The node attaches again when it gets no answer.
+      const restart = { node, incarnation: request.incarnation, through: request.answeredThrough };
+      this.#propose(out => writeCommand(out, { kind: 'restart-session', ...restart }));
+      return;
+    }
     const pipeline = new DeliveryPipeline(
       link,
       bodies,
@@ -233,7 +246,6 @@ export class ShardLeaderRole implements ShardLeaderPort {
     );
     const attached: AttachedNode = { node, incarnation: request.incarnation, link, pipeline };
     this.#attached.set(node, attached);
-    const lastSequence = machine.lastSequenceOf(node, request.incarnation) ?? 0;
     const { held, unknown } = this.#missed(request);
     link.attached(request.incarnation, request.attach, lastSequence, unknown);
     for (const list of held) for (let i = 0; i < list.length; i++) pipeline.deliver(list, i, true);

@@ -17,6 +17,8 @@ export interface AttachRequest {
 
 /** Requests of a node to a shard's leader, on this node or another one. */
 export interface ShardLeaderPort {
+  /** Rises with each recovery of the shard. */
+  readonly epoch: number;
   attach(request: AttachRequest, client: ShardLink): void;
   /** Returns false if the batch cannot be taken now. The leader may keep the bytes, so the sender must not change them. */
   batch(from: NodeId, bytes: Uint8Array): boolean;

@@ -306,6 +306,11 @@ const COMMANDS = new Variants({
   'end-part': [75, { queue, topologyIndex }],
   /** Like `depart`, but the queue need not be empty, because it may leave its messages behind. */
   divide: [76, departure],
+  /** After a recovery of the shard, the node has given up its commands up to `through`, and its consumers. */
+  'restart-session': [
+    80,
+    { node: number<NodeId>('u32'), incarnation: number<Incarnation>('u32'), through: number('u48') },
+  ],
 });
 
 export type Command = ValueOf<typeof COMMANDS>;

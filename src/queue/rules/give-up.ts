@@ -123,6 +123,8 @@ function bury(
   if (messageGroups !== undefined) leaveMessageGroup(state, chunk, i);
   if (failures !== undefined) forgetFailure(state, chunk, i);
   const notes = takeNotes(state, chunk, i);
+  // The new shard of a queue that has moved uses the higher numbers.
+  if (box.lastNumber < state.lettersFloor && !queue.isSealed) box.lastNumber = state.lettersFloor;
   box.add({
     entry: entries[i]!,
     position: positions[i]!,

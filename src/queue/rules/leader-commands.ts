@@ -11,13 +11,16 @@ import { lettersAside, lettersDone } from './letters.ts';
 import { depart, departed, endPart } from './moving.ts';
 import { deliveredLate } from './pace.ts';
 import { deleteQueueIf } from './queue-commands.ts';
-import { closeSession } from './settlement.ts';
+import { closeConsumer, closeSession } from './settlement.ts';
 
 /** Executes a command that only the shard's leader proposes. It has no client session, and its results are in the effects. */
 export function applyLeaderCommand(state: ShardState, command: Command): void {
   switch (command.kind) {
     case 'fence':
       fence(state, command.node, command.incarnation);
+      return;
+    case 'restart-session':
+      restartSession(state, command);
       return;
     case 'continue':
       return;
@@ -77,6 +80,18 @@ function fence(state: ShardState, node: NodeId, incarnation: Incarnation): void 
     closeSession(state, session);
   }
   pruneTombstones(state);
+}
+
+/** Has no effect if it is repeated. */
+function restartSession(state: ShardState, { node, incarnation, through }: CommandOf<'restart-session'>): void {
+  const { sessions } = state;
+  if (sessions.isFenced(node, incarnation)) return;
+  const session = sessions.find(node, incarnation) ?? sessions.open(node, incarnation);
+  if (session.lastSequence >= through) return;
+  session.lastSequence = through;
+  session.outcomes = [];
+  for (const upload of [...session.uploads.keys()]) dropUpload(state, session, upload);
+  for (const consumer of [...session.consumers.values()]) if (!consumer.isLeaving) closeConsumer(state, consumer);
 }
 
 function check(state: ShardState, { index, hash }: CommandOf<'check'>): void {

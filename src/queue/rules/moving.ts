@@ -94,7 +94,7 @@ function successorOf(state: ShardState, queue: QueueState): QueueState {
   const { id, config, messages, letters, consumers, singleActive, idWindow, repeats, usedMs, pausedMs, rateSet } =
     queue;
   const totals = state.totalsOf(queue);
-  const numbered = letters?.lastNumber ?? totals.lettersBefore;
+  const numbered = Math.max(letters?.lastNumber ?? totals.lettersBefore, state.lettersFloor);
   const counts = queueCounts(queue);
   const published = counts.ready + counts.resting + counts.unacked;
   const numbers = { ...counts, published, entry: state.applied, end: messages.end };

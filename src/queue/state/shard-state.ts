@@ -149,6 +149,11 @@ export class ShardState extends StatePage {
   dueQueuesLeft = 0;
   /** Earlier entries were late when the current one was written. So this one delivers nothing from queues with a rate. */
   isBehindLate = false;
+  /**
+   * New dead letters get higher numbers than this. It rises with each recovery of the shard, because targets may know
+   * the numbers of letters that the shard has lost, and would drop new ones as repeats.
+   */
+  lettersFloor = 0;
 
   constructor(version: number = VERSIONS.first) {
     super();

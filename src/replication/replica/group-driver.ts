@@ -196,6 +196,19 @@ export class GroupDriver<Effects> {
     this.#deps.wake();
   }
 
+  /** See `Raft.fence`. */
+  fence(epoch: number): void {
+    this.#raft.fence(epoch);
+    this.#deps.wake();
+  }
+
+  /** See `Raft.beginEpoch`. Ignored while a snapshot is being installed. */
+  beginEpoch(epoch: number): void {
+    if (this.#isSwitching || this.#stopped) return;
+    this.#raft.beginEpoch(epoch);
+    this.#deps.wake();
+  }
+
   /** Begins a round that confirms the leadership; the answer is `roundConfirmed`. Returns false if this replica does not lead. */
   readIndex(context: number): boolean {
     const asked = this.#raft.readIndex(context);

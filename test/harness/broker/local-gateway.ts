@@ -44,6 +44,7 @@ interface LocalHome {
 
 /** Takes from its own node what it would take from another one, and no more. */
 const strict = (leader: ShardLeaderPort): ShardLeaderPort => ({
+  epoch: 0,
   attach: (request, client) => leader.attach(request, client),
   batch: (from, bytes) => {
     const check = checkBatch(bytes);

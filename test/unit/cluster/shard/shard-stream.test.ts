@@ -91,6 +91,7 @@ class Node {
 
 /** A port whose words, in both directions, arrive when the test says so. */
 class SlowPort implements ShardLeaderPort {
+  readonly epoch = 0;
   readonly toLeader: (() => void)[] = [];
   readonly toClient: (() => void)[] = [];
   readonly #shard: LeadingShard;
@@ -290,7 +291,7 @@ describe('a stream to a shard', () => {
 
   it('asks a leader that turns it away again after a while, not at once, and a new leader at once', () => {
     let attaches = 0;
-    const silent: ShardLeaderPort = { attach: () => attaches++, batch: () => false };
+    const silent: ShardLeaderPort = { epoch: 0, attach: () => attaches++, batch: () => false };
     node.port = silent;
     node.publish('a');
     node.turn();
@@ -337,7 +338,7 @@ describe('a stream to a shard', () => {
 
     // The same frames reach the client of the next incarnation, which counts commands and consumers from 1 again.
     node = new Node(2);
-    node.port = { attach: () => {}, batch: () => true };
+    node.port = { epoch: 0, attach: () => {}, batch: () => true };
     node.publish('new');
     node.consume(1);
     node.turn();
@@ -534,6 +535,7 @@ describe('a stream to a shard', () => {
     const queues = Array.from({ length: 10_000 }, (_, i) => queueId(i + 1));
     const batches: Uint8Array[] = [];
     node.port = {
+      epoch: 0,
       attach: ({ attach }) => node.client.attached(incarnation(1), attach, 0, []),
       batch: (_, bytes) => batches.push(bytes) > 0,
     };

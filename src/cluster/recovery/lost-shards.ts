@@ -1,0 +1,169 @@
+import type { ShardRecovery, ShardRecoveryRequest } from '../../broker/operators/shard-recovery.ts';
+import type { Result } from '../../broker/port/broker.ts';
+import { failed, NO_PLACE } from '../../broker/port/broker-error.ts';
+import { placesOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
+import { type Clock, until } from '../../lib/clock.ts';
+import { type GroupId, groupId, type LogIndex, type NodeId, type Term } from '../../lib/ids.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { EPOCH_MAX, epochOf, firstTermOf } from '../../raft/epochs.ts';
+import { NO_MEMBERS } from '../../raft/membership.ts';
+import type { EntryId, Membership } from '../../raft/messages.ts';
+import { voteResult } from '../../raft/quorum.ts';
+import { NOTHING } from '../../replication/replica/raft-start.ts';
+import type { MemberOverview } from '../membership/member-overview.ts';
+import type { NodeSession } from '../node-session/node-session.ts';
+import type { Replicas } from '../node-session/replicas.ts';
+import type { NodeCalls } from '../peers/node-calls.ts';
+
+/**
+ * A shard can lose its majority while group 0 keeps its own. An operator then lets the shard continue from its best
+ * replica, or empty, while the rest of the cluster keeps working:
+ *
+ * 1. The operator's node asks all running nodes for their replicas, and chooses the one with the newest entry.
+ * 2. Group 0 records a new epoch of the shard (`raft/epochs.ts`), with the survivor as its only replica. Each node that
+ *    applies this fences its old replica.
+ * 3. The survivor begins the epoch and leads. The shard then gets further replicas like any other that has too few.
+ * 4. Each node starts its stream to the shard again, because the survivor may lack commands that were answered
+ *    (`cluster/shard/shard-client.ts`).
+ *
+ * Step 2 is the only decision; the others follow from it, also after restarts. If the survivor is lost before the shard
+ * has other replicas, the operator repeats the command, which chooses again.
+ */
+
+const REPLICA = 'replica-of-shard';
+/** The time for which the command waits for the survivor to lead. */
+const LEADS_WITHIN_MS = 20_000;
+
+/** What one node has of a shard. */
+export interface ReplicaFacts {
+  readonly node: NodeId;
+  readonly term: Term;
+  readonly last: EntryId;
+  /** The disk has the entries up to this one. */
+  readonly durable: LogIndex;
+  readonly membership: Membership;
+  readonly isServing: boolean;
+  /** `damaged`: it cannot vote, and may have fewer entries than it acknowledged. `unusable`: it cannot be applied. */
+  readonly health: 'whole' | 'damaged' | 'unusable';
+}
+
+export interface LostShardsDependencies {
+  readonly self: NodeId;
+  readonly replicas: Replicas;
+  readonly calls: Pick<NodeCalls, 'answer' | 'all'>;
+  readonly overview: Pick<MemberOverview, 'reports'>;
+  readonly nodeSession: () => NodeSession | undefined;
+  readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
+  readonly logger: Logger;
+}
+
+const newestFirst = ({ last: a }: ReplicaFacts, { last: b }: ReplicaFacts): number =>
+  b.term - a.term || b.index - a.index;
+
+/** Whether these replicas have a leader in the shard's epoch, or can elect one. */
+export function hasMajority(replicas: readonly ReplicaFacts[], epoch: number): boolean {
+  const whole = replicas.filter(({ term, health }) => epochOf(term) >= epoch && health === 'whole').sort(newestFirst);
+  const votes = new Map(whole.map(({ node }) => [node, true]));
+  const canWin = (one: ReplicaFacts): boolean =>
+    newestFirst(one, whole[0]!) === 0 && voteResult(one.membership, votes) === 'won';
+  return whole.some(one => one.isServing || canWin(one));
+}
+
+/** Recovers shards that have lost their majority. */
+export class LostShards {
+  readonly #deps: LostShardsDependencies;
+
+  constructor(deps: LostShardsDependencies) {
+    this.#deps = deps;
+    // A node without an incarnation may not know all shards yet.
+    deps.calls.answer(REPLICA, (group: GroupId) => deps.nodeSession() && this.replicaOf(group), VERSIONS.v0_5_0);
+  }
+
+  /** Undefined while the replica is being opened or deleted. */
+  replicaOf(group: GroupId): ReplicaFacts | undefined {
+    const { self: node, replicas } = this.#deps;
+    if (replicas.isOpening(group)) return undefined;
+    const { raft, isServing = false } = replicas.driver(group) ?? {};
+    const { term = 0, lastId: last = NOTHING, durable = 0, membership = NO_MEMBERS, damaged } = raft ?? {};
+    const health = damaged ? 'damaged' : replicas.problems().has(group) ? 'unusable' : 'whole';
+    return { node, term, last, durable, membership, isServing, health };
+  }
+
+  /** Returns the queues with messages in the shard. */
+  queuesOf(group: GroupId): QueueRecord[] {
+    const { topology } = this.#deps.replicas.metadata.machine;
+    return topology.queues().filter(queue => placesOf(queue).some(place => shardOf(place) === group));
+  }
+
+  /** Changes nothing unless the request accepts the loss. */
+  async recover({ shard, acceptsLoss }: ShardRecoveryRequest): Promise<Result<ShardRecovery>> {
+    const { replicas, nodeSession, overview, clock, logger } = this.#deps;
+    const group = groupId(shard);
+    const found = await this.#survey(group);
+    if (!found.ok) return found;
+    const { machine } = replicas.metadata;
+    const nameOf = (node: NodeId): string => machine.members.get(node)!.name;
+    const usable = found.value.filter(({ health }) => health !== 'unusable');
+    const [best] = usable.sort((a, b) => newestFirst(a, b) || a.node - b.node);
+    if (best === undefined)
+      return refused(`all replicas of shard ${group} are damaged; stop the nodes, and run the command without --shard`);
+    const running = found.value.map(({ node }) => node);
+    const holders = new Set([...machine.shards.get(group)!.replicas, ...best.membership.voters]);
+    const recovery: ShardRecovery = {
+      shard,
+      node: nameOf(best.node),
+      lastEntry: best.last.index === 0 ? null : best.last,
+      absent: [...holders].filter(node => !running.includes(node)).map(nameOf),
+      damaged: found.value.filter(({ health }) => health !== 'whole').map(({ node }) => nameOf(node)),
+      queues: this.queuesOf(group).map(({ vhost, name }) => ({ vhost, name })),
+    };
+    if (!acceptsLoss) return { ok: true, value: recovery };
+    const epoch = 1 + Math.max(machine.shards.lastEpoch, ...found.value.map(({ term }) => epochOf(term)));
+    if (epoch > EPOCH_MAX) return refused(`a cluster can recover shards at most ${EPOCH_MAX} times`);
+    const decision = { group, epoch, survivor: best.node, lastIndex: best.durable, running };
+    const decided = (await nodeSession()?.recoverShard(decision)) ?? failed(NO_PLACE);
+    if (!decided.ok) return decided;
+    logger.warn({ group, peer: recovery.node, index: best.durable }, 'an operator has recovered a shard');
+    const leads = async (): Promise<boolean> => (await overview.reports()).has(group);
+    if (await until(clock, leads, { forMs: LEADS_WITHIN_MS, everyMs: 100 })) return { ok: true, value: recovery };
+    return unavailable(`${recovery.node} does not lead shard ${group} yet; if that lasts, repeat the command`);
+  }
+
+  /** Begins the epochs in which this node is the survivor. */
+  tick(): void {
+    const { self, replicas, nodeSession } = this.#deps;
+    // Before the incarnation, the shard map may be replayed: the shard may have other replicas by now.
+    if (nodeSession() === undefined) return;
+    const { shards } = replicas.metadata.machine;
+    for (const [group, { epoch, survivor, lastIndex }] of shards.recoveries) {
+      const driver = replicas.shard(group)?.driver;
+      if (driver === undefined || survivor !== self || shards.get(group)!.replicas.join() !== `${self}`) continue;
+      const { term, lastId } = driver.raft;
+      const hasBegun = term > firstTermOf(epoch) || lastId.term === firstTermOf(epoch);
+      // The operator has not accepted the loss of entries that this replica had at the time of the command.
+      if (!hasBegun && lastId.index >= lastIndex) driver.beginEpoch(epoch);
+    }
+  }
+
+  /** Returns what each running node has of a shard without a majority. */
+  async #survey(group: GroupId): Promise<Result<ReplicaFacts[]>> {
+    const { replicas, calls } = this.#deps;
+    const { machine } = replicas.metadata;
+    if (machine.version < VERSIONS.v0_5_0)
+      return refused('shards can be recovered when the upgrade is finished: warren cluster finish-upgrade');
+    if (machine.shards.get(group) === undefined) return refused(`there is no shard ${group}; warren status lists them`);
+    const answers = await calls.all<ReplicaFacts>(REPLICA, group);
+    const found = answers.flatMap(({ answer }) => answer ?? []);
+    if (hasMajority(found, machine.shards.epochOf(group)))
+      return refused(`shard ${group} has a majority of its replicas, and needs no recovery`);
+    const isRunning = (id: NodeId): boolean =>
+      machine.members.currentIncarnation(id) !== undefined || answers.some(({ node }) => node === id);
+    const silent = machine.members.list().find(({ id }) => isRunning(id) && found.every(({ node }) => node !== id));
+    if (silent === undefined) return { ok: true, value: found };
+    return unavailable(`${silent.name} counts as running, but does not answer; try again in 10 seconds, or stop it`);
+  }
+}
+
+const refused = (text: string) => failed({ code: 'invalid', text });
+const unavailable = (text: string) => failed({ code: 'unavailable', text });
