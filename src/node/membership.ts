@@ -54,9 +54,11 @@ export function createMembership(
 ): Membership {
   const { clock, listener, logger, memory, random, service } = deps;
   const self = formation.members.find(({ directoryId }) => directoryId === store.directoryId)!;
+  const loop = new LoopLoad(() => clock.monotonicMs());
   const cluster = new ClusterNode({ ...clusterOptions(config), tracer: tracing?.tracer }, formation, self.id, {
     store,
     memory,
+    loop,
     clock: pulse,
     random,
     logger: logger.child({ component: 'cluster' }),
@@ -67,7 +69,6 @@ export function createMembership(
     listener,
   });
   const holders = new Holders(cluster, service);
-  const load = new LoopLoad(() => clock.monotonicMs());
   const status = new StatusCollector(cluster, {
     holders,
     pid: process.pid,
@@ -77,7 +78,7 @@ export function createMembership(
     samples: deps.samples,
     clients: service,
     shovels: deps.work.shovels,
-    isShortOfTime: () => load.isHigh,
+    isShortOfTime: () => loop.isHigh,
     wallMs: () => clock.wallMs(),
     monotonicMs: () => clock.monotonicMs(),
     nextTurn,

@@ -7,8 +7,8 @@ import { ShellCluster } from '../simulation/nodes/shell-cluster.ts';
 
 /**
  * Three nodes with 18 equally busy queues become nine. Each queue has a backlog of a second. Prints when no node leads more than one and a
- * half times the work of another, and the work of the nodes five minutes after the last one has joined. The nodes are simulated, or with
- * `--real` processes on this machine.
+ * half times the work of another, and the work of the nodes five minutes after the last one has joined. The nodes are simulated, and six
+ * queues fill the event loop of one (`ShellNode.capacity`). With `--real`, they are processes on this machine.
  *
  *   npm run long -- growing-work [--real]
  */

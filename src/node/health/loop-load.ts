@@ -1,23 +1,36 @@
-import { type EventLoopUtilization, performance } from 'node:perf_hooks';
+import { performance } from 'node:perf_hooks';
 
 /** The minimum time of a measurement. */
 const PERIOD_MS = 60_000;
 /** Above this share of the time, clients begin to notice that the node has too much to do. */
 const HIGH_SHARE = 0.7;
 
-interface Mark {
+/**
+ * Times since the start of the process. The event loop is active whenever it does not wait for events, so also while other programs have the
+ * processor. The CPU time includes that of the other threads. The work of the loop is at most the smaller one.
+ */
+export interface LoopTimes {
+  readonly activeMs: number;
+  readonly cpuMs: number;
+}
+
+function readTimes(): LoopTimes {
+  const { user, system } = process.cpuUsage();
+  return { activeMs: performance.eventLoopUtilization().active, cpuMs: (user + system) / 1_000 };
+}
+
+interface Mark extends LoopTimes {
   readonly atMs: number;
-  readonly use: EventLoopUtilization;
 }
 
 /** Measures the share of the time for which the event loop works. */
 export class LoopLoad {
   readonly #monotonicMs: () => number;
-  readonly #read: () => EventLoopUtilization;
+  readonly #read: () => LoopTimes;
   /** Two earlier measurements, so that the time since the first one is never shorter than a period. */
   #marks: readonly [Mark, Mark];
 
-  constructor(monotonicMs: () => number, read: () => EventLoopUtilization = () => performance.eventLoopUtilization()) {
+  constructor(monotonicMs: () => number, read = readTimes) {
     this.#monotonicMs = monotonicMs;
     this.#read = read;
     const mark = this.#mark();
@@ -28,12 +41,13 @@ export class LoopLoad {
   get isHigh(): boolean {
     const now = this.#mark();
     if (now.atMs - this.#marks[1].atMs >= PERIOD_MS) this.#marks = [this.#marks[1], now];
-    const [{ atMs, use }] = this.#marks;
-    const active = now.use.active - use.active;
-    return now.atMs - atMs >= PERIOD_MS && active > HIGH_SHARE * (active + now.use.idle - use.idle);
+    const [first] = this.#marks;
+    const passedMs = now.atMs - first.atMs;
+    const workedMs = Math.min(now.activeMs - first.activeMs, now.cpuMs - first.cpuMs);
+    return passedMs >= PERIOD_MS && workedMs > HIGH_SHARE * passedMs;
   }
 
   #mark(): Mark {
-    return { atMs: this.#monotonicMs(), use: this.#read() };
+    return { atMs: this.#monotonicMs(), ...this.#read() };
   }
 }

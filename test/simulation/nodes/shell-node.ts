@@ -12,6 +12,7 @@ import { finishTakeOver } from '../../../src/cluster/standby/take-over.ts';
 import { Pulse } from '../../../src/lib/pulse.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { linkControllerOptions, pulseOptions } from '../../../src/node/cluster-options.ts';
+import { LoopLoad } from '../../../src/node/health/loop-load.ts';
 import { SystemPasswordHasher } from '../../../src/node/password-hasher.ts';
 import { LinkController } from '../../../src/replication/transport/link-controller.ts';
 import type { Transport } from '../../../src/replication/transport/transport.ts';
@@ -50,6 +51,9 @@ export class ShellNode {
   readonly store: ShellStore;
   readonly memory = { isShort: false };
   readonly clock: WorldClock;
+  readonly loop: LoopLoad;
+  /** The publishes and deliveries per second in the shards that the node leads which would fill its event loop. */
+  capacity = 120;
   cluster: ClusterNode | undefined;
   /** The sentence with which the node has stopped. */
   refusal: string | undefined;
@@ -68,6 +72,7 @@ export class ShellNode {
     this.diskMsMax = options.diskMsMax;
     this.broker = new BrokerFacade({ ...SERVER_INFO, nodeName: options.name });
     this.clock = new WorldClock(deps.world, this.life, deps.random.integer(0, 1_000_000));
+    this.loop = this.#modelLoop();
     this.#pulse = new Pulse(pulseOptions, this.clock);
     this.store = new ShellStore({
       disk: deps.disk,
@@ -190,12 +195,27 @@ export class ShellNode {
     await this.#join(formation, links);
   }
 
+  /** Simulated work takes no time, so the work of the event loop follows from the load. */
+  #modelLoop(): LoopLoad {
+    const nowMs = (): number => this.clock.monotonicMs();
+    let readMs = nowMs();
+    let workedMs = 0;
+    return new LoopLoad(nowMs, () => {
+      const led = [...(this.cluster?.replicas.shards() ?? [])].filter(({ driver }) => driver.isServing);
+      const load = led.reduce((sum, { machine }) => sum + this.cluster!.rates.load(machine), 0);
+      workedMs += (nowMs() - readMs) * Math.min(1, load / this.capacity);
+      readMs = nowMs();
+      return { activeMs: workedMs, cpuMs: workedMs };
+    });
+  }
+
   async #join(formation: Formation, links: NodeLinks): Promise<void> {
     const { world, random } = this.#deps;
     const self = formation.members.find(({ directoryId }) => directoryId === this.store.directoryId)!;
     const cluster = new ClusterNode(this.#options.cluster, formation, self.id, {
       store: this.store,
       memory: this.memory,
+      loop: this.loop,
       clock: this.#pulse,
       random: random.fork('cluster'),
       logger: this.#logger(),
