@@ -2,13 +2,14 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { oneResult } from '../../broker/gateway/split-publish.ts';
 import { partsOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
 import { PartTargets } from '../../broker/session/targets.ts';
+import { assert } from '../../lib/assert.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import type { HeldPublish } from '../shard/held-publishes.ts';
 import type { ShardClient } from '../shard/shard-client.ts';
 
 export interface QueueHoldsDependencies {
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'home'>;
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'home' | 'isEnded'>;
   readonly client: (home: QueueRecord['home']) => ShardClient | undefined;
   readonly wakeClient: (client: ShardClient) => void;
   readonly monotonicMs: () => number;
@@ -48,7 +49,9 @@ export class QueueHolds {
   hold({ id, home }: QueueRecord, forMs: number, term = 0): number | undefined {
     const client = this.#hold(id, home);
     if (client === undefined) return undefined;
-    const latest = Math.max(term, this.#moving.get(id)?.term ?? 0);
+    const before = this.#moving.get(id);
+    assert((before?.client ?? client) === client, 'the hold of a queue ends when the queue gets another shard');
+    const latest = Math.max(term, before?.term ?? 0);
     this.#moving.set(id, { client, term: latest, forMs, untilMs: this.#deps.monotonicMs() + forMs });
     return client.sendBuffer.lastSequence;
   }
@@ -112,17 +115,22 @@ export class QueueHolds {
       }
     }
     for (const publish of publishes) this.#forward(publish);
+    assert(client.isAwaited || client.held.isEmpty, 'each held publish waits for a hold that will release it');
   }
 
   #forward({ queues: held, message, origin, number }: HeldPublish): void {
     const { gateway } = this.#deps;
     const { topology } = gateway;
     const route = held.flatMap(queue => topology.queueById(queue) ?? []);
-    const targets = new PartTargets(route, gateway).of(message, number);
-    const { notBeforeEachMs: times } = message;
-    // Queues that exist have no home only when the incarnation has ended. A message for deleted queues is confirmed.
-    if (targets.length === 0)
+    if (route.length === 0 || gateway.isEnded) {
+      // A message for deleted queues is confirmed.
       origin?.published(number, number, { kind: route.length > 0 ? 'abandoned' : 'no-such-queue' });
+      return;
+    }
+    const targets = new PartTargets(route, gateway).of(message, number);
+    const sent = targets.reduce((sum, { queues }) => sum + queues.length, 0);
+    assert(sent === route.length, 'a held publish goes to each of its queues that still exists');
+    const { notBeforeEachMs: times } = message;
     const split = oneResult(origin, targets.length);
     for (const { home, queues, configs } of targets) {
       for (let i = 0; i < queues.length; i++) home.introduce(queues[i]!, configs[i]!);
