@@ -17,9 +17,9 @@ import type { ReadAheadClock } from './read-ahead.ts';
  *   would get them after later ones.
  *
  * A single active consumer and an exclusive one need one order of all messages, and a rate or a circuit breaker one
- * count. The consumers of such a queue stay in the closing part until it has ended, also if its messages are
- * unacknowledged or wait for a retry. They take from the open part earlier only while all remaining messages wait for a
- * release of the workers.
+ * count. The consumers of such a queue stay in the closing part while it has ready or unacknowledged messages. They take
+ * from the open part only while all remaining messages are delayed or wait for a release of the workers, because later
+ * messages overtake these in any queue.
  */
 
 /** The time between two checks of the closing parts. After the last message of a closing part, a consumer waits up to twice as long. */
@@ -200,7 +200,7 @@ const readyIn = ({ id, home }: PartConsumer): Promise<number> =>
     home.grant(id, NOTHING, outcome => resolve(outcome?.kind === 'credit-held' ? outcome.ready : 0)),
   );
 
-/** Whether all messages of a closing part wait for a release that no consumer has. Undefined: the part has ended. */
+/** Whether all messages of a closing part are delayed, or wait for a release that no consumer has. Undefined: the part has ended. */
 export const isStranded = (home: Home, queue: QueueId): Promise<boolean | undefined> =>
   new Promise(resolve =>
     home.request(

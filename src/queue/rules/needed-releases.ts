@@ -1,4 +1,5 @@
 import { reached } from '../../lib/reached.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { isAtLeast, numberOf } from '../../message/worker-release.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
@@ -71,14 +72,14 @@ export function missingRelease({ messages, consumers, singleActive }: QueueState
   };
 }
 
-/** Whether all messages that are left need a release of which no consumer takes messages, or wait behind such messages. */
-export function isStranded(queue: QueueState): boolean {
+/** Whether all messages that are left are delayed, need a release of which no consumer takes messages, or wait behind such messages. */
+export function isStranded(queue: QueueState, version: number): boolean {
   const { ready, suspects, delayed, unacked, reserved, kept } = queue.messages;
+  if (ready + suspects + unacked > 0 || (delayed > 0 && version < VERSIONS.v0_5_0)) return false;
+  if (reserved === 0) return delayed > 0;
   const mayTake = (one: QueueConsumer): boolean =>
     one.state === 'active' && !one.isSuspended && !isStopped(queue, one) && kept!.reserved.countFor(one.release) > 0;
-  return (
-    reserved > 0 && ready + suspects + delayed + unacked === 0 && ![...(queue.consumers?.values() ?? [])].some(mayTake)
-  );
+  return ![...(queue.consumers?.values() ?? [])].some(mayTake);
 }
 
 /** The messages of the queue that need this release go to all consumers. */

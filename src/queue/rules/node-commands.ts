@@ -121,7 +121,7 @@ function executeIn(
     case 'forget-release':
       return forgetRelease(state, queue, command.release);
     case 'is-stranded':
-      return { kind: isStranded(queue) ? 'empty' : 'not-empty' };
+      return { kind: isStranded(queue, state.version) ? 'empty' : 'not-empty' };
     case 'set-rate':
       return queue.isStream ? { kind: 'no-such-queue' } : setRate(state, queue, command.perSecond);
     case 'remember-ids':
