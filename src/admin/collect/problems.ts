@@ -16,14 +16,14 @@ import { keyOfWorker, type SuspendedWorker } from '../../broker/session/suspende
 import type { UnconfirmedPublisher } from '../../broker/session/unconfirmed-publishers.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
-import { RATE_MAX } from '../../queue/commands/limits.ts';
+import { HELD_GROUPS_MAX, RATE_MAX } from '../../queue/commands/limits.ts';
 import { type Backlog, backlogsOf, pausedQueuesOf, withHolders } from './backlogs.ts';
 import { droppingQueuesOf, togetherDropped } from './dropping-lists.ts';
 import { type Failing, failingQueuesOf, recoveringQueuesOf, withClients } from './failing-queues.ts';
 import { forgetfulQueuesOf } from './forgetful-queues.ts';
 import type { Holders } from './holders.ts';
 import { losingExchanges, losingProblem, togetherLost } from './losing-exchanges.ts';
-import { heldQueuesOf, immovableQueuesOf } from './queue-places.ts';
+import { heldQueuesOf, immovableQueuesOf, shutQueuesOf } from './queue-places.ts';
 import { retryDroppingQueuesOf } from './retry-dropping-queues.ts';
 import { outboxProblem, troubledOutboxes } from './troubled-outboxes.ts';
 import { pushProblem, troubledPushes } from './troubled-pushes.ts';
@@ -316,13 +316,23 @@ const PROBLEMS = {
       next: 'check that NTP sets the clocks of all nodes, also before Warren starts',
     }),
   }),
+  shutQueues: problemKind({
+    find: shutQueuesOf,
+    join: oncePerQueue,
+    tell: ({ vhost, queue }) => ({
+      level: 'warning',
+      text: `new messages of queue ${queue} wait, because more than ${grouped(HELD_GROUPS_MAX)} groups have earlier messages in a former shard or partition`,
+      next: 'if the earlier messages are delayed, publish to another queue until they are due, or remove them; see docs/operate/scaling.md',
+      about: queueOf(vhost, queue),
+    }),
+  }),
   backlogs: problemKind({ find: backlogsOf, join: withHolders, tell: backlogProblem }),
   immovableQueues: problemKind({
     find: immovableQueuesOf,
-    tell: ({ vhost, queue, reason }) => ({
+    tell: ({ vhost, queue, reason, mayDivide }) => ({
       level: 'note',
       text: `queue ${queue} overloads its node, and cannot move to a shard with less load: ${reason}`,
-      next: 'partition the queue with warren queues parts if only messages of one group need their order, or use several queues; see docs/operate/scaling.md',
+      next: `${mayDivide ? 'partition the queue with warren queues parts if only messages of one group need their order, or ' : ''}use several queues; see docs/operate/scaling.md`,
       about: queueOf(vhost, queue),
     }),
   }),

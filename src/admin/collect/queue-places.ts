@@ -6,7 +6,7 @@ import { described } from '../../broker/port/names.ts';
 import { arePartsChanging, isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { partsObstacle } from '../../broker/topology/parts-obstacle.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { OBSTACLES } from '../../cluster/membership/obstacles.ts';
+import { OBSTACLES, type Obstacle } from '../../cluster/membership/obstacles.ts';
 import type { PartChanges } from '../../cluster/queue-moves/part-changes.ts';
 import type { QueueMoves } from '../../cluster/queue-moves/queue-moves.ts';
 
@@ -27,14 +27,13 @@ export async function relocateQueue(
  * still have messages then.
  */
 export async function changeParts(
-  changes: Pick<PartChanges, 'change' | 'hasOwnRate' | 'obstacleOf' | 'until'>,
+  changes: Pick<PartChanges, 'change' | 'lastingObstacle' | 'obstacleOf' | 'until'>,
   gateway: Pick<ClusterGateway, 'topology' | 'settings'>,
   queue: QueueRecord,
   count: number,
 ): Promise<Result<void>> {
   const { vhost, name, id } = queue;
-  const fixed =
-    partsObstacle(queue, gateway.settings, count) ?? ((await changes.hasOwnRate(queue)) ? OBSTACLES.rate : undefined);
+  const fixed = partsObstacle(queue, gateway.settings, count) ?? (await changes.lastingObstacle(queue, count));
   const what = described('queue', vhost, name);
   if (fixed !== undefined) return invalid(`${what} keeps its number of partitions: ${fixed}`);
   const policy = policyParts(gateway.settings.policies.ofQueue(queue));
@@ -53,21 +52,37 @@ export async function changeParts(
   });
 }
 
+/** Obstacles to a move that only the shard of the queue knows, and that also keep it from getting partitions. */
+const PREVENT_PARTS: ReadonlySet<Obstacle> = new Set(['rate', 'delayed']);
+
 /** Returns queues that this node leads and could not move to a shard with less work. They matter only if the node has too much to do. */
 export function immovableQueuesOf(
-  { members, replicas }: ClusterNode,
+  { members, replicas, nodeSession }: ClusterNode,
   max: number,
   { isShortOfTime }: { readonly isShortOfTime: () => boolean },
 ) {
-  if (!isShortOfTime()) return [];
+  if (nodeSession === undefined || !isShortOfTime()) return [];
   const { topology } = replicas.metadata.machine;
   return members.queueBalance
     .immovable()
     .slice(0, max)
     .flatMap(({ queue, refusal }) => {
-      const { vhost, name } = topology.queueById(queue) ?? {};
-      return vhost === undefined ? [] : [{ vhost, queue: name!, reason: OBSTACLES[refusal] }];
+      const record = topology.queueById(queue);
+      if (record === undefined) return [];
+      const { settings } = nodeSession;
+      const mayDivide = !PREVENT_PARTS.has(refusal) && partsObstacle(record, settings) === undefined;
+      return [{ vhost: record.vhost, queue: record.name, reason: OBSTACLES[refusal], mayDivide }];
     });
+}
+
+/** Returns queues that this node leads, and that deliver no new messages because too many groups have earlier ones in another shard. */
+export function shutQueuesOf({ replicas }: ClusterNode, max: number) {
+  const { topology } = replicas.metadata.machine;
+  return [...replicas.shards()]
+    .flatMap(({ driver, machine }) => (driver.isServing ? [...machine.parts.shut()] : []))
+    .flatMap(id => topology.queueById(topology.queueById(id)?.partOf ?? id) ?? [])
+    .slice(0, max)
+    .map(({ vhost, name }) => ({ vhost, queue: name }));
 }
 
 /** Returns queues to which this node or the shards that it leads have taken no publishes for a long time. */

@@ -174,7 +174,9 @@ export type MoveObstacle =
   | 'taken'
   | 'ids'
   | 'ttl'
-  | 'rate';
+  | 'rate'
+  | 'delayed'
+  | 'parts';
 
 /** This replica's running hash differs from the leader's. The replica must stop and be restored (R22). */
 export interface Divergence {

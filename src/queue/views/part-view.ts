@@ -2,6 +2,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import type { CommandOf, KnownId, SessionPosition } from '../commands/command-table.ts';
 import { HELD_GROUPS_MAX } from '../commands/limits.ts';
 import type { PartNumbers } from '../commands/part-numbers.ts';
+import { hasManyDelayedGroups } from '../rules/delayed-groups.ts';
 import { contentOf, haveArrived } from '../rules/moving.ts';
 import { encodeRepeats } from '../rules/part-changes.ts';
 import { allIds } from '../rules/remembered-ids.ts';
@@ -59,6 +60,23 @@ export class PartView {
     for (const { id, totals } of this.#state.holders) {
       for (const [from, held] of totals?.heldFrom ?? []) yield { queue: id, from, held };
     }
+  }
+
+  /** Queues and parts that deliver nothing because of groups in another shard. A moved queue counts only if delayed messages may be the cause. */
+  *shut(): Generator<QueueId> {
+    for (const { id, isShut, isSealed, totals } of this.#state.movedHere) {
+      const isDraining =
+        totals?.elsewhere !== undefined &&
+        totals.elsewhere.heldGroups === undefined &&
+        totals.elsewhere.resting <= HELD_GROUPS_MAX;
+      if (isShut && !isSealed && !isDraining) yield id;
+    }
+  }
+
+  /** Whether too many of the groups that fulfil the condition have delayed messages to get another part. */
+  hasManyDelayedGroups(id: QueueId, isMeant: (messageGroup: number) => boolean): boolean {
+    const queue = this.#state.queues.get(id);
+    return queue !== undefined && hasManyDelayedGroups(queue, isMeant);
   }
 
   haveArrived(sessions: readonly SessionPosition[]): boolean {

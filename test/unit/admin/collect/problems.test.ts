@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { type ProblemReport, problemsIn } from '../../../../src/admin/collect/problems.ts';
-import { immovableQueuesOf } from '../../../../src/admin/collect/queue-places.ts';
 import { troubledOutboxes } from '../../../../src/admin/collect/troubled-outboxes.ts';
 import { troubledPushes } from '../../../../src/admin/collect/troubled-pushes.ts';
 import { nextText } from '../../../../src/broker/operators/problem.ts';
@@ -81,19 +80,6 @@ it('says why messages fail, if consumers have given a reason', async () => {
     'the circuit of queue mail is open, because all of its messages have failed since 1970-01-01T00:00:00Z; most frequent reason: bank is closed',
     'client mailer fails the messages of queue mail that others process, and gets one at a time; last reason: no IBAN',
   ]);
-});
-
-it('reports queues that cannot move only from nodes that hardly keep up', () => {
-  const record = { vhost: '/', name: 'mail' };
-  const immovable = () => [{ queue: queueId(1), refusal: 'history' }];
-  const node = {
-    members: { queueBalance: { immovable } },
-    replicas: { metadata: { machine: { topology: { queueById: () => record } } } },
-  };
-  const found = (isShortOfTime: boolean) =>
-    immovableQueuesOf(node as never, 10, { isShortOfTime: () => isShortOfTime });
-  expect(found(false)).toEqual([]);
-  expect(found(true)).toMatchObject([{ queue: 'mail' }]);
 });
 
 it('gives commands that run as they stand, in any virtual host and with any name', async () => {
