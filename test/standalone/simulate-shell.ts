@@ -6,9 +6,6 @@ import { runSchedule, type ScheduleReport } from '../simulation/nodes/schedule.t
  *
  *   npm run long -- simulate-shell --seed 4000 --runs 50           runs 4000 to 4049
  *   npm run long -- simulate-shell --seed 4000 --runs 50 --json    stops at the first violation and prints it as JSON
- *
- * A few runs report that a healthy queue has rejected messages. One known cause is in docs/operate/troubleshooting.md, "Publishes are
- * refused": the mark `shard.stale-topology-refused` is then reached for that queue.
  */
 const { values } = parseArgs({
   options: {

@@ -9,6 +9,12 @@ export const LARGE_MESSAGE_BYTES_MAX = 2 ** 31;
 /** The maximum number of queues that a message enters with one command. */
 export const TARGETS_MAX = 0xffff;
 
+/**
+ * The number of deleted or moved queues that a shard remembers after all its sessions have seen them go. A node whose first commands are
+ * delayed while more queues go cannot use new queues of the shard with these commands.
+ */
+export const RETIRED_QUEUES_MAX = 1_000;
+
 /** The maximum number of ids of one message, and of its groups. Each comes from another header. */
 export const PUBLISH_IDS_MAX = 255;
 

@@ -129,16 +129,16 @@ export function forgetConsumer(state: ShardState, consumer: QueueConsumer): void
   noteFollower(state, queue);
 }
 
-/** Forgets deleted and moved queues when every client session has seen that they are gone. */
+/** Retires deleted and moved queues when every client session has seen that they are gone. */
 export function pruneTombstones(state: ShardState): void {
-  const { tombstones, departures, sessions, tracker } = state;
+  const { tombstones, departures, sessions, tracker, version } = state;
   const min = sessions.topologyIndexMin;
   if (departures.canPrune(min)) {
     tracker.touch(departures);
     tracker.touch(tombstones);
-    tombstones.prunedThrough = Math.max(tombstones.prunedThrough, departures.prune(min));
+    for (const gone of departures.prune(min)) tombstones.retire(gone, version);
   }
   if (!tombstones.canPrune(min)) return;
   tracker.touch(tombstones);
-  tombstones.prune(min);
+  for (const gone of tombstones.prune(min)) tombstones.retire(gone, version);
 }

@@ -327,7 +327,7 @@ export function adopt(state: ShardState, session: ClientSession, command: Comman
   if (tombstones.has(id)) return { kind: 'no-such-queue' };
   // Otherwise, a late repetition of an earlier move would restore an outdated state.
   if (!departures.isKnownBy(id, session.topologyIndex)) return { kind: 'moving' };
-  if (session.topologyIndex < tombstones.prunedThrough) return { kind: 'stale-topology' };
+  if (tombstones.mayBeGone(id, session.topologyIndex)) return { kind: 'stale-topology' };
   reached('shard.queue-adopted');
   if (departures.has(id)) {
     tracker.touch(departures);

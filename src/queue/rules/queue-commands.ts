@@ -43,7 +43,7 @@ export function ensureQueue(
     return { kind: 'no-such-queue' };
   }
   if (departures.has(command.queue)) return { kind: 'moving' };
-  if (session.topologyIndex < tombstones.prunedThrough) {
+  if (tombstones.mayBeGone(command.queue, session.topologyIndex)) {
     reached('shard.stale-topology-refused');
     return { kind: 'stale-topology' };
   }

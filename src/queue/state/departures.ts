@@ -3,6 +3,7 @@ import type { GroupId, QueueId } from '../../lib/ids.ts';
 import { added, block, list, map, number, record, type ValueOf } from '../../lib/layout.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
 import { PageKind, StatePage } from '../pages/checkpoint-pages.ts';
+import type { RemovedName } from '../pages/tombstones.ts';
 
 const queue = number<QueueId>('u48');
 /** `state`: the complete state of the queue: see `rules/moving.ts`. */
@@ -82,13 +83,13 @@ export class Departures extends StatePage {
     this.#arrived.set(queue, topologyIndex);
   }
 
-  /** All client sessions have applied group 0 up to `topologyIndexMin`. Returns the highest index that is forgotten; 0: none. */
-  prune(topologyIndexMin: number): number {
-    let pruned = 0;
+  /** Removes and returns the departures that all client sessions know. These have applied group 0 up to `topologyIndexMin`. */
+  prune(topologyIndexMin: number): RemovedName[] {
+    const pruned: RemovedName[] = [];
     for (const [queue, topologyIndex] of this.#arrived) {
       if (topologyIndex > topologyIndexMin) continue;
       this.#arrived.delete(queue);
-      pruned = Math.max(pruned, topologyIndex);
+      pruned.push({ queue, topologyIndex });
     }
     return pruned;
   }

@@ -59,7 +59,7 @@ export class ModelCommands {
         if (this.#queues.all.has(command.queue))
           return this.changeSettings(this.#queues.all.get(command.queue)!, command.config);
         if (this.#queues.tombstones.has(command.queue)) return NO_SUCH_QUEUE;
-        if (session.topologyIndex < this.#queues.tombstones.prunedThrough) return { kind: 'stale-topology' };
+        if (this.#queues.tombstones.isStale(command.queue, session.topologyIndex)) return { kind: 'stale-topology' };
         this.#create(command.queue, command.config);
         return undefined;
       case 'require-version':

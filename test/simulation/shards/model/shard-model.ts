@@ -518,6 +518,6 @@ export class ShardModel {
   }
 
   #prune(): void {
-    this.#all.tombstones.prune(this.members.topologyIndexMin);
+    this.#all.tombstones.prune(this.members.topologyIndexMin, this.version);
   }
 }

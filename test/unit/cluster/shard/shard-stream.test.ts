@@ -16,6 +16,7 @@ import { decodeMessageBlock } from '../../../../src/message/message-block.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { checkBatch, writeLeaderBatch } from '../../../../src/queue/commands/entry-codec.ts';
+import { RETIRED_QUEUES_MAX } from '../../../../src/queue/commands/limits.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
 import { ALICE, BOB, encodeCommands, message, QUEUE } from '../../../harness/queue/shard-driver.ts';
 
@@ -178,15 +179,17 @@ function removeName(queue: QueueId, topologyIndex: number): void {
 function forgetAQueue(): void {
   const other = attachedNode(BOB);
   other.topologyIndex = 100;
-  const gone = queueId(99);
-  other.publish('x', gone);
-  other.client.request(
-    out => writeCommand(out, { kind: 'delete-queue', queue: gone, ifUnused: false, ifEmpty: false }),
-    undefined,
-  );
-  other.turn();
-  shard.commitAll();
-  removeName(gone, 90);
+  const gone = Array.from({ length: RETIRED_QUEUES_MAX + 1 }, (_, i) => queueId(99 + i));
+  for (const queue of gone) {
+    other.publish('x', queue);
+    other.client.request(
+      out => writeCommand(out, { kind: 'delete-queue', queue, ifUnused: false, ifEmpty: false }),
+      undefined,
+    );
+    other.turn();
+    shard.commitAll();
+    removeName(queue, 90);
+  }
 }
 
 describe('a queue that was counted without a command', () => {

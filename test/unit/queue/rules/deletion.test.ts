@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { consumerId, incarnation, queueId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
+import { RETIRED_QUEUES_MAX } from '../../../../src/queue/commands/limits.ts';
 import {
   ALICE,
   BOB,
@@ -90,6 +91,23 @@ describe('deleting a queue', () => {
     expect(outcomes(driver.run(BOB, declare()))).toEqual([{ kind: 'stale-topology' }]);
     driver.sender(BOB).topologyIndex = 50;
     expect(outcomes(driver.run(BOB, declare(queueId(8))))).toEqual([]);
+  });
+
+  it.each([
+    [RETIRED_QUEUES_MAX, []],
+    [RETIRED_QUEUES_MAX + 1, [{ kind: 'stale-topology' }]],
+  ])('of %i queues gives a node that comes late with another queue the outcomes %j', (count, expected) => {
+    const driver = new ShardDriver();
+    driver.sender(ALICE).topologyIndex = 5_000;
+    for (let i = 0; i < count; i++) {
+      const queue = queueId(100 + i);
+      driver.run(ALICE, declare(queue), out =>
+        writeCommand(out, { kind: 'delete-queue', queue, ifUnused: false, ifEmpty: false }),
+      );
+      driver.lead(out => writeCommand(out, { kind: 'name-removed', queue, topologyIndex: 50 + i }));
+    }
+    expect(outcomes(driver.run(BOB, declare()))).toEqual(expected);
+    expect(outcomes(driver.run(BOB, declare(queueId(100))))).toEqual([{ kind: 'stale-topology' }]);
   });
 });
 
