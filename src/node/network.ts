@@ -57,6 +57,7 @@ export class NodeNetwork {
         address: ownAddress(config, addresses.cluster[0]!),
         peers: config.peers,
         isStandby: config.standby,
+        hasSecret: config.secret !== '',
       },
       {
         logger,

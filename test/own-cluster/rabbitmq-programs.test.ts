@@ -34,7 +34,7 @@ function run(
 }
 
 beforeAll(async () => {
-  cluster = await RunningCluster.start(1);
+  cluster = await RunningCluster.start(1, { secret: 'a secret of tests' });
   const channel = await (await cluster.connect('guest')).createChannel();
   await channel.assertQueue('jobs');
   channel.sendToQueue('jobs', Buffer.from('x'));

@@ -65,7 +65,8 @@ export function environmentOf(i: number, options: DevOptions): Record<string, st
     WARREN_NODE_NAME: nodeName(i),
     WARREN_DATA_DIR: `${dir}/${nodeName(i)}`,
     WARREN_PEERS: peers.join(','),
-    WARREN_SECRET: DEV_SECRET,
+    // With a secret, a lone node would listen for a former cluster before it serves.
+    WARREN_SECRET: nodes === 1 ? '' : DEV_SECRET,
     WARREN_AUTH_ANONYMOUS_USER: 'guest',
     WARREN_LISTEN_HOST: host,
     ...(host === LOOPBACK

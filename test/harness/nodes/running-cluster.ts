@@ -82,7 +82,9 @@ export class RunningCluster {
         clusterPort: CLUSTER_PORT + offset + i,
         ...(ports as object),
       };
-      const given = { nodeName: name, dataDir: join(directory, name), secret: 'a secret of tests', peers, listen };
+      // With a secret, a lone node listens for three seconds before it serves.
+      const secret = names.length === 1 ? '' : 'a secret of tests';
+      const given = { nodeName: name, dataDir: join(directory, name), secret, peers, listen };
       return startNode({ ...given, ...options }, memory[i]!, warnings);
     });
     const nodes = await Promise.all(begun);

@@ -1,8 +1,8 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { Formation } from '../../../src/cluster/metadata/formation.ts';
+import { encodeFormation, type Formation } from '../../../src/cluster/metadata/formation.ts';
 import { NodeLinks } from '../../../src/cluster/node-links.ts';
 import { nodeId } from '../../../src/lib/ids.ts';
-import type { NodeIdentity, PeerLink } from '../../../src/replication/transport/transport.ts';
+import type { NodeIdentity, PeerLink, Transport } from '../../../src/replication/transport/transport.ts';
 import { ManualClock } from '../../harness/manual-clock.ts';
 
 const note = (_fields: object, text: string): void => void lines.push(text);
@@ -75,6 +75,45 @@ describe('a node whose peers turn it away', () => {
     links.turnedAway('a', 'two nodes have its name');
     links.turnedAway('b', 'two nodes have its name');
     expect(sentences).toEqual([]);
+  });
+});
+
+describe('an empty node without other peers', () => {
+  function begin(hasSecret: boolean) {
+    const clock = new ManualClock();
+    const formed: Formation[] = [];
+    const options = { nodeName: 'c', clusterName: 'warren', directoryId: 'new', newestEntryMs: 0, address: 'c:1' };
+    const ends = { impossible: expect.fail, superseded: expect.fail };
+    links = new NodeLinks(
+      { ...options, peers: [], hasSecret },
+      { logger, clock, formed: one => formed.push(one), ...ends },
+      undefined,
+    );
+    links.begin({} as Transport);
+    return { clock, formed };
+  }
+
+  it('forms a cluster at once if it has no secret', () => {
+    expect(begin(false).formed).toHaveLength(1);
+  });
+
+  it('forms a cluster after three seconds if it has a secret', () => {
+    const { clock, formed } = begin(true);
+    clock.advance(2_999);
+    expect(formed).toEqual([]);
+    clock.advance(1);
+    expect(formed).toHaveLength(1);
+  });
+
+  it('waits to be taken in if its former cluster finds it in that time', () => {
+    const { clock, formed } = begin(true);
+    const members = peers.map((peer, i) => ({ ...peer, id: nodeId(i + 1), directoryId: `of ${peer.name}` }));
+    const clusterState = encodeFormation({ clusterId: 'old', members, hasJoined: false, version: 1 });
+    clock.advance(1_000);
+    const link = linkTo('a');
+    links.connected({ ...link, peer: { ...link.peer, clusterId: 'old', clusterState } });
+    clock.advance(60_000);
+    expect([formed, links.unformed]).toEqual([[], 'cluster old to take this node in']);
   });
 });
 
