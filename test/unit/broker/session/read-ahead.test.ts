@@ -297,6 +297,26 @@ describe('a client that acknowledges fast', () => {
     );
   });
 
+  it.each([
+    { isSingle: false, isLate: true },
+    { isSingle: true, isLate: false },
+  ])(
+    'leaves unmarked messages that come late to another consumer, unless one is active at a time: %j',
+    async ({ isSingle, isLate }) => {
+      await fill(300, new Map([['x-single-active-consumer', { type: 'boolean', value: isSingle }]]));
+      await client.consume('q', 1, { window: PREFETCH });
+      await work(60, 1);
+      expect(parked()).toBeGreaterThan(0);
+      const other = await Client.connect();
+      await other.consume('q', 1, { window: 300 });
+      await gateway.answer(client.connection.close());
+      for (let i = 0; i < 10; i++) await other.flush();
+      const unmarked = other.taken.filter(({ redelivered }) => !redelivered).map(({ body }) => Number(body.slice(2)));
+      expect(unmarked.length).toBeGreaterThan(PREFETCH);
+      expect(unmarked.some((place, i) => place < unmarked[i - 1]!)).toBe(isLate);
+    },
+  );
+
   it.each<[string, FieldTable]>([
     ['single active consumer', new Map([['x-single-active-consumer', { type: 'boolean', value: true }]])],
     ['delivery limit', new Map([['x-delivery-limit', { type: 'int32', value: 1 }]])],
