@@ -60,13 +60,15 @@ export default defineConfig({
       project('units', ['test/*.test.ts', 'test/{contract,paper,property,scenario,unit}/**/*.test.ts'], {
         exclude: INSTALLATION,
       }),
-      // `npm run test:all`
+      // `npm run test:ci`
+      project('releases', ['test/releases/**/*.test.ts']),
       project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK }),
       project('work', WORK, { isAlone: true }),
-      project('parts', IN_PARTS, { setupFiles: ['test/harness/three-parts.ts'] }),
       project('simulated-nodes', ['test/simulation/nodes/**/*.test.ts'], { exclude: RECORDED }),
       project('installation', INSTALLATION),
       project('simulated-shards', ['test/simulation/{mutants,shards}/**/*.test.ts'], { exclude: RECORDED }),
+      // Only `npm run test:all` runs all of the following ones.
+      project('parts', IN_PARTS, { setupFiles: ['test/harness/three-parts.ts'] }),
       // `npm run test:faults` and `npm run test:page`: one file after the other, with the machine for itself.
       project('serial', ['test/serial/**/*.test.ts'], { isAlone: true }),
       // `npm run test:databases`

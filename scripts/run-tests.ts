@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * `npm test` and `npm run test:all`: the steps of each one after the other, those of a group side by side. All of them run, whatever
- * fails; the last line says what was checked.
+ * `npm test`, `npm run test:ci` and `npm run test:all`: the steps of each one after the other, those of a group side by side. All of them
+ * run, whatever fails; the last line says what was checked.
  */
 interface Step {
   readonly name: string;
@@ -18,34 +18,45 @@ interface Part {
   readonly checked: string;
 }
 
+const BUILD: Step = { name: 'build', command: 'npm run --silent build' };
+const QUICK: Part['steps'] = [
+  [
+    { name: 'linter', command: 'biome check .' },
+    { name: 'types', command: 'tsc -p tsconfig.json' },
+    { name: 'types of the web UI', command: 'tsc -p web/tsconfig.json' },
+  ],
+  [{ name: 'tests', command: 'vitest run --project shared-cluster --project recorded --project units' }],
+];
+const LONGER: Part['steps'] = [
+  [
+    {
+      name: 'simulation',
+      command: 'vitest run --project simulated-nodes --project installation --project simulated-shards',
+    },
+  ],
+  [{ name: 'clusters', command: 'vitest run --project own-cluster --project work' }],
+  [{ name: 'earlier releases', command: 'vitest run --project releases' }],
+];
+const BEFORE_RELEASE: Part['steps'] = [
+  [{ name: 'three partitions', command: 'vitest run --project parts' }],
+  [{ name: 'faults', command: 'vitest run --project serial' }],
+  [{ name: 'databases', command: 'vitest run --project databases' }],
+  [{ name: 'web UI', command: 'vitest run --project page' }],
+];
+
 const PARTS: Readonly<Record<string, Part>> = {
   quick: {
-    steps: [
-      [{ name: 'build', command: 'npm run --silent build' }],
-      [
-        { name: 'linter', command: 'biome check .' },
-        { name: 'types', command: 'tsc -p tsconfig.json' },
-        { name: 'types of the web UI', command: 'tsc -p web/tsconfig.json' },
-      ],
-      [{ name: 'tests', command: 'vitest run --project shared-cluster --project recorded --project units' }],
-    ],
+    steps: [[BUILD], ...QUICK],
     checked:
       'linter, types, all code without nodes, recorded runs of the simulator, and a cluster with real clients.\n' +
-      '`npm run test:all` runs the rest: faults of whole nodes, simulated and real, and the installation.',
+      '`npm run test:ci` runs longer tests, and `npm run test:all` every test file.',
   },
-  rest: {
-    steps: [
-      [{ name: 'build', command: 'npm run --silent build' }],
-      [
-        {
-          name: 'simulation',
-          command: 'vitest run --project simulated-nodes --project installation --project simulated-shards',
-        },
-      ],
-      [{ name: 'clusters', command: 'vitest run --project own-cluster --project parts --project work' }],
-    ],
-    checked: 'faults of whole nodes, simulated and real, and the installation. `npm test` runs what is quick.',
+  ci: {
+    steps: [[BUILD], ...LONGER],
+    checked:
+      'faults of whole nodes, simulated and real, the installation, and the data of earlier releases and an upgrade.',
   },
+  all: { steps: [[BUILD], ...QUICK, ...LONGER, ...BEFORE_RELEASE], checked: 'linter, types, and every test file.' },
 };
 
 /** Shows the output at once if the step runs alone, and otherwise at its end. */

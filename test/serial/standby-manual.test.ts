@@ -1,20 +1,12 @@
-import { execFile, execFileSync } from 'node:child_process';
-import {
-  appendFileSync,
-  cpSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  rmSync,
-  symlinkSync,
-  writeFileSync,
-} from 'node:fs';
+import { execFile } from 'node:child_process';
+import { appendFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect } from 'amqplib';
 import { afterEach, expect, it } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
+import { buildCommit } from '../harness/nodes/builds.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -35,13 +27,7 @@ function earlierProgram(): string {
   if (process.env.EARLIER_PROGRAM !== undefined) return process.env.EARLIER_PROGRAM;
   const directory = mkdtempSync(join(tmpdir(), 'warren-earlier-'));
   directories.push(directory);
-  const parts = ['bin', 'proto', 'src', 'package.json', 'vite.config.ts'];
-  execFileSync('git', ['archive', '-o', join(directory, 'sources.tar'), EARLIER_RELEASE, ...parts], { cwd: ROOT });
-  execFileSync('tar', ['-xf', 'sources.tar'], { cwd: directory });
-  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
-  execFileSync(process.execPath, [join(ROOT, 'node_modules/vite/bin/vite.js'), 'build'], { cwd: directory });
-  cpSync(join(ROOT, 'dist/web'), join(directory, 'dist/web'), { recursive: true });
-  return join(directory, 'bin/warren.js');
+  return buildCommit(directory, EARLIER_RELEASE);
 }
 
 const run = async (...words: string[]): Promise<string> =>

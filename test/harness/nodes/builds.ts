@@ -4,6 +4,19 @@ import { join } from 'node:path';
 import { assert } from '../../../src/lib/assert.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
+const BUILT_FROM = ['bin', 'proto', 'src', 'package.json', 'vite.config.ts'];
+
+/** The released commits, the oldest first. The data of each must open. */
+export const RELEASES: readonly string[] = [
+  '1fc5467',
+  'b3a855b',
+  '1a5788c',
+  '59e303f2',
+  '40a97abc',
+  'a874415b',
+  '0d7a8f7f',
+];
+export const PREVIOUS_RELEASE = RELEASES.at(-1)!;
 
 /** A change of the sources: `find` must be there once. */
 export interface BuildPatch {
@@ -16,10 +29,9 @@ export interface BuildPatch {
 /** Copies the program to `directory`, and changes and builds it there; returns the program to start. */
 export function makeBuild(directory: string, patches: readonly BuildPatch[]): string {
   mkdirSync(directory, { recursive: true });
-  for (const part of ['bin', 'proto', 'src', 'package.json', 'vite.config.ts']) {
+  for (const part of BUILT_FROM) {
     cpSync(join(ROOT, part), join(directory, part), { recursive: true });
   }
-  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
   for (const { file, find, replace } of patches) {
     const path = join(directory, 'src', file);
     const text = readFileSync(path, 'utf8');
@@ -29,6 +41,19 @@ export function makeBuild(directory: string, patches: readonly BuildPatch[]): st
       text.replace(find, () => replace),
     );
   }
+  return build(directory);
+}
+
+/** Builds a commit of the repository's history in `directory`; returns the program to start. */
+export function buildCommit(directory: string, commit: string): string {
+  mkdirSync(directory, { recursive: true });
+  execFileSync('git', ['archive', '-o', join(directory, 'sources.tar'), commit, ...BUILT_FROM], { cwd: ROOT });
+  execFileSync('tar', ['-xf', 'sources.tar'], { cwd: directory });
+  return build(directory);
+}
+
+function build(directory: string): string {
+  symlinkSync(join(ROOT, 'node_modules'), join(directory, 'node_modules'));
   const vite = join(ROOT, 'node_modules/vite/bin/vite.js');
   execFileSync(process.execPath, [vite, 'build'], { cwd: directory, stdio: 'inherit' });
   cpSync(join(ROOT, 'dist/web'), join(directory, 'dist/web'), { recursive: true });

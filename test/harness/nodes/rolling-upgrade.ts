@@ -1,0 +1,105 @@
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { expect, onTestFinished } from 'vitest';
+import { checkHistory } from '../load/history-checker.ts';
+import { LoadedQueue } from '../load/loaded-queue.ts';
+import { eventually } from '../waiting.ts';
+import { ServerCluster } from './warren-cluster.ts';
+
+const LOAD = { queue: 'upgraded', perSecond: 300, bodyBytes: 500, prefetch: 200 };
+
+interface Upgrade {
+  /** The programs of both builds. */
+  readonly earlier: string;
+  readonly later: string;
+  /** The newest behaviour version of the later build. */
+  readonly version: number;
+}
+
+/** Upgrades three nodes one at a time under load, rolls all of them back, upgrades them again, and finishes the upgrade. */
+export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Promise<void> {
+  const programs = new Map<string, string>();
+  const one = await ServerCluster.start({ program: name => programs.get(name) ?? earlier });
+  onTestFinished(() => one.stop());
+  const nodes = one.nodes.map(({ name }) => name);
+  const load = await LoadedQueue.start(one, LOAD);
+  const runOn = async (node: string, program: string): Promise<void> => {
+    programs.set(node, program);
+    await one.stopNode(node, 'SIGTERM');
+    one.startNode(node);
+    await load.healthy();
+  };
+  await runOn('warren-0', later);
+  expect((await one.status('warren-0')).upgrade).toMatchObject({
+    newestVersion: version,
+    waitsFor: ['warren-1', 'warren-2'],
+  });
+  await runOn('warren-1', later);
+  expect(await finishUpgrade(one, later)).toContain('node warren-2 runs an earlier release');
+  await runOn('warren-0', earlier);
+  for (const name of ['warren-2', 'warren-0']) await runOn(name, later);
+  const waiting = (await one.status()).upgrade;
+  expect(waiting).toMatchObject({ newestVersion: version, waitsFor: [] });
+  expect(waiting.version).toBeLessThan(version);
+
+  for (const name of nodes) await runOn(name, earlier);
+  for (const name of nodes) await runOn(name, later);
+
+  expect(await finishUpgrade(one, later)).toBe('');
+  for (const name of nodes) {
+    expect((await one.status(name)).upgrade).toEqual({
+      version,
+      newestVersion: version,
+      waitsFor: [],
+    });
+  }
+  // Reads the log from before and behind the change, and another node leads.
+  await runOn(await one.leaderOf(LOAD.queue), later);
+  await load.drain(60_000);
+  expect(checkHistory(load.history).examples).toEqual([]);
+  expect(differences(one)).toBe(0);
+
+  await one.stopNode('warren-2', 'SIGTERM');
+  const before = stateOf(one.dataDirectory('warren-2'));
+  programs.set('warren-2', earlier);
+  one.startNode('warren-2');
+  await eventually('the earlier release to give up', () => !one.node('warren-2').running);
+  expect(readFileSync(one.logFile('warren-2'), 'utf8').trimEnd().split('\n').at(-1)).toMatch(
+    `needs a later release: the cluster uses version ${version}, this release knows ${waiting.version}; run that release`,
+  );
+  expect(stateOf(one.dataDirectory('warren-2'))).toEqual(before);
+  programs.set('warren-2', later);
+  one.startNode('warren-2');
+  await load.healthy();
+}
+
+/** Returns what the command prints on standard error: one sentence, or nothing. */
+async function finishUpgrade(cluster: ServerCluster, program: string): Promise<string> {
+  const given = [program, 'cluster', 'finish-upgrade', '--address', `127.0.0.1:${cluster.node('warren-1').grpc}`];
+  try {
+    return (await promisify(execFile)(process.execPath, given)).stderr;
+  } catch (error) {
+    return (error as { stderr: string }).stderr;
+  }
+}
+
+/** The number of times that a replica has found its state different from that of the others. */
+export const differences = (cluster: ServerCluster): number =>
+  cluster.nodes.reduce(
+    (count, { name }) =>
+      count + readFileSync(cluster.logFile(name), 'utf8').split('differs from the others').length - 1,
+    0,
+  );
+
+/** Names, times and contents of all files. */
+const stateOf = (folder: string): string[] =>
+  readdirSync(folder, { recursive: true, withFileTypes: true })
+    .filter(entry => entry.isFile())
+    .map(({ parentPath, name }) => {
+      const path = join(parentPath, name);
+      return `${path} ${statSync(path).mtimeMs} ${createHash('sha256').update(readFileSync(path)).digest('hex')}`;
+    })
+    .sort();
