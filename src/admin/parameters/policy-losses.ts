@@ -18,6 +18,8 @@ export const LOSSES = [
   'deleted-after-use',
   /** Messages beyond the new limit are dropped at once. */
   'dropped',
+  /** Waiting dead letters are dropped at once, unless they can be sent. */
+  'waiting-letters',
   /** Messages beyond the new limit are dead-lettered at once. */
   'dead-lettered',
   /** Messages of the stream that are older than the new limit are deleted at once. */
@@ -66,6 +68,9 @@ export function lossesBy(
     losses.push({ kind: consumers > 0 ? 'deleted-after-use' : 'deleted', messages, ms: next.expiresMs! });
   }
   losses.push(...surplus(next, parts));
+  if (next.deadLetter?.atMostOnce && !old.deadLetter?.atMostOnce && counts?.deadLetters !== 0) {
+    losses.push({ kind: 'waiting-letters', messages: counts?.deadLetters ?? 0 });
+  }
   if (isLess(next.stream?.maxAgeMs, old.stream?.maxAgeMs)) {
     losses.push({ kind: 'too-old', messages: 0, ms: next.stream!.maxAgeMs! });
   }

@@ -1,5 +1,10 @@
 import { grouped, lengthText, messagesText } from '../../broker/operators/problem.ts';
-import { effectiveDefinition, type Matched, type Setting } from '../../broker/policies/effective-settings.ts';
+import {
+  effectiveDefinition,
+  LETTER_EXCHANGE,
+  type Matched,
+  type Setting,
+} from '../../broker/policies/effective-settings.ts';
 import { jsonText } from '../../broker/policies/json-value.ts';
 import { OPERATOR_POLICY, POLICY, POLICY_KINDS } from '../../broker/policies/parameter-records.ts';
 import { ALTERNATE_EXCHANGE, isAmong, type Selection } from '../../broker/policies/policies.ts';
@@ -117,6 +122,8 @@ const LOSS_NOTES: { readonly [Kind in Loss['kind']]: ((loss: Loss) => Note) | un
     deletion(
       of => `${messagesText(of.messages)} above the new limit ${are(of.messages === 1)} deleted from ${of.names}`,
     ),
+  'waiting-letters': () =>
+    deletion(({ names }) => `the waiting dead letters of ${names} are deleted if they cannot be sent`),
   'dead-lettered': () =>
     loss(
       of => `${messagesText(of.messages)} above the new limit ${are(of.messages === 1)} dead-lettered from ${of.names}`,
@@ -245,7 +252,8 @@ function withoutEffect({ kind, record, after: { matched } }: Effect, selection: 
   }
   const idle = new Map<string, string[]>();
   for (const [key, value] of entries) {
-    const found = after.get(settingName(key))!;
+    // A routing key for dead letters is missing if another policy has set another exchange.
+    const found = after.get(settingName(key)) ?? after.get(settingName(LETTER_EXCHANGE))!;
     const isOverridden = found.origin !== origin && found.text !== jsonText(value) && !isStillLimit(key, found, origin);
     const reason = isOverridden ? `${found.origin} takes precedence` : found.obstacle;
     if (reason !== undefined) getOrCreate(idle, reason, () => []).push(key);

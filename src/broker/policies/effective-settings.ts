@@ -26,6 +26,9 @@ export interface Setting {
   readonly policy: string;
 }
 
+export const LETTER_EXCHANGE = 'dead-letter-exchange';
+const LETTER_ROUTING_KEY = 'dead-letter-routing-key';
+
 const settingsIn = (component: PolicyComponent, policy: Policy | undefined): Setting[] =>
   Object.entries(policy?.definition ?? {}).map(([key, value]) => ({
     key,
@@ -47,16 +50,23 @@ export const allSettings = (matched: Matched): Setting[] => [
   ...settingsIn(OPERATOR_POLICY, matched.operatorPolicy),
 ];
 
+/** Whether the setting is a routing key for another dead-letter exchange than the one that applies. */
+const isForOtherExchange = ({ key }: Setting, ofPolicy: readonly Setting[], applied: Setting | undefined): boolean =>
+  key === LETTER_ROUTING_KEY &&
+  applied !== undefined &&
+  ofPolicy.some(other => other.key === LETTER_EXCHANGE && other.value !== applied.value);
+
 /**
- * Combines the policies. Each setting comes from the first policy that has it. The operator policy then replaces it, unless it is a smaller
- * limit.
+ * Combines the policies. Each setting comes from the first policy that has it, and the routing key of dead letters from the first one that
+ * names no other exchange. The operator policy then replaces a setting, unless it is a smaller limit.
  */
 export function effectiveDefinition(matched: Matched): ReadonlyMap<string, Setting> {
   const settings = new Map<string, Setting>();
   const taken = new Set<string>();
   for (const ofPolicy of ranked(matched)) {
-    for (const setting of ofPolicy) if (!taken.has(settingName(setting.key))) settings.set(setting.key, setting);
-    for (const { key } of ofPolicy) taken.add(settingName(key));
+    const usable = ofPolicy.filter(setting => !isForOtherExchange(setting, ofPolicy, settings.get(LETTER_EXCHANGE)));
+    for (const setting of usable) if (!taken.has(settingName(setting.key))) settings.set(setting.key, setting);
+    for (const { key } of usable) taken.add(settingName(key));
   }
   for (const setting of settingsIn(OPERATOR_POLICY, matched.operatorPolicy)) {
     const { key, value } = setting;

@@ -311,7 +311,7 @@ export class LetterSender {
     return nowMs + course.pauseMs;
   }
 
-  /** Sets undeliverable letters aside, so that others have room. If all wait for the exchange, the queue accepts no more instead. */
+  /** Sets undeliverable letters aside, so that others have room. */
   #setAside({ queue, config, aside }: LetterBox, { failed }: Course): void {
     const { machine, setAside } = this.#deps;
     if (machine.version < VERSIONS.lettersAside || config.delays === true) return;
@@ -411,7 +411,12 @@ export class LetterSender {
     if (this.#courses.get(box.queue) !== course) return;
     const end = this.#endOf(box, result, noRoute);
     if (end === undefined) {
-      this.#failed(box, course, number, noRoute ?? course.underWay.get(number));
+      this.#failed(
+        box,
+        course,
+        number,
+        result === 'no-exchange' ? NO_EXCHANGE : (noRoute ?? course.underWay.get(number)),
+      );
     } else {
       // A retried letter was delivered, so those after it are tried at once.
       const tried = course.again.get(number);
@@ -468,6 +473,8 @@ const FLOWING_MAX = 1_000;
 
 /** A queue that accepts nothing, or a routing key without a queue. Undefined: an obstacle that all letters share. */
 type Obstacle = QueueId | string | undefined;
+/** Without their exchange, all letters wait like those with one routing key. */
+const NO_EXCHANGE: Obstacle = '';
 
 /** The number under which `AsideLetters` stores letters with this obstacle. */
 const wayOf = (obstacle: QueueId | string): number =>

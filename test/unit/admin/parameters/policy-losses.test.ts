@@ -50,3 +50,12 @@ it('compares each partition with its share of the limit', () => {
   const losses = lossesBy(table({}), table({ 'max-length': 1_000 }), FULL as QueueStatistics, parts);
   expect(losses).toEqual([{ kind: 'dropped', messages: 410 }]);
 });
+
+it('tells that at-most-once deletes waiting dead letters, also if their number is unknown', () => {
+  const [before, after] = [table(DEAD), table({ ...DEAD, 'dead-letter-strategy': 'at-most-once' })];
+  const waiting = (deadLetters: number) => ({ ...FULL, deadLetters }) as QueueStatistics;
+  expect(lossesBy(before, after, waiting(50))).toEqual([{ kind: 'waiting-letters', messages: 50 }]);
+  expect(lossesBy(before, after, undefined)).toEqual([{ kind: 'waiting-letters', messages: 0 }]);
+  expect(lossesBy(before, after, waiting(0))).toEqual([]);
+  expect(lossesBy(after, after, waiting(50))).toEqual([]);
+});

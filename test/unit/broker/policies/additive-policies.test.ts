@@ -46,6 +46,17 @@ it('for one key, the higher priority wins, then the ordinary policy, then the fi
   expect(settings()).toEqual({ 'max-length': '7 cap' });
 });
 
+it('takes the routing key of dead letters from a policy that names no other exchange', () => {
+  const [exchange, key] = ['dead-letter-exchange', 'dead-letter-routing-key'];
+  set('dlx', { [exchange]: 'dlx' });
+  set('a', { [exchange]: '', [key]: 'jobs.failed' }, ADDITIVE);
+  expect(settings()).toEqual({ [exchange]: 'dlx dlx' });
+  set('c', { [key]: 'any' }, ADDITIVE);
+  expect(settings()).toEqual({ [exchange]: 'dlx dlx', [key]: 'any c' });
+  set('b', { [exchange]: 'dlx', [key]: 'same' }, ADDITIVE);
+  expect(settings()).toEqual({ [exchange]: 'dlx dlx', [key]: 'same b' });
+});
+
 it('keys for the same setting compete with each other', () => {
   set('a', { 'x-message-deduplication': false, 'federation-upstream-set': 'all' }, ADDITIVE);
   set('b', { 'message-deduplication': true, 'federation-upstream': 'berlin' }, ADDITIVE);

@@ -182,6 +182,16 @@ describe('the leader of a shard with dead letters', () => {
     expect(messages()).toMatchObject({ dead: 0, deadLettered: 1_000 });
   });
 
+  it('gives the room of letters without an exchange to others, and sends them when it exists', () => {
+    resultOf = () => 'no-exchange';
+    reject(12_000);
+    wait(3_000);
+    expect(shard.machine.letterBox(QUEUE)!.isFull(shard.timeMs)).toBe(false);
+    resultOf = () => 'delivered';
+    wait(5_000);
+    expect(messages()).toMatchObject({ dead: 0, deadLettered: 12_000 });
+  });
+
   describe('when thousands have no route', () => {
     const isForGone = (number: number): boolean => number % 4 !== 0;
     const box = () => shard.machine.letterBox(QUEUE)!;

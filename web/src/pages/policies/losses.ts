@@ -21,6 +21,8 @@ const TEXTS = {
   'deleted-after-use': (of: TotalLoss) =>
     `${plural(of.queues, 'queue')} in use would be deleted, with all messages, ${timeOf(of)} after the last consumer has gone.`,
   dropped: ({ messages }: TotalLoss) => `${plural(messages, 'message')} would be deleted now.`,
+  'waiting-letters': ({ queues }: TotalLoss) =>
+    `Waiting dead letters of ${plural(queues, 'queue')} would be deleted now if they cannot be sent.`,
   'dead-lettered': ({ messages }: TotalLoss) => `${plural(messages, 'message')} would be dead-lettered now.`,
   'too-old': (of: TotalLoss) =>
     `Messages older than ${timeOf(of)} would be deleted now from ${plural(of.queues, 'stream')}.`,
