@@ -133,8 +133,8 @@ class Linter {
     // Without `x-dead-letter-routing-key`, dead letters keep the key of the message, which is unknown here.
     if (routingKey === undefined && exchange?.readsRoutingKey !== false) return undefined;
     const none = { moreRoutingKeys: [], headers: () => undefined, property: () => undefined };
-    const route = router.route(this.#vhost, target, { ...none, routingKey: routingKey ?? '' });
-    if ('code' in route) return nowhere(`exchange '${target}' is internal`);
+    const route = router.routeLetter(this.#vhost, target, { ...none, routingKey: routingKey ?? '' });
+    if ('code' in route) return undefined;
     if (route.length === 0 && exchange?.type.reads !== 'more') {
       const where =
         target === DEFAULT_EXCHANGE

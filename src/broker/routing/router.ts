@@ -65,6 +65,12 @@ export class Router {
     return this.#routeFrom(exchange, message);
   }
 
+  /** The route of a dead letter. The broker sends it, so the exchange may be internal. */
+  routeLetter(vhost: string, exchangeName: string, message: Routable): Route | BrokerError {
+    const exchange = this.#topology.exchange(vhost, exchangeName);
+    return exchange?.record.internal ? this.#routeFrom(exchange, message) : this.route(vhost, exchangeName, message);
+  }
+
   /** The route of a message whose delay in this exchange is over. Undefined if the exchange was deleted. */
   routeDelayed(exchange: number, message: Routable): Route | BrokerError | undefined {
     if (this.#topology.exchangeById(exchange) === undefined) return undefined;

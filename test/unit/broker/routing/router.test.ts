@@ -45,6 +45,15 @@ describe('routing', () => {
     expect(route('', 'b')).toEqual([]);
   });
 
+  it('lets dead letters pass an internal exchange, but no client by the route that it has remembered', () => {
+    const topology = withQueues();
+    topology.declareExchange(exchangeNamed('inner', 'fanout', { internal: true }));
+    const router = new Router(topology, new SeededRandom(1));
+    expect(router.routeLetter('/', 'inner', routable('k'))).toEqual([]);
+    expect(router.route('/', 'inner', routable('k'))).toMatchObject({ code: 'access-refused' });
+    expect(router.routeLetter('/', 'none', routable('k'))).toMatchObject({ code: 'no-exchange' });
+  });
+
   it('refuses unknown and internal exchanges', () => {
     const topology = withQueues();
     topology.declareExchange(exchangeNamed('inner', 'fanout', { internal: true }));
