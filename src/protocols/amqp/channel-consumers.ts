@@ -1,5 +1,4 @@
 import type { ConsumerHandle, Delivery, GetResult, HeldDelivery, Result, SettleHow } from '../../broker/port/broker.ts';
-import type { BrokerError } from '../../broker/port/broker-error.ts';
 import { REPLY_QUEUE } from '../../broker/port/names.ts';
 import { assert } from '../../lib/assert.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
@@ -37,8 +36,6 @@ export class ChannelConsumers {
   #lastConsumer: ChannelConsumer | undefined;
   #nextHandle = 1;
   #replies: { readonly consumer: ChannelConsumer; readonly queue: string } | undefined;
-  /** Why the broker does not let the client return or discard one of the deliveries that are being settled. */
-  #refusal: BrokerError | undefined;
   /** The client's reason for refusing the deliveries that are being settled. */
   #reason: string | undefined;
   readonly #byHow: Readonly<Record<'settle' | 'return' | 'fail' | 'discard', Settled>> = {
@@ -47,9 +44,8 @@ export class ChannelConsumers {
     fail: (consumer, number, tag) => this.#refused(consumer, number, tag, 'fail'),
     discard: (consumer, number, tag) => this.#refused(consumer, number, tag, 'discard'),
   };
-  readonly #recover: Settled = (consumer, number) => {
-    if (this.#mayReturn(consumer, 'basic.recover')) this.#ranges.add(consumer, number, 'return');
-  };
+  readonly #recover: Settled = (consumer, number) =>
+    this.#ranges.add(consumer, number, this.#isOfStream(consumer) ? 'settle' : 'return');
 
   constructor(context: ChannelContext) {
     this.#context = context;
@@ -229,10 +225,9 @@ export class ChannelConsumers {
   }
 
   /** Returns all unsettled deliveries to their queues. */
-  recover(): AmqpError | undefined {
+  recover(): void {
     this.#ledger.settleAll(this.#recover);
     this.#ranges.flush();
-    return this.#takeRefusal();
   }
 
   commit(transaction: ChannelTransaction): void {
@@ -243,20 +238,13 @@ export class ChannelConsumers {
     transaction.rollback(this.#ledger);
   }
 
-  #mayReturn(consumer: ConsumerHandle, what: string): boolean {
-    const refusal = this.#context.session.checkReturn(consumer, what);
-    this.#refusal ??= refusal;
-    return refusal === undefined;
-  }
-
-  #takeRefusal(): AmqpError | undefined {
-    const refusal = this.#refusal;
-    this.#refusal = undefined;
-    return refusal && toAmqpError(refusal);
+  /** A stream keeps its messages with any outcome, so each outcome counts as an acknowledgement, as in RabbitMQ. */
+  #isOfStream(consumer: ConsumerHandle): boolean {
+    return this.#context.session.checkReturn(consumer, 'a return') !== undefined;
   }
 
   #refused(consumer: ConsumerHandle, number: number, tag: number, how: SettleHow): void {
-    if (this.#mayReturn(consumer, 'basic.nack and basic.reject')) this.#settled(consumer, number, tag, how);
+    this.#settled(consumer, number, tag, this.#isOfStream(consumer) ? 'settle' : how);
   }
 
   #settled(consumer: ConsumerHandle, number: number, tag: number, how: SettleHow): void {
@@ -270,7 +258,7 @@ export class ChannelConsumers {
     this.#reason = this.#context.reasons.take(tag);
     const error = this.#settleTag(tag, multiple, how);
     this.#reason = undefined;
-    return error ?? this.#takeRefusal();
+    return error;
   }
 
   #settleTag(tag: number, multiple: boolean, how: 'settle' | 'return' | 'fail' | 'discard'): AmqpError | undefined {

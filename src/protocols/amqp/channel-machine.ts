@@ -417,8 +417,7 @@ export class AmqpChannel implements ChannelContext, SessionListener {
       case 'basic.recover':
       case 'basic.recover-async': {
         if (!method.requeue) return amqpError('not-implemented', 'requeue=false');
-        const error = this.#consumers.recover();
-        if (error !== undefined) return error;
+        this.#consumers.recover();
         if (method.name === 'basic.recover') this.writer.method(this.number, { name: 'basic.recover-ok' });
         return undefined;
       }

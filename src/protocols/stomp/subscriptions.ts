@@ -150,9 +150,9 @@ export class Subscriptions {
     }
     const isFailure = isTrue(headers.get(COUNTS) ?? 'true');
     const back = !isFailure ? 'release' : retryAfter === undefined ? 'return' : 'fail';
-    const how = command === 'ACK' ? 'settle' : requeue === undefined || isTrue(requeue) ? back : 'discard';
-    const refusal = how === 'settle' ? undefined : this.#deps.session.checkReturn(subscription.consumer, command);
-    if (refusal !== undefined) return fromBrokerError(refusal);
+    // A stream keeps its messages with any outcome.
+    const isSettled = command === 'ACK' || this.#deps.session.checkReturn(subscription.consumer, command) !== undefined;
+    const how = isSettled ? 'settle' : requeue === undefined || isTrue(requeue) ? back : 'discard';
     const failure = how === 'settle' ? undefined : { pauseMs, reason: failureReason(headers.get(REASON) ?? '') };
     this.#settle(subscription, Number(number), how, failure);
     return undefined;

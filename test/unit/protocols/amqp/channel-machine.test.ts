@@ -219,14 +219,13 @@ describe('a channel', () => {
   });
 
   it.each([
-    ['basic.nack deliveryTag=2 multiple=true', 'basic.nack and basic.reject', 120],
-    ['basic.nack deliveryTag=1 requeue=true', 'basic.nack and basic.reject', 120],
-    ['basic.reject deliveryTag=1', 'basic.nack and basic.reject', 90],
-    ['basic.recover requeue=true', 'basic.recover', 110],
-  ])('ends the connection when a message of a stream is requeued or rejected: %s', async (method, what, methodId) => {
+    ['basic.nack deliveryTag=2 multiple=true', '= settle 1 1-2'],
+    ['basic.nack deliveryTag=1 requeue=true', '= settle 1 1-1'],
+    ['basic.reject deliveryTag=1', '= settle 1 1-1'],
+    ['basic.recover requeue=true', '< 1 basic.recover-ok\n= settle 1 1-2'],
+  ])('takes a message of a stream that is requeued or rejected as acknowledged: %s', async (method, answer) => {
     const broker = new MemoryBroker();
     broker.streams.add('s');
-    const text = `NOT_IMPLEMENTED - ${what} not supported by stream queues queue 's'`;
     await expectTranscript(
       await openConnection({}, broker),
       `
@@ -239,9 +238,7 @@ describe('a channel', () => {
       > 1 basic.publish routingKey=s body=2
       < 1 basic.deliver consumerTag=c deliveryTag=2 routingKey=s headers={x-stream-offset} body=2
       > 1 ${method}
-      < 0 connection.close replyCode=540 replyText=${text} classId=60 methodId=${methodId}
-      * report ${text}
-      * closing
+      ${answer}
       `,
     );
   });
