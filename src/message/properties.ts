@@ -243,9 +243,14 @@ function includes(bytes: Uint8Array, start: number, end: number, wanted: Uint8Ar
   return false;
 }
 
-/** The properties with the header `x-delivery-count`, which RabbitMQ's quorum queues add to a message that was delivered before. */
+/**
+ * The properties with the header `x-delivery-count`, which RabbitMQ's quorum queues add to a message that was delivered before. Until
+ * then, a publisher's header with this name stays.
+ */
 export const withDeliveryCount = (bytes: Uint8Array, deliveryCount: number): Uint8Array =>
-  withHeader(bytes, 'x-delivery-count', deliveryCount);
+  deliveryCount === 0 && decodeProperties(bytes)?.headers?.has('x-delivery-count')
+    ? bytes
+    : withHeader(bytes, 'x-delivery-count', deliveryCount);
 
 export function withHeader(bytes: Uint8Array, name: string, value: number): Uint8Array {
   const properties = decodeProperties(bytes);

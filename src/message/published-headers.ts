@@ -5,9 +5,7 @@ import { PUBLISH_NUMBER } from './publish-header.ts';
 
 /** RabbitMQ, "Sender-selected Distribution": the header with the keys of blind copies, which receivers do not see. */
 const BLIND_COPIES = 'BCC';
-/** Each queue sets this header on its deliveries. A republished message has the header of another queue. */
-const DELIVERY_COUNT = 'x-delivery-count';
-const NOT_STORED: readonly string[] = [BLIND_COPIES, DELIVERY_COUNT, PUBLISH_NUMBER, SECTIONS];
+const NOT_STORED: readonly string[] = [BLIND_COPIES, PUBLISH_NUMBER, SECTIONS];
 
 /** Headers of a published message that the broker reads, or may change before the message is stored. */
 export const READ_BY_BROKER: readonly string[] = ['CC', DEATHS, ...NOT_STORED];

@@ -270,9 +270,9 @@ describe('acknowledgements', () => {
     client.send('SUBSCRIBE', { destination: '/exchange/amq.fanout/dead', id: 2, receipt: 'r' });
     await client.next('RECEIPT');
     client.send('SUBSCRIBE', { destination: '/queue/counted', id: 1, ack: 'client', ...retries, ...dead });
-    // A message that is published again keeps no count of another queue.
+    // The publisher's count stays until the queue has one of its own.
     client.send('SEND', { destination: '/amq/queue/counted', 'x-delivery-count': 7 }, 'job');
-    for (const count of [undefined, '1', '2']) {
+    for (const count of ['7', '1', '2']) {
       const { headers } = await client.next('MESSAGE');
       expect([headers.subscription, headers['x-delivery-count']]).toEqual(['1', count]);
       client.send('NACK', { id: headers.ack, 'retry-after': 0 });

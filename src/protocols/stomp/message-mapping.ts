@@ -18,7 +18,7 @@ const TEXTS = {
   'app-id': 'appId',
 } as const satisfies Readonly<Record<string, keyof BasicProperties>>;
 const PERSISTENT = 'persistent';
-/** The number of failed deliveries, which each queue counts by itself. */
+/** The number of failed deliveries. It replaces a publisher's header with this name. */
 const DELIVERY_COUNT = 'x-delivery-count';
 const NO_HEADERS: ReadonlySet<string> = new Set([
   ...Object.keys(TEXTS),
@@ -26,7 +26,6 @@ const NO_HEADERS: ReadonlySet<string> = new Set([
   'priority',
   'timestamp',
   'destination',
-  DELIVERY_COUNT,
 ]);
 const SHORT_TEXT_BYTES_MAX = 255;
 const OCTET_MAX = 255;
@@ -76,12 +75,13 @@ export function fromProperties(
   if (properties.deliveryMode === 2) headers.push([PERSISTENT, 'true']);
   if (properties.priority !== undefined) headers.push(['priority', String(properties.priority)]);
   if (properties.timestamp !== undefined) headers.push(['timestamp', String(properties.timestamp)]);
+  const isCounted = isCountShown && deliveryCount > 0;
   for (const [name, field] of properties.headers ?? []) {
-    const value = textOf(field);
+    const value = isCounted && name === DELIVERY_COUNT ? undefined : textOf(field);
     if (value !== undefined && name !== 'content-length') headers.push([name, value]);
   }
   if (offset !== NO_OFFSET) headers.push(['x-stream-offset', String(offset)]);
-  if (isCountShown && deliveryCount > 0) headers.push([DELIVERY_COUNT, String(deliveryCount)]);
+  if (isCounted) headers.push([DELIVERY_COUNT, String(deliveryCount)]);
   return headers;
 }
 

@@ -37,12 +37,7 @@ const UINT_MAX = 0xffff_ffff;
 /** If a body from another protocol has a larger footer, it is sent as plain data. */
 const FOOTER_BYTES_MAX = 64 * 1024;
 /** Annotations that the broker sets. They replace those of the publisher. */
-const OWN_ANNOTATIONS: ReadonlySet<string> = new Set([
-  'x-exchange',
-  'x-routing-key',
-  'x-delivery-count',
-  'x-stream-offset',
-]);
+const OWN_ANNOTATIONS: ReadonlySet<string> = new Set(['x-exchange', 'x-routing-key', 'x-stream-offset']);
 /** Headers that queues add to a message after it was published. */
 const ADDED_HEADERS = /^x-(death|sent-back|progress|failure-(reason|worker))$|^x-(first|last)-death-/;
 
@@ -210,7 +205,8 @@ function converted(basic: BasicProperties, own: readonly Entry[], body: readonly
   const annotations =
     headers === undefined ? [] : annotationsIn(headers, name => name.startsWith('x-') || name === 'CC');
   if (type !== undefined) annotations.push([symbol('x-basic-type'), string(type)]);
-  const published = annotations.filter(([key]) => !OWN_ANNOTATIONS.has(textOf(key)!));
+  const isOwn = (name: string): boolean => OWN_ANNOTATIONS.has(name) || own.some(([key]) => textOf(key) === name);
+  const published = annotations.filter(([key]) => !isOwn(textOf(key)!));
   writeAnnotations(NOTHING, [...published, ...noted, ...own]);
   const fields = propertyFields(basic);
   if (fields.some(({ type: kind }) => kind !== 'null')) writeValue(writer, composite(Section.properties, fields));
