@@ -139,6 +139,16 @@ describe('consuming', () => {
     expect(client.taken).toHaveLength(7);
   });
 
+  it('ends the prefetch of its session when it gets one for each consumer', async () => {
+    const client = await Client.connect();
+    await fill(client, 20);
+    client.session.setPrefetch('session', 1);
+    client.session.setPrefetch('consumer', 5);
+    await client.consume('q', 1);
+    await client.flush();
+    expect(client.taken).toHaveLength(5);
+  });
+
   it('keeps a prefetch of its session that is smaller than the number of its consumers', async () => {
     const client = await Client.connect();
     await fill(client, 6);
