@@ -72,7 +72,10 @@ it('counts the messages of a channel', async () => {
     },
   ]);
   const [row] = await rows();
-  expect(await http.get(`/api/channels/${encodeURIComponent(row!.name as string)}`)).toMatchObject({ number: 1 });
+  expect(await http.get(`/api/channels/${encodeURIComponent(row!.name as string)}`)).toMatchObject({
+    number: 1,
+    consumer_details: [{ prefetch_count: 7 }],
+  });
 });
 
 it('tells of consumers who they are, and of which queue', async () => {

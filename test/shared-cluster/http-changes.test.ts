@@ -148,6 +148,14 @@ describe('what cannot be', () => {
   });
 });
 
+it('lists the leader and the members of a quorum queue', async () => {
+  await http.ask('PUT', '/api/queues/%2F/listed', { durable: true, arguments: { 'x-queue-type': 'quorum' } });
+  const listed = async () =>
+    (await http.get<{ name: string }[]>('/api/queues/%2F')).find(({ name }) => name === 'listed');
+  const node = expect.any(String);
+  await expect.poll(listed).toMatchObject({ leader: node, members: [node, node, node] });
+});
+
 describe('bindings', () => {
   const path = '/api/bindings/%2F/e/amq.topic/q/n1';
   const bind = (routing_key: string, table: object = {}): Promise<HttpTestAnswer> =>
@@ -156,6 +164,13 @@ describe('bindings', () => {
   beforeAll(async () => {
     await http.ask('PUT', '/api/queues/%2F/n1', { durable: true });
   });
+
+  it.each(['e/amq.topic/q/gone', 'e/gone/q/n1', 'e/amq.topic/e/gone'])(
+    'are none if an end is missing: %s',
+    async ends => {
+      expect(await http.get(`/api/bindings/%2F/${ends}`)).toEqual([]);
+    },
+  );
 
   it('are found again by the last part of their location', async () => {
     const bound = await bind('my key/~x');

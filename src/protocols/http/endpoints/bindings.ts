@@ -43,13 +43,11 @@ function endsOf(call: Call, kind: Ends['kind']): Ends {
   return { vhost: vhostOf(call), source: exchangeNamed(source!), destination: destination!, kind };
 }
 
-/** Returns the bindings between two ends. A missing end is `not found`, not an empty list. */
+/** Returns the bindings between two ends. As in RabbitMQ, there are none if an end is missing. */
 function rowsBetween({ management: { topology } }: Call, { vhost, source, destination, kind }: Ends): BindingRow[] {
-  const exchange = topology.exchange(vhost, source);
   const queue = kind === 'queue' ? topology.queue(vhost, destination) : undefined;
   const target = kind === 'exchange' ? topology.exchange(vhost, destination) : undefined;
-  if (exchange === undefined) throw notFound(`exchange '${source}'`);
-  if ((queue ?? target) === undefined) throw notFound(`${kind} '${destination}'`);
+  if ((queue ?? target) === undefined) return [];
   const rows =
     queue === undefined
       ? bindingRowsOfExchange(topology, target!.record, 'destination')

@@ -177,7 +177,14 @@ const showChannel = action('management', async (call: Call) => {
   const rows = seen(call, await call.management.allClients('channels'));
   const row = rows.find(one => channelName(connectionOf(connections, one), one) === meant(call.path.channel));
   if (row === undefined) throw notFound(`channel '${call.path.channel}'`);
-  return ok(channelJson(call, row, connectionOf(connections, row)));
+  const [id, connection] = [connectionId(row.owner), connectionOf(connections, row)];
+  const consumers = (await call.management.allClients('consumers')).filter(
+    ({ owner, channel }) => channel === row.channel && connectionId(owner) === id,
+  );
+  return ok({
+    ...channelJson(call, row, connection),
+    consumer_details: consumers.map(consumer => consumerJson(call, consumer, connection)),
+  });
 });
 
 /** Returns all consumers of the cluster, each with its connection. */

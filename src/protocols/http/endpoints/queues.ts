@@ -2,10 +2,12 @@ import { connectionId } from '../../../admin/lists/connection-id.ts';
 import { bindingRowsOfQueue } from '../../../admin/lists/topology-rows.ts';
 import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
 import { PARTS_MAX } from '../../../broker/arguments/own-queue-arguments.ts';
+import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import type { QueueOrder } from '../../../broker/port/broker.ts';
 import { placesOf, type QueueRecord } from '../../../broker/records/topology-records.ts';
 import type { ConsumerRow } from '../../../broker/session/client-listing.ts';
 import { order } from '../../../broker/session/queue-orders.ts';
+import { queueKind } from '../../../broker/session/traffic.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
 import { decodeProperties } from '../../../message/properties.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
@@ -52,10 +54,15 @@ async function answerQueues(call: Call, queues: readonly QueueRecord[]): Promise
   let rowOf = (record: QueueRecord): QueueRow => ({ record, counts: undefined, leader: undefined });
   let sampled: Sampled | undefined;
   let hasFailed: ((queue: QueueRecord) => boolean) | undefined;
+  // As in RabbitMQ, lists have no members of classic queues.
+  const hasMembers = (record: QueueRecord): boolean => queueKind(record) !== 'classic';
+  const cluster = items.some(hasMembers) ? await management.state() : undefined;
+  const placement = JSON.stringify([cluster?.nodes.map(({ up }) => up), cluster?.shards.map(one => one.replicas)]);
   return answerList(call, {
     items,
     rowOf: (record, fields) => {
-      const told = queueJson(rowOf(record), management.parameters, fields);
+      const own = queueJson(rowOf(record), management.parameters, fields);
+      const told = hasMembers(record) ? { ...own, ...replicasOf(cluster!, rowOf(record)) } : own;
       const row = hasFailed?.(record) ? { ...told, [DEAD_LETTERS]: true } : told;
       return sampled?.(record, row) ?? row;
     },
@@ -67,7 +74,9 @@ async function answerQueues(call: Call, queues: readonly QueueRecord[]): Promise
       sampled = await samplesFor(call, records);
     },
     textOf: (records, write) =>
-      sampled === undefined ? call.idleQueues.text(records.map(rowOf), management.parameters.version, write) : write(),
+      sampled === undefined
+        ? call.idleQueues.text(records.map(rowOf), `${management.parameters.version} ${placement}`, write)
+        : write(),
   });
 }
 
@@ -86,7 +95,7 @@ const showQueue = action('management', async (call: Call) => {
     // The broker does not count the messages from each exchange.
     incoming: [],
     head_message_timestamp: isTimed ? await headTimestamp(call, record, rowOf(record).counts?.ready) : null,
-    ...(await replicasOf(call, record)),
+    ...replicasOf(await call.management.state(), rowOf(record)),
     ...(await consumersOf(call, record, rowOf(record).counts)),
     ...(record.siblings && { parts: (await call.management.partRows(record)).map(partJson) }),
   };
@@ -103,11 +112,8 @@ async function headTimestamp({ management }: Call, { vhost, name }: QueueRecord,
 }
 
 /** The members and the leader of a queue, in the fields of RabbitMQ's quorum queues. */
-async function replicasOf({ management }: Call, queue: QueueRecord): Promise<JsonObject> {
-  const { home } = queue;
-  if (home.kind !== 'shard') return {};
-  const { nodes, shards } = await management.state();
-  const { leader } = shards.find(({ id }) => id === home.group) ?? {};
+function replicasOf({ nodes, shards }: ClusterState, { record: queue, leader }: QueueRow): JsonObject {
+  if (queue.home.kind !== 'shard') return {};
   // Earlier messages may still be in another shard.
   const own: number[] = placesOf(queue).flatMap(part => (part.home.kind === 'shard' ? part.home.group : []));
   const replicas = [...new Set(shards.flatMap(shard => (own.includes(shard.id) ? shard.replicas : [])))];

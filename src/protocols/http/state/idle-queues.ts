@@ -8,7 +8,7 @@ const ROWS_MAX = 20_000;
 
 interface Piece {
   readonly rows: readonly QueueRow[];
-  readonly version: number;
+  readonly version: string;
   readonly text: Uint8Array;
 }
 
@@ -18,10 +18,10 @@ export class IdleQueues {
   #count = 0;
 
   /**
-   * Returns the text of these rows, from the cache if nothing in them has changed. `version` is that of the policies, which are part of the
-   * rows.
+   * Returns the text of these rows, from the cache if nothing in them has changed. `version` is that of the policies and replicas, which are
+   * part of the rows.
    */
-  text(rows: readonly QueueRow[], version: number, write: () => Uint8Array): Uint8Array {
+  text(rows: readonly QueueRow[], version: string, write: () => Uint8Array): Uint8Array {
     const first = rows[0]!.record.id;
     const known = this.#pieces.get(first);
     if (known?.version === version && isSame(known.rows, rows)) return known.text;
