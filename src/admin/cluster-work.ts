@@ -1,5 +1,6 @@
 import type { Actor } from '../broker/audit/audit-trail.ts';
 import type { MemberStanding } from '../broker/operators/member-row.ts';
+import type { ShardRecovery, ShardRecoveryRequest } from '../broker/operators/shard-recovery.ts';
 import type { CancelledHandOver, HandedOver, HandOverRequest } from '../broker/operators/standby-row.ts';
 import type { Result } from '../broker/port/broker.ts';
 import type { QueueRecord } from '../broker/records/topology-records.ts';
@@ -35,6 +36,11 @@ const CLUSTER_WORK = {
       (await questions.members()).find(one => one.name === name)?.isLeaving ? 'leaving' : 'staying',
     event: ({ name: object, standing: after }, _, before) =>
       before === after ? undefined : { event: 'member.changed', object, before, after },
+  }),
+  /** Lets a shard without a majority continue from its best replica, or only tells how it would. */
+  recoverShard: work<ShardRecoveryRequest, ShardRecovery>({
+    event: ({ shard, acceptsLoss }, { node: after }) =>
+      acceptsLoss ? { event: 'shard.recovered', object: `${shard}`, after } : undefined,
   }),
   /** Lets clients finish their messages, and then holds them until a standby has taken over or declined. */
   handOver: work<HandOverRequest, HandedOver>({

@@ -68,7 +68,12 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'cluster drain': ['warren-2'],
   'cluster remove': ['warren-2'],
   'cluster rebalance': [''],
-  'cluster recover': ['--config /etc/warren/warren.yaml', '--config /etc/warren/warren.yaml --accept-loss'],
+  'cluster recover': [
+    '--shard 3',
+    '--shard 3 --accept-loss',
+    '--config /etc/warren/warren.yaml',
+    '--config /etc/warren/warren.yaml --accept-loss',
+  ],
   'cluster standby': [''],
   'cluster failover': ['--config /etc/warren/warren.yaml', '--config /etc/warren/warren.yaml --accept-loss'],
   'cluster switchover': ['madrid-1 --wait 2m', '--cancel'],

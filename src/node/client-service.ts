@@ -112,6 +112,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       finishHandOver: name => planned.finish(name),
       cancelHandOver: () => planned.cancel(),
       changeMember: ({ name, standing }) => cluster.members.change(name, standing),
+      recoverShard: request => cluster.members.lostShards.recover(request),
       finishUpgrade: () => cluster.upgrade.finish(),
     },
     openSession: (vhost, by) => service.openOperatorSession(vhost, by),

@@ -413,8 +413,8 @@ const STEPS: readonly Step[] = [
   ['DELETE /connections/username/:user', () => ({ user: 'ada' }), undefined, 'connection.closed'],
 ];
 
-/** RabbitMQ's tools ask the first ones to place replicas: they only check whether the cluster has done so. The others need a standby or tokens. */
-const UNTRIED = ['/queues/quorum/', '/warren/standbys/', '/warren/cli/explain-token'];
+/** RabbitMQ's tools ask the first ones to place replicas: they only check whether the cluster has done so. The others need a standby, a lost shard or tokens. */
+const UNTRIED = ['/queues/quorum/', '/warren/standbys/', '/warren/recover-shard', '/warren/cli/explain-token'];
 const changing = Object.entries(ENDPOINTS).flatMap(([path, actions]) =>
   methodsOf(actions).flatMap(method =>
     method === 'GET' || UNTRIED.some(start => path.startsWith(start)) ? [] : [`${method} ${path}`],

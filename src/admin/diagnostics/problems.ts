@@ -210,9 +210,33 @@ function* ofSchedules({ waitingSchedules }: Facts): Generator<Problem> {
   };
 }
 
-function* ofShards({ shards, nodes }: Facts): Generator<Problem> {
+/** The maximum number of virtual hosts whose queues are named for a lost shard, and of the queues of each. */
+const LOST_TOLD_MAX = 20;
+
+/** Each virtual host has its own problem, because users may see the queues of some virtual hosts only. */
+function* ofLostShards({ lostShards = [], shards }: Facts): Generator<Problem> {
+  for (const { shard, queues } of lostShards) {
+    const remedy = {
+      next: 'start the nodes that hold it; if their data is lost, see what a recovery of the shard would cost',
+      command: `warren cluster recover --shard ${shard}`,
+    };
+    const text = `no leader for shard ${shard}, which has lost its majority: ${shards.find(({ id }) => id === shard)!.problem}`;
+    yield { level: 'error', text, ...remedy, about: { kind: 'shard', name: String(shard) } };
+    const vhosts = new Map<string, string[]>();
+    for (const { vhost, name } of queues) getOrCreate(vhosts, vhost, () => []).push(name);
+    for (const [vhost, names] of [...vhosts].slice(0, LOST_TOLD_MAX)) {
+      const more = names.length > LOST_TOLD_MAX ? ` and ${grouped(names.length - LOST_TOLD_MAX)} more` : '';
+      const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
+      const text = `queues of shard ${shard}${place} are not available: ${names.slice(0, LOST_TOLD_MAX).join(', ')}${more}`;
+      yield { level: 'error', text, ...remedy, about: { kind: 'queue', vhost, name: names[0]! } };
+    }
+  }
+}
+
+function* ofShards({ shards, nodes, lostShards = [] }: Facts): Generator<Problem> {
   const doAllAnswer = nodes.every(({ up }) => up);
   for (const { id, leader, lag, problem } of shards) {
+    if (lostShards.some(({ shard }) => shard === id)) continue;
     const about = { kind: 'shard', name: String(id) } as const;
     if (leader === undefined) {
       const text = `no leader for shard ${id}: its queues are not available${problem === undefined ? '' : `: ${problem}`}`;
@@ -357,6 +381,7 @@ const PROBLEMS: readonly ((facts: Facts) => Iterable<Problem>)[] = [
   ofNodes,
   ofZones,
   ofStandbys,
+  ofLostShards,
   ofShards,
   ofLogins,
   ofTracing,

@@ -137,6 +137,7 @@ export const AUDIT_EVENTS = {
   'connection.closed': { about: 'an operator closed the connection of a client', fields: ['object', 'reason'] },
   'member.joined': { about: 'a node joined the cluster', fields: ['object'] },
   'member.changed': { about: 'a node was drained, removed, or kept after all', fields: SETTINGS },
+  'shard.recovered': { about: 'a shard without a majority was recovered on a node', fields: ['object', 'after'] },
   'cluster.handed-over': { about: 'a switchover to a standby was decided', fields: ['object'] },
   'cluster.hand-over.cancelled': { about: 'an operator cancelled a switchover', fields: ['object'] },
   'cluster.taken-over': { about: 'a standby became the primary', fields: ['object'] },

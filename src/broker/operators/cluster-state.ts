@@ -2,6 +2,7 @@ import type { MessageCounts } from '../../queue/rules/queue-counts.ts';
 import type { NodeFacts } from './node-facts.ts';
 import type { FoundProblem } from './problem.ts';
 import type { Samples } from './samples.ts';
+import type { ShardRecovery } from './shard-recovery.ts';
 import type { StandbyRow } from './standby-row.ts';
 
 /** The state of the cluster, combined from the answers of all nodes. Numbers are safe integers. */
@@ -14,6 +15,8 @@ export interface ClusterState {
     readonly newestVersion: number;
     readonly waitsFor: readonly { readonly name: string }[];
   };
+  /** The shards that cannot elect a leader with the running nodes, and their queues. Missing if there are none. */
+  readonly lostShards?: readonly Pick<ShardRecovery, 'shard' | 'queues'>[];
   readonly queueCount: number;
   /** The messages of all queues. Undefined while a shard has no leader that answers. Excludes volatile queues of silent nodes. */
   readonly messages: MessageCounts | undefined;

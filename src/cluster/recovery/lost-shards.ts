@@ -1,7 +1,7 @@
 import type { ShardRecovery, ShardRecoveryRequest } from '../../broker/operators/shard-recovery.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, NO_PLACE } from '../../broker/port/broker-error.ts';
-import { placesOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
+import { placesOf, shardOf } from '../../broker/records/topology-records.ts';
 import { type Clock, until } from '../../lib/clock.ts';
 import { type GroupId, groupId, type LogIndex, type NodeId, type Term } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -36,7 +36,7 @@ const REPLICA = 'replica-of-shard';
 const LEADS_WITHIN_MS = 20_000;
 
 /** What one node has of a shard. */
-export interface ReplicaFacts {
+interface ReplicaFacts {
   readonly node: NodeId;
   readonly term: Term;
   readonly last: EntryId;
@@ -62,7 +62,7 @@ const newestFirst = ({ last: a }: ReplicaFacts, { last: b }: ReplicaFacts): numb
   b.term - a.term || b.index - a.index;
 
 /** Whether these replicas have a leader in the shard's epoch, or can elect one. */
-export function hasMajority(replicas: readonly ReplicaFacts[], epoch: number): boolean {
+function hasMajority(replicas: readonly ReplicaFacts[], epoch: number): boolean {
   const whole = replicas.filter(({ term, health }) => epochOf(term) >= epoch && health === 'whole').sort(newestFirst);
   const votes = new Map(whole.map(({ node }) => [node, true]));
   const canWin = (one: ReplicaFacts): boolean =>
@@ -76,24 +76,31 @@ export class LostShards {
 
   constructor(deps: LostShardsDependencies) {
     this.#deps = deps;
-    // A node without an incarnation may not know all shards yet.
-    deps.calls.answer(REPLICA, (group: GroupId) => deps.nodeSession() && this.replicaOf(group), VERSIONS.v0_5_0);
+    deps.calls.answer(REPLICA, (group: GroupId) => this.#replicaOf(group), VERSIONS.v0_5_0);
   }
 
-  /** Undefined while the replica is being opened or deleted. */
-  replicaOf(group: GroupId): ReplicaFacts | undefined {
-    const { self: node, replicas } = this.#deps;
-    if (replicas.isOpening(group)) return undefined;
+  /** Undefined while the replica is being opened or deleted, and without an incarnation: the node may not know all shards yet. */
+  #replicaOf(group: GroupId): ReplicaFacts | undefined {
+    const { self: node, replicas, nodeSession } = this.#deps;
+    if (nodeSession() === undefined || replicas.isOpening(group)) return undefined;
     const { raft, isServing = false } = replicas.driver(group) ?? {};
     const { term = 0, lastId: last = NOTHING, durable = 0, membership = NO_MEMBERS, damaged } = raft ?? {};
     const health = damaged ? 'damaged' : replicas.problems().has(group) ? 'unusable' : 'whole';
     return { node, term, last, durable, membership, isServing, health };
   }
 
-  /** Returns the queues with messages in the shard. */
-  queuesOf(group: GroupId): QueueRecord[] {
+  /** Returns those of the shards that `recover` would accept. */
+  async among(groups: readonly GroupId[]): Promise<Pick<ShardRecovery, 'shard' | 'queues'>[]> {
+    const surveys = await Promise.all(groups.map(group => this.#survey(group)));
+    return groups.filter((_, i) => surveys[i]!.ok).map(shard => ({ shard, queues: this.#queuesOf(shard) }));
+  }
+
+  #queuesOf(group: GroupId): ShardRecovery['queues'] {
     const { topology } = this.#deps.replicas.metadata.machine;
-    return topology.queues().filter(queue => placesOf(queue).some(place => shardOf(place) === group));
+    return topology
+      .queues()
+      .filter(queue => placesOf(queue).some(place => shardOf(place) === group))
+      .map(({ vhost, name }) => ({ vhost, name }));
   }
 
   /** Changes nothing unless the request accepts the loss. */
@@ -116,7 +123,7 @@ export class LostShards {
       lastEntry: best.last.index === 0 ? null : best.last,
       absent: [...holders].filter(node => !running.includes(node)).map(nameOf),
       damaged: found.value.filter(({ health }) => health !== 'whole').map(({ node }) => nameOf(node)),
-      queues: this.queuesOf(group).map(({ vhost, name }) => ({ vhost, name })),
+      queues: this.#queuesOf(group),
     };
     if (!acceptsLoss) return { ok: true, value: recovery };
     const epoch = 1 + Math.max(machine.shards.lastEpoch, ...found.value.map(({ term }) => epochOf(term)));
@@ -149,7 +156,9 @@ export class LostShards {
   /** Returns what each running node has of a shard without a majority. */
   async #survey(group: GroupId): Promise<Result<ReplicaFacts[]>> {
     const { replicas, calls } = this.#deps;
-    const { machine } = replicas.metadata;
+    const { machine, driver } = replicas.metadata;
+    if (driver.leader === undefined)
+      return unavailable('the cluster itself has no majority; start its nodes, or see docs/operate/recovery.md');
     if (machine.version < VERSIONS.v0_5_0)
       return refused('shards can be recovered when the upgrade is finished: warren cluster finish-upgrade');
     if (machine.shards.get(group) === undefined) return refused(`there is no shard ${group}; warren status lists them`);

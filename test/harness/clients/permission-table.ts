@@ -393,6 +393,7 @@ export const ROUTES: readonly Row[] = [
     'GET DELETE /warren/delays/:vhost/:exchange',
     'POST /warren/finish-upgrade',
     'PUT /warren/members/:node',
+    'POST /warren/recover-shard',
     'POST /warren/operator-policies/:vhost/:name/preview',
     'GET /warren/operator-policies/:vhost/:name/removal',
     ['POST /warren/policy-warnings', { body: { changes: [] } }],

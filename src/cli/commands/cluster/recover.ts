@@ -1,17 +1,21 @@
 import { METADATA_GROUP } from '../../../lib/ids.ts';
 import { createLogger } from '../../../node/log/logging.ts';
 import { type DiskRecovery, recoverCluster } from '../../../node/store/recover.ts';
+import { CONNECTION_FLAGS } from '../../lib/admin-client.ts';
 import type { FlagSpec } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../../lib/command.ts';
 import { CONFIG_FLAGS, givenConfig } from '../../lib/configuration.ts';
 import { JSON_FLAG } from '../../lib/list-command.ts';
 import { type Column, textTable } from '../../lib/table.ts';
+import { recoverShard } from './recover-shard.ts';
 
 const ACCEPT_LOSS = 'accept-loss';
 const FLAGS: readonly FlagSpec[] = [
   ...CONFIG_FLAGS,
   { name: ACCEPT_LOSS, help: 'recover; without this option, nothing is changed' },
+  { name: 'shard', value: 'NUMBER', help: 'recover only this shard, while the cluster runs' },
   JSON_FLAG,
+  ...CONNECTION_FLAGS,
 ];
 const QUEUES_NAMED_MAX = 20;
 
@@ -24,14 +28,18 @@ const ENTRY_COLUMNS: readonly Column<DiskRecovery['lastEntries'][number]>[] = [
 
 export const RECOVER_COMMAND: Command = {
   name: 'cluster recover',
-  help: 'Recover the cluster from the disk of one node after the loss of a majority',
+  help: 'Recover one shard or the whole cluster after the loss of a majority',
   details:
-    'Run the command on the machine of the node while all nodes are stopped. It shows the last entry of each shard and what may be lost, and changes nothing without --accept-loss. Use the node with the newest entries. Then start this node, and the others with empty data directories.',
+    'The command shows what may be lost, and changes nothing without --accept-loss. With --shard, it asks the running cluster, and the shard continues from its best replica. Without --shard, the whole cluster continues from one disk: run the command on the machine of a node while all nodes are stopped. It shows the last entry of each shard. Use the node with the newest entries. Then start this node, and the others with empty data directories.',
   flags: FLAGS,
   run: async ({ flags }) => {
+    const isForReal = flags.has(ACCEPT_LOSS);
+    if (flags.has('shard')) return recoverShard(flags, isForReal);
+    const remote = CONNECTION_FLAGS.find(({ name, storedAs }) => flags.has(storedAs ?? name));
+    if (remote !== undefined)
+      return complain(`--${remote.name} needs --shard; without it, the command works on a disk`);
     const read = givenConfig(flags);
     if (!read.ok) return complain(read.error);
-    const isForReal = flags.has(ACCEPT_LOSS);
     const logger = createLogger({ ...read.config, log: { ...read.config.log, level: 'error' } });
     const recovered = await recoverCluster(read.config, { isForReal }, logger);
     if (!recovered.ok) {

@@ -30,6 +30,13 @@ const finishUpgrade = action('administrator', async ({ management }: Call) =>
   ok({ version: orRefuse(await management.work.finishUpgrade()) }),
 );
 
+const recoverShard = action(
+  'administrator',
+  async ({ management, body }) =>
+    ok({ ...orRefuse(await management.work.recoverShard({ shard: body.shard, acceptsLoss: body.accept_loss })) }),
+  fields({ shard: whole(1, 2 ** 31 - 1), accept_loss: usually(false, flag) }),
+);
+
 const listStandbys = action('monitoring', async ({ management }: Call) => {
   const { standbys } = await management.state();
   return ok(
@@ -78,6 +85,11 @@ export const MEMBERS: Endpoints = {
     about:
       'Starts a switchover: deliveries stop, then publishes wait, and the standby catches up and becomes the primary; with `force`, also if clients still have messages after `wait_ms`',
     POST: handOver,
+  },
+  '/warren/recover-shard': {
+    about:
+      'Shows how a `shard` without a majority can be [recovered](operate/recovery.md#recover-a-shard); with `accept_loss`, recovers it',
+    POST: recoverShard,
   },
   '/warren/finish-upgrade': {
     about: 'Enables the new features after an [upgrade](operate/upgrade.md)',

@@ -1,0 +1,55 @@
+import type { ShardRecovery } from '../../../broker/operators/shard-recovery.ts';
+import { withAdmin } from '../../lib/admin-client.ts';
+import { wholeNumber } from '../../lib/arguments.ts';
+import { complain, EXIT_OK, print } from '../../lib/command.ts';
+
+/** `warren cluster recover --shard`, which asks a running node. */
+export async function recoverShard(flags: ReadonlyMap<string, string>, isForReal: boolean): Promise<number> {
+  const shard = wholeNumber('shard', flags.get('shard')!, 1, 2 ** 31 - 1);
+  if (typeof shard === 'string') return complain(shard);
+  if (flags.has('config') || flags.has('instance'))
+    return complain('--shard asks the running cluster: name a node with --address, not with --config or --instance');
+  return withAdmin(flags, async client => {
+    const recovery = await client.api<ShardRecovery>('POST', 'warren/recover-shard', { shard, accept_loss: isForReal });
+    if (flags.has('json')) print(`${JSON.stringify({ ...recovery, isDone: isForReal })}\n`);
+    else print(`${(isForReal ? done(recovery) : warning(recovery)).join('\n')}\n`);
+    return EXIT_OK;
+  });
+}
+
+const source = ({ node, lastEntry }: ShardRecovery): string =>
+  lastEntry === null
+    ? `empty on ${node}, because no replica has survived`
+    : `from the replica on ${node}, whose last entry has term ${lastEntry.term} and index ${lastEntry.index}`;
+
+function warning(recovery: ShardRecovery): string[] {
+  const { shard, lastEntry, absent, damaged, queues } = recovery;
+  return [
+    `Shard ${shard} has lost its majority. It can continue ${source(recovery)}.`,
+    queues.length === 0 ? 'It has no queues.' : 'Its queues:',
+    ...queues.map(({ vhost, name }) => `    ${name} in ${vhost}`),
+    'Confirmed data that may be lost:',
+    ...(lastEntry === null
+      ? ['  - all messages of these queues, and the delayed messages in this shard.']
+      : [
+          '  - messages that only the other replicas have stored.',
+          '  - acknowledgements of that time: their messages are delivered again.',
+        ]),
+    ...(absent.length === 0
+      ? []
+      : [`The replicas on ${absent.join(', ')} are missing. If their disks are intact, start these nodes instead.`]),
+    ...(damaged.length === 0
+      ? []
+      : [
+          `The replicas on ${damaged.join(', ')} are damaged. Without --shard, this command shows what is left on a disk.`,
+        ]),
+    'All other copies of the shard are replaced, also on standbys and on nodes that return later.',
+    'Consumers of these queues are cancelled, and waiting publishes are refused. Other shards are not affected.',
+    'Nothing was changed. To continue, add --accept-loss.',
+  ];
+}
+
+const done = (recovery: ShardRecovery): string[] => [
+  `Shard ${recovery.shard} continues ${source(recovery)}.`,
+  'The cluster now copies it to other nodes; warren status shows its replicas.',
+];
