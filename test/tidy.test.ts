@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -385,6 +386,19 @@ describe('the code base', () => {
     const lines = texts.reduce((sum, text) => sum + text.split('\n').length, 0);
     const found = texts.flatMap(text => HARD_TO_READ.flatMap(pattern => text.match(pattern) ?? []));
     expect(found.length, found.join('; ')).toBeLessThanOrEqual((lines * HARD_TO_READ_PER_1000_LINES) / 1_000);
+  });
+
+  it('has each test file in a project of the test runner, and each project in `npm run test:all`', () => {
+    const projectsIn = (path: string, pattern: RegExp): string[] =>
+      [...readFileSync(join(root, path), 'utf8').matchAll(pattern)].map(match => match[1]!).sort();
+    expect(projectsIn('scripts/run-tests.ts', /--project ([\w-]+)/g)).toEqual(
+      projectsIn('vitest.config.ts', /^ +project\('([\w-]+)'/gm),
+    );
+    const listed = execFileSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly'], {
+      cwd: root,
+      encoding: 'utf8',
+    });
+    expect(filesBelow('test', '.test.ts').filter(path => !listed.includes(path))).toEqual([]);
   });
 
   it('names each mutant in docs/develop/invariants.md, and no mutant that there is not', () => {
