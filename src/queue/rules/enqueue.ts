@@ -81,7 +81,7 @@ export function enqueue(state: ShardState, session: ClientSession, from: ByteRea
   }
   const id = queueId(from.u48());
   const queue = state.queues.get(id);
-  if (!queue) return state.departures.has(id) ? MOVING : NO_SUCH_QUEUE;
+  if (!queue) return mayBeElsewhere(state, id) ? MOVING : NO_SUCH_QUEUE;
   if (queue.isSealed) return MOVING;
   const length = end - from.position;
   if (queue.mayRefuse && hasNoRoom(state, queue, length)) return store(state, [queue], restOf(state, from, end));
@@ -332,8 +332,12 @@ export function dropUpload(state: ShardState, session: ClientSession, uploadId: 
   for (const piece of upload.pieces) state.effects.bodiesReleased.add(piece.entry, piece.length);
 }
 
+/** Whether a queue that the shard does not have may still exist. A message for a deleted queue is confirmed, so that needs its tombstone. */
+const mayBeElsewhere = ({ departures, tombstones, version }: ShardState, id: QueueId): boolean =>
+  departures.has(id) || (version >= VERSIONS.v0_5_0 && !tombstones.has(id));
+
 /**
- * The targets that exist. Undefined: one is moving to another shard, and the others must not store the message without it. `times` receives
+ * The targets that exist. Undefined: one may be in another shard, and the others must not store the message without it. `times` receives
  * the time after each target. `areStored`: notes are allowed for messages that a queue has left here, but no new messages.
  */
 function readTargets(
@@ -349,7 +353,7 @@ function readTargets(
     times?.set(id, from.u48());
     const queue = state.queues.get(id);
     if (queue !== undefined && !(queue.isSealed && areStored)) queues.push(queue);
-    else isMoving ||= queue !== undefined || state.departures.has(id);
+    else isMoving ||= queue !== undefined || mayBeElsewhere(state, id);
   }
   return isMoving ? undefined : queues;
 }

@@ -99,6 +99,12 @@ export class ModelPublishes {
     return this.#targetsOf(queues).some(queue => hasHad(queue, ids, this.#queues.timeMs));
   }
 
+  /** Whether one of the queues is neither here nor known to be deleted, so that no queue takes the message. */
+  hasUnknown(queues: readonly QueueId[]): boolean {
+    const { version, tombstones } = this.#queues;
+    return version >= VERSIONS.v0_5_0 && queues.some(id => !named(this.#queues, id) && !tombstones.has(id));
+  }
+
   #targetsOf(queues: readonly QueueId[]): ModelQueue[] {
     return queues.flatMap(id => named(this.#queues, id) ?? []);
   }
@@ -149,6 +155,7 @@ export class ModelPublishes {
       session.uploads.delete(upload);
       pieces.push(...uploaded.pieces);
     }
+    if (this.hasUnknown(queues)) return { kind: 'moving' };
     if (letter !== undefined && this.#queues.letters.known.has(letter)) return undefined;
     const decided = this.#queues.known.find(producerSequence);
     if (decided !== undefined) return decided === 'taken' ? undefined : REFUSED;

@@ -433,8 +433,9 @@ export class ShardModel {
       // A consumer that is closed in steps still has the messages that are not returned yet.
       const consumer = session.consumers.get(consumerId(resultOf.consumer));
       const queue = this.queues.get(queues[0]!);
-      const outcome =
-        resultOf.note === undefined
+      const outcome: Outcome | undefined = this.#all.publishes.hasUnknown(queues)
+        ? { kind: 'moving' }
+        : resultOf.note === undefined
           ? addResult(this.#all, queue, consumer, resultOf, body)
           : addNote(queue, consumer, resultOf, body, this.timeMs, this.version);
       if (outcome !== undefined) session.outcomes.push({ sequence, outcome });
@@ -444,7 +445,7 @@ export class ShardModel {
     const pieces = upload === undefined ? [] : session.uploads.get(upload)?.pieces;
     const isKnown =
       letter !== undefined ? this.letters.known.has(letter) : this.#all.known.find(producerSequence) !== undefined;
-    const isNews = pieces !== undefined && !isKnown;
+    const isNews = pieces !== undefined && !isKnown && !this.#all.publishes.hasUnknown(queues);
     const { publishes } = this.#all;
     const mustLook = (): boolean =>
       publishes.hasDouble(queues, ids) || publishes.isCrowded(queues, bytesOf([body, ...pieces!]), again);

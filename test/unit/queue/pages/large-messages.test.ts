@@ -70,7 +70,7 @@ describe('a message in pieces', () => {
     const driver = new ShardDriver();
     driver.run(BOB, piece(1, 'b'));
     const effects = driver.run(BOB, assemble(1, 'a'));
-    expect(outcomes(effects)).toEqual([{ kind: 'no-such-queue' }]);
+    expect(outcomes(effects)).toEqual([{ kind: 'moving' }]);
     expect(released(effects)).toEqual([1]);
   });
 });

@@ -135,7 +135,14 @@ describe('the history of a queue', () => {
       out => writeCommand(out, { kind: 'count', queue: HISTORY }),
     );
     const no = { kind: 'no-such-queue' };
-    expect(outcomes(effects)).toEqual([no, no, no, no, no, { kind: 'counted', ready: 1, consumers: 0 }]);
+    expect(outcomes(effects)).toEqual([
+      { kind: 'moving' },
+      no,
+      no,
+      no,
+      no,
+      { kind: 'counted', ready: 1, consumers: 0 },
+    ]);
     expect(read(driver)).toEqual(['a']);
   });
 

@@ -56,12 +56,23 @@ describe('a publisher session', () => {
     expect(driver.machine.outcomesAfter(ALICE, incarnation(1), 0).map(({ sequence }) => sequence)).toEqual([3]);
   });
 
-  it('records that a message found none of its queues, and accepts it if it found one', () => {
+  it('records that all queues of a message were deleted, and accepts it if one is left', () => {
     const driver = new ShardDriver();
     const absent = 99 as never;
+    driver.run(BOB, declare(absent), out =>
+      writeCommand(out, { kind: 'delete-queue', queue: absent, ifUnused: false, ifEmpty: false }),
+    );
     const effects = driver.run(ALICE, declare(), enqueue('lost', absent), enqueue('kept', QUEUE, absent));
     expect(effects.answers[0]?.outcomes).toEqual([{ sequence: 2, outcome: { kind: 'no-such-queue' } }]);
     expect(driver.machine.overview().messages.enqueued).toBe(1);
+  });
+
+  it('refuses a message if the shard knows nothing of one of its queues', () => {
+    const driver = new ShardDriver();
+    const unknown = 99 as never;
+    const effects = driver.run(ALICE, declare(), enqueue('alone', unknown), enqueue('both', QUEUE, unknown));
+    expect(effects.answers[0]?.outcomes.map(({ outcome }) => outcome.kind)).toEqual(['moving', 'moving']);
+    expect(driver.machine.overview().messages.enqueued).toBe(0);
   });
 
   it('belongs to one incarnation: the next one begins with sequence 1', () => {
