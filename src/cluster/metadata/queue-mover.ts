@@ -3,10 +3,12 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { shardsAfter } from '../../broker/topology/queue-parts.ts';
+import { assert } from '../../lib/assert.ts';
 import type { GroupId, LogIndex, QueueId } from '../../lib/ids.ts';
 import type { PartNumbers } from '../../queue/commands/part-numbers.ts';
 import { moveNumberOf } from '../../queue/rules/moving.ts';
 import type { Departure, LeftPart } from '../../queue/state/departures.ts';
+import type { PartEnd } from '../shard/shard-departures.ts';
 import { endPart, moveQueue, type PlaceChange } from './metadata-commands.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 
@@ -72,6 +74,7 @@ export class QueueMover {
     const { queue, state } = departure;
     // 40a97abc could send a queue to the shard that it left, which never took it. Each leader chooses the same other shard.
     const to = departure.to === from ? shardsAfter(from, machine.shards.groups)[0]! : departure.to;
+    assert(to !== from, 'a queue moves to another shard');
     const number = moveNumberOf(state);
     const isThere = (): boolean => {
       const record = machine.topology.queueById(queue);
@@ -93,22 +96,24 @@ export class QueueMover {
   }
 
   /**
-   * Ends the part of a queue that has moved in its old shard, when nothing is `left` there. Resolves like `bring`, or with undefined if
+   * Ends the part of a queue that has moved in its old shard, when nothing is `left` there. Resolves with undefined if
    * something is, or if this node does not know of the move yet. Consumers leave the part when it has no more messages, even if dead
    * letters are on their way. The new shard gets the numbers of the part.
    */
-  async endPart({ queue, move, left }: LeftPart, numbers: PartNumbers): Promise<LogIndex | undefined> {
+  async endPart({ queue, move, left }: LeftPart, numbers: PartNumbers): Promise<PartEnd | undefined> {
     const gateway = this.#gateway();
     const { machine, driver } = this.#deps.metadata();
     const { topology } = machine;
     // Another leader may have ended the part.
     for (const known of this.#told.keys()) if (!isInFormerShard(topology.queueById(known))) this.#told.delete(known);
     const record = topology.queueById(queue);
+    const end = (): PartEnd => ({ topologyIndex: driver.applied.index, isDeleted: record === undefined });
     // This node has not applied the move yet, so its record says nothing about this part. Leaders of earlier releases may not wait for it.
     if (record !== undefined && (record.moves ?? 0) < move) return undefined;
     // Group 0 has ended this part before, and an earlier leader did not hear the answer. The new shard has heard the last numbers, and may be
     // waiting for this one to take the queue back.
-    if (record === undefined || (record.moves ?? 0) > move || !isInFormerShard(record)) return driver.applied.index;
+    if (record === undefined || (record.moves ?? 0) > move || !isInFormerShard(record)) return end();
+    assert(record.moves === move, 'only the part of the last move tells its numbers');
     const told = this.#told.get(queue);
     const isEarly = left === 'messages' && told !== undefined && told.checksLeft-- > 0;
     const text = isEarly ? told.text : JSON.stringify({ ...numbers, entry: 0 });
@@ -117,13 +122,15 @@ export class QueueMover {
       this.#told.set(queue, { text, checksLeft: Math.floor((numbers.heldGroups?.length ?? 0) / GROUPS_PER_CHECK) });
     }
     if (left === 'messages' || (left === 'letters' && record.previous === undefined)) return undefined;
+    const { ready, unacked, resting } = numbers;
+    assert(ready + unacked + resting === 0, 'consumers leave a part only when it has no messages');
     const ended = await gateway.changePlaces(
       endPart({ queue, number: record.moves!, leavesLetters: left === 'letters' }),
     );
     if (!ended.ok) throw new Error(`group 0 has not ended the old part of queue ${queue}`);
     if (left === 'letters') return undefined;
     this.#told.delete(queue);
-    return driver.applied.index;
+    return end();
   }
 
   async #tell(gateway: MoverGateway, { id: queue, home, moves }: QueueRecord, numbers: PartNumbers): Promise<void> {

@@ -24,7 +24,7 @@ import { BodyReader } from './body-reader.ts';
 import { LateEntries } from './late-entries.ts';
 import type { HomeReport } from './limit-reporter.ts';
 import { writePayloadHead } from './payload-head.ts';
-import { ShardDepartures } from './shard-departures.ts';
+import { type PartEnd, ShardDepartures } from './shard-departures.ts';
 import { ShardLeaderRole, type ShardLeaderRoleDependencies } from './shard-leader-role.ts';
 import { ShardTime } from './shard-time.ts';
 
@@ -50,7 +50,7 @@ export interface ReplicatedShardDependencies
   /** Moves a queue that has left this shard to its new one: see `QueueMover`. */
   readonly bringQueue: (departure: Departure, from: GroupId, leavesMessages: boolean) => Promise<number>;
   /** Ends this shard's part of a queue that has moved: see `QueueMover`. */
-  readonly endPart: (part: LeftPart, numbers: PartNumbers) => Promise<number | undefined>;
+  readonly endPart: (part: LeftPart, numbers: PartNumbers) => Promise<PartEnd | undefined>;
   /** Called when this replica's state differs from the leader's. Without it, a difference is a broken invariant. */
   readonly diverged?: (divergence: Divergence) => void;
 }

@@ -1,21 +1,31 @@
 import type { ByteWriter } from '../../lib/bytes.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { type CommandOf, writeCommand } from '../../queue/commands/command-table.ts';
 import type { MoveObstacle, ShardEffects } from '../../queue/commands/effects.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { Departure, LeftPart } from '../../queue/state/departures.ts';
 
+/** Since `topologyIndex` of group 0's log, no node needs the part that a queue has left in this shard. */
+export interface PartEnd {
+  readonly topologyIndex: number;
+  readonly isDeleted: boolean;
+}
+
 export interface ShardDeparturesDependencies {
-  readonly machine: Pick<ShardMachine, 'departures' | 'isDeparting' | 'isSealed' | 'leftParts'>;
+  readonly machine: Pick<ShardMachine, 'departures' | 'isDeparting' | 'isSealed' | 'leftParts' | 'version'>;
   readonly propose: (write: (out: ByteWriter) => void) => boolean;
   /** Moves the queue to the other shard, and has group 0 tell all nodes. Resolves with the index of group 0's log at which they know. */
   readonly bring: (departure: Departure) => Promise<number>;
   /**
-   * Has group 0 tell all nodes that no message of the queue is left here. Resolves like `bring`, or with undefined if the queue exists and
-   * something of it is still here, or this node does not know of its move yet.
+   * Has group 0 tell all nodes that no message of the queue is left here. Resolves with undefined if the queue exists and something of it is
+   * still here, or this node does not know of its move yet.
    */
-  readonly endPart: (part: LeftPart) => Promise<number | undefined>;
+  readonly endPart: (part: LeftPart) => Promise<PartEnd | undefined>;
 }
+
+/** What the shard stores when group 0 has answered. */
+type Step = Omit<CommandOf<'departed' | 'end-part' | 'drop-part'>, 'queue'>;
 
 /** The leader's part in moving queues to other shards (R33). */
 export class ShardDepartures {
@@ -23,7 +33,7 @@ export class ShardDepartures {
   /** While this is false, proposals are dropped without an answer. */
   #isLeading = false;
   /** By queue: the request that moves it to its new shard, or ends its part here. */
-  readonly #bringing = new Map<QueueId, Promise<number | undefined>>();
+  readonly #bringing = new Map<QueueId, Promise<Step | undefined>>();
   /** The callers that asked for a queue to leave. */
   readonly #asked = new Map<QueueId, (obstacle: MoveObstacle | undefined) => void>();
 
@@ -55,21 +65,32 @@ export class ShardDepartures {
   /** Called only while this node leads. Continues all moves that the state lists, also those that a former leader began. */
   reconcile(): void {
     this.#isLeading = true;
-    const { machine, bring, endPart } = this.#deps;
-    for (const departure of machine.departures()) this.#tell(departure.queue, () => bring(departure), 'departed');
+    const { machine } = this.#deps;
+    for (const departure of machine.departures()) this.#tell(departure.queue, () => this.#bring(departure));
     for (const part of machine.leftParts()) {
-      if (!machine.isDeparting(part.queue)) this.#tell(part.queue, () => endPart(part), 'end-part');
+      if (!machine.isDeparting(part.queue)) this.#tell(part.queue, () => this.#endPart(part));
     }
   }
 
-  #tell(queue: QueueId, ask: () => Promise<number | undefined>, kind: 'departed' | 'end-part'): void {
+  async #bring(departure: Departure): Promise<Step> {
+    return { kind: 'departed', topologyIndex: await this.#deps.bring(departure) };
+  }
+
+  async #endPart(part: LeftPart): Promise<Step | undefined> {
+    const end = await this.#deps.endPart(part);
+    if (end === undefined) return undefined;
+    const isDropped = end.isDeleted && this.#deps.machine.version >= VERSIONS.v0_5_0;
+    return { kind: isDropped ? 'drop-part' : 'end-part', topologyIndex: end.topologyIndex };
+  }
+
+  #tell(queue: QueueId, ask: () => Promise<Step | undefined>): void {
     if (this.#bringing.has(queue)) return;
     const asked = ask();
     this.#bringing.set(queue, asked);
-    const end = (topologyIndex?: number): void => {
+    const end = (step?: Step): void => {
       // After another leader, the answer may concern an earlier move of the queue.
       if (this.#bringing.get(queue) !== asked) return;
-      if (topologyIndex !== undefined) this.#deps.propose(out => writeCommand(out, { kind, queue, topologyIndex }));
+      if (step !== undefined) this.#deps.propose(out => writeCommand(out, { ...step, queue }));
       this.#bringing.delete(queue);
     };
     asked.then(end, () => end());

@@ -50,6 +50,7 @@ export function applyLeaderCommand(state: ShardState, command: Command): void {
       departed(state, command);
       return;
     case 'end-part':
+    case 'drop-part':
       endPart(state, command);
       return;
     case 'cut-histories':

@@ -19,6 +19,7 @@ import { QueueTotals } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { SEALED } from './change-settings.ts';
 import { expectConsumer } from './consumer-commands.ts';
+import { hasManyDelayedGroups } from './delayed-groups.ts';
 import { forgetConsumer, pruneTombstones, remove } from './deletion.ts';
 import { raiseVersion } from './expiry-tracking.ts';
 import { noteFollower } from './following.ts';
@@ -54,10 +55,17 @@ import { reviveQueue } from './restore.ts';
  * - A queue whose messages expire within 0.2 seconds, or with a small length limit: it would drop or refuse messages
  *   before consumers come to the new shard.
  * - A queue whose rate an operator has set: only the shard knows that rate.
+ * - A queue in which more than 5,000 groups have delayed messages: the new shard would deliver nothing until they are due.
  *
  * Priorities, and a length limit that drops messages, apply to each part alone. Such a queue leaves messages behind
  * only if its consumers take them within a second, at the rate of the last seconds. A limit that refuses publishes
  * includes the messages in the old shard.
+ *
+ * An assertion here would stop all replicas, so the shard refuses a command that would break one of these invariants:
+ *
+ * - A queue leaves only when each publish to it has arrived, and all nodes hold further ones.
+ * - A queue has messages in at most two shards, so it leaves only when its last old part is empty.
+ * - A part ends only after its move, and only without messages unless its queue was deleted.
  */
 
 /** Gives a queue up for another shard, when all nodes hold their publishes to it. */
@@ -134,9 +142,12 @@ export function notePart(state: ShardState, { queue: id, move, numbers }: Comman
 }
 
 /** Called when the last message of a sealed queue has left, or when the queue was deleted in its new shard. */
-export function endPart(state: ShardState, { queue: id, topologyIndex }: CommandOf<'end-part'>): void {
+export function endPart(state: ShardState, command: CommandOf<'end-part' | 'drop-part'>): void {
+  const { kind, queue: id, topologyIndex } = command;
   const queue = state.queues.get(id);
   if (queue?.isSealed !== true) return;
+  const isNeeded = state.departures.isUnderWay(id) || (kind === 'end-part' && contentOf(queue) === 'messages');
+  if (isNeeded && state.version >= VERSIONS.v0_5_0) return;
   reached('shard.part-ended');
   remove(state, queue, 'queue-moved');
   state.tracker.touch(state.departures);
@@ -158,7 +169,8 @@ export function contentOf({ messages, letters, consumers }: QueueState): 'messag
 const DIVIDED_TTL_MS_MIN = 200;
 
 /** Why the messages of a queue cannot stay behind. */
-function indivisible({ config, messageTtlMs, consumers }: QueueState, version: number): MoveObstacle | undefined {
+function indivisible(queue: QueueState, version: number): MoveObstacle | undefined {
+  const { config, messageTtlMs, consumers } = queue;
   const { deduplication, delays } = config;
   // Tasks identify the messages that they take by their places (R31).
   const isTask = ({ state, isPseudo }: QueueConsumer): boolean =>
@@ -168,6 +180,7 @@ function indivisible({ config, messageTtlMs, consumers }: QueueState, version: n
   if (delays === true) return 'messages';
   // The new shard does not know the ids of the messages in the old one.
   if (deduplication !== undefined && deduplication.window === undefined) return 'ids';
+  if (version >= VERSIONS.v0_5_0 && hasManyDelayedGroups(queue)) return 'delayed';
   return messageTtlMs < DIVIDED_TTL_MS_MIN ? 'ttl' : undefined;
 }
 
@@ -209,6 +222,8 @@ function obstacleOf(
   const isRemembered = queue.config.track !== undefined || hasMore;
   if (queue.isStream || isRemembered) return 'history';
   if (queue.config.autoDelete) return 'auto-delete';
+  const { ready = 0, unacked = 0, resting = 0 } = queue.totals?.elsewhere ?? {};
+  if (state.version >= VERSIONS.v0_5_0 && ready + unacked + resting > 0) return 'parts';
   const content = contentOf(queue);
   if (content !== undefined && !mayDivide) return content;
   const kept = content && indivisible(queue, state.version);

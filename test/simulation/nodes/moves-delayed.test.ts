@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { changeParts, relocateQueue, shutQueuesOf } from '../../../src/admin/collect/queue-places.ts';
+import { VERSIONS } from '../../../src/lib/versions.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { HELD_GROUPS_MAX } from '../../../src/queue/commands/limits.ts';
@@ -74,6 +75,7 @@ it('a queue keeps its shard and its partitions if too many groups would leave de
   const { cluster, record, publish, worker, relocate, parts, policy, shut } = await started(GROUPED);
   await publish('tomorrow', HELD_GROUPS_MAX * 2 + 500, DAY_MS);
   const client = await worker();
+  expect(await relocate()).toMatchObject(REFUSED);
   expect(await parts(2)).toMatchObject(REFUSED);
   expect(record().partsChange).toBeUndefined();
   // A policy is not refused, but waits.
@@ -88,5 +90,12 @@ it('a queue keeps its shard and its partitions if too many groups would leave de
   await publish('newer', 20);
   await cluster.world.until('they have come', () => client.received.length === 40, 2_000);
   expect(shut()).toEqual([]);
-  expect(await relocate()).toMatchObject({ ok: false });
+});
+
+it('a queue that an earlier release has moved with many delayed groups is reported', async () => {
+  const { record, publish, relocate, shut } = await started(GROUPED, VERSIONS.v0_4_0);
+  await publish('tomorrow', HELD_GROUPS_MAX + 1, DAY_MS);
+  expect(await relocate()).toMatchObject({ ok: true });
+  expect(shut()).toEqual([{ vhost: '/', queue: 'q' }]);
+  expect(record().previous).toBeDefined();
 });

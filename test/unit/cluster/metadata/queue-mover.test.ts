@@ -36,7 +36,10 @@ it.each([
     }),
   });
   // The last leader was lost after group 0 had ended the part.
-  expect(await mover.endPart({ queue, move: 1, left: undefined }, partNumbers({}, []))).toBe(7);
+  expect(await mover.endPart({ queue, move: 1, left: undefined }, partNumbers({}, []))).toEqual({
+    topologyIndex: 7,
+    isDeleted: false,
+  });
   expect(ended).toEqual([]);
 });
 
@@ -94,7 +97,7 @@ it('tells a long list of groups less often than a short one, and the last number
     );
   for (let groups = 5_000; groups > 4_960; groups--) await look(groups, 'messages');
   expect(told).toBe(2);
-  expect(await look(0)).toBe(7);
+  expect(await look(0)).toEqual({ topologyIndex: 7, isDeleted: false });
   expect(told).toBe(3);
   for (let groups = 100; groups > 90; groups--) await look(groups, 'messages');
   expect(told).toBe(13);

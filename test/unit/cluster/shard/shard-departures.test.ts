@@ -1,5 +1,6 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { ShardDepartures } from '../../../../src/cluster/shard/shard-departures.ts';
+import { type PartEnd, ShardDepartures } from '../../../../src/cluster/shard/shard-departures.ts';
 import { groupId, incarnation } from '../../../../src/lib/ids.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { ALICE, consume, declare, enqueue, QUEUE, ShardDriver } from '../../../harness/queue/shard-driver.ts';
@@ -29,7 +30,7 @@ it('an answer from before another leader does not end the part that a later move
   senders[0]!.through++;
   shard.lead(out => writeCommand(out, { kind: 'divide', queue: QUEUE, to: groupId(2), senders }));
   shard.lead(out => writeCommand(out, { kind: 'departed', queue: QUEUE, topologyIndex: 1 }));
-  const answers: ((index: number) => void)[] = [];
+  const answers: ((end: PartEnd) => void)[] = [];
   let proposed = 0;
   const departures = new ShardDepartures({
     machine: shard.machine,
@@ -41,10 +42,10 @@ it('an answer from before another leader does not end the part that a later move
   departures.stop();
   departures.reconcile();
   expect(answers.length).toBe(2);
-  answers[0]!(5);
-  await Promise.resolve();
+  answers[0]!({ topologyIndex: 5, isDeleted: false });
+  await nextTurn();
   expect(proposed).toBe(0);
-  answers[1]!(6);
-  await Promise.resolve();
+  answers[1]!({ topologyIndex: 6, isDeleted: false });
+  await nextTurn();
   expect(proposed).toBe(1);
 });

@@ -82,6 +82,7 @@ const STORED: { readonly [Kind in Command['kind']]: readonly [Omit<CommandOf<Kin
   'delivered-late': [{ queue, byMs: 1, sentMs: 2, groups: [3] }, '0000001f480102030405063ff0(6)40(10)0100000003'],
   depart: [{ queue, to: groupId(2), senders: sessions }, '0000001b490102030405060000000200010000000100000002(5)03'],
   departed: [{ queue, topologyIndex: 3 }, '0000000d4a010203040506(5)03'],
+  'drop-part': [{ queue, topologyIndex: 3 }, '0000000d4d010203040506(5)03'],
   'end-part': [{ queue, topologyIndex: 3 }, '0000000d4b010203040506(5)03'],
   divide: [{ queue, to: groupId(2), senders: sessions }, '0000001b4c0102030405060000000200010000000100000002(5)03'],
   'restart-session': [{ node: nodeId(1), incarnation: incarnation(2), through: 3 }, '0000000f500000000100000002(5)03'],

@@ -116,6 +116,21 @@ describe('a queue that moves with its messages', () => {
     expect(to.machine.queueTraffic(QUEUE)).toMatchObject({ published: 0, delivered: 1 });
   });
 
+  it('keeps its messages in the old shard, unless it was deleted', () => {
+    const { from } = divided();
+    from.lead(out => writeCommand(out, { kind: 'departed', queue: QUEUE, topologyIndex: 5 }));
+    from.lead(ended);
+    expect(readyOf(from)).toBe(2);
+    from.lead(out => writeCommand(out, { kind: 'drop-part', queue: QUEUE, topologyIndex: 9 }));
+    expect(readyOf(from)).toBeUndefined();
+  });
+
+  it('does not move again while it has messages in the old shard', () => {
+    const { to } = divided();
+    to.run(ALICE, followed);
+    expect(divide(to, ALICE)).toEqual([{ queue: QUEUE, obstacle: 'parts' }]);
+  });
+
   it.each<[string, MoveObstacle, Partial<QueueConfig>]>([
     ['ids of its messages', 'ids', { deduplication: { header: 'id' } }],
     ['messages that expire at once', 'ttl', { messageTtlMs: 10 }],
