@@ -99,6 +99,7 @@ export class RestlessOperator {
     return leader.members.queueMoves.move({ queue: queue.id, to, mayWait }, leader.self).then(refusal => {
       if (refusal === undefined) this.moved++;
       else this.refusals[refusal] = (this.refusals[refusal] ?? 0) + 1;
+      if (refusal === undefined && this.#random.next() < 0.25) this.#soon(() => this.#setPolicy(queue));
       return refusal === undefined;
     });
   }

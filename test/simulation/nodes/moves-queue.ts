@@ -1,8 +1,10 @@
 import { SHARED_LIMIT, sharedLimitValue } from '../../../src/broker/policies/shared-limits.ts';
+import { placesOf, shardOf } from '../../../src/broker/records/topology-records.ts';
 import type { ExchangeDeclaration } from '../../../src/broker/topology/declarations.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
+import { HELD_GROUPS_MAX } from '../../../src/queue/commands/limits.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { type Received, ShellClient, type ShellCluster } from './shell-cluster.ts';
 import { pick } from './workload/worker.ts';
@@ -44,6 +46,16 @@ const PUBLISH_MS = 30;
 const WORK_MS = [15, 500] as const;
 const REPEATED = 0.2;
 const REPEATED_MAX = 30;
+/** The share of messages that are delayed for a moment, in a queue with delayed messages, and their maximum delay. */
+const DELAYED = 0.03;
+const DELAY_MS_MAX = 3_000;
+/** This delay ends long after the run, and before any message expires. */
+const LATER_MS = HOUR_MS / 2;
+/** The numbers of groups with such a message: a few, more than a shard can leave behind, and more than half of them can. */
+const LATER_GROUPS = { few: [1, 3, 40], many: [HELD_GROUPS_MAX + 100, HELD_GROUPS_MAX * 2 + 500] } as const;
+const LATER_TOGETHER = 1_000;
+/** They are published after at most this number of steps. */
+const LATER_STEPS_MAX = 300;
 
 interface Message {
   readonly group: string;
@@ -60,6 +72,8 @@ export class RestlessQueue {
   readonly #violation: (text: string) => void;
   arguments: ExchangeDeclaration['arguments'] = new Map();
   readonly #messages = new Map<string, Message>();
+  /** The messages that are due after the run. */
+  readonly #later = new Map<string, Message>();
   /** By group: the last message that was delivered for the first time. */
   readonly #last = new Map<string, number>();
   #publisher: ShellClient | undefined;
@@ -71,6 +85,10 @@ export class RestlessQueue {
   readonly #workMs: number;
   readonly #consumers = new Map<string, ShellClient>();
   readonly #busy = new Set<string>();
+  /** The number of groups with a message that is due after the run, and those that are not published yet. */
+  readonly laterGroups: number;
+  #laterLeft: number;
+  #stepsUntilLater: number;
   isPublishing = true;
   isSlow = true;
 
@@ -80,11 +98,17 @@ export class RestlessQueue {
     this.#random = random;
     this.#violation = violation;
     this.#workMs = pick(random, WORK_MS)!;
+    const draw = random.next();
+    this.laterGroups = draw < 0.6 ? 0 : pick(random, LATER_GROUPS[draw < 0.96 ? 'few' : 'many'])!;
+    this.#laterLeft = this.laterGroups;
+    this.#stepsUntilLater = pick(random, [0, random.integer(0, LATER_STEPS_MAX)])!;
   }
 
   async declare(): Promise<void> {
     const client = await this.#cluster.client('node-0');
-    const asked = SETTINGS.filter(() => this.#random.next() < 0.2);
+    const asked = SETTINGS.filter(
+      one => this.#random.next() < 0.2 || ('x-group-header' in one && this.laterGroups > HELD_GROUPS_MAX),
+    );
     for (;;) {
       this.arguments = table(Object.assign({}, ...asked));
       const declared = await client.declare(this.name, { arguments: this.arguments });
@@ -101,7 +125,15 @@ export class RestlessQueue {
     if (!this.isPublishing) return;
     const publisher = this.#publisher;
     if (publisher === undefined || !this.#isThere(publisher)) void this.#comeBack();
-    else if (publisher.connection.mayPublish) for (let i = 0; i < 2; i++) this.#publish(publisher);
+    else if (publisher.connection.mayPublish) {
+      for (let i = 0; i < 2; i++) this.#publish(publisher);
+      if (this.#stepsUntilLater-- <= 0) this.#publishLater(publisher);
+    }
+  }
+
+  #publishLater(publisher: ShellClient): void {
+    for (let i = 0; i < LATER_TOGETHER && this.#laterLeft > 0 && publisher.connection.mayPublish; i++)
+      this.#publishNew(publisher, `later/${this.#laterLeft--}`, LATER_MS);
   }
 
   #isThere(client: ShellClient | undefined): client is ShellClient {
@@ -131,14 +163,19 @@ export class RestlessQueue {
       this.#send(publisher, known.body, known.group);
       return;
     }
+    if (this.laterGroups > 0 && this.#random.next() < DELAYED)
+      this.#publishNew(publisher, `soon/${this.#sent}`, this.#random.integer(1, DELAY_MS_MAX));
     // Messages of a lost publisher can arrive after those of the next one.
-    const group = `${this.#epoch}/${this.#random.integer(0, 9)}`;
+    else this.#publishNew(publisher, `${this.#epoch}/${this.#random.integer(0, 9)}`, 0);
+  }
+
+  #publishNew(publisher: ShellClient, group: string, delayMs: number): void {
     const body = `${this.name} ${++this.#sent}`;
-    const number = this.#send(publisher, body, group);
+    const number = this.#send(publisher, body, group, delayMs);
     if (number === undefined) return;
-    this.#latest = [...this.#latest.slice(1 - REPEATED_MAX), { body, group }];
+    if (delayMs === 0) this.#latest = [...this.#latest.slice(1 - REPEATED_MAX), { body, group }];
     const message = { group, number: this.#sent, isConfirmed: false, isSeen: false };
-    this.#messages.set(body, message);
+    (delayMs === LATER_MS ? this.#later : this.#messages).set(body, message);
     const look = (): void => {
       // A node that loses its place in the cluster refuses them, and ends the connection.
       if (publisher.rejectedNumbers.has(number) && this.#isThere(publisher)) this.#violation(`${body} was refused`);
@@ -148,8 +185,10 @@ export class RestlessQueue {
     this.#cluster.world.schedule(PUBLISH_MS, look);
   }
 
-  #send(publisher: ShellClient, body: string, group: string): number | undefined {
-    const headers = table({ group: text(group), 'x-deduplication-header': text(body) });
+  #send(publisher: ShellClient, body: string, group: string, delayMs = 0): number | undefined {
+    const due: FieldValue = { type: 'int64', value: BigInt(Math.round(publisher.node.clock.wallMs() + delayMs)) };
+    const delay = delayMs > 0 && { 'x-opt-delivery-time': due };
+    const headers = table({ group: text(group), 'x-deduplication-header': text(body), ...delay });
     const number = publisher.publish(this.name, body, '', {
       headers: () => headers,
       properties: encodeProperties({ headers, priority: this.#random.integer(0, 3) }),
@@ -187,7 +226,7 @@ export class RestlessQueue {
     const { body, redelivered } = received;
     const message = this.#messages.get(body);
     if (message === undefined) {
-      this.#violation(`${body} was never published`);
+      this.#violation(`${body} ${this.#later.has(body) ? 'came before it was due' : 'was never published'}`);
       return;
     }
     if (message.isSeen && !redelivered) this.#violation(`${body} came twice`);
@@ -202,9 +241,21 @@ export class RestlessQueue {
     });
   }
 
-  /** Confirmed messages that no consumer has received. */
+  /** Confirmed messages that no consumer has received, except those that are due after the run. */
   missing(): string[] {
     return [...this.#messages].filter(([, one]) => one.isConfirmed && !one.isSeen).map(([body]) => body);
+  }
+
+  /** Says so if the shards have fewer delayed messages than were confirmed for after the run. */
+  missingLater(): string[] {
+    const confirmed = [...this.#later.values()].filter(one => one.isConfirmed).length;
+    const record = this.#cluster.leaderOf()?.cluster?.replicas.metadata.machine.topology.queue('/', this.name);
+    const kept = (record === undefined ? [] : placesOf(record)).reduce((sum, place) => {
+      const group = shardOf(place)!;
+      const shard = this.#cluster.leaderOf(group)?.cluster?.replicas.shard(group);
+      return sum + (shard?.machine.queueCounts(place.id)?.resting ?? 0);
+    }, 0);
+    return kept < confirmed ? [`${this.name} has ${kept} of ${confirmed}`] : [];
   }
 
   get unconfirmed(): number {

@@ -5,6 +5,7 @@ import { ShellCluster } from './shell-cluster.ts';
 
 const QUEUES = 4;
 const WORK_MS = 12_000;
+const LAST_WORK_MS = 500;
 const STEP_MS_MAX = 150;
 /** The time between two looks at what is still missing. */
 const CHECK_MS = 20;
@@ -25,7 +26,8 @@ export interface RestlessReport {
 
 /**
  * Queues with random settings move, change their parts and get policies, all at the same time, while shards get other leaders and nodes are killed or
- * cut off. No message may be lost, doubled or out of order, and everything that was begun ends.
+ * cut off. Some have messages that are due long after the run. No message may be lost, doubled or out of order, each one that is due
+ * is delivered, and everything that was begun ends.
  */
 export async function runRestless(seed: number): Promise<RestlessReport> {
   const violations: string[] = [];
@@ -84,15 +86,24 @@ export async function runRestless(seed: number): Promise<RestlessReport> {
     for (const name of cluster.names) cluster.start(name);
     await cluster.allReady();
     for (const queue of queues) queue.isSlow = false;
-    await until('all messages have come', () => queues.flatMap(queue => queue.missing()), DRAIN_MS);
-    await until('each former part has ended', () => operator.inFormerShards(), END_MS);
+    // These messages find the last policies, new consumers, and the messages that are still in former shards.
+    for (const queue of queues) queue.isPublishing = true;
+    await world.run(LAST_WORK_MS);
+    for (const queue of queues) queue.isPublishing = false;
+    await until('all is confirmed', unconfirmed, END_MS);
+    await until('all due messages have come', () => queues.flatMap(queue => queue.missing()), DRAIN_MS);
+    await until('all delayed messages are kept', () => queues.flatMap(queue => queue.missingLater()), END_MS);
+    const mayEnd = (name: string): boolean => queues[names.indexOf(name)]!.laterGroups === 0;
+    await until('each former part has ended', () => operator.inFormerShards().filter(mayEnd), END_MS);
   } catch (error) {
     violation((error as Error).message);
   }
   process.off('unhandledRejection', failed);
   const { moved, kills, refusals } = operator;
   const sent = queues.reduce((sum, queue) => sum + queue.sent, 0);
-  const settings = queues.map(queue => `${queue.name}: ${[...queue.arguments.keys()]}`).join('; ');
+  const settings = queues
+    .map(queue => `${queue.name}: ${[...queue.arguments.keys()]}, ${queue.laterGroups} delayed`)
+    .join('; ');
   const found = violations[0] && `${violations.slice(0, 3).join(', ')} (${settings})`;
   return { seed, violation: found, sent, moved, divided, kills, refusals };
 }
