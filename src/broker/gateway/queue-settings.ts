@@ -57,7 +57,7 @@ export class QueueSettings {
 
   /**
    * Whether all messages of the queue are delivered in one order, or with a common limit. After such a queue has moved and left messages
-   * behind, new ones are delivered when all earlier ones are gone, or wait for a release that no consumer has.
+   * behind, new ones are delivered when all earlier ones are gone, are delayed, or wait for a release that no consumer has.
    */
   hasOneOrder(queue: QueueRecord): boolean {
     const { singleActive, groupRate, rate, circuitBreaker } = this.of(queue);
