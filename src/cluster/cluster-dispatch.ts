@@ -44,6 +44,7 @@ export interface ClusterDispatchDependencies {
   /** Returns this node's leader role for the home, whether or not it leads. */
   readonly leaderOf: (home: QueueHome) => ShardLeaderRole | undefined;
   readonly gossip: (node: NodeId, payload: Uint8Array) => void;
+  readonly stamps: (node: NodeId, link: PeerLink, payload: Uint8Array) => void;
   readonly load: (node: NodeId, payload: Uint8Array) => void;
   readonly leads: (node: NodeId, group: GroupId, payload: Uint8Array) => void;
   readonly replicas: Pick<Replicas, 'snapshotRequested' | 'snapshotReceived' | 'stateHashReceived' | 'roomWanted'>;
@@ -112,6 +113,9 @@ export class ClusterDispatch {
       }
       case FrameKind.gossip:
         gossip(from, payload);
+        return;
+      case FrameKind.stamps:
+        this.#deps.stamps(from, link, payload);
         return;
       case FrameKind.leads:
         this.#deps.leads(from, groupId(group), payload);

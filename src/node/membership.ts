@@ -49,7 +49,7 @@ export interface MembershipDependencies {
 export function createMembership(
   config: Config,
   formation: Formation,
-  { pulse, store, tracing }: NodeResources,
+  { pulse, store, newestEntryMs, tracing }: NodeResources,
   deps: MembershipDependencies,
 ): Membership {
   const { clock, listener, logger, memory, random, service } = deps;
@@ -57,6 +57,7 @@ export function createMembership(
   const loop = new LoopLoad(() => clock.monotonicMs());
   const cluster = new ClusterNode({ ...clusterOptions(config), tracer: tracing?.tracer }, formation, self.id, {
     store,
+    newestEntryMs,
     memory,
     loop,
     clock: pulse,

@@ -39,6 +39,8 @@ const HINTED_ATTEMPTS_MAX = 6;
 const HEARD_TICKS = 4;
 /** The number of quick campaigns after a start. They last for some seconds, because the other nodes may need longer to start. */
 const FIRST_ATTEMPTS_MAX = 20;
+/** More terms than a group usually has between a copy of a disk and its use. */
+const SKIPPED_TERMS_MIN = 1_000;
 
 /** Begins an election, unless this replica leads or may not lead. */
 export function campaign(core: Core, reason: CampaignReason): void {
@@ -78,6 +80,19 @@ export function expectNoLeader(core: Core): void {
   if (!core.promotable) return;
   core.hintedAttempts = FIRST_ATTEMPTS_MAX;
   core.campaignIn = HEARD_TICKS + ticksUntilTurn(core, undefined);
+}
+
+/**
+ * Called when the other replicas begin to hear this one after its start (R38). Its campaigns until then were in vain. `isUnchecked`: its disk
+ * may be an older copy, with which it would forget a term in which another replica has led. If it led in the same term, different entries
+ * would have the same name, and no replica could see the contradiction. So its next election skips a random number of terms.
+ */
+export function silenceEnded(core: Core, { isUnchecked }: { readonly isUnchecked: boolean }): void {
+  if (core.leader !== undefined) return;
+  if (isUnchecked) core.skippedTerms = core.random.integer(SKIPPED_TERMS_MIN, 2 * SKIPPED_TERMS_MIN);
+  if (core.role !== 'pre-candidate') return;
+  core.hintedAttempts = FIRST_ATTEMPTS_MAX;
+  core.campaignIn = 1 + ticksUntilTurn(core, undefined);
 }
 
 /** The preferred leader campaigns first, if it has not just been lost. */

@@ -111,6 +111,10 @@ export class Core {
   /** A damaged replica is whole when its journal has all entries up to this index. */
   healedAt: LogIndex | undefined;
   installing: SnapshotInstall | undefined;
+  /** The index of a committed entry for which a leader has another one; see `follower.ts`. */
+  contradictedAt: LogIndex | undefined;
+  /** The number of terms that the next election skips; see `silenceEnded` in `candidate.ts`. */
+  skippedTerms = 0;
 
   /** The first term of the latest epoch that this replica knows of (`epochs.ts`). With a lower term, it is fenced. */
   firstTerm: Term;
@@ -166,6 +170,7 @@ export class Core {
    * being removed campaigns until its removal is committed, because it may be the only one that has the entry (thesis 4.2.2).
    */
   get promotable(): boolean {
+    if (this.contradictedAt !== undefined) return false;
     if (this.damaged || this.#term < this.firstTerm) return false;
     const mayHelp = this.isLogNeeded && this.options.isStandby !== true;
     return this.hasVote || (mayHelp && this.memberships.current.learners.includes(this.id));
@@ -220,7 +225,8 @@ export class Core {
       'a replica campaigns that is damaged, or that has neither a vote nor a log that others need',
     );
     this.abandonInstallation();
-    this.#term += 1;
+    this.#term += 1 + this.skippedTerms;
+    this.skippedTerms = 0;
     this.#vote = this.id;
     this.hardStateChanged = true;
     this.#enter('candidate', undefined);

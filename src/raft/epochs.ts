@@ -53,6 +53,7 @@ export function beginEpoch(core: Core, epoch: number): void {
   core.damagedTerm = undefined;
   core.mustRaiseTerm = false;
   core.healedAt = undefined;
+  core.contradictedAt = undefined;
   const payload = encodeMembership({ ...NO_MEMBERS, voters: [core.id] });
   core.append([{ kind: EntryKind.configuration, term, index: core.log.last + 1, payload }]);
 }

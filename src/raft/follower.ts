@@ -27,6 +27,9 @@ import {
  *    one is elected without this replica.
  * 3. It stores the entries or the snapshot of the new leader, still without acknowledging them.
  * 4. Whole: its journal has a committed entry of that leader's term, and with it everything that was committed before.
+ *
+ * If a loss was not noticed in time, a leader may lack committed entries. A replica that sees this is **contradicted**:
+ * its log may be the only copy of confirmed messages, so it keeps the log, and takes no more part in its group.
  */
 
 type FromLeader = AppendRequest | Heartbeat | SnapshotOffer | TimeoutNow;
@@ -37,12 +40,22 @@ export function stepFromLeader(core: Core, message: FromLeader): void {
     answerStaleLeader(core, message);
     return;
   }
+  if (core.contradictedAt !== undefined) return;
   if (message.term > core.term || core.role === 'candidate' || core.role === 'pre-candidate') {
     core.becomeFollower(message.term, message.from);
   }
   if (core.role === 'leader') return;
   core.leader ??= message.from;
   if (core.leader !== message.from) return;
+  const contradiction = namedEntry(core, message);
+  if (contradiction !== undefined && contradicts(core, contradiction)) {
+    core.contradictedAt = contradiction.index;
+    core.abandonInstallation();
+    core.becomeFollower(core.term, undefined);
+    // The commit index is stored, so that the replica sees the same after a restart.
+    core.hardStateChanged = true;
+    return;
+  }
   if (countsMore(core, message)) {
     if (!core.damaged) reached('raft.loss-noticed-late');
     core.damagedTerm = core.term;
@@ -59,6 +72,28 @@ export function stepFromLeader(core: Core, message: FromLeader): void {
   core.hintedAttempts = 0;
   core.isLogNeeded = false;
   stepFollower(core, message);
+}
+
+/** Makes a replica damaged whose disk turns out to be an older copy (R38). Its log was right at the time of the copy, and is kept. */
+export function markDamaged(core: Core): void {
+  core.becomeFollower(core.term, undefined);
+  core.damagedTerm = core.term;
+  core.mustRaiseTerm = true;
+  core.healedAt = undefined;
+}
+
+/** The last entry of the leader's log that the message names, among those that are committed here. Equal entries have equal logs before them. */
+function namedEntry({ log }: Core, message: FromLeader): EntryId | undefined {
+  if (message.type === 'snapshot-offer') return message.snapshot.last;
+  if (message.type !== 'append-request') return undefined;
+  const known = Math.min(log.commit - message.previous.index, message.entries.length);
+  return known > 0 ? message.entries[known - 1] : message.previous;
+}
+
+/** Whether another entry is committed at this index. Below the base, only a term above that of the base shows it. */
+function contradicts({ log }: Core, { index, term }: EntryId): boolean {
+  if (index > log.commit) return false;
+  return index < log.base.index ? term > log.base.term : term !== log.termAt(index);
 }
 
 /**
@@ -126,7 +161,6 @@ function stepAppend(core: Core, request: AppendRequest): void {
       return;
     }
     previous = { index: log.commit, term: log.termAt(log.commit)! };
-    if (entries[known - 1]!.term !== previous.term) return;
     reached('raft.append-across-commit');
     entries = entries.slice(known);
   }

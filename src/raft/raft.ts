@@ -7,12 +7,13 @@ import {
   expectNoLeader,
   leaderIsGone,
   ownVoteIsDurable,
+  silenceEnded,
   stepVoteResponse,
   tickWithoutLead,
 } from './candidate.ts';
 import { Core, type RaftOptions, type Role } from './core.ts';
 import { beginEpoch, fence, isOfOwnEpoch } from './epochs.ts';
-import { answerOffer, stepFromLeader } from './follower.ts';
+import { answerOffer, markDamaged, stepFromLeader } from './follower.ts';
 import {
   flushLeader,
   maybeCommit,
@@ -146,6 +147,11 @@ export class Raft {
     return this.#core.isSuperseded;
   }
 
+  /** The index of a committed entry for which a leader has another one. The replica then keeps its log, and takes no part. */
+  get contradictedAt(): LogIndex | undefined {
+    return this.#core.contradictedAt;
+  }
+
   /** The snapshot that is being installed; undefined after it was installed, has failed, or is no longer needed. */
   get installing(): SnapshotInstall | undefined {
     return this.#core.installing;
@@ -241,6 +247,16 @@ export class Raft {
   /** Continues the group from this replica alone. Only one replica may ever begin an epoch. */
   beginEpoch(epoch: number): void {
     beginEpoch(this.#core, epoch);
+  }
+
+  /** Called when the disk turns out to be an older copy. */
+  markDamaged(): void {
+    markDamaged(this.#core);
+  }
+
+  /** Called when other replicas begin to hear this one after its start. `isUnchecked`: its disk may be an older copy. */
+  silenceEnded(how: { readonly isUnchecked: boolean }): void {
+    silenceEnded(this.#core, how);
   }
 
   /** Called when the peer's process is gone: a connection was refused or reset. */

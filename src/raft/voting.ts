@@ -9,6 +9,7 @@ import type { VoteRequest, VoteResponse } from './messages.ts';
  * answers a forced pre-vote with a refusal, so that the campaigner learns the term.
  */
 export function stepVoteRequest(core: Core, request: VoteRequest): void {
+  if (core.contradictedAt !== undefined) return;
   const isTransfer = request.force && request.type === 'vote-request';
   if (request.term > core.term && core.leaderIsAlive && !isTransfer) {
     if (request.force) {

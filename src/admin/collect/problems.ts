@@ -86,6 +86,12 @@ const lettersText = (count: number): string => (count === 1 ? 'a dead letter' : 
  * Nodes of earlier releases do not report all of them.
  */
 const PROBLEMS = {
+  diskTroubles: problemKind({
+    find: ({ diskTroubles }) => diskTroubles.list(),
+    // Each node reports an outdated majority.
+    join: found => [...new Map(found.map(one => [one.text, one])).values()],
+    tell: ({ text, next, node }) => ({ level: 'error', text, next, about: { kind: 'node', name: node } }),
+  }),
   wrongClocks: problemKind({
     // Each node reports the others, too, because those of earlier releases do not report themselves.
     find: ({ members }, max) =>

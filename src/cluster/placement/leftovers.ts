@@ -47,6 +47,7 @@ export class Leftovers {
     const { self, replicas } = this.#deps;
     const { shards } = replicas.metadata.machine;
     return [...replicas.shards()]
+      .filter(({ driver }) => driver.raft.contradictedAt === undefined)
       .map(({ group }) => group)
       .filter(group => shards.get(group)?.replicas.includes(self) === false);
   }

@@ -25,7 +25,10 @@ const REPEAT_MS = 200;
 /** The part of a replica that the comparison needs. */
 export interface ComparedReplica {
   readonly driver: {
-    readonly raft: Pick<Raft, 'id' | 'role' | 'leader' | 'damaged' | 'membership' | 'transferLeadership'>;
+    readonly raft: Pick<
+      Raft,
+      'id' | 'role' | 'leader' | 'damaged' | 'contradictedAt' | 'membership' | 'transferLeadership'
+    >;
   };
   readonly machine: { markOf(index: LogIndex): HashMark | undefined };
 }
@@ -104,7 +107,8 @@ export class StateComparison {
 
   #decide(group: GroupId, { index, hashes }: Comparison): void {
     const raft = this.#deps.replica(group)?.driver.raft;
-    if (raft === undefined) return;
+    // A contradicted replica has another log, and keeps it.
+    if (raft === undefined || raft.contradictedAt !== undefined) return;
     const { voters } = raft.membership;
     const wrong = wrongReplicas(voters, hashes, raft.leader);
     if (wrong === undefined) return;

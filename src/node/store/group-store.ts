@@ -23,6 +23,7 @@ import type {
 import { CheckpointStore } from '../../storage/checkpoints/checkpoint-store.ts';
 import type { KeyValueStore } from '../../storage/checkpoints/key-value-store.ts';
 import { MomentStore } from '../../storage/checkpoints/moment-store.ts';
+import { StampStore } from '../../storage/checkpoints/stamp-store.ts';
 import type { Location } from '../../storage/journal/group-log.ts';
 import type { JournalDriver, RecordPiece } from '../../storage/journal/journal-driver.ts';
 import { RECORD_HEADER_BYTES } from '../../storage/journal/record-codec.ts';
@@ -51,6 +52,7 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
   readonly #checkpoints: CheckpointStore;
   readonly #mender: RecordMender;
   readonly moments: MomentStore;
+  readonly stamps: StampStore;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   readonly #arenas = new Map<GroupId, Arena>();
   /** For records that are needed only briefly. */
@@ -68,6 +70,7 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
     this.#journal = deps.journal;
     this.#checkpoints = new CheckpointStore(deps.level);
     this.moments = new MomentStore(deps.level);
+    this.stamps = new StampStore(deps.level);
     this.recovered = new Map(deps.groups.map(group => [group.group, group]));
     for (const { group } of deps.groups) deps.journal.core.space.stragglers.reset(group);
     this.#mender = new RecordMender(deps.journal);
@@ -94,6 +97,15 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
   }
   get mayMissGroups(): boolean {
     return this.#journal.core.mayMissGroups;
+  }
+  get recoveredBatch(): number {
+    return this.#journal.core.recoveredBatch;
+  }
+  get syncedBatch(): number {
+    return this.#journal.core.syncedBatch;
+  }
+  groupsMayBeMissing(): void {
+    this.#journal.core.groupsMayBeMissing();
   }
   noGroupIsMissing(): void {
     this.#journal.core.noGroupIsMissing();

@@ -145,12 +145,24 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
     clear(): Promise<void>;
   };
 
+  /** The stamps of this node's starts and of other nodes (R38). */
+  readonly stamps: {
+    /** Returns undefined if there are none, or if they are damaged. */
+    load(): Promise<Uint8Array | undefined>;
+    save(bytes: Uint8Array, options: { readonly sync: boolean }): Promise<void>;
+  };
+  /** The numbers of the journal's last batch at the start, and of its last synced one. */
+  readonly recoveredBatch: number;
+  readonly syncedBatch: number;
+
   readonly journal: GroupJournal;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   /** Whether files of the journal were missing at the start. Most of them were not needed any more. */
   readonly lacksSegments: boolean;
   /** Whether a group may have lost all of its records, so that recovery did not find it. */
   readonly mayMissGroups: boolean;
+  /** Called when the disk turns out to be an older copy. It is durable with the next write. */
+  groupsMayBeMissing(): void;
   /** Called when every such group has a state again: from now on, a group without state is new. */
   noGroupIsMissing(): void;
   /** Writes everything that was appended since the last call, with one write and one sync. */

@@ -28,6 +28,8 @@ export function raftStart(
 /** Writes a base for a group that is new on this node, so that recovery knows its membership. */
 function recoveredState(group: GroupId, start: ReplicaStart, members: Membership, store: NodeStore): RecoveredState {
   const found = store.recovered.get(group);
+  // The disk may have been found outdated since the start (R38).
+  const damaged = store.writtenState(group)?.damaged ?? false;
   if (found === undefined || isBlank(found)) {
     const base = { last: NOTHING, membership: members, generation: found?.base.generation ?? 0 };
     store.journal.append({ group, hardState: undefined, entries: [], base }, () => {});
@@ -38,7 +40,7 @@ function recoveredState(group: GroupId, start: ReplicaStart, members: Membership
       log: [],
       configurations: [],
       applied: 0,
-      damaged: found?.damaged ?? false,
+      damaged,
     };
   }
   const applied = start.from === 'checkpoint' ? start.loaded.at.index : 0;
@@ -49,7 +51,7 @@ function recoveredState(group: GroupId, start: ReplicaStart, members: Membership
     log: found.log,
     configurations: found.configurations,
     applied,
-    damaged: found.damaged,
+    damaged,
   };
 }
 

@@ -23,6 +23,8 @@ export const FrameKind = {
   stateHash: 17,
   /** log: the disk of the sender is filling up, so the leader of the frame's group must cut histories up to an entry (R18). */
   cutHistories: 18,
+  /** control: the stamp of the sender, and the one at which it has seen the receiver last (R38). */
+  stamps: 19,
   /** clients: a request to group 0, its answer, or the refusal of a node that does not lead. */
   metadataRequest: 20,
   metadataReply: 21,

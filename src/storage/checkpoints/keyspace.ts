@@ -20,6 +20,8 @@ export const Prefix = {
   moment: 4,
   /** One key -> what a standby has decided about take-overs. */
   decision: 5,
+  /** One key -> the stamps of this node's starts and of other nodes (R38). */
+  stamps: 6,
 } as const;
 
 export const manifestKey = (group: GroupId, generation: number): Uint8Array => edge(Prefix.manifest, group, generation);
@@ -96,6 +98,8 @@ export const momentKey = (atMs: number): Uint8Array => {
 };
 
 export const DECISION_KEY = Uint8Array.of(Prefix.decision);
+
+export const STAMPS_KEY = Uint8Array.of(Prefix.stamps);
 
 export const ALL_MOMENTS: KeyRange = { from: Uint8Array.of(Prefix.moment), to: Uint8Array.of(Prefix.moment + 1) };
 

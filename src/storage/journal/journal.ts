@@ -103,6 +103,8 @@ interface WorkInHand {
   readonly number: number;
   readonly operations: FileOperation[];
   readonly ends: { readonly segment: Segment; readonly end: number }[];
+  /** The last batch that the work syncs; 0 if there is none. */
+  batch: number;
 }
 
 /** The log of all groups of a node. This class decides and remembers, but does no I/O. */
@@ -123,6 +125,9 @@ export class Journal {
   #mayMissGroups: boolean;
   /** Whether files were missing or incomplete when the journal was recovered. Most missing ones were not needed any more. */
   readonly lacksSegments: boolean;
+  /** The last batch that recovery has found. */
+  readonly recoveredBatch: number;
+  #syncedBatch: number;
   #batch: number;
   #hasRecords = false;
   /** Whether nothing was appended since the state of all groups was recorded. */
@@ -140,6 +145,8 @@ export class Journal {
     assert(options.segmentBytesMax < 2 ** 31, 'segments stay below 2 GiB');
     this.#options = options;
     this.#writer = new BatchWriter(allocate);
+    this.recoveredBatch = state.batch;
+    this.#syncedBatch = state.batch;
     this.#batch = state.batch;
     this.#segmentNumber = state.segmentNumber;
     this.#mayMissGroups = state.mayMissGroups;
@@ -168,10 +175,20 @@ export class Journal {
     return this.#mayMissGroups;
   }
 
+  groupsMayBeMissing(): void {
+    this.#record({ ...NOTE, kind: NoteKind.groupsMayBeMissing }, EMPTY);
+    this.#mayMissGroups = true;
+  }
+
   /** From now on, a group without records is new. */
   noGroupIsMissing(): void {
     this.#record({ ...NOTE, kind: NoteKind.noGroupIsMissing }, EMPTY);
     this.#mayMissGroups = false;
+  }
+
+  /** Every later recovery finds at least this batch, unless the disk has lost data. */
+  get syncedBatch(): number {
+    return this.#syncedBatch;
   }
 
   /** All appends up to this number are durable. */
@@ -293,6 +310,7 @@ export class Journal {
     assert(work?.number === number, () => `work ${number} is not under way`);
     this.#underWay = undefined;
     this.#durableThrough = number;
+    this.#syncedBatch = Math.max(this.#syncedBatch, work.batch);
     for (const { segment, end } of work.ends) segment.durableEnd = Math.max(segment.durableEnd, end);
     this.#spares.workDone();
   }
@@ -491,6 +509,7 @@ export class Journal {
     this.#gathering.operations.push({ do: 'sync', file: segmentFile(this.#open.number) });
     this.#open.end = write.position + write.bytes;
     this.#gathering.ends.push({ segment: this.#open, end: this.#open.end });
+    this.#gathering.batch = this.#batch;
     this.#hasRecords = false;
   }
 
@@ -531,4 +550,4 @@ export class Journal {
   }
 }
 
-const newWork = (number: number): WorkInHand => ({ number, operations: [], ends: [] });
+const newWork = (number: number): WorkInHand => ({ number, operations: [], ends: [], batch: 0 });

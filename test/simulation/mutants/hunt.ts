@@ -12,6 +12,7 @@ import { runLimited } from '../nodes/limited.ts';
 import { runRestless } from '../nodes/moves-run.ts';
 import { runReadErrors } from '../nodes/read-errors.ts';
 import { loseRedriver } from '../nodes/redriven.ts';
+import { runReverts } from '../nodes/reverts.ts';
 import { runSchedule } from '../nodes/schedule.ts';
 import { runOf } from '../shards/run.ts';
 import { simulate } from '../shards/simulate.ts';
@@ -99,6 +100,8 @@ async function runUnbroken(program: Program, number: number): Promise<string | u
       return (await runJournal(number)).violation;
     case 'test/standalone/simulate-read-errors.ts':
       return (await runReadErrors(number)).violation;
+    case 'test/standalone/simulate-reverts.ts':
+      return (await runReverts(number)).violation;
     case 'test/standalone/simulate-gate.ts':
       return runGate(number).violation;
   }

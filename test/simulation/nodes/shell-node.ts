@@ -60,6 +60,7 @@ export class ShellNode {
   readonly #options: ShellNodeOptions;
   readonly #deps: ShellNodeDependencies;
   readonly #pulse: Pulse;
+  #newestEntryMs = 0;
   #tokens = 0;
   #diskFreeMs = 0;
   /** Longest time that a write takes. */
@@ -111,7 +112,7 @@ export class ShellNode {
   }
 
   async #start(): Promise<void> {
-    const newestEntryMs = newestMs(await lastEntries(this.store));
+    this.#newestEntryMs = newestMs(await lastEntries(this.store));
     const { name, names } = this.#options;
     const saved = this.store.formation;
     const formation = saved && decodeFormation(saved);
@@ -127,7 +128,7 @@ export class ShellNode {
         nodeName: name,
         clusterName: 'shell',
         directoryId: this.store.directoryId,
-        newestEntryMs,
+        newestEntryMs: this.#newestEntryMs,
         address: `${name}:1`,
         peers: names.map(peer => ({ name: peer, address: `${peer}:1` })),
         isStandby: this.#options.isStandby === true,
@@ -214,6 +215,7 @@ export class ShellNode {
     const self = formation.members.find(({ directoryId }) => directoryId === this.store.directoryId)!;
     const cluster = new ClusterNode(this.#options.cluster, formation, self.id, {
       store: this.store,
+      newestEntryMs: this.#newestEntryMs,
       memory: this.memory,
       loop: this.loop,
       clock: this.#pulse,

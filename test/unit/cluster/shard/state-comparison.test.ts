@@ -38,7 +38,8 @@ it('reports once that two replicas differ and it is unknown which is right', () 
   const voters = [nodeId(1), nodeId(2)];
   const said: unknown[] = [];
   const comparisons = voters.map((id, i) => {
-    const raft = { id, role: i === 0 ? 'leader' : 'follower', leader: voters[0], damaged: false } as const;
+    const role = i === 0 ? 'leader' : 'follower';
+    const raft = { id, role, leader: voters[0], damaged: false, contradictedAt: undefined } as const;
     const membership = { voters, outgoing: [], learners: [] };
     return new StateComparison({
       replica: () => ({
