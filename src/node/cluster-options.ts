@@ -99,6 +99,7 @@ export function clusterOptions(config: Config): ClusterOptions {
       sliceMs: LIMITS.sliceMs,
     },
     nodeSession: {
+      defaultQueueType: config.defaultQueueType === 'quorum' ? 'quorum' : undefined,
       client: {
         batchBytesMax: LIMITS.batchBytesMax,
         bytesMax: LIMITS.sendBufferBytesMax,

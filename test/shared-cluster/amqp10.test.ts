@@ -95,10 +95,10 @@ describe('publishing', () => {
     const queue = await newQueue();
     const relay = await client.sender({ target: {} });
     expect(await relay.send({ to: `/queues/${queue}`, body: 'x' })).toEqual({ outcome: 'accepted' });
-    expect(await relay.send({ to: `/queue/${queue}`, body: 'x' })).toMatchObject({
+    expect(await relay.send({ to: `/line/${queue}`, body: 'x' })).toMatchObject({
       outcome: 'rejected',
       condition: 'amqp:invalid-field',
-      description: expect.stringContaining(`use '/queues/${queue}'`),
+      description: expect.stringContaining("is not '/queues/NAME'"),
     });
     expect(await relay.send({ to: '/exchanges/none/x', body: 'x' })).toMatchObject({ condition: 'amqp:not-found' });
     expect(await relay.send({ body: 'x' })).toMatchObject({ condition: 'amqp:invalid-field' });
@@ -106,7 +106,7 @@ describe('publishing', () => {
 
   it.each([
     ['an exchange that is not there', { target: '/exchanges/none' }, 'amqp:not-found'],
-    ['an address of an older version', { target: '/exchange/amq.direct/key' }, 'amqp:invalid-field'],
+    ['a queue that must exist', { target: '/amq/queue/none' }, 'amqp:not-found'],
   ])('is refused to %s', async (_, options, condition) => {
     await expect(client.sender(options)).rejects.toMatchObject({ condition });
   });
@@ -246,7 +246,7 @@ describe('consuming', () => {
   it.each<readonly [string, object, string]>([
     ['a queue that is not there', { source: '/queues/none' }, 'amqp:not-found'],
     ['an exchange', { source: '/exchanges/amq.direct' }, 'amqp:invalid-field'],
-    ['a name alone', { source: 'jobs' }, 'amqp:invalid-field'],
+    ['an exchange that is not there', { source: '/exchange/none/key' }, 'amqp:not-found'],
     [
       'a selector of JMS',
       {
@@ -368,5 +368,33 @@ describe('a stream', () => {
     const receiver = await client.receiver({ source, snd_settle_mode: 1 } as object);
     expect((await receiver.next()).message.body).toBe('x');
     await receiver.close();
+  });
+});
+
+describe('addresses of version 1', () => {
+  it.each([
+    ['NAME', 'NAME'],
+    ['/queue/NAME', '/amq/queue/NAME'],
+    ['NAME', '/queue'],
+    ['/topic/NAME.*', '/exchange/amq.topic/NAME.a'],
+    ['/exchange/amq.topic/NAME.#', '/topic/NAME.a.b'],
+    ['/exchange/amq.direct/NAME', '/exchange/amq.direct'],
+  ])('%s receives what is sent to %s', async (source, target) => {
+    const name = `older-${process.pid}-${queues++}`;
+    const receiver = await client.receiver(source.replace('NAME', name));
+    const sender = await client.sender(target.replace('NAME', name));
+    expect(await sender.send({ subject: name, body: 'x' })).toEqual({ outcome: 'accepted' });
+    expect((await receiver.next()).message.body).toBe('x');
+    await receiver.close();
+    await (await older.createChannel()).deleteQueue(name);
+  });
+
+  it.each([0, 1])('declare a missing queue as durable as the target: %i', async durable => {
+    const name = `older-${process.pid}-${queues++}`;
+    await client.sender({ target: { address: name, durable } });
+    const channel = await older.createChannel();
+    await channel.checkQueue(name);
+    expect(await channel.assertQueue(name, { durable: durable === 1 })).toMatchObject({ queue: name });
+    await channel.deleteQueue(name);
   });
 });

@@ -29,7 +29,10 @@ interface DefinitionTransferDependencies
   extends Pick<ImportDependencies, 'administration' | 'parameters'>,
     Pick<OrderDependencies, 'clock'> {
   readonly gateway: ImportDependencies['gateway'] &
-    Pick<ClusterGateway, 'access' | 'declareQueue' | 'home' | 'parameters' | 'settings' | 'topology'>;
+    Pick<
+      ClusterGateway,
+      'access' | 'declareQueue' | 'defaultQueueType' | 'home' | 'parameters' | 'settings' | 'topology'
+    >;
   /** Lets other work of the event loop run. */
   readonly nextTurn: () => Promise<void>;
   readonly clusterName: string;
@@ -48,8 +51,8 @@ export class DefinitionTransfer {
   /** Exports definitions of one vhost or of the cluster, in pieces. */
   async *export(vhost: string | undefined, clusterId?: string): AsyncGenerator<string> {
     const { gateway, nextTurn, clusterName, version } = this.#deps;
-    const { access, topology, parameters } = gateway;
-    const source = { access, topology, parameters, clusterName, version, clusterId };
+    const { access, topology, parameters, defaultQueueType } = gateway;
+    const source = { access, topology, parameters, defaultQueueType, clusterName, version, clusterId };
     let text = '';
     let groups = 0;
     for (const piece of exportDefinitions(source, vhost)) {

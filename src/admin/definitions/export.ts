@@ -11,7 +11,12 @@ import { CLUSTER_ID, CLUSTER_NAME } from '../../broker/policies/cluster-name.ts'
 import { ADDITIVE_POLICY, type Parameter, POLICY } from '../../broker/policies/parameter-records.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import { parsePolicy } from '../../broker/policies/policy.ts';
-import { defaultQueueType, protectionSetting } from '../../broker/policies/vhost-settings.ts';
+import {
+  defaultQueueType,
+  protectionSetting,
+  type TypeDefaults,
+  usualQueueType,
+} from '../../broker/policies/vhost-settings.ts';
 import { DEFAULT_EXCHANGE, RESERVED_PREFIX } from '../../broker/port/names.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
 import { tableToJson } from '../../broker/records/json-arguments.ts';
@@ -25,6 +30,7 @@ interface ExportSource {
   readonly access: AccessView;
   readonly topology: TopologyView;
   readonly parameters: ParametersView;
+  readonly defaultQueueType?: TypeDefaults['defaultQueueType'];
   readonly clusterName: string;
   /** Written as a global parameter, as in RabbitMQ. Undefined to leave it out. */
   readonly clusterId?: string | undefined;
@@ -80,7 +86,7 @@ export function* exportDefinitions(source: ExportSource, vhost: string | undefin
   const queues = topology.queues(vhost).filter(({ exclusiveOwner }) => exclusiveOwner === undefined);
   yield* list(
     'queues',
-    map(queues, queue => queueJson(queue, isWhole, parameters)),
+    map(queues, queue => queueJson(queue, isWhole, source)),
   );
   const exchanges = topology.exchanges(vhost).filter(({ name }) => !isPredeclared(name));
   yield* list(
@@ -212,13 +218,13 @@ function entryJson(fields: object, table: QueueRecord['arguments']): string {
 function queueJson(
   { vhost, name, durable, autoDelete, ...queue }: QueueRecord,
   isWhole: boolean,
-  parameters: ParametersView,
+  defaults: TypeDefaults,
 ): string {
   const place = isWhole ? { vhost } : {};
   // Quorum queues that were declared before 0.3.0 have no priorities, and their arguments do not show it.
   const order = hasQuorumPriorities(queue.arguments) && !queue.hasPriorities ? { quorum_priorities: false } : {};
   // The queue may be older than the default type of its vhost, which an import would give it.
-  const isOlder = !queue.arguments.has(QUEUE_TYPE) && defaultQueueType(parameters, vhost) === 'quorum';
+  const isOlder = !queue.arguments.has(QUEUE_TYPE) && usualQueueType(defaults, vhost) === 'quorum';
   const type = isOlder ? 'classic' : undefined;
   return entryJson({ name, ...place, type, durable, auto_delete: autoDelete, ...order }, declaredArguments(queue));
 }

@@ -113,6 +113,8 @@ export interface ClusterGateway extends AccessGateway {
   readonly topology: TopologyView;
   readonly router: Router;
   readonly parameters: ParametersView;
+  /** The type of new queues in virtual hosts without a default type, from the configuration of this node. */
+  readonly defaultQueueType?: 'quorum' | undefined;
   readonly settings: QueueSettings;
   /**
    * The behaviour version of the cluster (R22). A command with a version is sent only if `version >= VERSIONS.itsName`;

@@ -95,6 +95,8 @@ export interface NodeFacts {
   readonly trends?: Trends;
   /** Missing in 0.1.0. */
   readonly logins?: LoginFacts;
+  /** Sentences about protections in the configuration that the node cannot give. Missing before 0.5.0. */
+  readonly unfollowed?: readonly string[];
   /** Absent if the node reports no spans. */
   readonly tracing?: TracingFacts | undefined;
 }

@@ -54,14 +54,25 @@ export const protectionSetting = (vhost: string): Parameter => ({
 export const isProtection = ({ component, name }: Parameter): boolean =>
   component === VHOST_SETTINGS && name === PROTECTION;
 
-/** Adds the default type of the virtual host, like RabbitMQ, unless the queue has a type or is transient, exclusive or auto-delete. */
+/** Where default types come from. */
+export interface TypeDefaults {
+  readonly parameters: Settings;
+  /** The type for virtual hosts without one of their own. Undefined: classic, without the argument. */
+  readonly defaultQueueType?: 'quorum' | undefined;
+}
+
+/** The default type of the virtual host, or else that of the node. */
+export const usualQueueType = (defaults: TypeDefaults, vhost: string): DefaultQueueType | undefined =>
+  defaultQueueType(defaults.parameters, vhost) ?? defaults.defaultQueueType;
+
+/** Adds the default type, like RabbitMQ, unless the queue has a type or is transient, exclusive or auto-delete. */
 export function withDefaultType(
-  parameters: Settings,
+  defaults: TypeDefaults,
   vhost: string,
   { arguments: table, durable, exclusive, autoDelete }: Omit<QueueDeclareRequest, 'name' | 'passive'>,
 ): FieldTable {
   if (table.has(QUEUE_TYPE) || !durable || exclusive || autoDelete) return table;
-  const type = defaultQueueType(parameters, vhost);
+  const type = usualQueueType(defaults, vhost);
   return type === undefined
     ? table
     : new Map<string, FieldValue>([...table, [QUEUE_TYPE, { type: 'string', value: type }]]);

@@ -146,7 +146,7 @@ function readTogether(own: unknown, files: readonly ConfText[], environment: Env
   for (;;) {
     try {
       const converted = convertRabbitmqConf(readConf(files, environment, skipped), options);
-      const { document, ignored } = converted;
+      const { document, ignored, unfollowed } = converted;
       const result = parseConfig(
         { ...document, ...(isRecord(own) ? own : {}) },
         withoutOverridden(environment, document),
@@ -155,7 +155,7 @@ function readTogether(own: unknown, files: readonly ConfText[], environment: Env
       const remarks = [...skipped.values(), ...converted.remarks];
       if (ignored.length > 0)
         remarks.push(`these keys of rabbitmq.conf have no equivalent and no effect: ${ignored.join(', ')}`);
-      return { result, remarks };
+      return { result: { ok: true, config: { ...result.config, unfollowed } }, remarks };
     } catch (error) {
       if (!(error instanceof WrongLine) || error.line.isMounted !== true) throw error;
       if (!isDispensable(error.line, isGiven)) throw new WrongInput(`${error.message}; ${WAY_OUT}`);

@@ -18,7 +18,8 @@ export async function checkServer(flags: ReadonlyMap<string, string>): Promise<n
   const say = (_: object, text: string): void => void complain(text);
   const checked = await checkStart(config, { info: () => {}, warn: say, error: say });
   if (!checked.ok) return complain(checked.error);
-  for (const remark of [...configRemarks(flags.get('config'), config), ...checked.remarks]) complain(remark);
+  for (const remark of [...configRemarks(flags.get('config'), config), ...config.unfollowed, ...checked.remarks])
+    complain(remark);
   print(`${textTable(COLUMNS, usedSettings(config))}\n\nA node can start with this configuration.\n`);
   return EXIT_OK;
 }

@@ -36,6 +36,7 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
   // A remark may be about the loss of data, so no log level hides it.
   const level = config.log.level === 'error' ? 'error' : 'warn';
   for (const remark of configRemarks(flags.get('config'), config)) logger[level]({}, remark);
+  for (const line of config.unfollowed) logger.error({}, line);
   const clock = new SystemClock();
 
   return new Promise<number>(resolve => {

@@ -36,7 +36,7 @@ export function convertLimits(conf: ConfSettings, memoryBytes: number): void {
 const sizeOf = (line: ConfLine, text = line.value): number =>
   parseSize(text) ?? refuse(line, 'it must be a number or a size');
 
-function setNearest(conf: ConfSettings, path: string, value: number, line: ConfLine): void {
+export function setNearest(conf: ConfSettings, path: string, value: number, line: ConfLine): void {
   const [min, max] = RANGES.get(path)!;
   const nearest = Math.min(Math.max(Math.round(value), min), max);
   if (nearest !== value && !conf.isGiven(path))

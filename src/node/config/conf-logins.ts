@@ -15,17 +15,40 @@ const USERS = 'loopback_users';
 export function convertLogins(conf: ConfSettings): void {
   convertFirstUser(conf);
   convertLoopbackUsers(conf);
+  checkHttpBackends(conf);
   convertBackends(conf);
   convertCertificateNames(conf);
   const mechanisms = conf.takeAll('auth_mechanisms');
   if (mechanisms.length > 0 && !mechanisms.some(({ value }) => PASSWORD_MECHANISMS.includes(value))) {
     refuse(mechanisms[0]!, 'a node of Warren always accepts passwords');
   }
-  const anonymous = conf.take('anonymous_login_user');
-  if (anonymous !== undefined)
-    conf.set('auth.anonymousUser', anonymous.value === 'none' ? '' : anonymous.value, anonymous);
-  // Warren needs no password of its own user.
-  conf.take('anonymous_login_pass');
+  const isOffered = (name: string): boolean =>
+    mechanisms.length === 0 || mechanisms.some(({ value }) => value === name);
+  const isAsked = (conf.document['tls.clientCertificates'] ?? 'none') !== 'none';
+  if (isAsked && !isOffered('EXTERNAL') && !conf.isGiven('tls.userFrom')) {
+    const text =
+      'clients can log in with a certificate although EXTERNAL is not listed, unless WARREN_TLS_USER_FROM is none';
+    conf.remark(mechanisms[0]!, text);
+  }
+  convertAnonymous(conf, isOffered('ANONYMOUS'));
+}
+
+/** The anonymous user is that of MQTT, and that of AMQP 1.0 if its mechanism is offered. STOMP has keys of its own. */
+function convertAnonymous(conf: ConfSettings, isOffered: boolean): void {
+  // RabbitMQ 3 has the keys of MQTT.
+  const [user, formerUser] = [conf.take('anonymous_login_user'), conf.take('mqtt.default_user')];
+  const password = [conf.take('anonymous_login_pass'), conf.take('mqtt.default_pass')].find(Boolean);
+  if (formerUser !== undefined) conf.set('mqttAnonymousUser', formerUser.value, formerUser);
+  if (password !== undefined) conf.set('mqttAnonymousPassword', password.value, password);
+  if (user !== undefined) {
+    const name = user.value === 'none' ? '' : user.value;
+    conf.set('auth.anonymousUser', isOffered ? name : '', user);
+    conf.set('mqttAnonymousUser', name, user);
+  }
+  const allowed = conf.take('mqtt.allow_anonymous');
+  if (allowed === undefined || allowed.value === 'true') return;
+  if (allowed.value !== 'false') conf.remark(allowed, 'it must be true or false; the node uses false');
+  conf.set('mqttAnonymousUser', '', allowed);
 }
 
 function convertFirstUser(conf: ConfSettings): void {
@@ -89,6 +112,21 @@ function convertBackends(conf: ConfSettings): void {
       return method;
     });
   conf.set('auth.order', [...new Set(order)], chain[0]!.line);
+}
+
+/** A node has one list of methods for all protocols, so a list for HTTP must be the same. */
+function checkHttpBackends(conf: ConfSettings): void {
+  const lines = (section: string): ConfLine[] => conf.rest().filter(({ key }) => key.startsWith(`${section}.`));
+  const listOf = (section: string): string =>
+    lines(section)
+      .map(({ key, value }) => `${key.slice(section.length)} ${BACKENDS.get(value) ?? value}`)
+      .sort()
+      .join();
+  const section = 'http_dispatch.auth_backends';
+  const isSame = listOf(section) === (listOf('auth_backends') || '.1 internal');
+  const [first] = lines(section).map(({ key }) => conf.take(key));
+  if (first === undefined || (isSame && !conf.isGiven('auth.order'))) return;
+  conf.cannotFollow(first, 'the HTTP API and the web UI have the same login methods as the other protocols');
 }
 
 function methodOf(line: ConfLine): string {

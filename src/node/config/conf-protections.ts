@@ -1,5 +1,5 @@
 import type { ConfLine } from './conf-lines.ts';
-import { refuse } from './conf-settings.ts';
+import { type ConfSettings, refuse } from './conf-settings.ts';
 import { distanceOfOne } from './given-keys.ts';
 
 const HTTP_SECTIONS = ['management', 'prometheus', 'web_mqtt', 'web_stomp'];
@@ -14,10 +14,8 @@ const FOLLOWED: ReadonlyMap<string, readonly string[]> = new Map([
   ['log.console', ['true']],
   ['log.console.formatter', ['json', 'plaintext']],
   ['management.oauth_enabled', ['true']],
-  ['mqtt.vhost', ['/']],
-  ['stomp.default_vhost', ['/']],
   ...['', 'mqtt.', 'stomp.'].map(section => [`${section}tcp_listen_options.keepalive`, ['true']] as const),
-  ...['mqtt.allow_anonymous', 'ssl_allow_poodle_attack', 'prometheus.authentication.enabled'].map(off),
+  ...['web_stomp.use_http_auth', 'ssl_allow_poodle_attack', 'prometheus.authentication.enabled'].map(off),
   ...['management.disable_basic_auth', 'management.oauth_disable_basic_auth'].map(off),
   ...['vhost_max', 'channel_max_per_node', 'consumer_max_per_channel'].map(key => [key, ['infinity']] as const),
 ]);
@@ -30,16 +28,8 @@ function off(key: string): readonly [string, readonly string[]] {
 const PROTECTING: readonly string[] = [
   ...['anonymous_login_user', 'auth_backends', 'auth_ldap', 'auth_mechanisms', 'auth_oauth2', 'credential_validator'],
   ...['default_limits', 'default_pass', 'default_permissions', 'default_policies', 'default_user', 'default_user_tags'],
-  ...[
-    'default_users',
-    'default_vhost',
-    'definitions.tls',
-    'listeners',
-    'loopback_users',
-    'mqtt.listeners',
-    'mqtt.vhost',
-  ],
-  ...['ssl_allow_poodle_attack', 'ssl_cert_login_from', 'ssl_options', 'stomp.default_vhost', 'stomp.listeners'],
+  ...['default_users', 'default_vhost', 'definitions.tls', 'listeners', 'loopback_users', 'mqtt.listeners'],
+  ...['ssl_allow_poodle_attack', 'ssl_cert_login_from', 'ssl_options', 'stomp.listeners'],
   ...['channel_max_per_node', 'cluster_queue_limit', 'consumer_max_per_channel', 'vhost_max'],
   ...['management.disable_basic_auth', 'management.oauth_disable_basic_auth', 'management.restrictions'],
   ...['management.listener', 'prometheus.authentication'],
@@ -70,6 +60,21 @@ const SERVER_OPTIONS = new Set([
 ]);
 
 const isIn = (key: string, section: string): boolean => key === section || key.startsWith(`${section}.`);
+
+/** Keys and sections that decide who can log in, and that earlier releases accepted without an effect. */
+const UNFOLLOWED: readonly (readonly [section: string, why: string])[] = [
+  ['trust_store', 'a node of Warren accepts all certificates of its authority, and has no list of single ones'],
+  ['mqtt.ssl_cert_client_id_from', "a node of Warren does not compare a client's id with its certificate"],
+];
+
+/** Takes the lines of `UNFOLLOWED`, and notes the first one of each section. */
+export function noteUnfollowed(conf: ConfSettings): void {
+  for (const [section, why] of UNFOLLOWED) {
+    const lines = conf.rest().filter(({ key }) => isIn(key, section));
+    for (const { words } of lines) conf.take(words.join('.'));
+    if (lines.length > 0) conf.cannotFollow(lines[0]!, why);
+  }
+}
 
 /** Returns whether the setting has no effect. Refuses it if it protects something, also if the name of its section is misspelt. */
 export function hasNoEffect(line: ConfLine): boolean {

@@ -1,7 +1,7 @@
 import { type ConfLine, WrongLine } from './conf-lines.ts';
 
 /** Settings whose values no message may contain. */
-const SECRET = /pas|secret|key$/;
+const SECRET = /pas|secret|key$|\.key\./;
 const NONE = 'a node of Warren has no such setting';
 
 /** The settings of a `rabbitmq.conf` that are not converted yet, and the result so far. */
@@ -11,6 +11,8 @@ export class ConfSettings {
   readonly sources = new Map<string, ConfLine>();
   /** Sentences about values that have another effect than in RabbitMQ. */
   readonly remarks: string[] = [];
+  /** Sentences about lines that protect something, and that the node cannot follow although earlier releases accepted them. */
+  readonly unfollowed: string[] = [];
   /** Whether all files were found in the image. Where they say nothing, its defaults apply, not those of RabbitMQ. */
   readonly isMounted: boolean;
   readonly #lines: readonly ConfLine[];
@@ -65,6 +67,10 @@ export class ConfSettings {
 
   remark(line: ConfLine, text: string): void {
     this.remarks.push(`${shown(line)}: ${text}`);
+  }
+
+  cannotFollow(line: ConfLine, text: string): void {
+    this.unfollowed.push(`${shown(line)}: ${text}`);
   }
 
   /** The lines that have not been taken. */

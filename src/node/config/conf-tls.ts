@@ -9,6 +9,7 @@ const OVER_HTTP = ['management.ssl', 'management.listener.ssl_opts', 'prometheus
 const FILES: readonly (readonly [word: string, path: string])[] = [
   ['certfile', 'tls.certificateFile'],
   ['keyfile', 'tls.keyFile'],
+  ['password', 'tls.keyPassword'],
 ];
 const VERSIONS = ['tlsv1.2', 'tlsv1.3'];
 /** Options that neither open nor close anything: Node.js limits renegotiations by itself, and prefers its own order of ciphers. */
@@ -73,6 +74,8 @@ function clientsOf(conf: ConfSettings, section: string): Clients {
   if (verify !== undefined && !isAsked && verify.value !== 'verify_none') {
     refuse(verify, 'it must be verify_peer or verify_none');
   }
+  const depth = conf.take(`${section}.depth`);
+  if (isAsked || conf.isGiven('tls.authorityFile')) setOnce(conf, 'tls.depth', depth);
   if (required?.isOn === true && !isAsked) refuse(required.line, `it needs ${section}.verify = verify_peer`);
   const auth = !isAsked ? 'none' : required?.isOn === true ? 'required' : 'accepted';
   return { line: isAsked ? verify : undefined, auth, authority };
@@ -82,9 +85,10 @@ function setOnce(conf: ConfSettings, path: string, line: ConfLine | undefined): 
   if (line === undefined) return;
   const before = conf.document[path];
   if (before !== undefined && before !== line.value) {
+    const what = path.endsWith('File') ? 'file' : 'value';
     refuse(
       line,
-      `a node of Warren has one such file for all ports, and ${conf.sources.get(path)!.key} names another one`,
+      `a node of Warren has one such ${what} for all ports, and ${conf.sources.get(path)!.key} names another one`,
     );
   }
   conf.set(path, line.value, line);

@@ -1,4 +1,5 @@
 import { GUEST } from '../../broker/access/initial-access.ts';
+import { DEFAULT_QUEUE_TYPES, type DefaultQueueType } from '../../broker/policies/vhost-settings.ts';
 import { DEFAULT_VHOST, NAME_BYTES_MAX } from '../../broker/port/names.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import { addressList } from './address-list.ts';
@@ -23,6 +24,7 @@ import {
   secret,
   text,
 } from './option-kinds.ts';
+import { buildProtocols, PROTOCOL_OPTIONS, type ProtocolConfig } from './protocol-options.ts';
 import { PUSH_OPTION, PUSH_PROXY_OPTION, proxyOf } from './push-option.ts';
 import { buildTls, checkTls, TLS_OPTIONS, type TlsConfig } from './tls-options.ts';
 import { buildTracing, checkTracing, TRACING_OPTIONS, type TracingConfig } from './tracing-options.ts';
@@ -36,7 +38,7 @@ export interface Peer {
 }
 
 /** The configuration of one node, from its YAML file and the environment. Names end with their units. */
-export interface Config {
+export interface Config extends ProtocolConfig {
   readonly nodeName: string;
   readonly clusterName: string;
   /** The data directory of this node. It is created if it is missing. */
@@ -60,6 +62,8 @@ export interface Config {
   };
   readonly tls: TlsConfig;
   readonly messageBytesMax: number;
+  /** Whether `messageBytesMax` is set, so that it applies even if the node has little memory. */
+  readonly isMessageBytesMaxGiven: boolean;
   readonly shardsPerNode: number;
   /** The number of replicas of each queue: 1, 3 or 5. A smaller cluster has fewer. */
   readonly replicasPerShard: number;
@@ -91,6 +95,8 @@ export interface Config {
   readonly defaultPasswordFile: string;
   /** The virtual host that a new cluster has. */
   readonly defaultVhost: string;
+  /** The type of new queues in virtual hosts without a default type. */
+  readonly defaultQueueType: DefaultQueueType;
   /** Sources of users, in the order in which they are asked. */
   readonly authOrder: readonly AuthSource[];
   readonly ldap: LdapConfig;
@@ -118,6 +124,8 @@ export interface Config {
   readonly stopTimeoutMs: number;
   /** The settings that this configuration results from, for operators. */
   readonly settings: readonly UsedSetting[];
+  /** Sentences about lines of RabbitMQ's files that protect something, and that the node cannot follow. */
+  readonly unfollowed: readonly string[];
   readonly log: { readonly level: LogLevel; readonly format: 'json' | 'text' | 'auto' };
 }
 
@@ -182,7 +190,7 @@ export const OPTIONS: readonly Option[] = [
     LIMITS.messageBytesCeiling,
     1024,
     LIMITS.messageBytesCeiling,
-    'maximum size of a message body; larger messages are refused with 406',
+    'maximum size of a message body; larger messages are refused with 406. If it is not set, at most a sixteenth of the memory',
   ),
   integer(
     'shardsPerNode',
@@ -237,6 +245,7 @@ export const OPTIONS: readonly Option[] = [
   ),
   text('mqttExchange', 'amq.topic', 'topic exchange for MQTT clients; their topics become routing keys', /./),
   flag('stompTrailingLineFeed', true, 'whether STOMP frames for clients end with a line feed after the NUL'),
+  ...PROTOCOL_OPTIONS,
   {
     path: 'defaultUser',
     help: 'first administrator of a new cluster; has no effect on an existing one',
@@ -251,6 +260,12 @@ export const OPTIONS: readonly Option[] = [
     fallback: DEFAULT_VHOST,
     ...NAME_VALUE,
   },
+  choice(
+    'defaultQueueType',
+    'classic',
+    DEFAULT_QUEUE_TYPES,
+    'type of new queues in virtual hosts without a default type. Use the same value on all nodes',
+  ),
   ...LOGIN_OPTIONS,
   ...AUDIT_OPTIONS,
   text(
@@ -368,6 +383,7 @@ function build(
     },
     tls: buildTls(values),
     messageBytesMax: number('messageBytesMax'),
+    isMessageBytesMaxGiven: given.has('messageBytesMax'),
     heartbeatSeconds: number('heartbeatSeconds'),
     shardsPerNode: number('shardsPerNode'),
     replicasPerShard: number('replicasPerShard'),
@@ -386,6 +402,8 @@ function build(
     defaultPassword: string('defaultPassword'),
     defaultPasswordFile: string('defaultPasswordFile'),
     defaultVhost: string('defaultVhost'),
+    defaultQueueType: string('defaultQueueType') as DefaultQueueType,
+    ...buildProtocols(values),
     ...buildLogins(values),
     audit: buildAudit(values, given.has('audit.keep')),
     definitionsFile: string('definitionsFile'),
@@ -397,6 +415,7 @@ function build(
     pushHosts: list('push.hosts'),
     tracing: buildTracing(values),
     stopTimeoutMs: number('stopTimeoutMs'),
+    unfollowed: [],
     log: { level: string('log.level') as LogLevel, format: string('log.format') as 'json' | 'text' | 'auto' },
   };
 }

@@ -1,5 +1,5 @@
 import { splitNames } from '../../lib/typed-values.ts';
-import { choice, names, type Option, type OptionValue, text } from './option-kinds.ts';
+import { choice, integer, names, type Option, type OptionValue, secret, text } from './option-kinds.ts';
 
 const TLS_VERSIONS = ['1.2', '1.3'] as const;
 
@@ -7,6 +7,8 @@ export interface TlsFiles {
   /** The file with the certificate of this node and its intermediate certificates. */
   readonly certificateFile: string;
   readonly keyFile: string;
+  /** Undefined or empty if the key is not encrypted. */
+  readonly keyPassword?: string;
   /** The authority that signs the certificates of clients and nodes. Empty to request none. */
   readonly authorityFile: string;
   readonly versionMin: (typeof TLS_VERSIONS)[number];
@@ -36,14 +38,20 @@ export interface TlsConfig extends TlsFiles {
   /** Whether clients of HTTP and WebSocket are asked for a certificate. Undefined: as `clientCertificates` says. */
   readonly httpClientCertificates?: ClientAuth | undefined;
   readonly clientKeyUsage: ClientKeyUsage;
+  /** The maximum number of intermediate certificates of a client. Undefined: that of OpenSSL. */
+  readonly depth?: number | undefined;
   /** With `none`, certificates are checked, but log no client in. */
   readonly userFrom: UserSource | 'none';
   readonly nodes: (typeof NODE_MODES)[number];
 }
 
+/** OpenSSL accepts no longer chains. */
+const DEPTH_MAX = 100;
+
 export const TLS_OPTIONS: readonly Option[] = [
   text('tls.certificateFile', '', 'certificate of this node, with intermediate ones (PEM); opens the TLS ports'),
   text('tls.keyFile', '', 'private key of the certificate (PEM)'),
+  secret('tls.keyPassword', 'password of the private key, if it is encrypted'),
   text('tls.authorityFile', '', 'certificate authority of clients and nodes (PEM)'),
   {
     ...choice('tls.versionMin', '1.2', TLS_VERSIONS, 'oldest TLS version that is accepted'),
@@ -61,6 +69,13 @@ export const TLS_OPTIONS: readonly Option[] = [
     AS_OTHERS,
     [AS_OTHERS, ...CLIENT_AUTH],
     'the same for the ports of HTTP and WebSocket; default: as tls.clientCertificates, but accepted does not apply to the web UI',
+  ),
+  integer(
+    'tls.depth',
+    DEPTH_MAX,
+    0,
+    255,
+    "maximum number of intermediate certificates between a client's and the root",
   ),
   names('tls.ciphers', '', "accepted ciphers by OpenSSL's names, if other than those of Node.js"),
   choice(
@@ -80,9 +95,12 @@ export const TLS_OPTIONS: readonly Option[] = [
 
 export function buildTls(values: ReadonlyMap<string, OptionValue>): TlsConfig {
   const string = (name: string): string => values.get(`tls.${name}`) as string;
+  const depth = values.get('tls.depth') as number;
   return {
     certificateFile: string('certificateFile'),
     keyFile: string('keyFile'),
+    keyPassword: string('keyPassword'),
+    depth: depth < DEPTH_MAX ? depth : undefined,
     authorityFile: string('authorityFile'),
     versionMin: string('versionMin') as TlsFiles['versionMin'],
     ciphers: splitNames(string('ciphers')),

@@ -83,6 +83,7 @@ export class OwnFacts {
       totals: this.#deps.totals(),
       trends: this.#deps.trends(),
       logins: this.#deps.logins(),
+      unfollowed: this.#config.unfollowed,
     };
   }
 

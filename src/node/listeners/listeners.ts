@@ -107,12 +107,18 @@ export class Listeners {
     this.#attempts = new LoginAttempts(new LoginNotes(audit, clock));
     const memoryBytes = config.memoryBytesMax || usableBytes();
     const garbage = new LargeGarbage(memoryBytes, clock);
-    const fitting = uploadLimits(memoryBytes);
+    const fitting = uploadLimits(memoryBytes, config.isMessageBytesMaxGiven ? config.messageBytesMax : 0);
     const messageBytesMax = Math.min(config.messageBytesMax, fitting.messageBytesMax);
     if (messageBytesMax < config.messageBytesMax)
       logger.info({ messageBytesMax }, 'messages are limited to a sixteenth of the memory of this node');
+    if (messageBytesMax > uploadLimits(memoryBytes).messageBytesMax) {
+      const text =
+        '"messageBytesMax" is more than a sixteenth of the memory of this node; large messages may exhaust it';
+      logger.warn({ messageBytesMax, memoryBytes }, text);
+    }
     const uploads = new UploadBudget(fitting.budgetBytes, {
       clock,
+      connectionBytesMax: Math.max(fitting.budgetBytes, Math.floor(memoryBytes / 4)),
       backlogBytes: () => broker.service?.backlogBytes ?? 0,
       hasAlarm: () => broker.service?.hasAlarm === true,
       passed: bytes => garbage.passed(bytes),
@@ -126,7 +132,15 @@ export class Listeners {
     const certificateLogin = (socket: Socket): CertificateLogin =>
       userFrom === 'none' ? undefined : loginBehind(socket, userFrom);
     const mqtt = new MqttServer(
-      { exchange: config.mqttExchange, limits: { messageBytesMax } },
+      {
+        exchange: config.mqttExchange,
+        login: config.mqtt,
+        limits: {
+          messageBytesMax,
+          inflightMax: config.mqtt.prefetch,
+          sessionExpirySeconds: config.mqtt.sessionExpirySeconds,
+        },
+      },
       {
         broker: this.#attempts.counting(broker, 'mqtt'),
         clock,
@@ -137,7 +151,12 @@ export class Listeners {
       },
     );
     const stomp = new StompServer(
-      { trailingLineFeed: config.stompTrailingLineFeed, limits: { messageBytesMax } },
+      {
+        trailingLineFeed: config.stompTrailingLineFeed,
+        login: config.stomp,
+        isNackRequeued: config.stomp.isNackRequeued,
+        limits: { messageBytesMax },
+      },
       {
         broker: this.#attempts.counting(broker, 'stomp'),
         clock,
@@ -156,10 +175,12 @@ export class Listeners {
       room,
       management: deps.management,
       settings: usedSettings(config),
+      pathPrefix: config.management.pathPrefix,
       tool: fileURLToPath(new URL('bin/rabbitmqadmin.py', INSTALLATION)),
       page: {
         directory: fileURLToPath(new URL('dist/web', INSTALLATION)),
         sessionKey: sessionKey(config),
+        loginMs: config.management.loginMs,
         issuer: () => deps.tokens?.pageIssuer,
         traceLink: config.tracing.link || undefined,
       },
@@ -225,10 +246,14 @@ export class Listeners {
         protocol: 'MQTT over WebSocket',
         isNeeded: false,
         hosts: deps.addresses.all,
-        server: new WebSocketServer({ path: '/ws', subprotocols: ['mqtt', 'mqttv3.1'], kind: 'binary' }, mqtt, {
-          clock,
-          room,
-        }),
+        server: new WebSocketServer(
+          { path: config.mqtt.webPath, subprotocols: ['mqtt', 'mqttv3.1'], kind: 'binary' },
+          mqtt,
+          {
+            clock,
+            room,
+          },
+        ),
         applicationProtocols: ['http/1.1'],
       },
       { name: 'stomp', protocol: 'STOMP', isNeeded: false, hosts: deps.addresses.all, server: stomp },
@@ -239,7 +264,7 @@ export class Listeners {
         hosts: deps.addresses.all,
         server: new WebSocketServer(
           {
-            path: '/ws',
+            path: config.stomp.webPath,
             subprotocols: ['v12.stomp', 'v11.stomp', 'v10.stomp'],
             kind: 'text',
           },
@@ -289,7 +314,11 @@ export class Listeners {
       protocol: 'metrics',
       isNeeded: false,
       hosts: deps.addresses.all,
-      server: new MonitorServer({ ...deps.monitor, clock, logger: logger.child({ component: 'metrics' }) }),
+      server: new MonitorServer(config.metrics, {
+        ...deps.monitor,
+        clock,
+        logger: logger.child({ component: 'metrics' }),
+      }),
       applicationProtocols: ['http/1.1'],
     };
     this.#forOperators = [grpc, metrics];
@@ -361,9 +390,9 @@ export class Listeners {
     const error = await this.#openPort(listener, listener.name, undefined);
     if (error !== undefined || identity === undefined) return error;
     const { applicationProtocols, name } = listener;
-    const { clientKeyUsage: keyUsage } = this.#config.tls;
+    const { clientKeyUsage: keyUsage, depth } = this.#config.tls;
     const tls = new TlsAcceptor(
-      { certificates: this.#certificatesFor(name), keyUsage, applicationProtocols },
+      { certificates: this.#certificatesFor(name), keyUsage, depth, applicationProtocols },
       { identity, logger: logger.child({ component: name }) },
     );
     return this.#openPort(listener, `${name}Tls`, tls);

@@ -1,3 +1,4 @@
+import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, type Server, type TLSSocket } from 'node:tls';
 import type { Logger } from '../../lib/logger.ts';
@@ -12,6 +13,8 @@ export interface TlsAcceptorOptions {
   readonly certificates: ClientAuth;
   /** Undefined if certificates must be for clients. */
   readonly keyUsage?: ClientKeyUsage;
+  /** The maximum number of intermediate certificates of a client. Undefined: that of OpenSSL. */
+  readonly depth?: number | undefined;
   /** The protocols that clients may request (ALPN). Undefined for any. */
   readonly applicationProtocols?: readonly string[] | undefined;
 }
@@ -38,7 +41,7 @@ export class TlsAcceptor {
   readonly #callers = new Map<Socket, Caller>();
 
   constructor(options: TlsAcceptorOptions, deps: { readonly identity: TlsIdentity; readonly logger: Logger }) {
-    const { certificates, applicationProtocols } = options;
+    const { certificates, depth, applicationProtocols } = options;
     const { identity, logger } = deps;
     this.#options = options;
     this.#identity = identity;
@@ -50,8 +53,10 @@ export class TlsAcceptor {
       handshakeTimeout: HANDSHAKE_TIMEOUT_MS,
       ...(applicationProtocols === undefined ? {} : { ALPNProtocols: [...applicationProtocols] }),
     };
-    this.#server = createServer({ ...identity.options, ...settings });
-    identity.onChange(() => this.#server.setSecureContext(identity.options));
+    // A resumed session has no chain whose length could be checked.
+    const tickets = depth === undefined || certificates === 'none' ? {} : { secureOptions: constants.SSL_OP_NO_TICKET };
+    this.#server = createServer({ ...identity.options, ...tickets, ...settings });
+    identity.onChange(() => this.#server.setSecureContext({ ...identity.options, ...tickets }));
     this.#server.on('secureConnection', socket => this.#judge(socket));
     this.#server.on('tlsClientError', (error, socket) => this.#refuse(below(socket), tlsReason(error)));
   }
@@ -96,8 +101,10 @@ export class TlsAcceptor {
   }
 
   #faultOf(socket: TLSSocket): string | undefined {
-    const { certificates, keyUsage } = this.#options;
+    const { certificates, keyUsage, depth } = this.#options;
     if (certificates === 'none') return undefined;
+    if (depth !== undefined && socket.authorized && !this.#identity.isWithin(depth, socket.getPeerCertificate(true)))
+      return `its certificate has more than ${depth} intermediate certificates (tls.depth)`;
     const certificate = socket.getPeerX509Certificate();
     if (certificate === undefined) return certificates === 'required' ? 'it sent no certificate' : undefined;
     if (socket.authorized) return undefined;

@@ -47,6 +47,7 @@ export function understandTls(files: TlsFiles, { certificate, key, authority }: 
   const own = ownCertificate(
     { name: `"tls.certificateFile" ${files.certificateFile}`, path: files.certificateFile, bytes: certificate },
     { name: `"tls.keyFile" ${files.keyFile}`, path: files.keyFile, bytes: key },
+    files.keyPassword,
   );
   if (typeof own === 'string') return own;
   const authorities = authoritiesIn(authority);

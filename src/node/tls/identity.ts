@@ -1,5 +1,5 @@
-import type { X509Certificate } from 'node:crypto';
-import type { SecureContext, SecureContextOptions } from 'node:tls';
+import { X509Certificate } from 'node:crypto';
+import type { DetailedPeerCertificate, SecureContext, SecureContextOptions } from 'node:tls';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { TlsFiles } from '../config/tls-options.ts';
@@ -68,6 +68,17 @@ export class TlsIdentity {
     return this.#material.authorities.some(
       authority => authority.ca && certificate.checkIssued(authority) && certificate.verify(authority.publicKey),
     );
+  }
+
+  /** Whether at most `depth` certificates lie between a peer's certificate and a root among the authorities. */
+  isWithin(depth: number, { raw, issuerCertificate }: DetailedPeerCertificate): boolean {
+    const certificate = new X509Certificate(raw);
+    const isRoot = (one: X509Certificate): boolean => one.checkIssued(one);
+    if (this.#material.authorities.some(one => isRoot(one) && certificate.verify(one.publicKey))) return true;
+    // Node.js links the certificates of a peer by their names alone.
+    if (depth === 0 || !issuerCertificate || !certificate.verify(new X509Certificate(issuerCertificate.raw).publicKey))
+      return false;
+    return this.isWithin(depth - 1, issuerCertificate);
   }
 
   /** Calls `changed` after each change of the files. Later connections use the new ones. */

@@ -42,11 +42,16 @@ export interface OwnCertificate {
 }
 
 /** Returns an error text if the two files do not match. */
-export function ownCertificate(certificateFile: NamedFile, keyFile: NamedFile): OwnCertificate | string {
+export function ownCertificate(
+  certificateFile: NamedFile,
+  keyFile: NamedFile,
+  passphrase = '',
+): OwnCertificate | string {
   const certificates = attempt(() => certificatesIn(certificateFile.bytes));
   if (certificates === undefined) return `${certificateFile.name} holds no certificate (PEM or DER)`;
-  const key = privateKeyIn(keyFile.bytes);
-  if (key === undefined) return `${keyFile.name} holds no private key (PEM or DER, without a passphrase)`;
+  const key = privateKeyIn(keyFile.bytes, passphrase);
+  const how = passphrase === '' ? 'without a passphrase' : 'with the passphrase in "tls.keyPassword"';
+  if (key === undefined) return `${keyFile.name} holds no private key (PEM or DER, ${how})`;
   const own = certificates.find(certificate => certificate.checkPrivateKey(key));
   if (own === undefined) return `the key in ${keyFile.path} is not that of the certificate in ${certificateFile.path}`;
   return {
@@ -67,10 +72,10 @@ function chainOf(own: X509Certificate, all: readonly X509Certificate[]): readonl
   }
 }
 
-function privateKeyIn(bytes: Buffer): KeyObject | undefined {
-  const fromPem = attempt(() => createPrivateKey(utf8(bytes)));
+function privateKeyIn(bytes: Buffer, passphrase: string): KeyObject | undefined {
+  const fromPem = attempt(() => createPrivateKey({ key: utf8(bytes), passphrase }));
   if (fromPem !== undefined) return fromPem;
-  const found = DER_KEYS.map(type => attempt(() => createPrivateKey({ key: bytes, format: 'der', type })));
+  const found = DER_KEYS.map(type => attempt(() => createPrivateKey({ key: bytes, format: 'der', type, passphrase })));
   return found.find(key => key !== undefined);
 }
 

@@ -31,6 +31,8 @@ export interface ApiDependencies {
   readonly page: {
     /** Signs the sessions of the page. All nodes have the same key, so each accepts sessions that began on another. */
     readonly sessionKey: Uint8Array;
+    /** The time after which a login ends. Undefined: the longest one. */
+    readonly loginMs?: number;
     readonly issuer: () => PageIssuer | undefined;
     readonly traceLink: string | undefined;
   };
@@ -83,7 +85,7 @@ export class Api {
     this.share = new LoopShare(deps.clock);
     this.#rates = new RateMeter(deps.clock);
     this.waits = new Waits(deps.clock);
-    this.sessions = new PageSessions(deps.page.sessionKey, deps.clock);
+    this.sessions = new PageSessions(deps.page.sessionKey, deps.clock, deps.page.loginMs);
   }
 
   get management(): Management {

@@ -54,6 +54,8 @@ interface HttpServerDeps extends ApiDependencies {
   readonly certificateLogin?: (socket: Socket) => CertificateLogin;
   /** Requests that wait take places among the clients of all protocols. */
   readonly room: ConnectionRoom;
+  /** A path below which everything answers, too. Empty for none. */
+  readonly pathPrefix: string;
   /** The program `rabbitmqadmin`, which scripts download from RabbitMQ's nodes. */
   readonly tool: string;
   readonly page: ApiDependencies['page'] & {
@@ -79,7 +81,7 @@ export class HttpServer {
       void deps.management()?.sortedQueues.all(this.api.share.begin());
     });
     this.#app = fastify({
-      rewriteUrl: request => meantUrl(request.method ?? 'GET', request.url ?? '/'),
+      rewriteUrl: request => meantUrl(request.method ?? 'GET', this.#withoutPrefix(request.url ?? '/')),
       routerOptions: { ignoreTrailingSlash: true },
       schemaController: { compilersFactory: { buildValidator: compileSchemas, buildSerializer: compileSchemas } },
       http: { headersTimeout: HEADERS_TIMEOUT_MS, maxHeaderSize: HEADERS_BYTES_MAX },
@@ -106,7 +108,10 @@ export class HttpServer {
       await this.#connections.began(raw.socket);
     });
     const files = new PageFiles(deps.page.directory, () => deps.page.issuer()?.tokenUrl);
-    this.#app.get('/*', async ({ params, headers }, reply) => {
+    this.#app.get('/*', async ({ params, headers, url }, reply) => {
+      // The page has relative addresses, so its own must end with a slash.
+      if (url.split('?', 1)[0] === deps.pathPrefix)
+        return reply.redirect(`./${deps.pathPrefix.split('/').at(-1)}/`, 301);
       const file = await files.find((params as { readonly '*': string })['*'], headers);
       if (file === undefined) throw notFound('such file');
       return reply.code(file.status).headers(file.headers).send(file.body);
@@ -143,6 +148,13 @@ export class HttpServer {
     await this.#connections.close();
     cancel();
     await this.#app.close();
+  }
+
+  /** Paths of the API keep their meaning if the prefix begins like them. */
+  #withoutPrefix(url: string): string {
+    const { pathPrefix } = this.#deps;
+    if (pathPrefix === '' || !url.startsWith(`${pathPrefix}/`)) return url;
+    return url.startsWith('/api/') && ROUTES.find(url.split('?', 1)[0]!) ? url : url.slice(pathPrefix.length);
   }
 
   /** The address is relative, because a proxy may add a prefix. */

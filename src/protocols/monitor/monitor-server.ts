@@ -34,6 +34,13 @@ const LONG_REQUESTS_MAX = 16;
 export const MONITORS_MAX = 2 * LONG_REQUESTS_MAX + 8;
 const REQUEST_TIMEOUT_MS = 10_000;
 
+export interface MonitorServerOptions {
+  /** A path that answers like `/metrics`. */
+  readonly path: string;
+  /** Whether `/metrics` includes `/metrics/per-object`. */
+  readonly isPerObject: boolean;
+}
+
 export interface MonitorServerDeps extends MonitorSources {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -50,6 +57,7 @@ const bad = (reason: string): MonitorAnswer => ({ status: 503, text: `${reason}\
 
 /** The health of a node for probes, and its metrics for Prometheus. It needs no password and shows no secrets. */
 export class MonitorServer {
+  readonly #options: MonitorServerOptions;
   readonly #deps: MonitorServerDeps;
   readonly #share: LoopShare;
   readonly #server: Server;
@@ -58,7 +66,8 @@ export class MonitorServer {
   readonly #waits = new Set<ServerResponse>();
   #isClosing = false;
 
-  constructor(deps: MonitorServerDeps) {
+  constructor(options: MonitorServerOptions, deps: MonitorServerDeps) {
+    this.#options = options;
     this.#deps = deps;
     this.#share = new LoopShare(deps.clock);
     const limits = { requestTimeout: REQUEST_TIMEOUT_MS, headersTimeout: REQUEST_TIMEOUT_MS, keepAliveTimeout: 65_000 };
@@ -92,8 +101,11 @@ export class MonitorServer {
   async #answer(method: string, url: string, response: ServerResponse): Promise<MonitorAnswer> {
     if (method !== 'GET' && method !== 'HEAD') return { status: 405, text: 'only GET is supported\n' };
     const { pathname, searchParams } = new URL(url, 'http://node');
-    if (pathname.startsWith('/metrics')) admit(this.#scrapes, response);
-    switch (pathname.replace(/(?<=.)\/$/, '')) {
+    const asked = pathname.replace(/\/$/, '');
+    const ending = ['', '/per-object', '/detailed'].find(one => asked === `${this.#options.path}${one}`);
+    const path = ending === undefined ? asked : `/metrics${ending}`;
+    if (path.startsWith('/metrics')) admit(this.#scrapes, response);
+    switch (path) {
       case '/healthz':
         return GOOD;
       case '/readyz': {
@@ -103,7 +115,7 @@ export class MonitorServer {
       case '/safe-to-stop':
         return this.#safeToStop(searchParams, response);
       case '/metrics':
-        return metrics(this.#metrics());
+        return metrics(this.#options.isPerObject ? this.#allMetrics() : this.#metrics());
       case '/metrics/per-object':
         return metrics(this.#ofObjects('per-object', perObjectMetrics));
       case '/metrics/detailed': {
@@ -159,6 +171,19 @@ export class MonitorServer {
     yield sharedLimitMetrics(await management.sharedLimits.list());
     yield failedJobMetrics(await management.concerns.failedJobs());
     yield problemMetrics(await management.concerns.all(state));
+  }
+
+  /** The metrics of single objects replace the sums with their names. */
+  async *#allMetrics(): AsyncGenerator<string> {
+    const named = new Set<string>();
+    for await (const text of this.#ofObjects('per-object', perObjectMetrics)) {
+      for (const [line] of text.matchAll(/^# TYPE .*/gm)) named.add(line);
+      yield text;
+    }
+    for await (const text of this.#metrics()) {
+      const families = text.split(/^(?=# TYPE )/m);
+      yield families.filter(family => !named.has(family.split('\n', 1)[0]!)).join('');
+    }
   }
 
   async *#ofObjects(

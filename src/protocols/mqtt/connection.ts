@@ -2,7 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { InternalClient } from '../../broker/internal/internal-client.ts';
 import {
   type AbsentClient,
-  type Broker,
   type BrokerConnection,
   type ConnectionListener,
   type Delivery,
@@ -13,7 +12,7 @@ import {
   type Successor,
 } from '../../broker/port/broker.ts';
 import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/port/identity.ts';
-import { DEFAULT_VHOST } from '../../broker/port/names.ts';
+import { type LoginDefaults, namelessLogin } from '../../broker/port/login-defaults.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { pause } from '../../lib/clock.ts';
 import type { PublishNumbers } from '../../message/publish-numbers.ts';
@@ -50,6 +49,7 @@ export interface ConnectionDeps extends ShellDeps {
   readonly broker: InternalBroker;
   readonly nowSeconds: () => number;
   readonly limits: MqttLimits;
+  readonly login: LoginDefaults;
   /** The topic exchange whose routing keys are MQTT's topics. */
   readonly exchange: string;
   readonly retained: (vhost: string) => RetainedMessages;
@@ -211,7 +211,7 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
     const wrong = checkConnect(connect);
     if (wrong !== undefined) return this.#refuse(wrong);
     const clientId = connect.clientId === '' ? randomBytes(CLIENT_ID_BYTES).toString('base64url') : connect.clientId;
-    const loggedIn = await logIn(broker, connect, clientId, this.peer, this);
+    const loggedIn = await logIn(this.#deps, connect, clientId, this.peer, this);
     if (isMqttError(loggedIn)) return this.#refuse(loggedIn);
     const { connection, vhost, user } = loggedIn;
     this.brokerConnection = connection;
@@ -333,8 +333,6 @@ const QUIET: ReadonlySet<Reason> = new Set([
   Reason.serverShuttingDown,
 ]);
 
-/** A client without any credentials is logged in as this user, with the default password, as in RabbitMQ. */
-const ANONYMOUS: Credentials = { user: 'guest', proof: 'guest' };
 const PROTOCOLS = { 3: 'MQTT 3.1', 4: 'MQTT 3.1.1', 5: 'MQTT 5.0' } as const;
 /** The maximum length of a client id, limited by the names of queues; see `session-queue.ts`. */
 const CLIENT_ID_BYTES_MAX = 232;
@@ -348,14 +346,14 @@ interface Login {
  * Reads a user name of the form `vhost:user`. The last colon separates the two, as in RabbitMQ's plugin. Without name and password the
  * certificate names the user.
  */
-function readLogin({ userName, password }: Connect, certificate: CertificateLogin): Login {
+function readLogin({ userName, password }: Connect, certificate: CertificateLogin, defaults: LoginDefaults): Login {
   if (userName === undefined && password === undefined) {
-    return { vhost: DEFAULT_VHOST, credentials: certificate ?? ANONYMOUS };
+    return { vhost: defaults.vhost, credentials: namelessLogin(defaults, certificate) };
   }
   const colon = userName?.lastIndexOf(':') ?? -1;
   const proof = utf8Decode(password ?? new Uint8Array(0));
   return {
-    vhost: colon < 0 ? DEFAULT_VHOST : userName!.slice(0, colon),
+    vhost: colon < 0 ? defaults.vhost : userName!.slice(0, colon),
     credentials: { user: userName?.slice(colon + 1), proof },
   };
 }
@@ -383,13 +381,13 @@ interface LoggedIn {
 
 /** Checks the credentials, and opens a connection to the broker. */
 async function logIn(
-  broker: Broker,
+  { broker, login }: ConnectionDeps,
   connect: Connect,
   clientId: string,
   { address, certificate, link }: Peer,
   listener: ConnectionListener,
 ): Promise<LoggedIn | MqttError> {
-  const { vhost, credentials } = readLogin(connect, certificate);
+  const { vhost, credentials } = readLogin(connect, certificate, login);
   const known = await broker.authenticate(credentials, address);
   if (!known.ok) return fromBrokerError(known.error);
   const { name, origin = 'stored', endsAtMs } = known.value;

@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { InternalBroker } from '../../broker/port/broker.ts';
+import { LOGIN_DEFAULTS, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { FullBroker } from '../../broker/service/full-broker.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { ConnectionRoom } from '../../lib/connection-room.ts';
@@ -22,6 +23,7 @@ import { Wills, type WillsDependencies } from './wills/wills.ts';
 
 export interface MqttServerOptions {
   readonly exchange: string;
+  readonly login?: LoginDefaults;
   /** Limits that differ from `DEFAULT_LIMITS`. */
   readonly limits?: Partial<MqttLimits>;
 }
@@ -45,7 +47,7 @@ export class MqttServer {
 
   constructor(options: MqttServerOptions, deps: MqttServerDeps) {
     const { room, certificateLogin, ...others } = deps;
-    const { exchange } = options;
+    const { exchange, login = LOGIN_DEFAULTS } = options;
     const limits = { ...DEFAULT_LIMITS, ...options.limits };
     const nowSeconds = (): number => Math.floor(deps.clock.wallMs() / 1000);
     const { broker } = deps;
@@ -71,6 +73,7 @@ export class MqttServer {
     this.#deps = {
       ...others,
       exchange,
+      login,
       limits,
       nowSeconds,
       retained,

@@ -21,6 +21,11 @@ export interface Uploader {
 
 export interface UploadBudgetDeps {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
+  /**
+   * What one connection may hold while it has the whole budget. Its channels may send many messages in turn, and none of them can end unless
+   * all are read. Undefined: the budget.
+   */
+  readonly connectionBytesMax?: number;
   /** The bytes of complete messages that wait for their shards, beyond the usual amount. They use the budget, too. */
   readonly backlogBytes: () => number;
   /** No message begins during an alarm. */
@@ -45,10 +50,13 @@ const RECONCILE_MS = 20;
 
 /**
  * The largest message and the budget of a node with this memory. Several copies of a message exist on its way to the disk and to a consumer,
- * so it may have a sixteenth of the memory. The budget leaves half as much again for others.
+ * so it may have a sixteenth of the memory, unless the operator has given a larger size. The budget leaves half as much again for others.
  */
-export function uploadLimits(memoryBytes: number): { readonly messageBytesMax: number; readonly budgetBytes: number } {
-  const messageBytesMax = Math.max(16, Math.floor(memoryBytes / 16 / MIB)) * MIB;
+export function uploadLimits(
+  memoryBytes: number,
+  givenBytes = 0,
+): { readonly messageBytesMax: number; readonly budgetBytes: number } {
+  const messageBytesMax = Math.max(16 * MIB, Math.floor(memoryBytes / 16 / MIB) * MIB, givenBytes);
   return { messageBytesMax, budgetBytes: 1.5 * messageBytesMax };
 }
 
@@ -56,6 +64,8 @@ export function uploadLimits(memoryBytes: number): { readonly messageBytesMax: n
 interface Claim {
   readonly uploader: Uploader;
   heldBytes: number;
+  announcedBytes: number;
+  /** `announcedBytes`, but at most the budget. */
   wholeBytes: number;
   reservedBytes: number;
   /** Above `reservedBytes` while the connection waits. */
@@ -113,17 +123,20 @@ export class UploadBudget {
       this.leave(uploader);
       return undefined;
     }
-    if (leastBytes > this.#bytesMax) {
+    const { connectionBytesMax = this.#bytesMax } = this.#deps;
+    if (heldBytes > connectionBytesMax) {
       this.#refuse(
         uploader,
-        `unfinished messages have ${leastBytes} bytes on this connection; at most ${this.#bytesMax}`,
+        `unfinished messages have ${heldBytes} bytes on this connection; at most ${connectionBytesMax}`,
       );
       return undefined;
     }
     // The next message of a connection waits behind those of others.
     if (heldBytes <= SMALL_BYTES && heldBytes < (this.#claims.get(uploader)?.heldBytes ?? 0)) this.leave(uploader);
     const claim = this.#claims.get(uploader) ?? this.#add(uploader);
-    if (heldBytes < claim.heldBytes || heldBytes >= claim.progressBytes + PROGRESS_BYTES) {
+    const hasEndedOne = heldBytes < claim.heldBytes || wholeBytes < claim.announcedBytes;
+    claim.announcedBytes = wholeBytes;
+    if (hasEndedOne || heldBytes >= claim.progressBytes + PROGRESS_BYTES) {
       claim.progressBytes = heldBytes;
       claim.progressMs = this.#deps.clock.monotonicMs();
     }
@@ -138,7 +151,14 @@ export class UploadBudget {
   }
 
   #add(uploader: Uploader): Claim {
-    const sizes = { heldBytes: 0, wholeBytes: 0, reservedBytes: 0, wantedBytes: 0, progressBytes: 0 };
+    const sizes = {
+      heldBytes: 0,
+      announcedBytes: 0,
+      wholeBytes: 0,
+      reservedBytes: 0,
+      wantedBytes: 0,
+      progressBytes: 0,
+    };
     const claim = { uploader, ...sizes, hasBegun: false, isSlow: false, progressMs: 0 };
     this.#claims.set(uploader, claim);
     return claim;

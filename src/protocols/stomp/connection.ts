@@ -10,7 +10,7 @@ import type {
 } from '../../broker/port/broker.ts';
 import { enter } from '../../broker/port/enter.ts';
 import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/port/identity.ts';
-import { DEFAULT_VHOST } from '../../broker/port/names.ts';
+import { type LoginDefaults, namelessLogin } from '../../broker/port/login-defaults.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import type { Peer } from '../socket/client-connections.ts';
 import { ClientShell, type ShellDeps } from '../socket/client-shell.ts';
@@ -37,6 +37,9 @@ export interface ConnectionDeps extends ShellDeps {
   readonly broker: Broker;
   readonly limits: StompLimits;
   readonly trailingLineFeed: boolean;
+  readonly login: LoginDefaults;
+  /** The default of the header `requeue` of NACK. */
+  readonly isNackRequeued: boolean;
 }
 
 /** Clients get more memory after the login. */
@@ -228,7 +231,7 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
     if (typeof version === 'object') return version;
     const heartbeats = agreeOnHeartbeats(headers);
     if (isStompError(heartbeats)) return heartbeats;
-    const connection = await logIn(broker, { headers, version, heartbeats }, this.peer, this);
+    const connection = await logIn(this.#deps, { headers, version, heartbeats }, this.peer, this);
     if (isStompError(connection)) return connection;
     this.brokerConnection = connection;
     if (this.hasEnded) {
@@ -238,8 +241,16 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
     const session = connection.openSession(this);
     const sessionId = `session-${randomBytes(SESSION_ID_BYTES).toString('base64url')}`;
     const { subscriptionsMax } = limits;
+    const { isNackRequeued } = this.#deps;
     const receipt = (id: string): void => this.#receipt(id);
-    const subscriptions = new Subscriptions({ session, writer: this.#writer, sessionId, subscriptionsMax, receipt });
+    const subscriptions = new Subscriptions({
+      session,
+      writer: this.#writer,
+      sessionId,
+      subscriptionsMax,
+      isNackRequeued,
+      receipt,
+    });
     const publisher = new Publisher({
       connection,
       session,
@@ -339,8 +350,6 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
   }
 }
 
-/** A client without any credentials is logged in as this user, with the default password, as in RabbitMQ. */
-const ANONYMOUS = 'guest';
 const BAD_CONNECT = 'Bad CONNECT';
 /** One day, which is the maximum of a timer (R28). */
 const HEARTBEAT_MAX_MS = 86_400_000;
@@ -370,29 +379,34 @@ function agreeOnHeartbeats(headers: Headers): Heartbeats | StompError {
  * The virtual host in the header `host`. STOMP lets clients name the host that they connect to, while RabbitMQ expects a virtual host; a
  * value that can only be a host name means the default virtual host.
  */
-function vhostOf(headers: Headers): string {
-  const host = headers.get('host') ?? DEFAULT_VHOST;
-  return /^(localhost|\d+\.\d+\.\d+\.\d+|\[?[0-9a-f:]*:[0-9a-f:]*\]?)$/i.test(host) ? DEFAULT_VHOST : host;
+function vhostOf(headers: Headers, usual: string): string {
+  const host = headers.get('host') ?? usual;
+  return /^(localhost|\d+\.\d+\.\d+\.\d+|\[?[0-9a-f:]*:[0-9a-f:]*\]?)$/i.test(host) ? usual : host;
 }
 
-/** Without a user name, the certificate names the user, as with RabbitMQ's `ssl_cert_login`. */
-function readCredentials(headers: Headers, certificate: CertificateLogin): Credentials | NoCredentials {
-  const user = headers.get('login');
-  if (user === undefined && certificate !== undefined) return certificate;
-  return { user: user ?? ANONYMOUS, proof: headers.get('passcode') ?? ANONYMOUS };
+/** As in RabbitMQ, the user name and the password each have a default. */
+function readCredentials(
+  headers: Headers,
+  certificate: CertificateLogin,
+  defaults: LoginDefaults,
+): Credentials | NoCredentials {
+  const [user, proof] = [headers.get('login'), headers.get('passcode')];
+  if (user !== undefined) return { user, proof: proof ?? defaults.anonymous?.proof ?? '' };
+  const nameless = namelessLogin(defaults, certificate);
+  return proof !== undefined && nameless === defaults.anonymous ? { ...nameless, proof } : nameless;
 }
 
 /** Checks the credentials, and opens a connection to the broker. */
 async function logIn(
-  broker: Broker,
+  { broker, login }: ConnectionDeps,
   { headers, version, heartbeats }: { headers: Headers; version: Version; heartbeats: Heartbeats },
   { address, certificate, link }: Peer,
   listener: ConnectionListener,
 ): Promise<BrokerConnection | StompError> {
-  const credentials = readCredentials(headers, certificate);
+  const credentials = readCredentials(headers, certificate, login);
   const details = { heartbeatSeconds: heartbeats.clientMs / 1000, channelMax: 1, frameBytesMax: 0 };
   const request = {
-    vhost: vhostOf(headers),
+    vhost: vhostOf(headers, login.vhost),
     protocol: `STOMP ${version}`,
     peerAddress: address,
     link,

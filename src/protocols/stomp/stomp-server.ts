@@ -1,5 +1,6 @@
 import type { Socket } from 'node:net';
 import type { Broker } from '../../broker/port/broker.ts';
+import { LOGIN_DEFAULTS, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { FullBroker } from '../../broker/service/full-broker.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { ConnectionRoom } from '../../lib/connection-room.ts';
@@ -14,6 +15,9 @@ import { DEFAULT_LIMITS, type StompLimits } from './limits.ts';
 export interface StompServerOptions {
   /** Whether a line feed follows each frame. */
   readonly trailingLineFeed: boolean;
+  readonly login?: LoginDefaults;
+  /** The default of the header `requeue` of NACK. Undefined: true. */
+  readonly isNackRequeued?: boolean;
   /** Limits that differ from `DEFAULT_LIMITS`. */
   readonly limits?: Partial<StompLimits>;
 }
@@ -33,13 +37,15 @@ export class StompServer {
   readonly #connections: ClientConnections;
 
   constructor(
-    { trailingLineFeed, limits }: StompServerOptions,
+    { trailingLineFeed, login = LOGIN_DEFAULTS, isNackRequeued = true, limits }: StompServerOptions,
     { room, certificateLogin, ...others }: StompServerDeps,
   ) {
     const deps: ConnectionDeps = {
       ...others,
       limits: { ...DEFAULT_LIMITS, ...limits },
       trailingLineFeed,
+      login,
+      isNackRequeued,
       pool: new OutputPool(),
     };
     // The log has one line for all refused connections, from `ConnectionRoom`.

@@ -46,6 +46,7 @@ export interface SubscriptionsDependencies {
   /** The id of this connection, which makes the ids of its messages unique. */
   readonly sessionId: string;
   readonly subscriptionsMax: number;
+  readonly isNackRequeued: boolean;
   readonly receipt: (id: string) => void;
 }
 
@@ -152,7 +153,8 @@ export class Subscriptions {
     const back = !isFailure ? 'release' : retryAfter === undefined ? 'return' : 'fail';
     // A stream keeps its messages with any outcome.
     const isSettled = command === 'ACK' || this.#deps.session.checkReturn(subscription.consumer, command) !== undefined;
-    const how = isSettled ? 'settle' : requeue === undefined || isTrue(requeue) ? back : 'discard';
+    const isRequeued = requeue === undefined ? this.#deps.isNackRequeued || retryAfter !== undefined : isTrue(requeue);
+    const how = isSettled ? 'settle' : isRequeued ? back : 'discard';
     const failure = how === 'settle' ? undefined : { pauseMs, reason: failureReason(headers.get(REASON) ?? '') };
     this.#settle(subscription, Number(number), how, failure);
     return undefined;

@@ -8,6 +8,7 @@ import type { MessageKind } from './frame-splitter.ts';
 import { libraryStream, WebSocketStream } from './web-socket-stream.ts';
 
 export interface WebSocketServerOptions {
+  /** A path that answers beside `/ws`. */
   readonly path: string;
   /** Subprotocols in the order of preference. A client that names none of them gets none. */
   readonly subprotocols: readonly string[];
@@ -39,10 +40,10 @@ export class WebSocketServer {
     this.#deps = deps;
     const upgrader = new Upgrader({
       noServer: true,
-      path,
       perMessageDeflate: false,
       handleProtocols: offered => subprotocols.find(name => offered.has(name)) ?? false,
     });
+    upgrader.shouldHandle = ({ url = '' }) => [path, '/ws'].includes(url.split('?', 1)[0]!.replace(/\/$/, ''));
     this.#http.on('upgrade', (request: IncomingMessage, socket: Duplex, head: Buffer) => {
       const library = libraryStream(request.socket);
       upgrader.handleUpgrade(request, library, Buffer.alloc(0), upgraded => {

@@ -11,7 +11,7 @@ import { composite, type Entry, map, NULL, string, textOf, type Value, valueAt }
 import type { ManagementContext } from '../management/resources.ts';
 import { toField } from '../messages/field-values.ts';
 import { PublishedMessage } from '../messages/published-message.ts';
-import { type Address, aim, formatAddress, parseAddress } from './addresses.ts';
+import { type Address, aim, parseAddress } from './addresses.ts';
 import { fromBrokerError } from './broker-faults.ts';
 import { IncomingLink } from './incoming-link.ts';
 import type { Link, LinkHost } from './link.ts';
@@ -122,7 +122,7 @@ async function attachPublisher(
   if (typeof dynamicQueue === 'object') return dynamicQueue;
   const place: Address | undefined =
     dynamicQueue !== undefined ? { kind: 'queue', name: dynamicQueue } : (address as Address | undefined);
-  const refusal = place === undefined ? undefined : checkTarget(place, session);
+  const refusal = place && ((await declareMissing(place, target, session)) ?? checkTarget(place, session));
   if (refusal !== undefined) return refused(refusal, dynamicQueue, session);
   const publisher = new Publisher(handle, place, session, session.outcomes);
   const link = new IncomingLink(handle, deliveryCount, session, publisher);
@@ -141,7 +141,9 @@ function checkTarget(place: Address, { broker, managementContext }: AttachingSes
   const message = new PublishedMessage();
   aim(message, place);
   const error = broker.checkPublish(message);
-  if (error !== undefined) return fromBrokerError(error);
+  // The permission for a topic depends on the subject of each message.
+  const isEarly = error?.code === 'access-refused' && place.kind === 'exchange' && place.key === undefined;
+  if (error !== undefined && !isEarly) return fromBrokerError(error);
   const context = managementContext();
   if (place.kind !== 'queue' || isReplyQueue(place.name) || context === undefined) return undefined;
   const { management, vhost } = context;
@@ -156,8 +158,9 @@ async function attachConsumer(
   session: AttachingSession,
 ): Promise<Attached | Fault> {
   const { handle, name, senderSettles, messageBytesMax } = attach;
-  const named = source.isDynamic ? undefined : queueOf(source.address);
-  if (typeof named === 'object') return named;
+  const place = source.isDynamic ? undefined : sourceOf(source.address);
+  if (place !== undefined && 'condition' in place) return place;
+  const named = place?.kind === 'queue' ? place.name : undefined;
   const isReader = named !== undefined && isStreamNamed(named, session);
   const filters = readFilters(source.filters, isReader, session.nowMs);
   if ('condition' in filters) return filters;
@@ -165,6 +168,11 @@ async function attachConsumer(
   const queue = named ?? (await makeQueue(session));
   if (typeof queue === 'object') return queue;
   const dynamicQueue = named === undefined ? queue : undefined;
+  const refusal =
+    place?.kind === 'exchange'
+      ? await bind(queue, place, session)
+      : place && (await declareMissing(place, source, session));
+  if (refusal !== undefined) return refused(refusal, dynamicQueue, session);
   const { filter, offset, effective } = filters;
   const isSettled = senderSettles === SETTLED;
   const options = { handle, consumer, queue, isSettled, messageBytesMax, filter };
@@ -183,18 +191,41 @@ async function attachConsumer(
   return {
     link,
     outgoing: link,
-    source: source.asSource(dynamicQueue === undefined ? source.address! : addressOf(dynamicQueue), effective),
+    source: source.asSource(source.isDynamic ? addressOf(queue) : source.address!, effective),
     target: target.withAddress(target.address),
     dynamicQueue,
   };
 }
 
-function queueOf(address: string | undefined): string | Fault {
+function sourceOf(address: string | undefined): Address | Fault {
   if (address === undefined) return fault('amqp:invalid-field', 'the source has no address');
   const parsed = parseAddress(address);
-  if ('condition' in parsed) return parsed;
-  if (parsed.kind === 'queue') return parsed.name;
+  if ('condition' in parsed || parsed.kind === 'queue' || parsed.isBound) return parsed;
   return fault('amqp:invalid-field', `'${address}' is an exchange: bind a queue to it, and consume from the queue`);
+}
+
+async function bind(
+  queue: string,
+  { name: exchange, key = '' }: Extract<Address, { kind: 'exchange' }>,
+  { broker }: AttachingSession,
+): Promise<Fault | undefined> {
+  const bound = await broker.bindQueue({ queue, exchange, routingKey: key, arguments: EMPTY_TABLE });
+  return bound.ok ? undefined : fromBrokerError(bound.error);
+}
+
+/** Declares the queue of an older address. As in RabbitMQ, an existing queue may have any properties. */
+async function declareMissing(
+  place: Address,
+  { isDurable }: Terminus,
+  session: AttachingSession,
+): Promise<Fault | undefined> {
+  const { name } = place;
+  const context = session.managementContext();
+  const exists = isReplyQueue(name) || context?.management.topology.queue(context.vhost, name) !== undefined;
+  if (place.kind !== 'queue' || !place.isDeclared || exists) return undefined;
+  const flags = { passive: false, durable: isDurable, exclusive: false, autoDelete: false, arguments: EMPTY_TABLE };
+  const declared = await session.broker.declareQueue({ name, ...flags });
+  return declared.ok || declared.error.code === 'inequivalent' ? undefined : fromBrokerError(declared.error);
 }
 
 function isStreamNamed(name: string, { managementContext }: AttachingSession): boolean {
@@ -221,7 +252,7 @@ function argumentsOf({ properties }: Attach, offset: FieldValue | undefined): Fi
 }
 
 /** Clients compare the address of an answer with their own text, so only dynamic addresses are formatted here. */
-const addressOf = (dynamicQueue: string): string => formatAddress({ kind: 'queue', name: dynamicQueue });
+const addressOf = (dynamicQueue: string): string => `/queues/${encodeURIComponent(dynamicQueue)}`;
 
 async function refused(refusal: Fault, dynamicQueue: string | undefined, { broker }: AttachingSession): Promise<Fault> {
   if (dynamicQueue !== undefined) await broker.deleteQueue({ name: dynamicQueue, ifUnused: false, ifEmpty: false });
@@ -244,6 +275,7 @@ const NAMES: Readonly<Record<string, number>> = {
 /** Fields of a source; a target has the first five, too. */
 const Field = {
   address: 0,
+  durable: 1,
   dynamic: 4,
   distributionMode: 6,
   filter: 7,
@@ -272,6 +304,11 @@ class Terminus {
 
   get address(): string | undefined {
     return textOf(this.#fields[Field.address]);
+  }
+
+  get isDurable(): boolean {
+    const durable = this.#fields[Field.durable];
+    return durable?.type === 'uint' && durable.value > 0;
   }
 
   get isDynamic(): boolean {

@@ -1,3 +1,4 @@
+import { isName } from '../../../broker/arguments/argument-values.ts';
 import { type Fault, fault } from '../codec/errors.ts';
 import { PublishedMessage } from '../messages/published-message.ts';
 import { type Address, aim, parseAddress } from './addresses.ts';
@@ -50,7 +51,8 @@ export class Publisher implements MessageReceiver {
       address = this.#parsedTo;
     }
     aim(message, address);
-    return undefined;
+    const isLong = address.kind === 'exchange' && address.key === undefined && !isName(message.subject);
+    return isLong ? fault('amqp:invalid-field', 'the subject is too long for a routing key') : undefined;
   }
 
   #publish(delivery: number, isSettled: boolean): void {

@@ -25,6 +25,8 @@ const Header = { durable: 0, priority: 1, ttl: 2 } as const;
 export class PublishedMessage extends ReusedPublish {
   /** The address in the message. */
   to: string | undefined = undefined;
+  /** The routing key for addresses without one. */
+  subject = '';
   #basic: BasicProperties = {};
   /** The sections before the body of the last message. Undefined if they contain more than the resulting properties. */
   #head: Uint8Array | undefined = undefined;
@@ -52,6 +54,7 @@ export class PublishedMessage extends ReusedPublish {
     else basic.sections = stored;
     this.#basic = basic;
     this.to = textOf(sections.properties[Property.to]);
+    this.subject = textOf(sections.properties[Property.subject]) ?? '';
     this.moreRoutingKeys = basic.headers === undefined ? NO_KEYS : copiesOf(basic.headers);
     this.properties = encodeProperties(basic);
     this.expirationMs = basic.expiration === undefined ? undefined : Number(basic.expiration);

@@ -31,7 +31,7 @@ function vhostJson(
   { vhost, description, tags }: VhostRecord,
   { nodes, sums }: Surroundings,
 ): JsonObject {
-  const queueType = management.parameters.defaultQueueType(vhost);
+  const queueType = management.parameters.usualQueueType(vhost);
   const isProtected = management.parameters.isProtected(vhost);
   return {
     name: vhost,

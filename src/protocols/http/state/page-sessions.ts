@@ -6,6 +6,7 @@ import { attempt } from '../../../lib/attempt.ts';
 import type { Clock } from '../../../lib/clock.ts';
 
 const IDLE_MS = 30 * 60_000;
+/** The longest life of a session on any node. */
 const LIFE_MS = 12 * 3_600_000;
 /** The minimum time between two renewals of a session's cookie. */
 const RENEW_MS = 60_000;
@@ -33,10 +34,12 @@ interface Session {
 export class PageSessions {
   readonly #key: Uint8Array;
   readonly #clock: Pick<Clock, 'wallMs'>;
+  readonly #lifeMs: number;
   /** Differs between clusters, because browsers share cookies between all ports of a host, where several clusters may run. */
   readonly cookieName: string;
 
-  constructor(key: Uint8Array, clock: Pick<Clock, 'wallMs'>) {
+  constructor(key: Uint8Array, clock: Pick<Clock, 'wallMs'>, lifeMs = LIFE_MS) {
+    this.#lifeMs = lifeMs;
     this.#key = key;
     this.#clock = clock;
     this.cookieName = `warren-${createHash('sha256').update(key).digest('hex').slice(0, 8)}`;
@@ -69,7 +72,7 @@ export class PageSessions {
 
   /** Returns the value of the header `set-cookie`. Without a text it deletes the cookie. */
   cookie(text: string | undefined, isSecure: boolean): string {
-    const life = text === undefined ? 0 : LIFE_MS / 1_000;
+    const life = text === undefined ? 0 : Math.ceil(this.#lifeMs / 1_000);
     const flags = `Path=/; Max-Age=${life}; HttpOnly; SameSite=Strict${isSecure ? '; Secure' : ''}`;
     return `${this.cookieName}=${text ?? ''}; ${flags}`;
   }
@@ -91,7 +94,7 @@ export class PageSessions {
     ];
     if (given.length !== wanted.length || !timingSafeEqual(given, wanted)) return undefined;
     const nowMs = this.#clock.wallMs();
-    const isOver = nowMs - session.usedMs > IDLE_MS || nowMs - session.startedMs > LIFE_MS;
+    const isOver = nowMs - session.usedMs > IDLE_MS || nowMs - session.startedMs > this.#lifeMs;
     return isOver || endedSessions.has(session.id) ? undefined : session;
   }
 

@@ -12,7 +12,7 @@ export const hasControl = (text: string): boolean => CONTROL.test(text);
 
 /** Wildcards in filters stand for whole levels, and `#` must be the last one. */
 export function isTopicFilter(filter: string): boolean {
-  if (filter === '' || hasControl(filter)) return false;
+  if (filter === '') return false;
   if (!hasWildcard(filter)) return true;
   const levels = filter.split('/');
   return levels.every((level, i) => {
@@ -74,6 +74,7 @@ export function sharedFilter(text: string): SharedFilter | 'not-shared' | undefi
   const end = text.indexOf('/', SHARE.length);
   const group = text.slice(SHARE.length, end);
   const filter = text.slice(end + 1);
-  if (end <= SHARE.length || /[#+]/.test(group) || !isTopicFilter(filter)) return undefined;
+  // The filter becomes a part of the name of a queue, which loses its line breaks.
+  if (end <= SHARE.length || hasControl(filter) || /[#+]/.test(group) || !isTopicFilter(filter)) return undefined;
   return { group, filter };
 }

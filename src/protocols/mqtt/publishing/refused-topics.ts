@@ -2,7 +2,6 @@ import { utf8Encode } from '../../../lib/bytes.ts';
 import { SHORTSTR_BYTES_MAX } from '../../../message/primitives.ts';
 import { isSystemTopic } from '../messages/system-topics.ts';
 import { type MqttError, mqttError, Reason } from '../packets/spec.ts';
-import { hasControl } from '../packets/topics.ts';
 
 /**
  * The reason for which no client can publish to this topic. Such a message is answered and dropped: a client whose connection ended would
@@ -10,7 +9,6 @@ import { hasControl } from '../packets/topics.ts';
  */
 export function refusalOf(topic: string): MqttError | undefined {
   if (isSystemTopic(topic)) return mqttError(Reason.notAuthorized, 'only the broker publishes below $SYS');
-  if (hasControl(topic)) return mqttError(Reason.topicNameInvalid, 'the topic holds a control character');
   const bytes = utf8Encode(topic).length;
   if (bytes <= SHORTSTR_BYTES_MAX) return undefined;
   return mqttError(Reason.topicNameInvalid, `the topic has ${bytes} bytes; at most ${SHORTSTR_BYTES_MAX}`);

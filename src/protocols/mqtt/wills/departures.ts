@@ -1,6 +1,6 @@
 import { InternalClient } from '../../../broker/internal/internal-client.ts';
 import type { AbsentClient, InternalBroker } from '../../../broker/port/broker.ts';
-import type { Clock } from '../../../lib/clock.ts';
+import { type Clock, DELAY_MAX_MS } from '../../../lib/clock.ts';
 import { EMPTY_TABLE } from '../../../message/field-table.ts';
 import { toAmqp } from '../messages/message-mapping.ts';
 import type { Will } from '../packets/packets.ts';
@@ -82,7 +82,7 @@ export class Departures {
   ): Promise<boolean> {
     const { queue, queueExpirySeconds } = kept ?? { queue: '', queueExpirySeconds: Number.POSITIVE_INFINITY };
     for (let left = seconds; left > 0; ) {
-      const step = Math.min(left, queueExpirySeconds / 2);
+      const step = Math.min(left, queueExpirySeconds / 2, DELAY_MAX_MS / 1_000);
       if (!(await absence.lasts(step * 1_000))) return false;
       left -= step;
       if (left > 0) await session.declareQueue({ name: queue, ...PASSIVE });

@@ -93,7 +93,6 @@ cluster_name = shop`;
     'channel_max = $(UNSET)',
     "cluster_name = 'open",
     'vhost_max = 5',
-    'mqtt.vhost = things',
     'listeners.tcp.default = localhost:5672',
     'stomp.trailing_lf = maybe',
     'log.console.level = loud',
@@ -115,7 +114,7 @@ cluster_name = shop`;
     'auth_backends.1 = http',
     'auth_mechanisms.1 = EXTERNAL',
     'listeners.ssl.default = 5671',
-    'ssl_options.password = secret',
+    'ssl_options.key.RSAPrivateKey = secret',
     'listener.ssl.default = 5671',
     'sl_options.verify = verify_peer',
     'management.disable_basic_auth = true',
@@ -123,6 +122,12 @@ cluster_name = shop`;
     const { error } = read(line);
     expect(error).toMatch(/line 1 of DIR\/rabbitmq\.conf.*set WARREN_RABBITMQ_DIRECTORY/);
     expect(error).not.toContain('secret');
+  });
+
+  it('may have empty sections about logins and TLS in advanced.config, but no others', () => {
+    const withTerms = (text: string) => read({ 'advanced.config': `[{rabbitmq_auth_backend_ldap, [${text}]}].` });
+    expect(withTerms('\n %% {port, 389}\n').error).toBeUndefined();
+    expect(withTerms('{port, 389}').error).toContain('rabbitmq_auth_backend_ldap');
   });
 
   it('may have another encoding in comments, but not in a password', () => {

@@ -109,8 +109,10 @@ describe('the TLS options of a rabbitmq.conf', () => {
     ['ssl_options.verify = verify_pear', /it must be verify_peer or verify_none/],
     ['ssl_options.fail_if_no_peer_cert = true', /it needs ssl_options\.verify = verify_peer/],
     [`${CERTIFICATE}ssl_options.verify = verify_peer`, /it needs ssl_options\.cacertfile/],
-    ['ssl_options.depth = 1', /line 1 of x\.conf, ssl_options\.depth = 1: a node of Warren has no such setting/],
-    ['ssl_options.password = geheim', /^line 1 of x\.conf, ssl_options\.password: /],
+    [
+      'ssl_options.password = geheim\nmanagement.ssl.password = other',
+      /^line 2 of x\.conf, management\.ssl\.password: /,
+    ],
     ['ssl_options.crl_check = true', /reads no lists of revoked certificates/],
     ['ssl_option.verify = verify_peer', /there is no such setting; did you mean ssl_options\?/],
     [
@@ -209,4 +211,31 @@ it('keys without an equivalent are named', () => {
 it.each([600, 0])('heartbeat = %i is the interval that clients are offered', seconds => {
   const { document, ignored } = convert(`heartbeat = ${seconds}\ntcp_listen_options.keepalive = true`);
   expect([document.heartbeatSeconds, ignored]).toEqual([seconds, []]);
+});
+
+it.each([
+  ['trust_store.directory = /certificates\ntrust_store.refresh_interval = 30', 1],
+  ['mqtt.ssl_cert_client_id_from = subject_alternative_name', 1],
+  ['auth_backends.1 = ldap\nauth_backends.2 = internal\nhttp_dispatch.auth_backends.1 = internal', 1],
+  ['auth_backends.1 = ldap\nhttp_dispatch.auth_backends.1 = rabbit_auth_backend_ldap', 0],
+  ['http_dispatch.auth_backends.1 = internal', 0],
+])('a protection that the node cannot give is named: %j', (text, count) => {
+  const { unfollowed, ignored } = convert(text);
+  expect([unfollowed.length, ignored]).toEqual([count, []]);
+});
+
+it.each(['default_queue_type = stream', 'mqtt.prefetch = many', 'stomp.default_nack_requeue = no'])(
+  'a line with which earlier releases started is a remark, not an error: %j',
+  text => {
+    expect(convert(text)).toMatchObject({ document: settingsOf(''), remarks: [expect.stringContaining('no effect')] });
+  },
+);
+
+it('the anonymous user is that of MQTT, and of AMQP 1.0 if its mechanism is listed', () => {
+  const users = (text: string) =>
+    ['auth.anonymousUser', 'mqttAnonymousUser', 'stompAnonymousUser'].map(path => settingsOf(text)[path]);
+  expect(users('anonymous_login_user = ada')).toEqual(['ada', 'ada', undefined]);
+  expect(users('anonymous_login_user = none')).toEqual(['', '', undefined]);
+  expect(users('anonymous_login_user = ada\nauth_mechanisms.1 = PLAIN')).toEqual(['', 'ada', undefined]);
+  expect(users('anonymous_login_user = ada\nmqtt.allow_anonymous = False')).toEqual(['ada', '', undefined]);
 });

@@ -96,8 +96,25 @@ it('disconnects a client that stalls, but only while others wait', () => {
   expect([other.mayRead(), stalled.refusal]).toEqual([true, expect.stringContaining('no progress for 40 s')]);
 });
 
-it('refuses a connection whose messages can never fit together', () => {
-  expect(begin(101).refusal).toContain(`at most ${100 * MIB}`);
+it('gives the whole budget to a connection that announces more, and refuses it when it holds too much', () => {
+  const client = begin(300);
+  expect([client.reach(100), begin(1).mayRead(), client.refusal]).toEqual([true, false, '']);
+  client.reach(101);
+  expect(client.refusal).toContain(`at most ${100 * MIB}`);
+});
+
+it('lets one connection hold more than the budget, up to its own limit', () => {
+  const deps = { clock, backlogBytes: () => 0, hasAlarm: () => false, connectionBytesMax: 200 * MIB };
+  budget = new UploadBudget(100 * MIB, deps);
+  const client = begin(300);
+  expect([client.reach(200), client.refusal]).toEqual([true, '']);
+  client.reach(201);
+  expect(client.refusal).toContain(`at most ${200 * MIB}`);
+});
+
+it('grows with a size that the operator has given', () => {
+  expect(uploadLimits(512 * MIB, 64 * MIB)).toEqual({ messageBytesMax: 64 * MIB, budgetBytes: 96 * MIB });
+  expect(uploadLimits(512 * MIB, MIB)).toEqual(uploadLimits(512 * MIB));
 });
 
 it.each(Array.from({ length: 30 }, (_, seed) => seed))('lets all messages end in any order of reads, seed %i', seed => {

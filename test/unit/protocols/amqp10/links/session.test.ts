@@ -396,7 +396,7 @@ describe('a session', () => {
       attach(0, false, [NULL, NULL, NULL, NULL, boolean(true), NULL, symbol('temporary-topic')]),
       'amqp:not-implemented',
     ],
-    ['older addresses', attach(0, false, [string('/queue/q')]), 'amqp:invalid-field'],
+    ['unknown addresses', attach(0, false, [string('/queue/q/r')]), 'amqp:invalid-field'],
   ])('refuses %s when the link attaches', async (_, performative, condition) => {
     expect(await send(performative)).toEqual(['attach', `detach ${condition}`]);
   });

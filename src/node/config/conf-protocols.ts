@@ -1,0 +1,47 @@
+import { setNearest } from './conf-limits.ts';
+import type { ConfSettings } from './conf-settings.ts';
+import { OPTIONS } from './config.ts';
+
+/** Keys whose values are used as they are, and the paths of Warren's settings. */
+const SAME: Readonly<Record<string, string>> = {
+  default_queue_type: 'defaultQueueType',
+  'management.path_prefix': 'managementPathPrefix',
+  'mqtt.ssl_cert_login': 'mqttCertificateLogin',
+  'mqtt.vhost': 'mqttVhost',
+  'prometheus.path': 'metricsPath',
+  'prometheus.return_per_object_metrics': 'metricsPerObject',
+  'stomp.default_nack_requeue': 'stompNackRequeue',
+  'stomp.default_pass': 'stompAnonymousPassword',
+  'stomp.default_user': 'stompAnonymousUser',
+  'stomp.default_vhost': 'stompVhost',
+  'stomp.ssl_cert_login': 'stompCertificateLogin',
+  'web_mqtt.ws_path': 'mqttWebPath',
+  'web_stomp.ws_path': 'stompWebPath',
+};
+
+/** Numbers, with the factor to Warren's unit. */
+const NUMBERS: readonly (readonly [key: string, path: string, factor: number])[] = [
+  ['management.login_session_timeout', 'managementLoginMs', 60_000],
+  ['mqtt.max_session_expiry_interval_seconds', 'mqttSessionExpirySeconds', 1],
+  ['mqtt.prefetch', 'mqttPrefetch', 1],
+];
+
+/** Converts the defaults of single protocols. Earlier releases start with any value of these keys, so a wrong one is only a remark. */
+export function convertProtocols(conf: ConfSettings): void {
+  for (const [key, path] of Object.entries(SAME)) {
+    const line = conf.take(key);
+    if (line === undefined) continue;
+    const { parse, wanted } = OPTIONS.find(option => option.path === path)!;
+    // A type of queues may be named by its module.
+    const value = path === 'defaultQueueType' ? line.value.replace(/^rabbit_(\w+)_queue$/, '$1') : line.value;
+    if (parse(value) === undefined) conf.remark(line, `it has no effect; it must be ${wanted}`);
+    else conf.set(path, value, line);
+  }
+  for (const [key, path, factor] of NUMBERS) {
+    const line = conf.take(key);
+    if (line === undefined) continue;
+    if (line.value === 'infinity') setNearest(conf, path, Number.POSITIVE_INFINITY, line);
+    else if (/^\d+$/.test(line.value)) setNearest(conf, path, Number(line.value) * factor, line);
+    else conf.remark(line, 'it has no effect; it must be a whole number');
+  }
+}

@@ -1,0 +1,73 @@
+import { GUEST } from '../../broker/access/initial-access.ts';
+import type { LoginDefaults } from '../../broker/port/login-defaults.ts';
+import { DEFAULT_VHOST } from '../../broker/port/names.ts';
+import { flag, integer, milliseconds, type Option, type OptionValue, secret, text } from './option-kinds.ts';
+
+/** The settings of single protocols. */
+export interface ProtocolConfig {
+  readonly mqtt: LoginDefaults & {
+    readonly webPath: string;
+    readonly prefetch: number;
+    readonly sessionExpirySeconds: number;
+  };
+  readonly stomp: LoginDefaults & { readonly webPath: string; readonly isNackRequeued: boolean };
+  readonly management: { readonly pathPrefix: string; readonly loginMs: number };
+  readonly metrics: { readonly path: string; readonly isPerObject: boolean };
+}
+
+/** The path of a URL. Its value begins with a slash, and does not end with one; the root is empty. */
+const urlPath = (path: string, fallback: string, help: string): Option => ({
+  path,
+  help,
+  fallback,
+  wanted: 'the path of a URL',
+  parse: raw =>
+    typeof raw === 'string' && !/[\s?#"]/.test(raw) ? `/${raw}`.replace(/\/+/g, '/').replace(/\/$/, '') : undefined,
+});
+
+const optionsOf = (name: 'mqtt' | 'stomp', protocol: string): Option[] => [
+  text(`${name}Vhost`, DEFAULT_VHOST, `virtual host of ${protocol} clients that name none`, /./),
+  text(`${name}AnonymousUser`, GUEST, `user of ${protocol} clients without a user name; if empty, they are refused`),
+  { ...secret(`${name}AnonymousPassword`, `password of ${name}AnonymousUser`), fallback: GUEST },
+  flag(`${name}CertificateLogin`, true, `whether a certificate logs ${protocol} clients without a user name in`),
+  urlPath(`${name}WebPath`, '/ws', `path of ${protocol} over WebSocket; /ws answers, too`),
+];
+
+const HOUR_MS = 3_600_000;
+
+export const PROTOCOL_OPTIONS: readonly Option[] = [
+  ...optionsOf('mqtt', 'MQTT'),
+  integer('mqttPrefetch', 1_000, 1, 65_535, 'maximum number of unacknowledged messages of an MQTT client'),
+  integer('mqttSessionExpirySeconds', 86_400, 0, 315_360_000, 'maximum time that an MQTT session waits for its client'),
+  ...optionsOf('stomp', 'STOMP'),
+  flag('stompNackRequeue', true, 'whether NACK without the header requeue requeues the message'),
+  urlPath('managementPathPrefix', '', 'path below which the HTTP API and the web UI answer, too'),
+  milliseconds('managementLoginMs', 12 * HOUR_MS, 60_000, 12 * HOUR_MS, 'time after which a login to the web UI ends'),
+  urlPath('metricsPath', '/metrics', 'path of the metrics; /metrics answers, too'),
+  flag('metricsPerObject', false, 'whether the metrics include those of /metrics/per-object'),
+];
+
+export function buildProtocols(values: ReadonlyMap<string, OptionValue>): ProtocolConfig {
+  const string = (path: string): string => values.get(path) as string;
+  const number = (path: string): number => values.get(path) as number;
+  const isOn = (path: string): boolean => values.get(path) === true;
+  const common = (name: 'mqtt' | 'stomp') => {
+    const user = string(`${name}AnonymousUser`);
+    return {
+      vhost: string(`${name}Vhost`),
+      anonymous: user === '' ? undefined : { user, proof: string(`${name}AnonymousPassword`) },
+      hasCertificateLogin: isOn(`${name}CertificateLogin`),
+      webPath: string(`${name}WebPath`),
+    };
+  };
+  return {
+    mqtt: {
+      ...common('mqtt'),
+      prefetch: number('mqttPrefetch'),
+      sessionExpirySeconds: number('mqttSessionExpirySeconds'),
+    },
+    stomp: { ...common('stomp'), isNackRequeued: isOn('stompNackRequeue') },
+    management: { pathPrefix: string('managementPathPrefix'), loginMs: number('managementLoginMs') },
+    metrics: { path: string('metricsPath'), isPerObject: isOn('metricsPerObject') },
+  };
+}
