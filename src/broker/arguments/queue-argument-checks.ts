@@ -9,7 +9,7 @@ import { isName } from './argument-values.ts';
 import { splitArguments } from './ignored-arguments.ts';
 import { PARTS, undividable } from './part-arguments.ts';
 import { QUEUE_ARGUMENTS } from './queue-arguments.ts';
-import { QUEUE_TYPE, queueType } from './queue-type.ts';
+import { QUEUE_TYPE, type QueueType, queueType } from './queue-type.ts';
 
 const DEAD_LETTER_EXCHANGE = 'x-dead-letter-exchange';
 const NAMES = [DEAD_LETTER_EXCHANGE, 'x-dead-letter-routing-key'];
@@ -92,9 +92,29 @@ export function checkQueueArgumentsEquivalent(
   return undefined;
 }
 
+const OF_STREAMS = ['x-max-age', 'x-stream-max-segment-size-bytes'];
+const OF_QUORUM_QUEUES = ['x-dead-letter-strategy', 'x-delivery-limit'];
+/** RabbitMQ does not have these arguments for the type, so a redeclaration may differ in them. The queue keeps its values. */
+const UNCOMPARED: Readonly<Record<QueueType, readonly string[]>> = {
+  classic: [...OF_STREAMS, ...OF_QUORUM_QUEUES],
+  quorum: [...OF_STREAMS, 'x-max-priority'],
+  stream: [
+    ...OF_QUORUM_QUEUES,
+    DEAD_LETTER_EXCHANGE,
+    'x-dead-letter-routing-key',
+    'x-expires',
+    'x-max-length',
+    'x-max-priority',
+    'x-message-ttl',
+    'x-overflow',
+    'x-single-active-consumer',
+  ],
+};
+
 const isCompared = (argument: QueueArgument, current: FieldTable, version: number): boolean =>
   isKnownIn(version, argument) &&
-  (version < VERSIONS.v0_5_0 || argument.unchecked !== 'all') &&
+  (version < VERSIONS.v0_5_0 ||
+    (argument.unchecked !== 'all' && !UNCOMPARED[queueType(current)].includes(argument.name))) &&
   (isComparedOnAll(version) || argument.comparedOn === undefined || argument.comparedOn.includes(queueType(current)));
 
 /** Whether the queue is not a stream. Classic, quorum and no type count as one type here. */

@@ -164,6 +164,17 @@ describe('the arguments of a queue that is declared again', () => {
     expect(checkQueueArgumentsEquivalent(q, ttl({ type: 'uint8', value: 60 }), ttl(int(60)))).toBeUndefined();
   });
 
+  it.each([
+    ['classic', 'x-delivery-limit'],
+    ['quorum', 'x-max-priority'],
+    ['stream', 'x-message-ttl'],
+  ])('may differ where RabbitMQ does not compare them: %s, %s', (type, name) => {
+    const current = table({ 'x-queue-type': text(type) });
+    const received = new Map(current).set(name, int(5));
+    expect(checkQueueArgumentsEquivalent(q, received, current)).toBeUndefined();
+    expect(checkQueueArgumentsEquivalent(q, received, current, VERSIONS.v0_4_0)).toMatchObject({ argument: name });
+  });
+
   it('are told apart in the words of RabbitMQ', () => {
     expect(checkQueueArgumentsEquivalent(q, ttl(int(5)), ttl(int(6)))).toMatchObject({
       received: "'5'",
