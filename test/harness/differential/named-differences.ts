@@ -1,0 +1,163 @@
+import type { Program, Step } from './session.ts';
+
+export interface Difference {
+  /** See `kindsOfDifferences`. */
+  readonly kind: string;
+  /** The program up to the step that shows the difference. */
+  readonly steps: Program;
+  readonly rabbit: readonly Step[];
+  readonly warren: readonly Step[];
+}
+
+interface NamedDifference {
+  /** The first cell of its row in `docs/reference/rabbitmq-differences.md`. */
+  readonly row: string;
+  readonly kind: RegExp;
+  /** What else must be true of the difference. */
+  readonly when?: (difference: Difference) => boolean;
+  /** Whether the brokers have different states afterwards, even if only a field differs. */
+  readonly divides?: true;
+}
+
+const shows = (value: unknown, pattern: RegExp): boolean => pattern.test(JSON.stringify(value));
+const inStep =
+  (pattern: RegExp) =>
+  ({ steps }: Difference) =>
+    shows(steps.at(-1), pattern);
+const inProgram =
+  (...patterns: RegExp[]) =>
+  ({ steps }: Difference) =>
+    patterns.every(pattern => shows(steps, pattern));
+const QUORUM = /"x-queue-type":\["S","quorum"\]/;
+const STREAM = /"x-queue-type":\["S","stream"\]/;
+const SHUTDOWN = /"op":"(channel\.close|disconnect)"/;
+const DELIVERY_COUNT = /^field: message\.props\.headers(\.x-delivery-count)? /;
+
+/** Whether both brokers send the same, except for which messages they redeliver. */
+function hasOtherRedeliveries({ rabbit, warren }: Difference): boolean {
+  const rest = (events: readonly Step[]): string =>
+    events
+      .map(({ op, consumer, redelivered, body }) => [op, consumer, redelivered || body])
+      .sort()
+      .join();
+  return rest(rabbit) === rest(warren) && rabbit.some(({ redelivered }) => redelivered);
+}
+
+/** The differences that are allowed. Each is as narrow as its row, so that it hides no other. */
+export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
+  { row: 'the exchange `amq.rabbitmq.log`', kind: /^(stricter|other error)/, when: inStep(/"amq\.rabbitmq\.log"/) },
+  {
+    row: '`x-recent-history` and exchange types of other plugins',
+    kind: /^other error: exchange\.declare: .* 406 \/ .* 503: (invalid|unknown) exchange type/,
+  },
+  {
+    row: 'arguments and properties that are invalid for the type of a queue',
+    kind: /^lenient: (queue\.declare|basic\.consume): .* 406 \/ ok: (invalid arg|invalid property|Invalid value for|Cannot declare a server-named)/,
+  },
+  {
+    row: 'a redeclaration with another type or leader locator',
+    kind: /^lenient: .*inequivalent arg 'x-queue-(type|leader-locator)'/,
+  },
+  {
+    row: 'keys of policies that have no effect',
+    kind: /^lenient: http: .* 400 \/ ok: Validation failed.*(are not recognised?|qq target count)/,
+  },
+  { row: 'a binding with a key at an `x-local-random` exchange', kind: /^lenient: queue\.bind: .*Non empty binding/ },
+  {
+    row: 'requests that cause an internal error in RabbitMQ',
+    kind: /^(lenient|other error): \S+ (connection\.close 541|http-error 500) \//,
+  },
+  { row: 'names and keys that are not UTF-8', kind: /^(lenient|other error): .* 501 \/ .*Malformed UTF/ },
+  {
+    row: 'a line end in the name of a queue',
+    kind: /^lenient: .* 404 \/ ok: no queue/,
+    when: inStep(/"queue":"[^"]*\\n/),
+  },
+  {
+    row: 'numbers in the bindings of a headers exchange',
+    kind: /^events: basic\.publish: basic\.return \/ nothing/,
+    when: inProgram(/"type":"headers"/, /"h":\["[fdT]",100\]/),
+  },
+  { row: 'an invalid header `x-opt-delivery-time`', kind: /^stricter: basic\.publish: .*x-opt-delivery-time/ },
+  {
+    row: '`expiration` with a sign or leading zeros',
+    kind: /^field: .*expiration differs/,
+    when: inProgram(/"expiration":"([+-]|0\d)/),
+  },
+  {
+    row: 'properties of messages in streams',
+    kind: /^field: message\.props\.(deliveryMode|clusterId|headers\.h) /,
+    when: ({ warren }) => shows(warren, /x-stream-offset/),
+  },
+  {
+    row: 'the counts of a stream in `queue.declare-ok` and `queue.delete-ok`',
+    kind: /^field: queue\.\w+-ok\.(messages|consumers) differs/,
+    when: difference => inProgram(STREAM)(difference) && inStep(/"queue":"(q1~)?"/)(difference),
+  },
+  {
+    row: 'the consumers of a quorum queue in `queue.declare-ok`',
+    kind: /^field: queue\.declare-ok\.consumers differs/,
+    when: difference =>
+      inProgram(QUORUM, /basic\.(get|cancel)/)(difference) &&
+      Number(difference.rabbit[0]!.consumers) > Number(difference.warren[0]!.consumers),
+  },
+  {
+    row: 'a declaration of a direct reply-to name on the channel that has it',
+    kind: /^lenient: queue\.declare: .* 404 \/ ok/,
+    when: inStep(/"@reply"/),
+  },
+  {
+    row: 'a TTL below 3 seconds while the prefetch of a channel (`global`) is used up',
+    kind: /^events|messages differs/,
+    when: inProgram(/"count":[1-9],"global":true/, /"basic\.consume"/, /"@short"|"x-message-ttl":\["I",0\]/),
+    divides: true,
+  },
+  {
+    row: 'the order of requeued messages in a quorum queue',
+    kind: /^events/,
+    when: difference => inProgram(QUORUM)(difference) && hasOtherRedeliveries(difference),
+  },
+  {
+    row: 'a graceful shutdown of a consumer',
+    kind: /^events|-ok\.messages differs|^field: message\.messages differs/,
+    when: inProgram(/"x-delivery-limit":\["I",[1-9]/, SHUTDOWN),
+    divides: true,
+  },
+  {
+    row: '`x-death` of a message that a client publishes again',
+    kind: /^field: message\.props\.headers\.x-first-death-\w+ missing in Warren/,
+    when: inProgram(/"x-death"/),
+  },
+  {
+    row: 'the last failure in a dead letter',
+    kind: /^field: message\.props\.headers\.x-failure-(worker|reason) only in Warren/,
+  },
+  {
+    row: '`CC` of a dead letter with `x-dead-letter-routing-key`',
+    kind: /^field: message\.props\.headers\.CC missing in Warren/,
+    when: inProgram(/x-dead-letter-routing-key/),
+  },
+  {
+    row: '`x-delivery-count` in `basic.get-ok`',
+    kind: DELIVERY_COUNT,
+    when: ({ kind, warren }) =>
+      kind.endsWith('only in Warren') && shows(warren, /get-ok.*"x-delivery-count":\["l",0\]/),
+  },
+  {
+    row: 'a graceful shutdown of a consumer',
+    kind: DELIVERY_COUNT,
+    when: difference => !difference.kind.endsWith('only in Warren') && inProgram(QUORUM, SHUTDOWN)(difference),
+  },
+];
+
+const namedAs = (difference: Difference): NamedDifference | undefined =>
+  NAMED_DIFFERENCES.find(({ kind, when }) => kind.test(difference.kind) && (when?.(difference) ?? true));
+
+/** The row of the manual that names the difference. */
+export const rowOf = (difference: Difference): string | undefined => namedAs(difference)?.row;
+
+/** Whether both brokers still have the same state, so that the rest of the program can be compared. */
+export function isHarmless(difference: Difference): boolean {
+  const named = namedAs(difference);
+  return named !== undefined && named.divides === undefined && difference.kind.startsWith('field');
+}
