@@ -31,6 +31,7 @@ const inProgram =
 const QUORUM = /"x-queue-type":\["S","quorum"\]/;
 const STREAM = /"x-queue-type":\["S","stream"\]/;
 const SHUTDOWN = /"op":"(channel\.close|disconnect)"/;
+const OTHER_MESSAGES = /^events|\.messages differs/;
 const DELIVERY_COUNT = /^field: message\.props\.headers(\.x-delivery-count)? /;
 
 /** Whether both brokers send the same, except for which messages they redeliver. */
@@ -108,7 +109,7 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   },
   {
     row: 'a TTL below 3 seconds while the prefetch of a channel (`global`) is used up',
-    kind: /^events|messages differs/,
+    kind: OTHER_MESSAGES,
     when: inProgram(/"count":[1-9],"global":true/, /"basic\.consume"/, /"@short"|"x-message-ttl":\["I",0\]/),
     divides: true,
   },
@@ -118,8 +119,43 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     when: difference => inProgram(QUORUM)(difference) && hasOtherRedeliveries(difference),
   },
   {
+    row: 'a message that was lost with its consumer, in a queue with a delivery limit',
+    kind: /^events/,
+    when: difference =>
+      inProgram(/"x-delivery-limit":\["I",[1-9]/)(difference) && shows(difference.rabbit, /"redelivered":true/),
+  },
+  {
+    row: 'a policy lowers the length limit of a queue with `reject-publish`',
+    kind: OTHER_MESSAGES,
+    when: inProgram(/"max-length":/, /reject-publish/),
+    divides: true,
+  },
+  {
+    row: 'expired messages that are not at the head of the queue',
+    kind: OTHER_MESSAGES,
+    when: inProgram(/"message-ttl":"@short"/),
+    divides: true,
+  },
+  {
+    row: 'transactions',
+    kind: OTHER_MESSAGES,
+    when: inProgram(/tx\.select.*basic\.publish.*"(queue|exchange)\.(declare|bind|unbind|delete)".*tx\.commit/),
+    divides: true,
+  },
+  {
+    row: '`x-stream-offset` beyond the end of the stream',
+    kind: /^events/,
+    when: difference =>
+      inProgram(/"x-stream-offset":\["I",[1-9]/)(difference) && difference.warren.length > difference.rabbit.length,
+  },
+  {
+    row: 'a dead letter of a quorum queue that enters a quorum queue',
+    kind: /^field: message\.(redelivered differs|props\.headers\.x-delivery-count)/,
+    when: difference => inProgram(QUORUM)(difference) && shows(difference.rabbit, /"redelivered":true.*"x-death"/),
+  },
+  {
     row: 'a graceful shutdown of a consumer',
-    kind: /^events|-ok\.messages differs|^field: message\.messages differs/,
+    kind: OTHER_MESSAGES,
     when: inProgram(/"x-delivery-limit":\["I",[1-9]/, SHUTDOWN),
     divides: true,
   },
