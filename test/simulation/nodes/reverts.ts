@@ -165,7 +165,8 @@ class RevertRun {
   /** One disk is reverted. The nodes that have seen its later state return after the others, but before its wait is over. */
   async #lateWitness(): Promise<void> {
     const [victim, ...others] = this.#some(this.nodes) as [string, ...string[]];
-    const behind = others.splice(0, others.length / 2);
+    // With two nodes down, a shard may confirm nothing.
+    const behind = others.splice(0, 1);
     this.#kill(behind);
     const snapshot = this.#snapshot(victim);
     await this.#witness();
