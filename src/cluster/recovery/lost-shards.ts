@@ -58,6 +58,7 @@ export interface LostShardsDependencies {
   readonly logger: Logger;
 }
 
+const isUsable = ({ health }: ReplicaFacts): boolean => health !== 'unusable';
 const newestFirst = ({ last: a }: ReplicaFacts, { last: b }: ReplicaFacts): number =>
   b.term - a.term || b.index - a.index;
 
@@ -111,10 +112,7 @@ export class LostShards {
     if (!found.ok) return found;
     const { machine } = replicas.metadata;
     const nameOf = (node: NodeId): string => machine.members.get(node)!.name;
-    const usable = found.value.filter(({ health }) => health !== 'unusable');
-    const [best] = usable.sort((a, b) => newestFirst(a, b) || a.node - b.node);
-    if (best === undefined)
-      return refused(`all replicas of shard ${group} are damaged; stop the nodes, and run the command without --shard`);
+    const best = found.value.filter(isUsable).sort((a, b) => newestFirst(a, b) || a.node - b.node)[0]!;
     const running = found.value.map(({ node }) => node);
     const holders = new Set([...machine.shards.get(group)!.replicas, ...best.membership.voters]);
     const recovery: ShardRecovery = {
@@ -169,8 +167,10 @@ export class LostShards {
     const isRunning = (id: NodeId): boolean =>
       machine.members.currentIncarnation(id) !== undefined || answers.some(({ node }) => node === id);
     const silent = machine.members.list().find(({ id }) => isRunning(id) && found.every(({ node }) => node !== id));
-    if (silent === undefined) return { ok: true, value: found };
-    return unavailable(`${silent.name} counts as running, but does not answer; try again in 10 seconds, or stop it`);
+    if (silent !== undefined)
+      return unavailable(`${silent.name} counts as running, but does not answer; try again in 10 seconds, or stop it`);
+    if (found.some(isUsable)) return { ok: true, value: found };
+    return refused(`all replicas of shard ${group} are damaged; stop the nodes, and run the command without --shard`);
   }
 }
 
