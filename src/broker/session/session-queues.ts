@@ -196,7 +196,11 @@ export class SessionQueues {
 
   /** The error for a result that only occurs if the queue was deleted or the node has a problem. */
   gone(queue: QueueRecord, outcome?: Decision): { readonly ok: false; readonly error: BrokerError } {
-    if (outcome?.kind === 'abandoned') return failed({ code: 'unavailable', text: 'this node left the cluster, or the shard of the queue was recovered' });
+    if (outcome?.kind === 'abandoned')
+      return failed({
+        code: 'unavailable',
+        text: 'this node left the cluster, or the shard of the queue was recovered',
+      });
     if (outcome?.kind === 'stale-topology') return failed({ code: 'unavailable', text: 'this node is catching up' });
     if (outcome?.kind === 'moving')
       return failed({ code: 'unavailable', text: 'the queue is being moved to another shard' });
