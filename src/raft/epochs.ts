@@ -4,7 +4,7 @@ import { encodeMembership, NO_MEMBERS } from './membership.ts';
 import { EntryKind, type RaftMessage } from './messages.ts';
 
 /**
- * A group that has lost its majority can continue from one replica, if an operator accepts the loss. The old
+ * A group that has lost its majority can continue from one replica, if an operator accepts the loss (R37). The old
  * replicas may return, with entries that the survivor lacks, and may even be a majority of the old members. So the
  * group continues in a new **epoch**: a range of terms far above all that the old replicas can reach.
  *

@@ -13,6 +13,8 @@ export interface LeaderGossipDependencies {
   readonly peers: Peers;
   /** Returns the shards that this node leads now. */
   readonly own: () => Iterable<Leadership>;
+  /** Called for each new leader. So a node that returns learns of a recovery before its copy of group 0 has caught up (R37). */
+  readonly heard: (leadership: Leadership) => void;
 }
 
 /**
@@ -52,6 +54,7 @@ export class LeaderGossip {
     const known = this.#leaders.get(group);
     if (known !== undefined && known.term >= term) return false;
     this.#leaders.set(group, { node: from, term });
+    this.#deps.heard({ group, term });
     return true;
   }
 

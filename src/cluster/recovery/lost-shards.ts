@@ -18,7 +18,7 @@ import type { NodeCalls } from '../peers/node-calls.ts';
 
 /**
  * A shard can lose its majority while group 0 keeps its own. An operator then lets the shard continue from its best
- * replica, or empty, while the rest of the cluster keeps working:
+ * replica, or empty, while the rest of the cluster keeps working (R37):
  *
  * 1. The operator's node asks all running nodes for their replicas, and chooses the one with the newest entry.
  * 2. Group 0 records a new epoch of the shard (`raft/epochs.ts`), with the survivor as its only replica. Each node that
