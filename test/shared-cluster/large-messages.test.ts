@@ -1,8 +1,10 @@
 import { status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, beforeEach, expect, it } from 'vitest';
 import type { ConsumeOpen } from '../../src/gen/warren/v1/broker_pb.ts';
+import { LIMITS } from '../../src/node/config/limits.ts';
 import { GrpcTestClient, type StreamCall } from '../harness/clients/grpc-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { eventually } from '../harness/waiting.ts';
 
 /** gRPC clients take responses of 4 MiB unless told otherwise. */
 const LARGE = Buffer.alloc(5 * 1024 * 1024, 'large');
@@ -106,4 +108,17 @@ it('does not keep a client that says nothing from what is behind for ever', asyn
 it('is no reason to take less than there must be room for', async () => {
   const error = await consume({ responseBytesMax: 1_000 }).failure();
   expect(error.details).toBe('response_bytes_max is 1000; it must be 0 or at least 65536');
+});
+
+it('becomes a dead letter, and lets others follow, even if it is larger than the caches of its node', async () => {
+  const channel = await (await cluster.connect('guest')).createConfirmChannel();
+  await channel.assertQueue('failed-scans');
+  await channel.assertQueue('scans', { deadLetterExchange: '', deadLetterRoutingKey: 'failed-scans' });
+  const next = (from: string) => eventually(`a message in ${from}`, () => channel.get(from));
+  const bodies = [Buffer.alloc(LIMITS.cachedBytesMax + 2 * LIMITS.bodyCacheBytesMax, 'scan '), Buffer.from('a')];
+  for (const body of bodies) {
+    channel.sendToQueue('scans', body);
+    channel.reject(await next('scans'), false);
+  }
+  for (const body of bodies) expect((await next('failed-scans')).content.equals(body)).toBe(true);
 });

@@ -5,11 +5,14 @@ import { LARGE } from '../../queue/pages/reference-chunks.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { LetterBox } from '../../queue/state/dead-letters.ts';
 import type { Letter } from '../../queue/state/letter.ts';
+import type { BodyPiece } from '../../raft/bodies.ts';
 import type { BodyReader } from './body-reader.ts';
 
 /** The maximum number of delayed messages whose bodies are read together. Each is stored in another place. */
 const TOGETHER_MAX = 500;
 const TOGETHER_BYTES_MAX = 4 * 1024 * 1024;
+/** The number of letters whose copies are kept until they are sent: the next new one, and the next one that is tried again. */
+const COPIED_MAX = 2;
 
 export interface LetterBodiesDependencies {
   readonly machine: ShardMachine;
@@ -27,6 +30,8 @@ export class LetterBodies {
   readonly #delays: boolean;
   /** Bodies that were read ahead, by the letter's number. */
   readonly #ahead = new Map<number, Uint8Array>();
+  /** The pieces of letters that were read, oldest first. The cache of the shard may be smaller than one letter. */
+  readonly #copied = new Map<number, readonly Uint8Array[]>();
   #isReading = false;
 
   constructor(box: LetterBox, deps: LetterBodiesDependencies) {
@@ -43,46 +48,61 @@ export class LetterBodies {
   find(letter: Letter): readonly Uint8Array[] | undefined {
     const ahead = this.#ahead.get(letter.number);
     if (ahead !== undefined) return [ahead];
-    const body = this.#deps.machine.bodyOf(letter);
-    const notes = letter.notes === undefined ? [] : piecesOf(letter.notes);
-    const isAlone = body.pieces === undefined && notes.length === 0;
-    const blocks: Uint8Array[] = [];
-    for (const piece of [...(body.pieces ?? [body]), ...notes]) {
-      const block = this.#deps.bodies.find(piece.entry, piece.position, piece.length);
-      if (block === undefined) {
-        this.#isReading = true;
-        if (this.#delays && body.pieces === undefined) this.#readTogether(letter);
-        else this.#read(letter, piece);
-        return undefined;
-      }
-      // Copied, because a view is valid only until the next call.
-      blocks.push(isAlone ? block : block.slice());
+    const pieces = this.#piecesOf(letter);
+    const blocks = this.#copied.get(letter.number) ?? this.#inMemory(pieces);
+    if (blocks === undefined) {
+      this.#isReading = true;
+      if (this.#delays && letter.shares !== LARGE) this.#readTogether(letter);
+      else void this.#read(letter.number, pieces);
+      return undefined;
     }
-    if (notes.length === 0) return blocks;
-    const noted = blocks.splice(-notes.length);
-    const [first, ...more] = blocks;
-    return [withNotes(first!, noteBlocks(letter.notes!, noted)), ...more];
+    if (letter.notes === undefined) return blocks;
+    const noted = blocks.length - piecesOf(letter.notes).length;
+    return [withNotes(blocks[0]!, noteBlocks(letter.notes, blocks.slice(noted))), ...blocks.slice(1, noted)];
   }
 
   /** Called when the letter with this number was sent. */
   sent(number: number): void {
     this.#ahead.delete(number);
+    this.#copied.delete(number);
   }
 
-  #read(letter: Letter, piece: Parameters<BodyReader['load']>[0]): void {
+  /** The pieces of the body, and then those of the notes. */
+  #piecesOf(letter: Letter): readonly BodyPiece[] {
+    const body = this.#deps.machine.bodyOf(letter);
+    return [...(body.pieces ?? [body]), ...(letter.notes === undefined ? [] : piecesOf(letter.notes))];
+  }
+
+  #inMemory(pieces: readonly BodyPiece[]): readonly Uint8Array[] | undefined {
+    const blocks: Uint8Array[] = [];
+    for (const { entry, position, length } of pieces) {
+      const block = this.#deps.bodies.find(entry, position, length);
+      if (block === undefined) return undefined;
+      // Copied, because a view is valid only until the next call.
+      blocks.push(pieces.length === 1 ? block : block.slice());
+    }
+    return blocks;
+  }
+
+  async #read(number: number, pieces: readonly BodyPiece[]): Promise<void> {
     const { machine, bodies, isCurrent, read } = this.#deps;
-    bodies.load(piece, isThere => {
-      this.#isReading = false;
-      if (!isCurrent()) return;
-      if (isThere) read();
-      else if (machine.letterBox(this.#queue)?.get(letter.number) !== undefined) bodies.lost(piece);
-    });
+    const blocks = await bodies.read(pieces);
+    this.#isReading = false;
+    if (!isCurrent()) return;
+    if (blocks.every(block => block !== undefined)) this.#copied.set(number, blocks);
+    else if (machine.letterBox(this.#queue)?.get(number) !== undefined) {
+      bodies.lost(pieces[blocks.indexOf(undefined)]!);
+      return;
+    }
+    if (this.#copied.size > COPIED_MAX) this.#copied.delete(this.#copied.keys().next().value!);
+    read();
   }
 
   /** Reads the body of a letter and of the letters after it: delayed messages are scattered over the journal. */
   #readTogether(first: Letter): void {
     const { machine, bodies, isCurrent, read } = this.#deps;
     const letters: Letter[] = [];
+    const pieces = this.#piecesOf(first);
     const box = machine.letterBox(this.#queue)!;
     let bytes = 0;
     for (
@@ -102,7 +122,7 @@ export class LetterBodies {
         if (messages[i] !== undefined) this.#ahead.set(letters[i]!.number, messages[i]!);
       }
       if (messages[0] === undefined) {
-        this.#read(first, first);
+        void this.#read(first.number, pieces);
         return;
       }
       this.#isReading = false;
