@@ -280,7 +280,7 @@ function admit(state: ShardState, targets: readonly QueueState[], length: number
       ({ config, letters }) =>
         config.length?.overflow === 'reject-publish-dlx' &&
         config.deadLetter !== undefined &&
-        letters?.isFull(state.timeMs) !== true,
+        letters?.isFull(state) !== true,
     ),
     outcome: REFUSED,
   };

@@ -99,10 +99,10 @@ function hasLeft(state: ShardState, queue: QueueState, chunk: ReferenceChunk, po
 
 /** Whether no message can be given up, because there is no room for dead letters and none may be lost. */
 export const isStuffed = (state: ShardState, { config, letters }: QueueState): boolean =>
-  config.deadLetter?.atMostOnce === false && letters?.isFull(state.timeMs) === true;
+  config.deadLetter?.atMostOnce === false && letters?.isFull(state) === true;
 
 function mayBeLost(state: ShardState, queue: QueueState): boolean {
-  return queue.config.deadLetter!.atMostOnce && queue.letters?.isFull(state.timeMs) === true;
+  return queue.config.deadLetter!.atMostOnce && queue.letters?.isFull(state) === true;
 }
 
 /** Moves the reference into the letter box. Its share of the body stays in use. */

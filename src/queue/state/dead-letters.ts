@@ -2,6 +2,7 @@ import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { type FailedAttempt, withoutNumbers } from '../../message/failure-reason.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
 import {
@@ -58,8 +59,10 @@ export class LetterBox extends StatePage {
   }
 
   /** Whether the queue must refuse publishes, because there is no room for further dead letters. */
-  isFull(timeMs: number): boolean {
-    if (this.#letters.size >= this.sizeMax || this.bytes >= LETTER_BYTES_MAX) return true;
+  isFull({ timeMs, version }: { readonly timeMs: number; readonly version: number }): boolean {
+    if (this.#letters.size >= this.sizeMax) return true;
+    // One letter on its way may be larger than this, so bytes now count only when letters are stuck.
+    if (version < VERSIONS.v0_5_0 && this.bytes >= LETTER_BYTES_MAX) return true;
     return !this.hasRoomForExpired && timeMs - this.#letters.get(this.#letters.firstNumber)!.timeMs >= LETTER_STUCK_MS;
   }
 

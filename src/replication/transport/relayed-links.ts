@@ -6,11 +6,13 @@ import { decodeIdentity, encodeIdentity } from './handshake.ts';
 import { type RelayHead, RelayStep, readRelayHead, writeRelayHead } from './relay-codec.ts';
 import { LANES, type Lane, type NodeIdentity, type PeerLink, type TransportListener } from './transport.ts';
 
+/** A delivery is queued as a whole, so the lane of clients needs room for a message of the largest size (128 MiB), too. */
+const CLIENTS_BYTES_MAX = (64 + 128) * 1024 * 1024;
 /** The maximum number of bytes waiting for a node on one lane; beyond it nothing is forwarded, so that this node's own link stays open. */
 const CARRIED_BYTES_MAX: Readonly<Record<Lane, number>> = {
   control: 2 * 1024 * 1024,
   log: 64 * 1024 * 1024,
-  clients: 64 * 1024 * 1024,
+  clients: CLIENTS_BYTES_MAX,
 };
 /** The number of ticks after which an unanswered attempt has failed. */
 const ANSWER_TICKS_MAX = 2;
@@ -196,7 +198,7 @@ function encodeHead(head: Omit<RelayHead, 'kind' | 'position'>): Uint8Array {
 const UNDER_WAY_BYTES_MAX: Readonly<Record<Lane, number>> = {
   control: 2 * 1024 * 1024,
   log: 64 * 1024 * 1024,
-  clients: 64 * 1024 * 1024,
+  clients: CLIENTS_BYTES_MAX,
 };
 /** The number of new bytes after which the other end is told what has arrived; each tick tells the rest. */
 const TOLD_BYTES = 256 * 1024;

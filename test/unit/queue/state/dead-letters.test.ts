@@ -2,6 +2,8 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../../src/lib/bytes.ts';
 import { queueId } from '../../../../src/lib/ids.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { LETTER_BYTES_MAX, LETTER_STUCK_MS } from '../../../../src/queue/commands/limits.ts';
 import { PageTracker } from '../../../../src/queue/pages/checkpoint-pages.ts';
 import { LetterBox } from '../../../../src/queue/state/dead-letters.ts';
 import type { Letter } from '../../../../src/queue/state/letter.ts';
@@ -14,6 +16,17 @@ const CONFIG = {
   singleActive: false,
   deadLetter: { exchange: 'letters', atMostOnce: false },
 };
+
+it.each([
+  [VERSIONS.v0_4_0, 0, true],
+  [VERSIONS.v0_5_0, 0, false],
+  [VERSIONS.v0_5_0, LETTER_STUCK_MS, true],
+])('at version %i, a letter of the largest size that has waited %i ms fills the box: %s', (version, timeMs, isFull) => {
+  const box = new LetterBox(queueId(7), CONFIG);
+  const body = { entry: 1, position: 0, length: 2 * LETTER_BYTES_MAX, shares: 1 };
+  box.add({ ...body, timeMs: 0, reason: 'rejected', failure: undefined });
+  expect(box.isFull({ timeMs, version })).toBe(isFull);
+});
 
 it('keeps the letters that were not taken, in order, however long one of them stays', () => {
   const step = fc.oneof(
