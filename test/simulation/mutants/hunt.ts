@@ -14,6 +14,7 @@ import { runReadErrors } from '../nodes/read-errors.ts';
 import { loseRedriver } from '../nodes/redriven.ts';
 import { runReverts } from '../nodes/reverts.ts';
 import { runSchedule } from '../nodes/schedule.ts';
+import { runServices } from '../nodes/services-run.ts';
 import { runOf } from '../shards/run.ts';
 import { simulate } from '../shards/simulate.ts';
 import type { Quarry } from './mutant.ts';
@@ -90,6 +91,8 @@ async function runUnbroken(program: Program, number: number): Promise<string | u
       return (await runSchedule(number)).violation;
     case 'test/standalone/simulate-redrives.ts':
       return loseRedriver(number);
+    case 'test/standalone/simulate-services.ts':
+      return (await runServices(number)).violation;
     case 'test/standalone/simulate-moves.ts':
       return (await runRestless(number)).violation;
     case 'test/standalone/simulate-limits.ts':

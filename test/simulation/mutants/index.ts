@@ -12,6 +12,7 @@ import type { Mutant, Quarry } from './mutant.ts';
 import { DISASTER_MUTANTS, LIMIT_MUTANTS, MOVE_MUTANTS, REDRIVE_MUTANTS, SHELL_MUTANTS } from './node-mutants.ts';
 import { RAFT_MUTANTS } from './raft-mutants.ts';
 import { JOURNAL_MUTANTS, READ_ERROR_MUTANTS } from './read-error-mutants.ts';
+import { SERVICE_MUTANTS } from './service-mutants.ts';
 import { SETTINGS_MUTANTS } from './settings-mutants.ts';
 import { STORAGE_MUTANTS } from './storage-mutants.ts';
 import { STREAM_MUTANTS } from './stream-mutants.ts';
@@ -42,6 +43,7 @@ export const MUTANTS: readonly Quarry[] = [
   ]),
   ...noticedBy('test/standalone/simulate-shell.ts', SHELL_MUTANTS),
   ...noticedBy('test/standalone/simulate-redrives.ts', REDRIVE_MUTANTS),
+  ...noticedBy('test/standalone/simulate-services.ts', SERVICE_MUTANTS),
   ...noticedBy('test/standalone/simulate-moves.ts', MOVE_MUTANTS),
   ...noticedBy('test/standalone/simulate-limits.ts', LIMIT_MUTANTS),
   ...noticedBy('test/standalone/simulate-disasters.ts', DISASTER_MUTANTS),
