@@ -22,7 +22,8 @@ assert(LIMITS.entryBytesMax <= appendBytesMax, 'an entry must fit into one appen
 export const transportBounds: LaneBounds = {
   control: 4 * 1024 * 1024,
   log: 128 * 1024 * 1024,
-  clients: 128 * 1024 * 1024,
+  // A delivery is queued as a whole: there is room for one of this node, and one that it forwards for another node.
+  clients: 128 * 1024 * 1024 + 2 * LIMITS.messageBytesCeiling,
 };
 
 export const pulseOptions: PulseOptions = {

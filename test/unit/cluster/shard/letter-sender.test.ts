@@ -186,7 +186,9 @@ describe('the leader of a shard with dead letters', () => {
     resultOf = () => 'no-exchange';
     reject(12_000);
     wait(3_000);
-    expect(shard.machine.letterBox(QUEUE)!.isFull({ timeMs: shard.timeMs, version: shard.machine.version })).toBe(false);
+    expect(shard.machine.letterBox(QUEUE)!.isFull({ timeMs: shard.timeMs, version: shard.machine.version })).toBe(
+      false,
+    );
     resultOf = () => 'delivered';
     wait(5_000);
     expect(messages()).toMatchObject({ dead: 0, deadLettered: 12_000 });
@@ -205,7 +207,10 @@ describe('the leader of a shard with dead letters', () => {
 
     it('gives their room to others, and hardly tries them', () => {
       expect(messages()).toMatchObject({ dead: 15_000, deadLettered: 5_000 });
-      expect([box().isCrowded, box().isFull({ timeMs: shard.timeMs, version: shard.machine.version })]).toEqual([false, false]);
+      expect([box().isCrowded, box().isFull({ timeMs: shard.timeMs, version: shard.machine.version })]).toEqual([
+        false,
+        false,
+      ]);
       sent = [];
       wait(10_000);
       expect(new Set(sent).size).toBeGreaterThan(20);
