@@ -63,7 +63,16 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'src/broker',
     'src/service-definitions',
   ],
-  'src/admin/collect': ['src/lib', 'src/message', 'src/raft', 'src/queue', 'src/broker', 'src/cluster', 'src/admin'],
+  'src/admin/collect': [
+    'src/lib',
+    'src/message',
+    'src/raft',
+    'src/queue',
+    'src/broker',
+    'src/service-definitions',
+    'src/cluster',
+    'src/admin',
+  ],
   'src/admin': ['src/lib', 'src/message', 'src/queue', 'src/broker', 'src/service-definitions'],
   'src/service-definitions': ['src/lib', 'src/message', 'src/broker'],
   'src/services': [

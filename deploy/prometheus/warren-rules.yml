@@ -116,6 +116,14 @@ groups:
           summary: "{{ $value }} messages are ready, and the backlog is growing"
           description: "Consumers are missing or too slow."
 
+      - alert: WarrenWorkStalled
+        expr: max by (job) (warren_stalled_work{job="warren"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} pieces of work are due and make no progress"
+          description: "warren status names each queue, shovel, link, schedule or bulk operation."
+
       - alert: WarrenNeedsAttention
         expr: max by (job) (sum by (job, instance) (warren_concerns{job="warren",level=~"error|warning"})) > 0
         for: 15m

@@ -6,6 +6,8 @@ import { StatusCollector } from '../admin/collect/cluster-status.ts';
 import { EndedLogins } from '../admin/collect/ended-logins.ts';
 import { Holders } from '../admin/collect/holders.ts';
 import type { OwnWork } from '../admin/collect/running-lists.ts';
+import { newStallWatch, type StallWatch } from '../admin/collect/stall-watch.ts';
+import type { Management } from '../admin/management.ts';
 import type { NodeFacts } from '../broker/operators/node-facts.ts';
 import type { SampleRange, Samples } from '../broker/operators/samples.ts';
 import type { BrokerService } from '../broker/service/broker-service.ts';
@@ -30,6 +32,7 @@ export interface Membership {
   readonly endedLogins: EndedLogins;
   readonly namedClients: NamedClients;
   readonly past: ClusterPast;
+  readonly stalls: StallWatch;
   readonly stopTurns: StopTurns;
 }
 
@@ -41,6 +44,7 @@ export interface MembershipDependencies {
   readonly listener: ClusterNodeListener;
   /** Undefined while the node has no place in the cluster. */
   readonly service: () => BrokerService | undefined;
+  readonly management: () => Management | undefined;
   readonly facts: () => NodeFacts;
   readonly samples: (range: SampleRange) => Samples;
   readonly work: OwnWork;
@@ -70,7 +74,7 @@ export function createMembership(
     listener,
   });
   const holders = new Holders(cluster, service);
-  const status = new StatusCollector(cluster, {
+  const status: StatusCollector = new StatusCollector(cluster, {
     holders,
     pid: process.pid,
     clusterName: config.clusterName,
@@ -79,14 +83,18 @@ export function createMembership(
     samples: deps.samples,
     clients: service,
     shovels: deps.work.shovels,
+    stalled: () => stalls.stalled,
     isShortOfTime: () => loop.isHigh,
     wallMs: () => clock.wallMs(),
     monotonicMs: () => clock.monotonicMs(),
     nextTurn,
   });
+  const questions = clusterQuestions(cluster, { clients: service, clock, holders, nextTurn, status, work: deps.work });
+  const stalls = newStallWatch(cluster, { questions, management: deps.management, clock, logger, nextTurn });
   return {
     cluster,
-    questions: clusterQuestions(cluster, { clients: service, clock, holders, nextTurn, status, work: deps.work }),
+    questions,
+    stalls,
     endedLogins: new EndedLogins(cluster, clock),
     namedClients: new NamedClients(cluster, {
       displace: async client => service()?.displace(client),

@@ -301,6 +301,7 @@ export class RunningNode {
     await this.#resources.tracing?.close(stopTimeoutMs / 8);
     this.#totals.close();
     this.#membership?.past.close();
+    this.#membership?.stalls.close();
     await this.#storedPast?.close();
     this.#membership?.cluster.stop();
     this.#network.stop();
@@ -347,6 +348,7 @@ export class RunningNode {
         handedOver: (reason, endsInMs) => this.#network.supersede(reason, endsInMs),
       },
       service: () => this.#broker.service,
+      management: () => this.#management,
       facts: () => this.#facts.now(),
       samples: range => this.#totals.samples(range),
       work: {
@@ -368,6 +370,7 @@ export class RunningNode {
     this.#storedPast = new StoredPast(this.#config.dataDir, { past, clock, logger: this.#deps.logger });
     await this.#storedPast.start();
     membership.past.start();
+    membership.stalls.start();
     return undefined;
   }
 

@@ -14,6 +14,7 @@ import { isNoticed } from '../harness/chaos/tampered-history.ts';
 import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
 import { LoadedQueue } from '../harness/load/loaded-queue.ts';
+import { noStalledWork } from '../harness/load/stalled-work.ts';
 import { SmallDisks } from '../harness/nodes/small-disks.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { enterNamespaces } from '../harness/process/own-namespaces.ts';
@@ -142,6 +143,7 @@ async function rage(world: FaultWorld): Promise<Criterion[]> {
   const criteria = [
     ...judge(loads, episodes, deaths, onceReport),
     ...ofParts,
+    noStalledWork(cluster),
     below('longest wait for a confirm while most nodes were well, s', Math.max(...waits) / 1_000, SERVED_MAX_S),
   ];
   const run = { seed, startMs, endMs: nowMs(), episodes, criteria };

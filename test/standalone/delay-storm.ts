@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
 import { below, type Criterion, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { noStalledWork } from '../harness/load/stalled-work.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch, processorSeconds } from '../harness/process/process-resources.ts';
 import { delay, eventually, nowMs } from '../harness/waiting.ts';
@@ -38,6 +39,7 @@ await runAcceptance(`${MESSAGES} delayed messages, ${DUE_PER_SECOND} due in a se
     return [
       note('latest on nodes that have just started, ms', first.lateMs.at(-1)!),
       ...criteria(await storm(cluster, MESSAGES)),
+      noStalledWork(cluster),
     ];
   } finally {
     await cluster.stop();

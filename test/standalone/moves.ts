@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { runMovedJobs } from '../harness/load/moves-jobs.ts';
+import { noStalledWork } from '../harness/load/stalled-work.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch } from '../harness/process/process-resources.ts';
 
@@ -42,6 +43,7 @@ await runAcceptance(`a queue with ${messages} messages moves ${moves} times`, as
       note('time of a move, max ms', ascending.at(-1)!),
       note('longest wait for a confirm, ms', longestConfirmMs),
       note('memory of a node, MiB', memory.stop()),
+      noStalledWork(cluster),
     ];
     if (found.some(({ holds }) => !holds)) progress(`logs and data are in ${cluster.keepDirectory()}`);
     return found;

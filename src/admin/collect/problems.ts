@@ -19,6 +19,7 @@ import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
 import { HELD_GROUPS_MAX, RATE_MAX } from '../../queue/commands/limits.ts';
 import { type Backlog, backlogsOf, pausedQueuesOf, withHolders } from './backlogs.ts';
 import { droppingQueuesOf, togetherDropped } from './dropping-lists.ts';
+import { oncePerWork, type StalledWork, stalledProblem } from './due-work.ts';
 import { type Failing, failingQueuesOf, recoveringQueuesOf, withClients } from './failing-queues.ts';
 import { forgetfulQueuesOf } from './forgetful-queues.ts';
 import type { Holders } from './holders.ts';
@@ -57,6 +58,7 @@ export interface ProblemSources {
       }
     | undefined;
   readonly shovels: () => readonly ShovelRow[];
+  readonly stalled: () => readonly StalledWork[];
   readonly wallMs: () => number;
   /** Whether this node has worked nearly all the time for the last minute or longer. */
   readonly isShortOfTime: () => boolean;
@@ -76,6 +78,10 @@ const problemKind = <Found, Row = Found>(row: ProblemKind<Found, Row>): ProblemK
 const oncePerQueue = <Found extends { readonly vhost: string; readonly queue: string }>(
   found: readonly Found[],
 ): readonly Found[] => [...new Map(found.map(one => [JSON.stringify([one.vhost, one.queue]), one])).values()];
+
+/** Nodes of 0.4.0 also report outboxes and webhooks that do not start. These are reported as stalled work. */
+const withoutUnstarted = <Found extends { readonly kind: string }>(found: readonly Found[]): readonly Found[] =>
+  found.filter(({ kind }) => kind !== 'unread' && kind !== 'unable');
 
 const queueOf = (vhost: string, name: string) => ({ kind: 'queue', vhost, name }) as const;
 const clientText = (name: string | undefined): string => (name === undefined ? 'a client' : `client ${name}`);
@@ -159,12 +165,15 @@ const PROBLEMS = {
   }),
   outboxes: problemKind({
     find: (_, max, { shovels, wallMs }) => troubledOutboxes(shovels(), wallMs(), max),
+    join: withoutUnstarted,
     tell: outboxProblem,
   }),
   pushes: problemKind({
     find: (_, max, { shovels, wallMs }) => troubledPushes(shovels(), wallMs(), max),
+    join: withoutUnstarted,
     tell: pushProblem,
   }),
+  stalled: problemKind({ find: (_, __, { stalled }) => stalled(), join: oncePerWork, tell: stalledProblem }),
   heldQueues: problemKind({
     find: heldQueuesOf,
     join: oncePerQueue,
@@ -330,6 +339,7 @@ const PROBLEMS = {
       text: `new messages of queue ${queue} wait, because more than ${grouped(HELD_GROUPS_MAX)} groups have earlier messages in a former shard or partition`,
       next: 'if the earlier messages are delayed, publish to another queue until they are due, or remove them; see docs/operate/scaling.md',
       about: queueOf(vhost, queue),
+      kind: 'held-groups',
     }),
   }),
   backlogs: problemKind({ find: backlogsOf, join: withHolders, tell: backlogProblem }),

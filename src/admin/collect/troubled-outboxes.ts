@@ -7,7 +7,7 @@ const WAIT_MS = 60_000;
 /** A problem with a table whose rows are published. */
 export interface TroubledOutbox extends Pick<ShovelRow, 'vhost' | 'name' | 'reason'> {
   readonly table: string;
-  readonly kind: 'unread' | 'waiting' | 'aside' | 'ignored';
+  readonly kind: 'waiting' | 'aside' | 'ignored';
   /** The number of rows. */
   readonly count: number;
   readonly sinceMs: number;
@@ -15,12 +15,11 @@ export interface TroubledOutbox extends Pick<ShovelRow, 'vhost' | 'name' | 'reas
 
 /** Returns at most `max` problems of the shovels of this node. */
 export function troubledOutboxes(shovels: readonly ShovelRow[], nowMs: number, max: number): TroubledOutbox[] {
-  const found = shovels.flatMap(({ vhost, name, state, reason, sinceMs, table, ignored, outbox }): TroubledOutbox[] => {
+  const found = shovels.flatMap(({ vhost, name, reason, sinceMs, table, ignored, outbox }): TroubledOutbox[] => {
     if (table === undefined) return [];
     const about = { vhost, name, table, reason, sinceMs, count: 0 };
     const { waiting = 0, aside = 0, oldestMs = nowMs } = outbox ?? {};
     return [
-      ...(state === 'starting' && nowMs - sinceMs > WAIT_MS ? [{ ...about, kind: 'unread' as const }] : []),
       ...(nowMs - oldestMs > WAIT_MS
         ? [{ ...about, kind: 'waiting' as const, count: waiting, sinceMs: oldestMs }]
         : []),
@@ -34,11 +33,6 @@ export function troubledOutboxes(shovels: readonly ShovelRow[], nowMs: number, m
 export function outboxProblem({ vhost, name, table, kind, count, reason, sinceMs }: TroubledOutbox): FoundProblem {
   const about = { kind: 'shovel', vhost, name } as const;
   const because = reason === undefined ? '' : `: ${reason}`;
-  if (kind === 'unread') {
-    const text = `shovel ${name} has not read table ${table} since ${timeText(sinceMs)}${because}`;
-    const next = 'check the database and the URI of the shovel; committed rows wait in the table';
-    return { level: 'warning', text, next, about, atMs: sinceMs };
-  }
   if (kind === 'ignored') {
     const next = 'define the shovel again with the right parameters; it continues meanwhile';
     return { level: 'warning', text: `shovel ${name}${because}`, next, about };

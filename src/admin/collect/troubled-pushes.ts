@@ -6,7 +6,7 @@ const BACKOFF_MS = 60_000;
 
 /** A problem of a shovel with an HTTP endpoint. */
 export interface TroubledPush extends Pick<ShovelRow, 'vhost' | 'name'> {
-  readonly kind: 'unable' | 'resting' | 'kept';
+  readonly kind: 'resting' | 'kept';
   readonly sinceMs: number;
   /** The number of endpoints that back off. */
   readonly count: number;
@@ -20,14 +20,13 @@ export interface TroubledPush extends Pick<ShovelRow, 'vhost' | 'name'> {
 
 /** Returns at most `max` problems of the shovels of this node. */
 export function troubledPushes(shovels: readonly ShovelRow[], nowMs: number, max: number): TroubledPush[] {
-  const found = shovels.flatMap(({ vhost, name, state, reason, sinceMs, push }): TroubledPush[] => {
+  const found = shovels.flatMap(({ vhost, name, reason, sinceMs, push }): TroubledPush[] => {
     if (push === undefined) return [];
     const { restingCount: count, queue, queueVhost } = push;
     const about = { vhost, name, sinceMs, reason, count, place: '', queue, queueVhost };
     const [first] = push.resting;
     const isBackingOff = first !== undefined && nowMs - first.sinceMs > BACKOFF_MS;
     return [
-      ...(state === 'starting' && nowMs - sinceMs > BACKOFF_MS ? [{ ...about, kind: 'unable' as const }] : []),
       ...(isBackingOff ? [{ ...about, ...first, kind: 'resting' as const, place: first.endpoint }] : []),
       ...(push.keeper === undefined
         ? []
@@ -40,17 +39,6 @@ export function troubledPushes(shovels: readonly ShovelRow[], nowMs: number, max
 export function pushProblem(push: TroubledPush): FoundProblem {
   const { vhost, name, kind, sinceMs, count, place, reason, queue, queueVhost = vhost } = push;
   const about = { kind: 'shovel', vhost, name } as const;
-  if (kind === 'unable') {
-    const because = reason === undefined ? '' : `: ${reason}`;
-    const text = `shovel ${name} has called no endpoint since ${timeText(sinceMs)}${because}`;
-    return {
-      level: 'warning',
-      text,
-      next: 'its messages stay in the queue until the cause is gone',
-      about,
-      atMs: sinceMs,
-    };
-  }
   if (kind === 'kept') {
     return {
       level: 'warning',

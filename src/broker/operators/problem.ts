@@ -17,7 +17,17 @@ export interface Problem {
   /** A time in the text. The page shows it in the reader's time zone. */
   readonly atMs?: number;
   readonly about?: {
-    readonly kind: 'node' | 'shard' | 'queue' | 'exchange' | 'connection' | 'user' | 'shovel';
+    readonly kind:
+      | 'node'
+      | 'shard'
+      | 'queue'
+      | 'exchange'
+      | 'connection'
+      | 'user'
+      | 'shovel'
+      | 'link'
+      | 'schedule'
+      | 'task';
     readonly vhost?: string;
     readonly name: string;
     /** The routing key of a message that the exchange could not route. */
@@ -46,6 +56,9 @@ export const failureIn = (
 
 /** The kind of problem with a client that fails messages which others process. The metric `warren_failing_client` shows it. */
 export const FAILING_CLIENT = 'failing-client';
+
+/** The kind of problem with work that is due and makes no progress. The metric `warren_stalled_work` counts it. */
+export const STALLED = 'stalled';
 
 /** A problem as nodes report it. */
 export interface FoundProblem extends Problem {

@@ -6,6 +6,8 @@ export interface OutboxCounts {
   readonly aside: number;
   /** The time of the oldest waiting row, in milliseconds since 1970. */
   readonly oldestMs: number | undefined;
+  /** The time of the count, in milliseconds since 1970. Missing in 0.4.0. */
+  readonly countedMs?: number;
 }
 
 /** An HTTP endpoint that gets one call at times, until it works. */

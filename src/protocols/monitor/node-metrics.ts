@@ -3,7 +3,7 @@ import type { SharedLimitRow } from '../../admin/parameters/shared-limit-adminis
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { DEAD_LETTER_STRATEGIES, type DeadLetterCount } from '../../broker/operators/dead-letter-counts.ts';
 import { type LinkRow, shownState } from '../../broker/operators/link-row.ts';
-import { FAILING_CLIENT, type Problem } from '../../broker/operators/problem.ts';
+import { FAILING_CLIENT, type Problem, STALLED } from '../../broker/operators/problem.ts';
 import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
 import { type QueueKind, TakenTraffic } from '../../broker/session/traffic.ts';
@@ -153,7 +153,12 @@ export function problemMetrics(problems: readonly Problem[]): string {
   );
   const names = problems.flatMap(({ kind, about }) => (kind === FAILING_CLIENT && about ? about.name : []));
   for (const connection of new Set(names)) failing.add(1, { connection });
-  return family.take() + failing.take();
+  const stalled = one(
+    'warren_stalled_work',
+    'Pieces of work that are due and have made no progress for a minute, as listed by warren status',
+    problems.filter(({ kind }) => kind === STALLED).length,
+  );
+  return family.take() + failing.take() + stalled;
 }
 
 /** Jobs of the whole cluster. All nodes report the same number. */

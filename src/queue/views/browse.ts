@@ -10,6 +10,7 @@ import {
   type SavedProgress,
 } from '../commands/message-status.ts';
 import { type PartNumbers, partNumbers } from '../commands/part-numbers.ts';
+import type { QueueConfig } from '../commands/queue-config.ts';
 import { keepsLast } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
@@ -185,6 +186,15 @@ export class QueueBrowser {
   explain(id: QueueId, max: number): QueueExplanation | undefined {
     const queue = this.#state.queues.get(id);
     return queue && explain(this.#state, queue, max);
+  }
+
+  /** The earliest time of the queue that has passed at `timeMs`, although the shard has not handled it. */
+  passedDeadline(id: QueueId, timeMs: number): { readonly atMs: number; readonly config: QueueConfig } | undefined {
+    const queue = this.#state.queues.get(id);
+    if (queue?.deadline === undefined) return undefined;
+    const { deadline, messages, config, waitsUntilMs } = queue;
+    const atMs = Math.min(deadline.atMs, messages.delayed > 0 && waitsUntilMs === 0 ? messages.firstDueMs : NEVER);
+    return atMs <= timeMs ? { atMs, config } : undefined;
   }
 
   knownIds(id: QueueId, from: number): KnownIdPage {

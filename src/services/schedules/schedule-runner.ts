@@ -60,7 +60,13 @@ export class ScheduleRunner implements SingletonRun {
   }
 
   get rows(): readonly ScheduleRow[] {
-    return this.#works.map(({ schedule: { vhost, name }, lastMs, trouble }) => ({ vhost, name, lastMs, trouble }));
+    return this.#works.map(({ schedule: { vhost, name }, lastMs, doneMs, trouble }) => ({
+      vhost,
+      name,
+      lastMs,
+      throughMs: Math.min(doneMs, this.#checkedMs),
+      trouble,
+    }));
   }
 
   check(): void {

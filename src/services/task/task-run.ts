@@ -44,6 +44,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
   #end: TaskEnd | undefined;
   #isTellingEnd = false;
   #isOver = false;
+  #steps = 0;
   #halted: Promise<void> | undefined;
   #begun: Promise<void> | undefined;
 
@@ -71,7 +72,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
 
   get row(): TaskRow {
     const { vhost, id } = this.task;
-    return { vhost, id, ...this.state, done: this.done, remarks: this.remarks(undefined) };
+    return { vhost, id, ...this.state, done: this.done, steps: this.#steps, remarks: this.remarks(undefined) };
   }
 
   protected get state(): PumpState {
@@ -122,7 +123,10 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
     while (!this.#isOver) {
       const answer = await ask();
       if (this.#isOver) break;
-      if (answer !== undefined) return answer;
+      if (answer !== undefined) {
+        this.#steps++;
+        return answer;
+      }
       await pause(this.clock, ASK_AGAIN_MS);
     }
     return undefined;

@@ -9,7 +9,7 @@ const HOUR_MS = 3_600_000;
 async function problemsAt(cluster: ShellCluster, names: readonly string[]): Promise<string[]> {
   const reports = names.map(name => {
     const { cluster: node, clock } = cluster.node(name);
-    const sources = { clients: () => undefined, shovels: () => [], isShortOfTime: () => false };
+    const sources = { clients: () => undefined, shovels: () => [], stalled: () => [], isShortOfTime: () => false };
     return findProblems(node!, { ...sources, wallMs: () => clock.wallMs() }, async () => {});
   });
   const problems = await problemsIn(await Promise.all(reports), { of: async () => () => undefined });

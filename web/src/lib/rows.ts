@@ -255,7 +255,17 @@ export interface Attention {
   readonly kind?: string | undefined;
 
   readonly about?: {
-    readonly kind: 'node' | 'shard' | 'queue' | 'exchange' | 'connection' | 'user' | 'shovel';
+    readonly kind:
+      | 'node'
+      | 'shard'
+      | 'queue'
+      | 'exchange'
+      | 'connection'
+      | 'user'
+      | 'shovel'
+      | 'link'
+      | 'schedule'
+      | 'task';
     readonly vhost?: string;
     readonly name: string;
     /** The routing key of a message that the exchange could not route. */

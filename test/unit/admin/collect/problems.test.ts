@@ -191,7 +191,6 @@ it('reports rows of databases that are not published', async () => {
   expect(await textsOf({ outboxes: troubledOutboxes(shovels, nowMs, 20) })).toEqual([
     'warning: shovel books: 1,200 rows of table warren_outbox wait to be published, the oldest since 2026-01-02T03:03:04Z',
     'warning: shovel books: 2 rows of table warren_outbox cannot be published',
-    'warning: shovel books has not read table warren_outbox since 1970-01-01T00:00:00Z: connection refused',
   ]);
   expect(troubledOutboxes(shovels, nowMs, 1)).toHaveLength(1);
 });
@@ -221,7 +220,6 @@ it('reports HTTP endpoints that do not work, and messages that none accepts', as
   expect(await textsOf({ pushes: troubledPushes(shovels, nowMs, 20) })).toEqual([
     'warning: shovel hooks: https://a.example, and 2 more have not worked since 2026-01-02T03:03:04Z',
     'warning: queue orders keeps messages of shovel hooks that no endpoint accepts, because it has no dead-letter exchange',
-    "warning: shovel hooks has called no endpoint since 1970-01-01T00:00:00Z: 'push.hosts' allows no calls",
   ]);
   expect((await told({ pushes: troubledPushes(shovels, nowMs, 2) })).map(({ failure }) => failure)).toEqual([
     { text: '; last reason: 503', vhost: 'shop', queues: ['orders'] },
@@ -242,5 +240,16 @@ it('adds up lost messages of an exchange, and says how to find out why', async (
       about: { kind: 'exchange', vhost: 'shop', name: 'events', key: 'order.eu' },
     },
     { level: 'note' },
+  ]);
+});
+
+it('reports a shovel that does not start once, also if a node of 0.4.0 runs it', async () => {
+  const shovel = { vhost: 'shop', name: 'hooks', reason: 'connection refused', sinceMs: 0 };
+  const earlier = JSON.parse(
+    JSON.stringify({ pushes: [{ ...shovel, kind: 'unable' }], outboxes: [{ ...shovel, kind: 'unread' }] }),
+  );
+  const stalled = { ...shovel, kind: 'shovel' } as const;
+  expect(await textsOf({ ...earlier, stalled: [stalled, stalled] })).toEqual([
+    'error: shovel hooks has made no progress since 1970-01-01T00:00:00Z: connection refused',
   ]);
 });

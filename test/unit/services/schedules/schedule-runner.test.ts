@@ -77,7 +77,9 @@ it('publishes a message whenever it is due, as the schedule says', async () => {
   );
   await pass(2 * HOUR_MS);
   expect(await dues()).toEqual([90, 150]);
-  expect(runner.rows).toEqual([{ vhost: '/', name: 'report', lastMs: 150 * MINUTE_MS, trouble: undefined }]);
+  expect(runner.rows).toEqual([
+    { vhost: '/', name: 'report', lastMs: 150 * MINUTE_MS, throughMs: 180 * MINUTE_MS, trouble: undefined },
+  ]);
 });
 
 it('runs nothing without consent, and nothing that was due before it', async () => {

@@ -139,5 +139,8 @@ function addressOf({ kind, vhost = '/', name, part }: NonNullable<Attention['abo
   if (kind === 'exchange') return exchangeHref(vhost, name);
   if (kind === 'user') return href(['users']);
   if (kind === 'shovel') return href(['shovels']);
+  if (kind === 'link') return href(['federation']);
+  if (kind === 'schedule') return href(['schedules']);
+  if (kind === 'task') return href(['failed']);
   return kind === 'connection' ? href(['connections', name]) : href(['nodes']);
 }

@@ -16,6 +16,10 @@ const TOGETHER: Readonly<Record<string, readonly [text: string, next?: string]>>
   failed: ['dead-letter queues have messages'],
   paused: ['queues are paused and deliver nothing', 'resume them when they may deliver again'],
   'no-leader': ['shards have no leader: their queues are not available', 'start the nodes that hold them'],
+  stalled: [
+    'pieces of work are due and have made no progress for more than a minute',
+    'warren status shows the reason and the next step for each',
+  ],
   lag: ['shards have a lagging replica', 'if they do not catch up, check the disks and the load of the nodes'],
   dropped: [
     'queues have dropped messages',

@@ -1,0 +1,84 @@
+import { commandIn, type Problem, STALLED, timeText } from '../../broker/operators/problem.ts';
+
+/** Work that must go on now. Work that waits on purpose is not due. */
+export interface DueWork {
+  readonly kind: keyof typeof KINDS;
+  readonly vhost: string;
+  readonly name: string;
+  /** Tells apart work with the same name, such as the parts of a queue. */
+  readonly id?: number | string;
+  /** A counter that changes with each step of the work. Undefined: no node reports the work. */
+  readonly done: number | undefined;
+  /** What the work says about itself. It is only shown. */
+  readonly reason?: string | undefined;
+  /** The time that one step may take, if it can be more than a minute. */
+  readonly stepMs?: number | undefined;
+}
+
+/** Due work that has made no progress for a minute. */
+export interface StalledWork extends Pick<DueWork, 'kind' | 'vhost' | 'name' | 'reason'> {
+  /** In milliseconds since 1970. */
+  readonly sinceMs: number;
+}
+
+type About = NonNullable<Problem['about']>;
+
+interface Kind {
+  /** The words before the name. */
+  readonly subject: string;
+  readonly about: About['kind'];
+  /** The command that shows more. */
+  readonly command: (vhost: string, name: string) => string;
+}
+
+const ofQueue = (subject: string): Kind => ({
+  subject,
+  about: 'queue',
+  command: (vhost, name) => commandIn(vhost, 'queues explain', name),
+});
+
+const listed = (subject: string, about: About['kind'], list: string): Kind => ({
+  subject,
+  about,
+  command: vhost => commandIn(vhost, list),
+});
+
+/** `due-in-shards.ts` and `due-services.ts` say when each kind is due. The names are part of the report between nodes. */
+const KINDS = {
+  deliveries: ofQueue('delivery from queue'),
+  letters: ofQueue('dead-lettering from queue'),
+  delays: ofQueue('the release of delayed or expired messages in queue'),
+  move: ofQueue('the move of queue'),
+  partitions: ofQueue('the change of the partitions of queue'),
+  exchange: listed('the release of delayed messages of exchange', 'exchange', 'exchanges list'),
+  schedule: listed('schedule', 'schedule', 'schedules list'),
+  shovel: listed('shovel', 'shovel', 'shovels list'),
+  link: listed('the federation link of', 'link', 'federation list'),
+  task: listed('bulk operation', 'task', 'tasks list'),
+} satisfies Record<string, Kind>;
+
+export const aboutOf = ({ kind, vhost, name }: Pick<DueWork, 'kind' | 'vhost' | 'name'>): About => ({
+  kind: KINDS[kind].about,
+  vhost,
+  name,
+});
+
+/** Keeps one report for work that several nodes see, such as the parts of a queue. Leaves out the kinds of later releases. */
+export const oncePerWork = (found: readonly StalledWork[]): StalledWork[] =>
+  [...new Map(found.map(one => [JSON.stringify([one.kind, one.vhost, one.name]), one])).values()].filter(({ kind }) =>
+    Object.hasOwn(KINDS, kind),
+  );
+
+export function stalledProblem(work: StalledWork): Problem {
+  const { kind, vhost, name, sinceMs, reason } = work;
+  const { subject, command } = KINDS[kind];
+  return {
+    level: 'error',
+    text: `${subject} ${name} has made no progress since ${timeText(sinceMs)}${reason === undefined ? '' : `: ${reason}`}`,
+    next: 'remove the cause, or else restart the node that does the work (see docs/operate/troubleshooting.md); this command shows more',
+    command: command(vhost, name),
+    about: aboutOf(work),
+    kind: STALLED,
+    atMs: sinceMs,
+  };
+}

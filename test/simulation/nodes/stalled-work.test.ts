@@ -1,0 +1,352 @@
+import { expect, it } from 'vitest';
+import { ADMINISTRATOR } from '../../../src/admin/parameters/agreed-work.ts';
+import { claim, claimName } from '../../../src/broker/internal/claim.ts';
+import type { JsonObject } from '../../../src/broker/policies/json-value.ts';
+import type { Result } from '../../../src/broker/port/broker.ts';
+import type { QueueRecord } from '../../../src/broker/records/topology-records.ts';
+import { order } from '../../../src/broker/session/queue-orders.ts';
+import type { FieldValue } from '../../../src/message/field-table.ts';
+import { encodeProperties } from '../../../src/message/properties.ts';
+import { NEVER } from '../../../src/queue/commands/shard-time.ts';
+import { leaveRing } from '../../../src/queue/state/consumer-rings.ts';
+import type { QueueState } from '../../../src/queue/state/queue-state.ts';
+import type { ShardState } from '../../../src/queue/state/shard-state.ts';
+import { int, table, text } from '../../harness/broker/metadata.ts';
+import { policySet } from '../../harness/broker/policy-commands.ts';
+import { type ShellClient, ShellCluster } from './shell-cluster.ts';
+import { WatchedCluster } from './watched-cluster.ts';
+
+const MINUTE_MS = 60_000;
+const HERE = 'amqp://';
+/** No test sends a message there. */
+const ENDPOINT = 'http://127.0.0.1:9/hook';
+const NO_PROGRESS = 'has made no progress';
+const RUNNING = { vhost: '/', state: 'running', reason: undefined, sinceMs: 0, forwarded: 7, pending: 0 } as const;
+const OUTBOX = { ...RUNNING, sourceUri: '', destinationUri: '', table: 'warren_outbox' } as const;
+const EMPTY_TABLE = { waiting: 0, aside: 0, oldestMs: undefined };
+
+/** A cluster, and the steps of its clients and operators. */
+class Scene {
+  readonly shell: ShellCluster;
+  readonly watched: WatchedCluster;
+  readonly client: ShellClient;
+  #lastConsumer = 0;
+
+  private constructor(shell: ShellCluster, client: ShellClient) {
+    this.shell = shell;
+    this.client = client;
+    this.watched = new WatchedCluster(shell);
+  }
+
+  static async begin(): Promise<Scene> {
+    const shell = await ShellCluster.formed();
+    return new Scene(shell, await shell.client('node-0'));
+  }
+
+  async done<Value>(request: Promise<Result<Value>>): Promise<Value> {
+    const result = await this.client.answer('a request', request);
+    if (!result.ok) throw new Error(JSON.stringify(result.error));
+    return result.value;
+  }
+
+  async queue(name: string, settings: Record<string, FieldValue> = {}): Promise<void> {
+    expect(await this.client.declare(name, { arguments: table(settings) })).toMatchObject({ ok: true });
+  }
+
+  recordOf(name: string): QueueRecord {
+    return this.client.gateway.topology.queue('/', name)!;
+  }
+
+  async publish(key: string, count: number, fields: Record<string, FieldValue> = {}, exchange = ''): Promise<void> {
+    const headers = table(fields);
+    const more = { headers: () => headers, properties: encodeProperties({ headers }) };
+    for (let i = 0; i < count; i++) this.client.publish(key, `${i}`, exchange, more);
+    await this.shell.world.until('the confirms', () => this.client.unanswered === 0);
+  }
+
+  /** Starts a consumer that ends each message in this way, or keeps it. */
+  async worker(
+    queue: string,
+    how: 'settle' | 'return' | 'discard' | 'keep' = 'settle',
+    window = 10,
+    release?: string,
+  ): Promise<ShellClient> {
+    const worker = await this.shell.client('node-1');
+    if (how !== 'keep') worker.onDelivery = received => worker.settle(received, how);
+    const request = { queue, consumer: ++this.#lastConsumer, tag: '', autoAck: false, exclusive: false, window };
+    const settings = table(release === undefined ? {} : { 'x-release': text(release) });
+    await this.done(worker.session.consume({ ...request, arguments: settings }));
+    return worker;
+  }
+
+  async shovel(name: string, more: JsonObject = {}, settings: Record<string, FieldValue> = {}): Promise<void> {
+    await this.queue(name, settings);
+    const target = 'dest-uri' in more ? {} : { 'dest-uri': HERE, 'dest-queue': 'sink' };
+    const value = { 'src-uri': HERE, 'src-queue': name, ...target, ...more };
+    await this.done(this.watched.management.shovels.set({ vhost: '/', name }, value, ADMINISTRATOR));
+  }
+
+  async schedule(name: string, more: JsonObject): Promise<void> {
+    const value = { key: 'sink', ...more };
+    await this.done(this.watched.management.schedules.set({ vhost: '/', name }, value, ADMINISTRATOR));
+  }
+
+  /** Defines an outbox whose claim a client holds that does no work, so that no node connects to a database. */
+  async outbox(name: string): Promise<void> {
+    await this.client.answer(
+      'the claim',
+      claim(this.client.node.broker, { vhost: '/' }, claimName('shovel', name), () => {}),
+    );
+    const value = { 'src-uri': 'postgresql://u@127.0.0.1:9/shop', 'src-table': 'warren_outbox', 'dest-uri': HERE };
+    await this.done(this.watched.management.shovels.set({ vhost: '/', name }, value, ADMINISTRATOR));
+  }
+
+  /** Defines the links of these exchanges, which no simulated node runs. Returns their ids. */
+  async links(...exchanges: string[]): Promise<string[]> {
+    const { upstreams, federation } = this.watched.management;
+    for (const name of exchanges) await this.client.declareExchange(name, 'fanout');
+    await this.done(upstreams.set({ vhost: '/', name: 'east' }, { uri: 'amqp://127.0.0.1:9' }, ADMINISTRATOR));
+    const policy = policySet('links', { 'federation-upstream': 'east' }, { pattern: `^(${exchanges.join('|')})$` });
+    await this.done(this.client.gateway.changeParameter(policy));
+    const links = await this.client.answer('the links', federation.list());
+    return exchanges.map(name => links.find(({ link }) => link.name === name)!.id);
+  }
+
+  async redrive(queue: string, count: number, rate?: number): Promise<void> {
+    await this.queue(queue);
+    await this.publish(queue, count);
+    await this.done(this.watched.management.redrives.move({ vhost: '/', queue, user: 'guest', to: 'sink', rate }));
+  }
+
+  async move(queue: string): Promise<void> {
+    const { queueMoves } = this.watched.nodes[0]!.cluster.members;
+    expect(await this.client.answer('the move', queueMoves.relocate(this.recordOf(queue).id))).toBeUndefined();
+  }
+
+  /** Changes the state of a queue in each replica, as a fault in the rules of the shard would. */
+  async damage(name: string, change: (queue: QueueState, state: ShardState) => void): Promise<void> {
+    await this.shell.world.run(500);
+    for (const { cluster } of this.watched.nodes) {
+      const { state } = cluster.replicas.shard(this.shell.homeOf(name))!.machine as unknown as { state: ShardState };
+      change(state.queues.get(this.recordOf(name).id)!, state);
+    }
+  }
+
+  runningShovel(name: string) {
+    return this.watched.nodes.flatMap(({ shovels }) => shovels.works()).find(({ row }) => row.name === name);
+  }
+}
+
+/** Each freezes one kind of work by a cause that no problem of `warren status` names. They run one after the other in one cluster. */
+const FREEZES: Record<string, (scene: Scene) => Promise<void>> = {
+  [`delivery from queue forgotten ${NO_PROGRESS}`]: async scene => {
+    await scene.queue('forgotten');
+    await scene.worker('forgotten');
+    await scene.damage('forgotten', queue => leaveRing(queue, queue.ringFront!));
+    await scene.publish('forgotten', 3);
+  },
+  [`delivery from queue creditless ${NO_PROGRESS}`]: async scene => {
+    await scene.queue('creditless');
+    await scene.worker('creditless');
+    await scene.damage('creditless', queue => {
+      queue.ringFront!.deliverThrough = 0;
+    });
+    await scene.publish('creditless', 3);
+  },
+  [`the move of queue moved ${NO_PROGRESS}`]: async scene => {
+    await scene.queue('moved');
+    await scene.publish('moved', 3);
+    await scene.move('moved');
+    for (const { cluster } of scene.watched.nodes) cluster.members.queueMover.endPart = async () => undefined;
+    await scene.worker('moved');
+  },
+  [`the change of the partitions of queue parted ${NO_PROGRESS}`]: async scene => {
+    await scene.queue('parted');
+    for (const { cluster } of scene.watched.nodes) cluster.members.partChanges.tick = () => {};
+    await scene.done(scene.watched.nodes[0]!.cluster.members.partChanges.change(scene.recordOf('parted'), 2));
+  },
+  [`dead-lettering from queue failing ${NO_PROGRESS}`]: async scene => {
+    for (const { cluster } of scene.watched.nodes) for (const { letters } of cluster.shardLeaders()) letters.stop();
+    await scene.queue('failing', { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('sink') });
+    await scene.publish('failing', 3);
+    await scene.worker('failing', 'discard');
+  },
+  // Delayed messages leave in the same way as dead letters, whose senders have stopped.
+  [`the release of delayed messages of exchange delaying ${NO_PROGRESS}`]: async scene => {
+    await scene.client.declareExchange('delaying', 'x-delayed-message', table({ 'x-delayed-type': text('fanout') }));
+    await scene.client.bind('sink', 'delaying', '');
+    await scene.publish('', 3, { 'x-delay': int(1_000) }, 'delaying');
+  },
+  [`schedule often ${NO_PROGRESS}`]: async scene => {
+    await scene.schedule('often', { every: '2s', missed: 'none' });
+    const runners = () => scene.watched.nodes.flatMap(({ schedules }) => schedules.works());
+    await scene.shell.world.until('a run', () => runners()[0]?.rows[0]?.lastMs !== undefined);
+    runners()[0]!.check = () => {};
+  },
+  [`shovel mute ${NO_PROGRESS}`]: async scene => {
+    await scene.shovel('mute');
+    await scene.shell.world.until('it runs', () => scene.runningShovel('mute')?.row.state === 'running');
+    scene.runningShovel('mute')!.abandon();
+    await scene.publish('mute', 3);
+    expect(scene.runningShovel('mute')!.row).toMatchObject({ state: 'running', pending: 0 });
+  },
+  [`shovel hook ${NO_PROGRESS}`]: async scene => {
+    await scene.shovel('hook', { 'dest-uri': ENDPOINT });
+    await scene.shell.world.until('it runs', () => scene.runningShovel('hook')?.row.state === 'running');
+    scene.runningShovel('hook')!.abandon();
+  },
+  [`shovel unclaimed ${NO_PROGRESS}: no node runs it`]: scene => scene.outbox('unclaimed'),
+  [`shovel uncounted ${NO_PROGRESS}`]: async scene => {
+    await scene.outbox('uncounted');
+    scene.watched.reported.shovels.push({ ...OUTBOX, name: 'uncounted', outbox: { ...EMPTY_TABLE, countedMs: 1 } });
+  },
+  [`the federation link of exchange linked from upstream east ${NO_PROGRESS}`]: async scene => {
+    const [name] = await scene.links('linked');
+    scene.watched.reported.federation.push({ ...RUNNING, name: name!, uri: '', lastMs: undefined, waiting: 3 });
+  },
+  [`bulk operation task-1 ${NO_PROGRESS}`]: async scene => {
+    await scene.redrive('parked', 20, 1);
+    const runs = () => scene.watched.nodes.flatMap(({ tasks }) => tasks.works());
+    await scene.shell.world.until('it has begun', () => (runs()[0]?.row.done ?? 0) > 0);
+    runs()[0]!.abandon();
+  },
+  [`the release of delayed or expired messages in queue later ${NO_PROGRESS}`]: async scene => {
+    await scene.queue('later');
+    const at = BigInt(Math.round(scene.client.node.clock.wallMs()) + 2_000);
+    await scene.publish('later', 1, { 'x-opt-delivery-time': { type: 'int64', value: at } });
+    await scene.damage('later', (queue, { deadlines }) => deadlines.set(queue.deadline!, NEVER));
+  },
+};
+
+it('reports each kind of work within two minutes after it has frozen, and not within one', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched } = scene;
+  await scene.queue('sink');
+  const beganMs = shell.world.nowMs;
+  for (const freeze of Object.values(FREEZES)) await freeze(scene);
+  await shell.world.run(beganMs + MINUTE_MS - shell.world.nowMs);
+  expect(await watched.stalled()).toEqual([]);
+  await shell.world.run(MINUTE_MS - 1_000);
+  expect(await watched.stalled()).toEqual(Object.keys(FREEZES).sort());
+  expect(watched.logged).toHaveLength(Object.keys(FREEZES).length);
+
+  for (const { cluster } of watched.nodes) {
+    for (const { letters, isServing } of cluster.shardLeaders()) if (isServing) letters.serve();
+  }
+  await shell.world.run(11_000);
+  const others = Object.keys(FREEZES).filter(problem => !/failing|delaying/.test(problem));
+  expect(await watched.stalled()).toEqual(others.sort());
+}, 120_000);
+
+it('reports no work that is slow, waits on purpose, or runs on a node of 0.4.0', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched } = scene;
+  const { reported, management } = watched;
+  const yes = { type: 'boolean', value: true } as const;
+  const queues: Record<string, Record<string, FieldValue>> = {
+    paused: {},
+    busy: {},
+    rate: { 'x-rate-limit': { type: 'double', value: 0.01 } },
+    group: { 'x-group-header': text('customer') },
+    single: { 'x-single-active-consumer': yes },
+    parts: { 'x-parts': int(3) },
+    moved: {},
+    limited: { 'x-shared-limit': text('bank') },
+  };
+  await scene.done(management.sharedLimits.set({ vhost: '/', name: 'bank' }, { atOnce: 1 }));
+  for (const name of ['sink', 'unconsumed']) await scene.queue(name);
+  await scene.publish('unconsumed', 3);
+  for (const [name, settings] of Object.entries(queues)) {
+    await scene.queue(name, settings);
+    if (name === 'paused') await scene.done(management.orderQueue('/', name, order('pause', true)));
+    await scene.publish(name, 6, { customer: text('one') });
+    if (name === 'moved') await scene.move(name);
+    await scene.worker(name, name === 'rate' ? 'settle' : 'keep', 1);
+    if (['group', 'single', 'limited'].includes(name)) await scene.worker(name);
+    await scene.publish(name, 3, { customer: text('one') });
+  }
+  await scene.queue('retry', { 'x-delayed-retry-type': text('all'), 'x-delayed-retry-min': int(10 * MINUTE_MS) });
+  await scene.queue('circuit', { 'x-circuit-breaker': int(2) });
+  for (const name of ['retry', 'circuit']) {
+    await scene.worker(name, 'return');
+    await scene.publish(name, 20);
+  }
+  await scene.queue('release');
+  await scene.worker('release', 'settle', 1, '1.0');
+  await scene.publish('release', 3, { 'x-needs-release': text('2.0') });
+  await scene.queue('canary', { 'x-release-start': int(1) });
+  await scene.worker('canary', 'keep', 1, '1.0');
+  await scene.publish('canary', 200);
+  await scene.worker('canary', 'settle', 1, '2.0');
+
+  await scene.shovel('idle');
+  await scene.shovel('idle-hook', { 'dest-uri': ENDPOINT });
+  await scene.shovel('of-rate', {}, queues.rate);
+  await scene.shovel('stopped');
+  await scene.done(management.shovels.pause({ vhost: '/', name: 'stopped' }));
+  await scene.queue('second', queues.single);
+  await scene.worker('second', 'keep', 1);
+  await scene.shovel('second', { 'src-predeclared': true }, queues.single);
+  for (const name of ['of-rate', 'stopped', 'second']) await scene.publish(name, 3);
+  await scene.schedule('often', { every: '10s' });
+  await scene.schedule('hourly', { every: '1h', missed: 'none' });
+  await scene.redrive('parked', 200, 1);
+  await scene.outbox('earlier');
+  reported.shovels.push({ ...OUTBOX, name: 'earlier', outbox: EMPTY_TABLE });
+  const [name] = await scene.links('linked');
+  reported.federation.push({ ...RUNNING, name: name!, uri: '', lastMs: undefined, waiting: 0 });
+  // The hourly schedule skips its run.
+  for (const node of shell.running()) node.clock.wallAheadMs = 65 * MINUTE_MS;
+
+  await shell.world.run(2 * MINUTE_MS);
+  expect(watched.logged).toEqual([]);
+  const reasons: Record<string, string | undefined> = {};
+  for (const name of ['paused', 'rate', 'group', 'limited', 'retry', 'circuit', 'release', 'of-rate', 'second']) {
+    const [first] = await scene.client.answer('the reasons', management.explainQueue(scene.recordOf(name)));
+    reasons[name] = first?.reason;
+  }
+  expect(reasons).toEqual({
+    paused: 'paused',
+    rate: 'rate',
+    group: 'group',
+    limited: 'shared-limit',
+    retry: 'delay',
+    circuit: 'outage',
+    release: 'release',
+    'of-rate': 'rate',
+    second: 'consumers',
+  });
+}, 120_000);
+
+it('shows only the known problem that explains a standstill', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched } = scene;
+  await scene.queue('sink');
+  await scene.queue('failing', { 'x-dead-letter-exchange': text('missing') });
+  await scene.publish('failing', 1);
+  await scene.worker('failing', 'discard');
+  await scene.schedule('often', { every: '10s' });
+  await shell.world.run(5_000);
+  shell.node('node-2').store.isShortOfSpace = true;
+  await shell.world.run(90_000);
+  shell.node('node-2').store.isShortOfSpace = false;
+  await shell.world.run(80_000);
+  expect(watched.logged).toEqual([]);
+  expect(await watched.problems()).toContain(
+    'queue failing has a dead letter that cannot be sent: their exchange does not exist',
+  );
+}, 120_000);
+
+it('reports a webhook that cannot start and a shovel that is blocked, however often they try again', async () => {
+  const scene = await Scene.begin();
+  const login = 'amqp://nobody:secret@/%2F';
+  await scene.shovel('hook', { 'src-uri': login, 'dest-uri': ENDPOINT, 'reconnect-delay': 5 });
+  await scene.queue('sink', { 'x-max-length': int(0), 'x-overflow': text('reject-publish') });
+  await scene.shovel('blocked', { 'dest-predeclared': true });
+  await scene.publish('blocked', 1);
+  await scene.shell.world.run(90_000);
+  expect(await scene.watched.stalled()).toEqual([
+    expect.stringMatching(`^shovel blocked ${NO_PROGRESS}: .* is held`),
+    expect.stringMatching(`^shovel hook ${NO_PROGRESS}: .*nobody`),
+  ]);
+}, 120_000);

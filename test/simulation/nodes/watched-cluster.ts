@@ -1,0 +1,113 @@
+import { clusterQuestions } from '../../../src/admin/collect/cluster-questions.ts';
+import { StatusCollector } from '../../../src/admin/collect/cluster-status.ts';
+import { Holders } from '../../../src/admin/collect/holders.ts';
+import { newStallWatch } from '../../../src/admin/collect/stall-watch.ts';
+import { Management, type ManagementDependencies } from '../../../src/admin/management.ts';
+import type { RunningRows } from '../../../src/admin/rows/cluster-questions.ts';
+import type { NodeFacts } from '../../../src/broker/operators/node-facts.ts';
+import { STALLED } from '../../../src/broker/operators/problem.ts';
+import { newScheduleController } from '../../../src/services/schedules/schedule-controller.ts';
+import { newShovelController } from '../../../src/services/shovel-controller.ts';
+import { newTaskController } from '../../../src/services/task-controller.ts';
+import { noAudit } from '../../harness/broker/audit.ts';
+import type { ShellCluster } from './shell-cluster.ts';
+import type { ShellNode } from './shell-node.ts';
+
+const SILENT = { info: () => {}, warn: () => {}, error: () => {} };
+
+type Rows = { readonly [Kind in keyof RunningRows]: RunningRows[Kind][] };
+
+/** Simulated nodes with their services and `warren status`, as `node.ts` and `membership.ts` connect them. */
+export class WatchedCluster {
+  readonly nodes: readonly ReturnType<typeof equip>[];
+  /** Work that the last node reports besides its own: the simulator has no databases, other brokers or earlier releases. */
+  readonly reported: Rows = { shovels: [], federation: [], schedules: [], jobs: [] };
+  /** The lines that the watches have logged. */
+  readonly logged: string[] = [];
+  readonly #shell: ShellCluster;
+
+  constructor(shell: ShellCluster) {
+    this.#shell = shell;
+    const none = { shovels: [], federation: [], schedules: [], jobs: [] };
+    this.nodes = shell.names.map((name, i) =>
+      equip(shell, shell.node(name), i === shell.names.length - 1 ? this.reported : none, this.logged),
+    );
+  }
+
+  get management(): Management {
+    return this.nodes[0]!.management;
+  }
+
+  /** The texts of the problems that the nodes find, without their times. */
+  async problems(kind?: string): Promise<string[]> {
+    const { problems } = await this.#shell.world.answer('the status', this.nodes[0]!.status.collect());
+    const found = problems.filter(problem => kind === undefined || problem.kind === kind);
+    return found.map(({ text }) => text.replace(/ since [\dT:-]+Z/, '')).sort();
+  }
+
+  stalled(): Promise<string[]> {
+    return this.problems(STALLED);
+  }
+}
+
+function equip({ world }: ShellCluster, node: ShellNode, reported: Rows, logged: string[]) {
+  const { broker, clock, life } = node;
+  const cluster = node.cluster!;
+  const nextTurn = () => new Promise<void>(resolve => world.schedule(0, resolve, life));
+  const kept = {
+    broker,
+    clock,
+    gateway: () => (node.isReady ? cluster.nodeSession : undefined),
+    others: () => cluster.peers.nodes(),
+  };
+  const schedules = newScheduleController({ ...kept, wallMs: () => cluster.members.wallMs(), nextTurn });
+  const tasks = newTaskController({ ...kept, ask: (...question) => questions.ask(...question) });
+  const shovels = newShovelController({
+    ...kept,
+    logger: SILENT,
+    level: async () => undefined,
+    followers: () => cluster.standbys.answers,
+    recoveries: () => [],
+    pushHosts: ['127.0.0.1'],
+  });
+  const work = {
+    shovels: () => [...shovels.works().map(({ row }) => row), ...reported.shovels],
+    federation: () => reported.federation,
+    schedules: () => [...schedules.works().flatMap(({ rows }) => rows), ...reported.schedules],
+    jobs: () => [...tasks.works().map(({ row }) => row), ...reported.jobs],
+  };
+  const clients = () => broker.service;
+  const holders = new Holders(cluster, clients);
+  const status: StatusCollector = new StatusCollector(cluster, {
+    holders,
+    clients,
+    nextTurn,
+    pid: 1,
+    clusterName: 'shell',
+    connections: () => 0,
+    facts: () => ({}) as NodeFacts,
+    samples: () => ({}) as never,
+    shovels: work.shovels,
+    stalled: () => stalls.stalled,
+    isShortOfTime: () => false,
+    wallMs: () => clock.wallMs(),
+    monotonicMs: () => clock.monotonicMs(),
+  });
+  const questions = clusterQuestions(cluster, { clients, clock, holders, nextTurn, status, work });
+  let lastTask = 0;
+  const used: Partial<ManagementDependencies> = {
+    audit: noAudit(),
+    gateway: cluster.nodeSession!,
+    questions,
+    clock,
+    nextTurn,
+    agreedMs: () => cluster.members.wallMs(),
+    tasks: { ordered: () => tasks.check(), newId: () => `task-${++lastTask}` },
+    openSession: vhost => broker.service!.openOperatorSession(vhost),
+  };
+  const management = new Management(used as ManagementDependencies);
+  const logger = { ...SILENT, error: (_: object, text: string) => void logged.push(text) };
+  const stalls = newStallWatch(cluster, { questions, nextTurn, clock, logger, management: () => management });
+  stalls.start();
+  return { cluster, management, status, schedules, shovels, tasks };
+}
