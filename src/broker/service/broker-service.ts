@@ -41,6 +41,7 @@ import {
   type Taker,
 } from '../session/client-listing.ts';
 import { ClosingParts } from '../session/closing-parts.ts';
+import { IsolatedDelivery } from '../session/isolated-delivery.ts';
 import { ParkedDeliveries } from '../session/read-ahead.ts';
 import { RefusedDeliveries } from '../session/refused-deliveries.ts';
 import { Session } from '../session/session.ts';
@@ -477,6 +478,7 @@ export class BrokerService implements InternalBroker {
         backlog: () => {},
         observers: [],
         unmarked: new Set(),
+        isolated: new IsolatedDelivery(this.#deps.monotonicMs),
         exclusiveDeclared: () => {},
         closed: () => {},
       },

@@ -21,6 +21,7 @@ import type { AheadBudget } from '../session/ahead-budget.ts';
 import type { Churn } from '../session/churn.ts';
 import { type ConnectionRow, type LinkRow, type ListedConnection, workerName } from '../session/client-listing.ts';
 import type { ClosingParts } from '../session/closing-parts.ts';
+import { IsolatedDelivery } from '../session/isolated-delivery.ts';
 import type { PartConsumer } from '../session/part-consumer.ts';
 import type { RefusedDeliveries } from '../session/refused-deliveries.ts';
 import { Session } from '../session/session.ts';
@@ -92,6 +93,7 @@ export class Connection implements BrokerConnection, ListedConnection {
   #isPublishing = false;
   /** Consumers with deliveries since the last mark. */
   readonly #unmarked = new Set<PartConsumer>();
+  readonly #isolated: IsolatedDelivery;
   #lastMark = 0;
   #marks: Mark[] = [];
   /** Whether the connection may have declared exclusive queues. */
@@ -112,6 +114,7 @@ export class Connection implements BrokerConnection, ListedConnection {
 
   constructor(options: ConnectionOptions, deps: ConnectionDependencies) {
     this.#options = options;
+    this.#isolated = new IsolatedDelivery(options.refused.monotonicMs);
     this.#deps = deps;
     this.#hold = deps.nodeHold();
     const { topology, load } = deps.gateway;
@@ -207,6 +210,7 @@ export class Connection implements BrokerConnection, ListedConnection {
         backlog: home => this.#backlog(home),
         observers: spans === undefined ? [tap] : [tap, spans],
         unmarked: this.#unmarked,
+        isolated: this.#isolated,
         cancelled: spans && (consumer => spans.lost(consumer)),
         exclusiveDeclared: () => {
           this.#mayOwnQueues = true;

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type ConsumerId, consumerId, type Incarnation, incarnation, type NodeId } from '../../lib/ids.ts';
 import { decoded, encoded, list, number, record } from '../../lib/layout.ts';
 import { type BatchRefusal, NO_OFFSET } from '../../queue/commands/effects.ts';
-import { countOf, releasesIn } from '../../queue/commands/limits.ts';
+import { countOf, ISOLATED, releasesIn } from '../../queue/commands/limits.ts';
 import { OUTCOMES, type Outcome } from '../../queue/commands/outcomes.ts';
 import { type AttachRequest, ShardDelivery, type ShardLink } from './shard-link.ts';
 
@@ -101,6 +101,8 @@ const IN_PARTS = 2;
 const IN_STREAM = 4;
 /** Flag: the message was returned without a failure, and the number of these returns follows. */
 const WAS_RELEASED = 8;
+/** Flag: the message is delivered alone. */
+const IS_ISOLATED = 16;
 
 /** Writes a delivery without `more`, which follows in separate frames. */
 export function writeDelivery(out: ByteWriter, delivery: Readonly<ShardDelivery>): void {
@@ -114,7 +116,8 @@ export function writeDelivery(out: ByteWriter, delivery: Readonly<ShardDelivery>
     (mayLeap ? MAY_LEAP : 0) |
       (more.length > 0 ? IN_PARTS : 0) |
       (isInStream ? IN_STREAM : 0) |
-      (releases > 0 ? WAS_RELEASED : 0),
+      (releases > 0 ? WAS_RELEASED : 0) |
+      (deliveryCount >= ISOLATED ? IS_ISOLATED : 0),
   );
   if (isInStream) out.u48(offset);
   if (releases > 0) out.u16(releases);
@@ -143,6 +146,7 @@ export class DeliveryAssembler {
       delivery.mayLeap = (flags & MAY_LEAP) !== 0;
       delivery.offset = (flags & IN_STREAM) !== 0 ? reader.u48() : NO_OFFSET;
       if ((flags & WAS_RELEASED) !== 0) delivery.deliveryCount = countOf(delivery.deliveryCount, reader.u16());
+      if ((flags & IS_ISOLATED) !== 0) delivery.deliveryCount += ISOLATED;
       delivery.content = reader.block();
       delivery.more = [];
       if ((flags & IN_PARTS) === 0) this.#link.deliver(delivery);

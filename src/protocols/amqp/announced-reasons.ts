@@ -10,7 +10,7 @@ import type { Frame } from './frame-parser.ts';
 const PREFIX = 'amq.reason.';
 const RESULT_PREFIX = 'amq.result.';
 const PROGRESS_PREFIX = 'amq.progress.';
-/** The maximum number of reasons that a channel keeps for deliveries that are not refused yet. Beyond it the oldest is dropped. */
+/** The maximum number of reasons that a channel keeps for deliveries that are not settled yet. Beyond it the oldest is dropped. */
 const REASONS_MAX = 100;
 /** The maximum number of bytes that are read of a reason, including white space around it. */
 const READ_BYTES_MAX = 2 * REASON_BYTES_MAX;
@@ -42,7 +42,7 @@ export function announcesReason({ bytes, end }: Frame, targetAt: number): boolea
   return reasonTag('', key) > 0 || resultTag('', key) !== undefined;
 }
 
-/** Reasons of failures. AMQP 0-9-1 has no field for them, so clients publish a reason right before they refuse the delivery. */
+/** Reasons of failures. AMQP 0-9-1 has no field for them, so clients publish a reason right before they settle the delivery. */
 export class AnnouncedReasons {
   #byTag: Map<number, string> | undefined;
 
@@ -56,7 +56,7 @@ export class AnnouncedReasons {
     if (this.#byTag.size > REASONS_MAX) this.#byTag.delete(this.#byTag.keys().next().value!);
   }
 
-  /** Removes and returns the reason for a delivery that is being refused. */
+  /** Removes and returns the reason for a delivery that is being settled. */
   take(tag: number): string | undefined {
     const reason = this.#byTag?.get(tag);
     if (reason !== undefined) this.#byTag!.delete(tag);

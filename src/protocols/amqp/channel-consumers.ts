@@ -249,7 +249,7 @@ export class ChannelConsumers {
 
   #settled(consumer: ConsumerHandle, number: number, tag: number, how: SettleHow): void {
     const { transaction } = this.#context;
-    const reason = this.#reason;
+    const reason = how === 'settle' ? this.#context.reasons.take(tag) : this.#reason;
     if (transaction === undefined) this.#ranges.add(consumer, number, how, reason);
     else transaction.holdSettlement({ tag, consumer, number, how, reason });
   }

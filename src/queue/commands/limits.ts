@@ -187,7 +187,7 @@ export const HASH_MARKS_KEPT = 8;
 export const SUSPECT_LOSSES = 2;
 /** How often a consumer may end in an orderly manner while it works on the same message, before this counts as a failure. */
 export const FREE_ENDS = 2;
-/** The maximum time for which a suspect waits for a consumer that holds no other message. */
+/** The isolation of a queue's suspects ends this time after one was last isolated or delivered alone. */
 export const SUSPECT_WAIT_MS = 60_000;
 
 /** The maximum number of different releases for which the messages of a queue wait. A message that needs another one is refused. */
@@ -214,11 +214,13 @@ export const DELIVERY_COUNT_MAX = 0xffff;
 export const NEVER_FAILED = 0xffff;
 /** A delivery count with both numbers: the failures in its lower 16 bits, and above them the returns that were none. */
 export const countOf = (failures: number, releases: number): number => failures + releases * 0x10000;
+/** Is added to the delivery count of a message that is delivered alone. */
+export const ISOLATED = 2 ** 32;
 /** The number of failures that a delivery count stands for. */
 export const failuresIn = (deliveryCount: number): number =>
   deliveryCount === NEVER_FAILED ? 0 : deliveryCount % 0x10000;
 /** The number of returns without a failure that a delivery count stands for. */
-export const releasesIn = (deliveryCount: number): number => Math.floor(deliveryCount / 0x10000);
+export const releasesIn = (deliveryCount: number): number => deliveryCount >>> 16;
 /** The maximum number of consumers of one stream. Each of them may hold the same message. */
 export const READERS_MAX = 0xffff;
 /**

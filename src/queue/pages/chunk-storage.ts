@@ -40,8 +40,12 @@ const LOSSES = 0x03;
 const EARLIER = 0x04;
 const COME_BACK = 0x08;
 const FREE_ENDS_SHIFT = 4;
+const FREE_ENDS = 0x30;
 /** Replaces the number of free ends while a consumer has a message with progress that it has saved itself. */
-const PROGRESSED = 0x0f;
+const PROGRESSED = 3;
+/** The message has helped to open a circuit if these bits are `OPENED`. Otherwise, both are set together with `PROGRESSED`. */
+const CIRCUIT = 0xc0;
+const OPENED = 0x40;
 
 /** The columns of a chunk: 21 bytes per reference (R15), and 8 more in streams and where messages expire. */
 export class ChunkStorage {
@@ -65,7 +69,8 @@ export class ChunkStorage {
   pardons: Uint16Array | undefined = undefined;
   /**
    * How often a message was lost with its consumer; in bit 2, whether a later one has the same tracked id; in bit 3, whether it was in a
-   * queue before; and, from bit 4 on, how often its consumer has ended without this being a failure, or `PROGRESSED`. Absent while all are 0.
+   * queue before; in bits 4 and 5, how often its consumer has ended without this being a failure, or `PROGRESSED`; in bits 6 and 7, whether it
+   * has helped to open a circuit. Absent while all are 0.
    */
   losses: Uint8Array | undefined = undefined;
   /** Three words for each message: its id for deduplication, or zeros. Absent while no message has one. */
@@ -235,7 +240,7 @@ export class ChunkStorage {
   }
 
   freeEndsAt(slot: number): number {
-    return (this.losses?.[slot] ?? 0) >>> FREE_ENDS_SHIFT;
+    return ((this.losses?.[slot] ?? 0) & FREE_ENDS) >>> FREE_ENDS_SHIFT;
   }
 
   countFreeEnd(slot: number): void {
@@ -248,12 +253,25 @@ export class ChunkStorage {
   }
 
   noteProgress(slot: number): void {
-    this.lossColumn()[slot]! |= PROGRESSED << FREE_ENDS_SHIFT;
+    this.lossColumn()[slot]! |= this.#progressBits(slot);
   }
 
   /** Called when a message returns: its next consumer has not saved progress yet, and the free ends begin at 0 again. */
   endProgress(slot: number): void {
-    if (this.hasProgressed(slot)) this.losses![slot]! &= ~(PROGRESSED << FREE_ENDS_SHIFT);
+    if (this.hasProgressed(slot)) this.losses![slot]! &= ~this.#progressBits(slot);
+  }
+
+  #progressBits(slot: number): number {
+    return this.hasOpenedCircuit(slot) ? FREE_ENDS : FREE_ENDS | CIRCUIT;
+  }
+
+  hasOpenedCircuit(slot: number): boolean {
+    return ((this.losses?.[slot] ?? 0) & CIRCUIT) === OPENED;
+  }
+
+  noteOpenedCircuit(slot: number): void {
+    const column = this.lossColumn();
+    column[slot] = (column[slot]! & ~CIRCUIT) | OPENED;
   }
 
   /** When a message that waits aside must be checked. */

@@ -7,7 +7,7 @@ import { WHOLE } from '../state/release-shares.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { changeTracking } from './change-tracking.ts';
 import { changeDeduplication } from './deduplication.ts';
-import { endPauses } from './delayed-messages.ts';
+import { endIsolation, endPauses } from './delayed-messages.ts';
 import { restoreExpiries } from './expiry-tracking.ts';
 import { changeHistory } from './history.ts';
 import { lineUpAll } from './message-group-turns.ts';
@@ -34,6 +34,7 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
   if ((settings.stream === undefined) !== (config.stream === undefined)) return;
   reached('shard.settings-changed');
   state.tracker.touch(queue);
+  if (queue.isolation !== undefined && settings.deliveryLimit === undefined) endIsolation(state, queue);
   const { vhost, name, autoDelete, exclusive, singleActive, maxPriority, defaultPriority, delays } = config;
   const { groupHeader } = config;
   const mayRegroup = queue.grouped !== undefined && state.version >= VERSIONS.changedGroups;

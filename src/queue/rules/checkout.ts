@@ -11,6 +11,7 @@ import { FAILED_TRIALS, isOnTrial, standLastForTrials } from './circuit-breaker.
 import { noteShareWaitBefore } from './earlier-shares.ts';
 import { expireDue, hasReady } from './expiry.ts';
 import { admit, give, isLeftToOthers, KINDS, kindFor, standstillOf, takerWait } from './gate.ts';
+import { hasSuspectOut } from './isolation.ts';
 import { dropSurplus } from './length-limit.ts';
 import { mayExpire, noteDeadline } from './next-deadline.ts';
 import { isLeftOver, noteWish } from './permits.ts';
@@ -29,7 +30,7 @@ import { serveReaders } from './stream-readers.ts';
  *   (`queue/state/grouped-list.ts`). If message groups have several messages out or take turns,
  *   `queue/state/turn-list.ts` counts these, and `queue/state/turn-order.ts` sorts the ready messages by when their
  *   message groups were served.
- * - A suspect is a possible poison message. It goes only to a consumer that holds no other message.
+ * - A suspect is a possible poison message. It goes only to a consumer that holds no other message (`isolation.ts`).
  *
  * Consumers are served before messages expire or exceed a length limit. One `apply` makes a bounded number of
  * deliveries; a queue that has used them up comes last with the next entry (R21).
@@ -140,7 +141,7 @@ function standLast(queue: QueueState, consumer: QueueConsumer): void {
 
 /** Delivers suspects to consumers that hold no other message. Returns false if this `apply` reaches its limit. */
 function serveSuspects(state: ShardState, queue: QueueState): boolean {
-  while (queue.messages.suspects > 0) {
+  while (queue.messages.suspects > 0 && !hasSuspectOut(queue)) {
     const consumer = firstInOrder(queue, one => takerWait(state, queue, one, 'suspects') === undefined);
     if (consumer === undefined) return true;
     if (isLeftOver(state, queue)) return false;
@@ -164,7 +165,7 @@ function serveTrial(state: ShardState, queue: QueueState, isReady: boolean): boo
   const wait = admit(state, queue, consumer, kindOf(consumer), true);
   if (wait === undefined) {
     give(state, queue, consumer, kindOf(consumer), state.effects.deliveries, true);
-    if (state.version >= VERSIONS.v0_4_0) standLastForTrials(queue, consumer);
+    if (state.version === VERSIONS.v0_4_0) standLastForTrials(queue, consumer);
   } else if (wait === 'outage' || wait === 'recovering') circuit.heldUntilMs = circuit.nextTrialMs;
   return wait !== 'left-over';
 }
@@ -175,9 +176,16 @@ function takerOfTrial(state: ShardState, queue: QueueState, mayTake: (one: Queue
   const isForAll = isOpen && trials >= FAILED_TRIALS && state.version >= VERSIONS.v0_4_0;
   const sound = isLimiting ? firstInOrder(queue, one => mayTake(one) && !isOnTrial(queue, one)) : undefined;
   if (sound !== undefined && !isForAll) return sound;
+  const hasTurn = (one: QueueConsumer): boolean => isForAll || isOnTrial(queue, one);
+  if (state.version >= VERSIONS.v0_5_0 && (isForAll || failures.size > 0)) {
+    // The number of the trial selects the consumer, so one that connects again loses no turn. A busy one leaves it to the next.
+    const able = [...(queue.consumers?.values() ?? [])].filter(one => one.isConsuming && hasTurn(one));
+    const at = trials % Math.max(1, able.length);
+    return findTaker(queue, [...able.slice(at), ...able.slice(0, at)], mayTake);
+  }
   if (failures.size === 0) return sound;
   const line = Array.from(failures.keys(), serial => queue.consumers!.get(serial)!);
-  return findTaker(queue, line, one => (isForAll || isOnTrial(queue, one)) && mayTake(one)) ?? sound;
+  return findTaker(queue, line, one => hasTurn(one) && mayTake(one)) ?? sound;
 }
 
 /** Called when the consumers of a queue with shares have taken what they can, or a getter has got nothing. */

@@ -3,6 +3,7 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { Settlement } from '../commands/commands.ts';
 import { CIRCUIT_OPEN_MAX_MS, CIRCUIT_PAUSE_MAX_MS, CIRCUIT_PAUSE_MS, CIRCUIT_ROW_MAX } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
+import { type ChunkStorage, ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { Circuit } from '../state/circuit.ts';
 import { consumersInOrder } from '../state/consumer-rings.ts';
@@ -21,14 +22,16 @@ export const FAILED_TRIALS = 2;
 const ENDS: ReadonlySet<Settlement> = new Set([Settlement.lost, Settlement.ended, Settlement.spared]);
 
 /**
- * The circuit breaker of a queue tells three causes of failures apart. A message is new until one of its failures has counted.
+ * The circuit breaker of a queue tells three causes of failures apart. A message is new until one of its failures has counted, or it has
+ * helped to open the circuit.
  *
  * - The message: others succeed. Its failures count.
  * - The consumer: it has failed N new messages in a row, while others succeed. It gets only trials.
  * - The outside, for example a provider: N new messages have failed in a row, whoever consumed them. The circuit opens, and the queue delivers one
  *   message at a time as a trial. If the first trials fail as well, there is an outage, and none of these failures counts.
  *
- * The messages of one group are at most half of a row, so the failures of one customer do not stop the queue for others.
+ * While other groups have work, the messages of one group are at most half of a row, so the failures of one customer do not stop the queue
+ * for others.
  *
  * After an outage, the window limits the number of unacknowledged messages. It begins with those that consumers have had since before, and
  * one more: long jobs leave room for others. Each success widens it by one, and each failure narrows it by one and then keeps it from
@@ -84,21 +87,52 @@ export function judge(
   const { counts, pardons } = chunk.storage!;
   const most = queue.config.circuitBreaker!;
   const messageGroup = chunk.storage!.messageGroupOf(i);
-  const isNew = counts[i] === (pardons?.[i] ?? 0);
-  if (isNew && row.size < CIRCUIT_ROW_MAX && countOf(row, messageGroup) < most / 2) {
+  const isNew = counts[i] === (pardons?.[i] ?? 0) && !chunk.storage!.hasOpenedCircuit(i);
+  const limitedGroup = state.version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, chunk, i) ? 0 : messageGroup;
+  if (isNew && row.size < CIRCUIT_ROW_MAX && countOf(row, limitedGroup) < most / 2) {
     row.set(position, messageGroup);
     const count = (failures.get(consumer.serial) ?? 0) + 1;
     failures.set(consumer.serial, count);
     if (count === most) beginPauses(circuit, state.timeMs + CIRCUIT_PAUSE_MS);
   }
   // In a queue with few messages, they would be given up before enough of them have failed.
-  const isTooEarly = isLast && row.has(position) && row.size > Math.max(1, countOf(row, messageGroup));
+  const isTooEarly = isLast && row.has(position) && row.size > Math.max(1, countOf(row, limitedGroup));
   if (!circuit.isOpen && (isTooEarly || row.size >= most)) {
     reached('shard.circuit-opened');
     circuit.openSinceMs = state.timeMs;
     beginPauses(circuit, state.timeMs);
   }
+  if (circuit.isOpen && state.version >= VERSIONS.v0_5_0)
+    changeRow(state, queue, (storage, slot) => storage.noteOpenedCircuit(slot));
   return isTooEarly ? Settlement.released : how;
+}
+
+/**
+ * Whether only the group of this failed message has messages that are out or could be delivered. A group with a concurrency of 1 never counts
+ * as the only one: no trial could pass its invalid message, so the circuit would stay open.
+ */
+function isOnlyGroup({ turns, messages, config }: QueueState, chunk: ReferenceChunk, i: number): boolean {
+  const turn = config.groupConcurrency === undefined ? undefined : turns?.turnWith(chunk, i);
+  if (turn === undefined) return false;
+  // A group with a rate offers one message, which is not ready during its pause.
+  const isPaced = (position: number): boolean => {
+    const other = messages.chunkOfHeld(position);
+    return other.storage!.states[other.slotOf(position)] === ReferenceState.paced;
+  };
+  const offered = turn.offered.length === 1 && isPaced(turn.offered[0]!) ? 0 : turn.offered.length;
+  // The group still counts this message as out, but the queue does not.
+  return messages.ready + messages.reserved + messages.suspects + messages.unacked < offered + turn.out;
+}
+
+/**
+ * Called before a message joins its group. The failures of the only group may be its own, so the message of a second one is tried at once.
+ */
+export function noteArrival({ version }: ShardState, { circuit, grouped }: QueueState, messageGroup: number): void {
+  const isSecond = grouped!.groupCount === 1 && grouped!.frontOf(messageGroup) === undefined;
+  if (!circuit!.isOpen || !isSecond || version < VERSIONS.v0_5_0) return;
+  circuit!.nextTrialMs = 0;
+  // A trial with an even number takes the newest message.
+  circuit!.trials += circuit!.trials % 2;
 }
 
 /** The number of messages of one group. Those without a group have nothing in common. */
@@ -127,16 +161,26 @@ function succeeded({ version, timeMs }: ShardState, queue: QueueState, { serial 
 }
 
 /** Called when trials have failed as well, so the failures before them do not count either. */
-function confirmOutage({ tracker }: ShardState, { circuit, messages }: QueueState): void {
+function confirmOutage(state: ShardState, queue: QueueState): void {
+  changeRow(state, queue, (storage, slot) => {
+    storage.pardonColumn()[slot] = storage.counts[slot]!;
+  });
+  queue.circuit!.row.clear();
+  queue.circuit!.window = 0;
+}
+
+/** Changes the messages of the row that are still in the queue. */
+function changeRow(
+  { tracker }: ShardState,
+  { circuit, messages }: QueueState,
+  change: (storage: ChunkStorage, slot: number) => void,
+): void {
   for (const position of circuit!.row.keys()) {
     if (!messages.has(position)) continue;
     const chunk = messages.chunkOfHeld(position);
     tracker.touch(chunk);
-    const i = chunk.slotOf(position);
-    chunk.storage!.pardonColumn()[i] = chunk.storage!.counts[i]!;
+    change(chunk.storage!, chunk.slotOf(position));
   }
-  circuit!.row.clear();
-  circuit!.window = 0;
 }
 
 /** Called when the message at `position` was delivered as a trial. */
@@ -150,8 +194,8 @@ export function noteTrial({ timeMs }: ShardState, queue: QueueState, position: n
 }
 
 /**
- * Called when the consumer has got a trial. All others come before its next one, because a broken consumer would fail every trial. A busy
- * consumer keeps its place, and one that connects again joins at the end.
+ * Called in logs of version `v0_4_0` when the consumer has got a trial. All others come before its next one. A busy consumer keeps its place,
+ * and one that connects again joins at the end.
  */
 export function standLastForTrials(queue: QueueState, taker: QueueConsumer): void {
   const { failures, isOpen } = queue.circuit!;
@@ -165,12 +209,15 @@ export function standLastForTrials(queue: QueueState, taker: QueueConsumer): voi
  * The oldest new message or, while the circuit is open, in turns the newest and the oldest one, because invalid messages often stand together.
  * If there is none: the next one after the last trial, or else the first one.
  */
-export function nextToTry({ timeMs }: ShardState, { messages, circuit }: QueueState): number {
+export function nextToTry({ timeMs, version }: ShardState, queue: QueueState): number {
+  const { messages, circuit, grouped } = queue;
   const { isOpen, trials, lastTried } = circuit!;
-  const { head, tail } = messages;
+  // The list of a queue with groups does not tell where its new messages begin.
+  const isGrouped = grouped !== undefined && version >= VERSIONS.v0_5_0;
+  const [head, tail] = [isGrouped ? messages.leastWanted : messages.head, messages.tail];
   const isNewest = isOpen && trials % 2 === 0;
   const mayTry = (position: number, isNew: boolean): boolean => {
-    if (!messages.isReady(position)) return false;
+    if (!messages.isReady(position) && !(isGrouped && isOpen && isNew && followsFailed(queue, position))) return false;
     const chunk = messages.chunkOfHeld(position);
     const { times, counts } = chunk.storage!;
     const i = chunk.slotOf(position);
@@ -184,4 +231,20 @@ export function nextToTry({ timeMs }: ShardState, { messages, circuit }: QueueSt
   const end = Math.min(tail, lastTried + SEARCH_MAX);
   for (let position = lastTried + 1; position < end; position++) if (mayTry(position, false)) return position;
   return messages.firstReady;
+}
+
+/**
+ * Whether the message waits only because earlier ones of its group, which have all been tried, take the free places. If these are invalid, no
+ * other trial could close the circuit.
+ */
+function followsFailed({ turns, messages, config, queuedIds }: QueueState, position: number): boolean {
+  if (config.groupConcurrency === undefined || !messages.isBehind(position)) return false;
+  const chunk = messages.chunkOfHeld(position);
+  const i = chunk.slotOf(position);
+  const turn = turns!.turnWith(chunk, i);
+  if (turn === undefined || chunk.storage!.needAt(i) !== '' || queuedIds?.isFollower(position)) return false;
+  const previous = chunk.storage!.messageGroups!.previous.at(i);
+  const before = messages.chunkOfHeld(previous);
+  const wasTried = before.storage!.counts[before.slotOf(previous)]! > 0;
+  return wasTried && turn.offered.some(other => messages.isReady(other)) && turns!.isOpen(turn, position);
 }

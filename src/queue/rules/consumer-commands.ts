@@ -210,8 +210,11 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
   const isReady = mayGo(state, queue) && hasReady(state, queue);
   // A getter that must wait gets the trial of the circuit breaker, if one is due.
   const wait = queue.circuit && waitFor(state, queue, getter, kindFor(state, queue, getter, isReady));
-  const isTrial = wait === 'trials' || wait === 'outage' || wait === 'recovering';
-  const kind = kindFor(state, queue, getter, isReady, isTrial);
+  // As for consumers, suspects come first. Otherwise, they would wait behind a backlog until their isolation ends.
+  const isAlone =
+    queue.isolation !== undefined && !isExempt(state, getter) && !waitFor(state, queue, getter, 'suspects');
+  const isTrial = !isAlone && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
+  const kind = isAlone ? 'suspects' : kindFor(state, queue, getter, isReady, isTrial);
   const refusal = admit(state, queue, getter, kind, isTrial);
   if (refusal !== undefined && hasShare) noteShareWait(state, queue, getter);
   if (refusal !== undefined) {

@@ -1,6 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { reached } from '../../lib/reached.ts';
-import { SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../commands/limits.ts';
+import { releaseOf } from '../../message/worker-release.ts';
+import { SUSPECT_LOSSES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import { Deadline } from '../state/deadlines.ts';
@@ -8,7 +9,7 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { noteReturn } from './expiry-tracking.ts';
 import { takeOut } from './give-up.ts';
-import { mayIsolate } from './isolation.ts';
+import { isolate, mayIsolate, releaseHolders } from './isolation.ts';
 import { comeBackToMessageGroup, findTurn, lineUpAgain, rejoin } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { noteReadiness, reserve, standBehind, turnMs } from './waiting.ts';
@@ -30,7 +31,7 @@ export function suspect(state: ShardState, queue: QueueState, position: number):
   reached('shard.suspect-waits');
   const chunk = queue.messages.chunkOfHeld(position);
   state.tracker.touch(chunk);
-  queue.messages.setAside(chunk, chunk.slotOf(position), state.timeMs + SUSPECT_WAIT_MS, ReferenceState.suspect);
+  isolate(state, queue, chunk, chunk.slotOf(position));
   state.counters.ready++;
   queue.deadline ??= new Deadline(queue);
   noteDeadline(state, queue);
@@ -129,6 +130,23 @@ export function wakeDue(state: ShardState, queue: QueueState): boolean {
   return true;
 }
 
+/** Ends the isolation of a queue's suspects, which are then delivered like other messages. False: this `apply` has reached its limit. */
+export function endIsolation(state: ShardState, queue: QueueState): boolean {
+  const { messages } = queue;
+  state.tracker.touch(queue);
+  state.pending.touch(queue);
+  releaseHolders(state, queue);
+  for (; messages.suspects > 0 && state.expiriesLeft > 0; state.expiriesLeft--) {
+    const position = messages.kept!.suspects.firstFor(releaseOf())!;
+    wake(state, queue, position);
+    lineUpAgain(state, queue, position);
+    reserveAgain(state, queue, position);
+  }
+  queue.isolation = messages.suspects === 0 ? undefined : { untilMs: state.timeMs, holder: 0 };
+  noteDeadline(state, queue);
+  return queue.isolation === undefined;
+}
+
 /** The message at `position` has waited for something else until now. An expired one leaves the queue. */
 function reserveAgain(state: ShardState, queue: QueueState, position: number): void {
   const chunk = queue.messages.chunkOfHeld(position);
@@ -152,7 +170,7 @@ function waitsOn(state: ShardState, queue: QueueState): boolean {
   state.tracker.touch(chunk);
   messages.dueOrder!.pop();
   messages.leaveAside(chunk, slot);
-  if (isSuspect) messages.setAside(chunk, slot, state.timeMs + SUSPECT_WAIT_MS, ReferenceState.suspect);
+  if (isSuspect) isolate(state, queue, chunk, slot);
   else standBehind(state, queue, chunk, slot);
   state.counters.resting--;
   state.counters.ready++;

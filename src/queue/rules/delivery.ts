@@ -2,13 +2,14 @@ import { assert } from '../../lib/assert.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { isWebhookTag } from '../../message/shovel-tags.ts';
 import type { DeliveryList } from '../commands/effects.ts';
-import { countOf, NEVER_FAILED } from '../commands/limits.ts';
+import { countOf, ISOLATED, NEVER_FAILED } from '../commands/limits.ts';
 import { type ChunkStorage, ReferenceState } from '../pages/chunk-storage.ts';
 import { noteBytes } from '../pages/notes.ts';
 import { LARGE, type ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { noteAlone } from './isolation.ts';
 import { takeTurn } from './message-group-turns.ts';
 import { noteStep } from './pace.ts';
 
@@ -57,7 +58,7 @@ export function deliverKept(
   const i = chunk.slotOf(position);
   messages.leaveAside(chunk, i);
   messages.readyBytes += chunk.storage!.lengths[i]!;
-  consumer.isAlone = chunk.storage!.states[i] === ReferenceState.suspect;
+  if (chunk.storage!.states[i] === ReferenceState.suspect) noteAlone(state, queue, consumer);
   checkOut(state, queue, consumer, chunk, i, list);
 }
 
@@ -131,7 +132,8 @@ export function listDelivery(
   list: DeliveryList,
 ): void {
   const { shares, positions, entries, lengths } = chunk.storage!;
-  const count = consumer.isReader ? 0 : countAt(state, chunk.storage!, i);
+  let count = consumer.isReader ? 0 : countAt(state, chunk.storage!, i);
+  if (consumer.isAlone && state.version >= VERSIONS.v0_5_0) count += ISOLATED;
   if (consumer.isReader || isWebhookTag(consumer.tag)) list.offsets.set(list.length, chunk.positionAt(i));
   if (shares[i] === LARGE) list.add(consumer.address, number, state.large.get(positions[i]!), count);
   else list.addPlain(consumer.address, number, entries[i]!, positions[i]!, lengths[i]!, count);

@@ -8,6 +8,7 @@ import type { MessageList } from '../state/message-list.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { readNames } from './earlier-shares.ts';
+import { releaseHolders } from './isolation.ts';
 import { noteDeadline } from './next-deadline.ts';
 
 /**
@@ -73,7 +74,11 @@ export function raiseVersion(state: ShardState, version: number): void {
   const hadOrder = state.version >= VERSIONS.deadLetters;
   const hadTotals = state.version >= VERSIONS.queueTotals;
   const hadNames = state.version >= VERSIONS.v0_4_0;
+  const hadIsolation = state.version >= VERSIONS.v0_5_0;
   state.raiseVersion(version);
+  // Nothing would end the isolation of the consumers that hold suspects now.
+  if (!hadIsolation && state.version >= VERSIONS.v0_5_0)
+    for (const queue of state.queues.values()) releaseHolders(state, queue);
   if (!hadNames && state.version >= VERSIONS.v0_4_0) for (const queue of state.queues.values()) readNames(state, queue);
   // Before this version, each replica counted from its own start.
   if (!hadTotals && state.version >= VERSIONS.queueTotals)

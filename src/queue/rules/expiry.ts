@@ -3,7 +3,7 @@ import { reached } from '../../lib/reached.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { forgetAllIds } from './deduplication.ts';
-import { wakeDue } from './delayed-messages.ts';
+import { endIsolation, wakeDue } from './delayed-messages.ts';
 import { deleteQueue } from './deletion.ts';
 import { endWait } from './following.ts';
 import { takeOut } from './give-up.ts';
@@ -100,6 +100,8 @@ export function expireDue(state: ShardState): void {
     if (queue.waitsUntilMs > 0) {
       reached('shard.consumers-have-not-followed');
       endWait(state, queue);
+    } else if (queue.isolation !== undefined && queue.isolation.untilMs <= state.timeMs) {
+      if (!endIsolation(state, queue)) return;
     } else if (queue.messages.firstDueMs <= state.timeMs) {
       if (!wakeDue(state, queue)) return;
     } else if (heldUntilMs(queue) <= state.timeMs) {

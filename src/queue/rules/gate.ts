@@ -6,8 +6,10 @@ import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { isHeldBack, isOnTrial, nextToTry, noteTrial } from './circuit-breaker.ts';
+import { wake } from './delayed-messages.ts';
 import { deliver, deliverChosen, deliverKept } from './delivery.ts';
 import { noteGivenBefore, wasAboveShare } from './earlier-shares.ts';
+import { hasSuspectOut } from './isolation.ts';
 import { hold, mayGo, noteStep } from './pace.ts';
 import { isLeftOver, takePermit, takePermitForGet } from './permits.ts';
 import { isAboveShare, isStopped, noteGiven } from './release-start.ts';
@@ -46,6 +48,7 @@ export function takerWait(
     const isFree = isTrial || (kind === 'suspects' && state.version < VERSIONS.v0_4_0);
     if (!isFree && isOnTrial(queue, taker)) return 'trials';
     if (isStopped(queue, taker)) return 'stopped-release';
+    if (kind === 'suspects' && hasSuspectOut(queue)) return 'busy';
   }
   if (kind === 'ready') return isLeftToOthers(state, queue, taker, kind, isTrial) ? 'share' : undefined;
   if (kind === 'suspects' && taker.unsettled.count > 0) return 'busy';
@@ -130,6 +133,7 @@ export function give(
   if (kind === 'ready' && !isTrial) deliver(state, queue, taker, list);
   else {
     const position = kind === 'ready' ? nextToTry(state, queue) : keptFor(state, queue, taker, kind, isTrial)!;
+    if (queue.messages.isBehind(position)) wake(state, queue, position);
     const chunk = queue.messages.chunkOfHeld(position);
     if (queue.pace !== undefined) noteStep(state, queue, chunk, chunk.slotOf(position));
     (kind === 'ready' ? deliverChosen : deliverKept)(state, queue, taker, position, list);

@@ -1,9 +1,26 @@
 import { VERSIONS } from '../../lib/versions.ts';
-import { SUSPECT_LOSSES } from '../commands/limits.ts';
+import { SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../commands/limits.ts';
+import { NEVER } from '../commands/shard-time.ts';
+import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
+import { offer, type QueueConsumer } from '../state/consumers.ts';
+import { Deadline } from '../state/deadlines.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { hasPlaceAlone } from './message-group-turns.ts';
+import { noteDeadline } from './next-deadline.ts';
+
+/**
+ * A poison message crashes its process, and the crash counts as a failure of every message that the process held. So a message that was lost
+ * twice is a suspect, and is isolated before the others reach the delivery limit with it.
+ *
+ * - A suspect goes to a consumer that holds no other message, and that consumer gets no other one meanwhile.
+ * - A process may have many consumers, so a queue has at most one suspect out. A connection holds at most one over all of its queues
+ *   (`broker/session/isolated-delivery.ts`).
+ * - Workers may keep messages for hours. So the isolation ends a minute after a message of the queue was last isolated or delivered alone
+ *   (`endIsolation` in `delayed-messages.ts`).
+ *
+ * Before `v0_5_0`, each suspect waits for a minute of its own, and any number of them may be out for any time.
+ */
 
 /**
  * Whether a suspect is isolated. If not, it is no suspect until its next loss. Without a delivery limit, no message is at risk. `wasOut`: it
@@ -15,4 +32,56 @@ export function mayIsolate(state: ShardState, queue: QueueState, chunk: Referenc
   state.tracker.touch(chunk);
   chunk.storage!.setLosses(i, SUSPECT_LOSSES - 1);
   return false;
+}
+
+function hasPlaceAlone({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
+  const turn = turns?.turnWith(chunk, i);
+  const concurrency = turns?.config.groupConcurrency;
+  return turn === undefined || concurrency === undefined || turn.out - (wasOut ? 1 : 0) < concurrency;
+}
+
+/** Makes a suspect wait for a consumer that holds no other message. Its page must have been touched. */
+export function isolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): void {
+  const hasDeadline = state.version >= VERSIONS.v0_5_0;
+  queue.messages.setAside(chunk, i, hasDeadline ? NEVER : state.timeMs + SUSPECT_WAIT_MS, ReferenceState.suspect);
+  if (hasDeadline) prolong(state, queue, queue.isolation?.holder ?? 0);
+}
+
+/** Called when a consumer gets a suspect. An operator does not process it. */
+export function noteAlone(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
+  if (state.version >= VERSIONS.v0_5_0) {
+    if (consumer.state === 'taker') return;
+    prolong(state, queue, consumer.serial);
+  }
+  consumer.isAlone = true;
+}
+
+function prolong(state: ShardState, queue: QueueState, holder: number): void {
+  state.tracker.touch(queue);
+  // On the queue's page, this field follows the totals, which must exist.
+  state.totalsOf(queue);
+  queue.isolation = { untilMs: state.timeMs + SUSPECT_WAIT_MS, holder };
+  queue.deadline ??= new Deadline(queue);
+  noteDeadline(state, queue);
+}
+
+/** Whether the next suspect must wait until a consumer has settled the last one. */
+export const hasSuspectOut = ({ isolation }: QueueState): boolean => isolation !== undefined && isolation.holder !== 0;
+
+/** Called when a consumer has settled its suspect. The next one may follow. The queue's page must have been touched. */
+export function endAlone(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
+  consumer.isAlone = false;
+  if (queue.isolation === undefined) return;
+  queue.isolation.holder = 0;
+  state.pending.touch(queue);
+}
+
+/** The consumers that hold suspects get other messages again. */
+export function releaseHolders(state: ShardState, queue: QueueState): void {
+  for (const consumer of queue.consumers?.values() ?? []) {
+    if (!consumer.isAlone) continue;
+    state.tracker.touch(queue);
+    endAlone(state, queue, consumer);
+    offer(state, consumer);
+  }
 }

@@ -35,8 +35,9 @@ export function dropSurplus(state: ShardState, queue: QueueState): boolean {
       return false;
     }
     state.expiriesLeft--;
-    if (queue.messages.ready === 0) makeOneReady(state, queue);
-    if (!takeOut(state, queue, queue.messages.leastWanted, 'maxlen')) state.counters.discarded++;
+    const position = nextToDrop(state, queue);
+    if (!queue.messages.isReady(position)) wake(state, queue, position);
+    if (!takeOut(state, queue, position, 'maxlen')) state.counters.discarded++;
   }
   return true;
 }
@@ -77,8 +78,15 @@ function aboveLimit({ messages: { waiting, delayed, readyBytes, delayedBytes } }
   };
 }
 
-/** Messages that wait for others leave before delayed ones. */
-function makeOneReady(state: ShardState, queue: QueueState): void {
-  if (queue.messages.behind > 0) wake(state, queue, queue.messages.firstBehind);
-  else wakeFirst(state, queue);
+/** The oldest message of the lowest priority, whatever it waits for; before `v0_5_0`, a ready one first. Delayed messages come last. */
+function nextToDrop(state: ShardState, queue: QueueState): number {
+  const { messages } = queue;
+  const ready = messages.ready === 0 ? undefined : messages.leastWanted;
+  if (state.version < VERSIONS.v0_5_0)
+    return ready ?? (messages.behind > 0 ? messages.firstBehind(false) : wakeFirst(state, queue));
+  if (messages.behind + messages.suspects === 0) return ready ?? wakeFirst(state, queue);
+  const behind = messages.firstBehind(true);
+  if (ready === undefined) return behind;
+  const difference = messages.chunkOfHeld(ready).priority - messages.chunkOfHeld(behind).priority;
+  return (difference || ready - behind) < 0 ? ready : behind;
 }

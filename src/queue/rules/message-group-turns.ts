@@ -89,13 +89,6 @@ export function rejoin(turns: TurnList, chunk: ReferenceChunk, i: number, wasOut
   else if (now !== ReferenceState.delayed) turns.putBehind(turn, chunk.positionAt(i));
 }
 
-/** Whether a suspect has a place in its message group, and may wait for a consumer of its own. */
-export function hasPlaceAlone({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
-  const turn = turns?.turnWith(chunk, i);
-  const concurrency = turns?.config.groupConcurrency;
-  return turn === undefined || concurrency === undefined || turn.out - (wasOut ? 1 : 0) < concurrency;
-}
-
 /** Whether a message that has just arrived has its turn, or will have it at a known time. If it must not wait, it needs its turn now. */
 export function findTurn(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): boolean {
   const turn = queue.turns!.turnWith(chunk, i);

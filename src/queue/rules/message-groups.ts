@@ -3,6 +3,7 @@ import { isAside, ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { noteArrival } from './circuit-breaker.ts';
 import { joinTurn, leaveTurn } from './message-group-turns.ts';
 import { takeTurnOf } from './waiting.ts';
 
@@ -10,6 +11,7 @@ import { takeTurnOf } from './waiting.ts';
 export function joinMessageGroup(state: ShardState, queue: QueueState, position: number): void {
   const { messageGroups, isBarrier } = state.arriving;
   const messageGroup = messageGroups?.find(({ header }) => header === queue.config.groupHeader)?.number;
+  if (queue.circuit !== undefined && messageGroup !== undefined) noteArrival(state, queue, messageGroup);
   if (queue.turns !== undefined) joinTurn(queue.turns, position, messageGroup, isBarrier);
   else if (messageGroup !== undefined) {
     queue.grouped!.join(position, messageGroup);

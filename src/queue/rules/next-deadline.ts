@@ -50,7 +50,7 @@ export const deadlineMsOf = (queue: QueueState): number => {
   const endMs = mayExpire(queue) ? Math.min(firstExpiryMs(queue), unusedUntilMs(queue)) : NEVER;
   const dueMs = messages.dueOrder === undefined ? NEVER : messages.firstDueMs;
   const idsMs = idWindow === undefined ? NEVER : idsEndMs(queue);
-  return Math.min(endMs, dueMs, heldUntilMs(queue), idsMs, endsOverMs(queue));
+  return Math.min(endMs, dueMs, heldUntilMs(queue), idsMs, endsOverMs(queue), queue.isolation?.untilMs ?? NEVER);
 };
 
 /** Must be called when the first ready message of the queue changes. */

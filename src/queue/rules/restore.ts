@@ -2,6 +2,7 @@ import { assert, unreachable } from '../../lib/assert.ts';
 import { ByteReader } from '../../lib/bytes.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import { historyId, isHistory } from '../commands/histories.ts';
 import { readQueueConfig } from '../commands/queue-config-codec.ts';
@@ -208,7 +209,7 @@ class Restorer {
       noteHolder(state, queue);
       restoreMessageGroups(queue);
       yield;
-      restoreDelays(queue);
+      restoreDelays(state, queue);
       queue.turns?.restoreOffers();
       state.counters.resting += queue.messages.delayed;
       yield;
@@ -353,7 +354,7 @@ function restoreOrder(messages: MessageList, heads: ReadonlyMap<number, number>,
 }
 
 /** Counts the messages that wait aside, and notes when each must be checked. */
-function restoreDelays(queue: QueueState): void {
+function restoreDelays({ version }: ShardState, queue: QueueState): void {
   const { messages } = queue;
   for (const chunk of messages.chunks?.values() ?? []) {
     const { dues, messageGroups, ids, needs } = chunk.storage ?? {};
@@ -368,7 +369,10 @@ function restoreDelays(queue: QueueState): void {
       queue.deadline ??= new Deadline(queue);
     }
   }
-  for (const consumer of queue.consumers?.values() ?? []) consumer.isAlone = holdsSuspect(queue, consumer);
+  for (const consumer of queue.consumers?.values() ?? []) {
+    consumer.isAlone =
+      version >= VERSIONS.v0_5_0 ? consumer.serial === queue.isolation?.holder : holdsSuspect(queue, consumer);
+  }
 }
 
 /** Whether the consumer holds a suspect, which is delivered only to consumers without other messages. */

@@ -25,14 +25,14 @@ import { noteReturn } from './expiry-tracking.ts';
 import { attemptOf, noteFailure } from './failures.ts';
 import { isExempt } from './gate.ts';
 import { countRemoved, giveUp } from './give-up.ts';
-import { mayIsolate } from './isolation.ts';
+import { endAlone, mayIsolate } from './isolation.ts';
 import { isOutdated } from './last-messages.ts';
 import { comeBackToMessageGroup } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { noteWork } from './release-start.ts';
 import { forgetResult } from './results.ts';
 import { hasFailed, isAttempt, pauseMsOf } from './retry-pause.ts';
-import { noteDeparture, noteFailedAttempt } from './tracking.ts';
+import { noteDeparture, noteEnd, noteFailedAttempt } from './tracking.ts';
 import { noteReadiness, reserve, standBehind, turnMs } from './waiting.ts';
 
 /** Executes the command `settle`, which ends at `end`. */
@@ -181,7 +181,7 @@ function settleOne(
   const queue = consumer.queue!;
   state.tracker.touch(queue);
   const position = consumer.unsettled.take(state, number);
-  if (consumer.unsettled.count === 0) consumer.isAlone = false;
+  if (consumer.isAlone && consumer.unsettled.count === 0) endAlone(state, queue, consumer);
   state.settlementsLeft--;
   state.hash.mix(position ^ asked);
   const isGone = asked === Settlement.settle || asked === Settlement.taken || asked === Settlement.moved;
@@ -201,8 +201,14 @@ function settleOne(
   const isOfOne = hasFailed(told) && consumer.tag === SHARED_WEBHOOK_TAG && state.version >= VERSIONS.v0_4_0;
   if (isOfOne && told === Settlement.released && terms.attempt === undefined) queue.pace?.stepBack(queue.config.rate);
   const isJudged = queue.circuit !== undefined && !isOfOne && !isExempt(state, consumer);
-  const how = isJudged ? judge(state, consumer, chunk, i, told, isLastReturn(queue, chunk, i, told)) : told;
-  if (queue.shares !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, told);
+  // A framework acknowledges a message that has failed, after it has told the reason.
+  const failure = isGone && state.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
+  const work = failure === undefined ? told : Settlement.failed;
+  const judged = isJudged
+    ? judge(state, consumer, chunk, i, work, !isGone && isLastReturn(queue, chunk, i, told))
+    : told;
+  const how = isGone ? told : judged;
+  if (queue.shares !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, work);
   if (how === Settlement.unseen) {
     const { lengths, notes } = chunk.storage!;
     consumer.bytesDelivered -= lengths[i]! + noteBytes(notes?.get(i));
@@ -221,7 +227,8 @@ function settleOne(
       state.totalsOf(queue)[how === Settlement.moved ? 'moved' : 'settled']++;
     } else countRemoved(state, queue, isCancelled);
     if (chunk.storage!.tracked !== undefined) {
-      noteDeparture(state, consumer, chunk, i, isCancelled ? 'cancelled' : isReplaced ? 'replaced' : how);
+      if (failure !== undefined) noteEnd(state, queue, chunk, i, 'rejected', failure);
+      else noteDeparture(state, consumer, chunk, i, isCancelled ? 'cancelled' : isReplaced ? 'replaced' : how);
     }
     dropReference(state, chunk, i);
     if (chunk.alive === 0) messages.chunkEmptied(state.tracker, state.pool, chunk);

@@ -1,9 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import { CHUNK_REFERENCES } from '../commands/limits.ts';
-import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
-
-const isBehind = (state: number): boolean => state >= ReferenceState.behind;
 
 /**
  * Finds the messages of a queue that wait for others: those of the lowest priority first, then by position. A lowered length limit drops
@@ -13,6 +10,12 @@ export class BehindOrder {
   /** No message of a lower priority, or before this position of this priority, waits for others. */
   #priority = 0;
   #position = 0;
+  /** The lowest `ReferenceState` that counts as waiting for others. */
+  readonly lowest: number;
+
+  constructor(lowest: number) {
+    this.lowest = lowest;
+  }
 
   /** Called when the message at `position` begins to wait for others. */
   add(priority: number, position: number): void {
@@ -51,7 +54,7 @@ export class BehindOrder {
     const isCurrent = chunk.number === Math.floor(this.#position / CHUNK_REFERENCES);
     const start = isCurrent ? Math.max(0, chunk.slotOf(this.#position)) : 0;
     const states = chunk.storage?.states;
-    for (let slot = start; slot < chunk.slots; slot++) if (isBehind(states![slot]!)) return chunk.positionAt(slot);
+    for (let slot = start; slot < chunk.slots; slot++) if (states![slot]! >= this.lowest) return chunk.positionAt(slot);
     return undefined;
   }
 }

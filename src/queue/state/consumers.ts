@@ -91,7 +91,7 @@ export class QueueConsumer {
   cursor: number;
   readonly unsettled: Unsettled;
 
-  /** The consumer holds a suspect, and gets no other message until it has settled it. */
+  /** The consumer holds a suspect, and gets no other message until it has settled it or the isolation ends. */
   isAlone = false;
   /** Counts left-over work on the messages of this consumer. Later work must wait for it. */
   pendingWork = 0;

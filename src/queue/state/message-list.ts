@@ -191,10 +191,10 @@ export class MessageList {
       this.delayed++;
       this.delayedBytes += lengths[slot]!;
     } else this.readyBytes += lengths[slot]!;
+    if (states[slot] !== ReferenceState.delayed) this.#behindOrder?.add(chunk.priority, position);
     if (states[slot] === ReferenceState.suspect) this.suspects++;
     else if (states[slot] !== ReferenceState.delayed) {
       this.behind++;
-      this.#behindOrder?.add(chunk.priority, position);
       if (states[slot] === ReferenceState.reserved) this.reserved++;
     }
     this.kept = withKept(this.kept, this, chunk, slot);
@@ -216,9 +216,10 @@ export class MessageList {
     return new AscendingPlaces(isReserved);
   }
 
-  /** Position of the first message of the lowest priority that waits for others. Requires `behind` above 0. */
-  get firstBehind(): number {
-    this.#behindOrder ??= new BehindOrder();
+  /** Position of the first message of the lowest priority that waits for others, or is a suspect if these count. There must be one. */
+  firstBehind(withSuspects: boolean): number {
+    const lowest = withSuspects ? ReferenceState.suspect : ReferenceState.behind;
+    if (this.#behindOrder?.lowest !== lowest) this.#behindOrder = new BehindOrder(lowest);
     return this.#behindOrder.find(this.chunks!, this.generation);
   }
 

@@ -42,6 +42,17 @@ interface SetRate {
   own: DeliveryRate | undefined;
 }
 
+/** The size of a `SetRate` on the page, which is more than that of the `Isolation` after it. */
+const SET_RATE_BYTES = 24;
+
+/** The isolation of a queue's suspects. The rules are in `rules/isolation.ts`. */
+interface Isolation {
+  /** Shard time at which it ends. */
+  untilMs: number;
+  /** The serial of the consumer that holds a suspect; 0: there is none. */
+  holder: number;
+}
+
 /** One queue. Parts that it does not use are not allocated, because tens of thousands of idle queues are normal. */
 export class QueueState extends StatePage implements ConsumerRings {
   readonly id: QueueId;
@@ -119,6 +130,9 @@ export class QueueState extends StatePage implements ConsumerRings {
   /** Undefined: the rate of the settings applies. */
   rateSet: SetRate | undefined = undefined;
 
+  /** Undefined: no message was isolated or delivered alone in the last minute. */
+  isolation: Isolation | undefined = undefined;
+
   /** The queue has moved, and only its earlier messages are still here (R33). It takes no new ones. */
   isSealed = false;
 
@@ -168,13 +182,17 @@ export class QueueState extends StatePage implements ConsumerRings {
     this.tracking.sinceMs = from.f64();
   }
 
-  /** Reads the end of the page, which exists only if the queue was paused or its rate was set. */
+  /** Reads the end of the page, which exists only if the queue is paused, its rate was set, or it isolates messages. */
   decodeOrders(from: ByteReader): void {
     const pausedMs = from.f64();
     this.pausedMs = pausedMs === NOT_PAUSED ? undefined : pausedMs;
+    if (from.remaining >= SET_RATE_BYTES) {
+      const [perSecond, ownPerSecond, burst] = [from.f64(), from.f64(), from.f64()];
+      this.rateSet = { perSecond, own: ownPerSecond === 0 ? undefined : { perSecond: ownPerSecond, burst } };
+    }
     if (from.remaining === 0) return;
-    const [perSecond, ownPerSecond, burst] = [from.f64(), from.f64(), from.f64()];
-    this.rateSet = { perSecond, own: ownPerSecond === 0 ? undefined : { perSecond: ownPerSecond, burst } };
+    this.isolation = { untilMs: from.f64(), holder: from.u48() };
+    this.deadline ??= new Deadline(this);
   }
 
   /** Called when the queue has come to a shard whose time is ahead of the former one (R28). */
@@ -212,12 +230,12 @@ export class QueueState extends StatePage implements ConsumerRings {
   }
 
   encode(out: ByteWriter): void {
-    this.#encode(out, [...(this.consumers?.values() ?? [])], this.singleActive, consumersInOrder(this));
+    this.#encode(out, [...(this.consumers?.values() ?? [])], this.singleActive, consumersInOrder(this), this.isolation);
   }
 
   /** Encodes the page of the queue without its consumers. */
   encodeAlone(out: ByteWriter): void {
-    this.#encode(out, [], undefined, []);
+    this.#encode(out, [], undefined, [], undefined);
   }
 
   #encode(
@@ -225,6 +243,7 @@ export class QueueState extends StatePage implements ConsumerRings {
     consumers: readonly QueueConsumer[],
     singleActive: QueueConsumer | undefined,
     ring: readonly QueueConsumer[],
+    isolation: Isolation | undefined,
   ): void {
     out.u48(this.id);
     writeQueueConfig(out, this.config);
@@ -244,11 +263,15 @@ export class QueueState extends StatePage implements ConsumerRings {
     out.u32(ring.length);
     for (const consumer of ring) out.u48(consumer.serial);
     if (this.totals?.isKept) this.totals.encode(out);
-    if (this.pausedMs !== undefined || this.rateSet !== undefined) out.f64(this.pausedMs ?? NOT_PAUSED);
-    if (this.rateSet === undefined) return;
-    const { perSecond, own } = this.rateSet;
-    out.f64(perSecond);
-    out.f64(own?.perSecond ?? 0);
-    out.f64(own?.burst ?? 0);
+    if ((this.pausedMs ?? this.rateSet ?? isolation) !== undefined) out.f64(this.pausedMs ?? NOT_PAUSED);
+    if (this.rateSet !== undefined) {
+      const { perSecond, own } = this.rateSet;
+      out.f64(perSecond);
+      out.f64(own?.perSecond ?? 0);
+      out.f64(own?.burst ?? 0);
+    }
+    if (isolation === undefined) return;
+    out.f64(isolation.untilMs);
+    out.u48(isolation.holder);
   }
 }

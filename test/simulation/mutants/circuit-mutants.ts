@@ -14,7 +14,7 @@ export const CIRCUIT_MUTANTS: readonly Mutant[] = [
     name: 'circuit-counts-outage',
     breaks: 'the failures before the first trials of an outage count',
     file: 'src/queue/rules/circuit-breaker.ts',
-    find: '    chunk.storage!.pardonColumn()[i] = chunk.storage!.counts[i]!;\n',
+    find: '    storage.pardonColumn()[slot] = storage.counts[slot]!;\n',
     replace: '',
     runsMax: 300,
   },

@@ -22,8 +22,8 @@ export const SETTINGS_MUTANTS: readonly Mutant[] = [
     name: 'urgent-message-dropped',
     breaks: 'a queue that is too long drops a message of the highest priority',
     file: 'src/queue/rules/length-limit.ts',
-    find: 'takeOut(state, queue, queue.messages.leastWanted,',
-    replace: 'takeOut(state, queue, queue.messages.firstReady,',
+    find: ': messages.leastWanted;',
+    replace: ': messages.firstReady;',
     runsMax: 800,
   },
   {

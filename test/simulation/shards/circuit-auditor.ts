@@ -43,7 +43,8 @@ export class CircuitAuditor {
     const isFirst = failures > 0 && (this.#failures.get(message) ?? 0) === 0;
     this.#failures.set(message, failures);
     // Circuit breakers ignore a job whose consumer stopped or disconnected.
-    if (isFirst && !message.wasLost && !isExempt(consumer, version))
+    // A job helps to open the circuit only once.
+    if (isFirst && !message.wasLost && !message.hasOpened && !isExempt(consumer, version))
       this.#queues.get(message.queue)?.failed.add(message);
   }
 

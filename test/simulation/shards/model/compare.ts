@@ -9,8 +9,9 @@ import type { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { Wish } from '../../../../src/queue/state/permits.ts';
 import type { QueuedMessage, QueuePlace } from '../../../../src/queue/views/browse.ts';
 import type { QueueOverview } from '../../../../src/queue/views/shard-view.ts';
+import { countFor } from './model-delays.ts';
 import { placesOf } from './model-notes.ts';
-import { failuresOf, type ModelConsumer, type ModelMessage, type ModelQueue, nameOf } from './model-state.ts';
+import { type ModelConsumer, type ModelMessage, type ModelQueue, nameOf } from './model-state.ts';
 import { isStream } from './model-streams.ts';
 import { compareTotals } from './model-totals.ts';
 import { answersOf } from './model-tracking.ts';
@@ -233,7 +234,7 @@ function compareHeld(machine: ShardMachine, consumer: ModelConsumer): string | u
   ]);
   const held = [...consumer.held].map(([number, message]) => {
     const { entry, position } = message.pieces[0]!;
-    return [number, entry, position, failuresOf(message, machine.version), ...placesOf(message.notes)];
+    return [number, entry, position, countFor(consumer, message, machine.version), ...placesOf(message.notes)];
   });
   return differs(`what ${nameOf(consumer)} holds (number, entry, position, delivery count, notes)`, found, held);
 }

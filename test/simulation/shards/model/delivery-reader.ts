@@ -1,5 +1,5 @@
 import { type ConsumerAddress, type DeliveryList, NO_OFFSET } from '../../../../src/queue/commands/effects.ts';
-import { failuresOf, type ModelMessage } from './model-state.ts';
+import type { ModelMessage } from './model-state.ts';
 
 /** One delivery as the machine listed it. */
 export interface ListedDelivery {
@@ -38,7 +38,7 @@ export class DeliveryReader {
     { at }: ListedDelivery,
     number: number,
     message: ModelMessage,
-    { isOfStream, version }: { readonly isOfStream: boolean; readonly version: number },
+    { isOfStream, count: expected }: { readonly isOfStream: boolean; readonly count: number },
   ): string | undefined {
     const listed = this.#list;
     if (listed.numbers[at] !== number) return `its number should be ${number}`;
@@ -56,7 +56,6 @@ export class DeliveryReader {
     if (offset !== (isOfStream ? message.place : NO_OFFSET))
       return `its offset is ${offset}; ${message.place} messages came before it`;
     const count = listed.deliveryCounts[at];
-    const expected = failuresOf(message, version);
     if (count !== expected) return `its delivery count is ${count}, but should be ${expected}`;
     return undefined;
   }

@@ -56,6 +56,20 @@ export function isHeldBack(queue: ModelQueue, consumer: ModelConsumer): boolean 
   return circuit.openSinceMs !== undefined || isFull || isOnTrial(queue, consumer);
 }
 
+/** The messages of which any may be a trial. In an open circuit, a new one may overtake those of its group that have all been tried. */
+export function mayBeTried(queue: ModelQueue, timeMs: number, version: number): readonly ModelMessage[] {
+  const ready = available(queue, timeMs);
+  const isOpen = queue.circuit?.openSinceMs !== undefined;
+  if (!isOpen || queue.config.groupConcurrency === undefined || version < VERSIONS.v0_5_0) return ready;
+  const isNext = ({ messageGroup, place, attempts, needs, isBarrier }: ModelMessage): boolean =>
+    attempts === 0 &&
+    needs === '' &&
+    !isBarrier &&
+    ready.some(other => other.messageGroup === messageGroup) &&
+    queue.ready.every(other => other.messageGroup !== messageGroup || other.place >= place || other.attempts > 0);
+  return [...ready, ...queue.ready.filter(isNext)];
+}
+
 /** What the consumer gets as a trial. */
 export const trialFor = (
   queue: ModelQueue,
@@ -121,10 +135,10 @@ export function judge(
   }
   const most = config.circuitBreaker!;
   const ofGroup = (): number =>
-    message.messageGroup === undefined
+    message.messageGroup === undefined || (version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, message, timeMs))
       ? 0
       : circuit.row.filter(({ messageGroup }) => messageGroup === message.messageGroup).length;
-  if (message.attempts === message.pardons && ofGroup() < most / 2) {
+  if (message.attempts === message.pardons && !message.hasOpened && ofGroup() < most / 2) {
     if (!circuit.row.includes(message)) circuit.row.push(message);
     const count = (circuit.failures.get(consumer) ?? 0) + 1;
     circuit.failures.set(consumer, count);
@@ -135,7 +149,16 @@ export function judge(
     circuit.openSinceMs = timeMs;
     beginPauses(circuit, timeMs);
   }
+  if (circuit.openSinceMs !== undefined && version >= VERSIONS.v0_5_0)
+    for (const one of circuit.row) one.hasOpened = true;
   return isTooEarly ? Settlement.released : how;
+}
+
+/** Whether the group of the message may have several out, and no other message is out or could be handed out. */
+function isOnlyGroup(queue: ModelQueue, { messageGroup }: ModelMessage, timeMs: number): boolean {
+  const held = queue.consumers.flatMap(one => [...one.held.values()]);
+  const work = [...available(queue, timeMs), ...reserved(queue, timeMs), ...queue.suspects, ...held];
+  return queue.config.groupConcurrency !== undefined && work.every(one => one.messageGroup === messageGroup);
 }
 
 function succeeded(

@@ -7,17 +7,16 @@ import { isHistory } from '../../../../src/queue/commands/histories.ts';
 import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { NO_TERMS } from '../../../../src/queue/commands/settle-terms.ts';
-import { changeCircuit, isExempt, isHeldBack, mayBeAlone, noteTrial, trialFor } from './model-circuits.ts';
-import { firstSuspect, wake } from './model-delays.ts';
+import { changeCircuit, isExempt, isHeldBack, mayBeAlone, mayBeTried, noteTrial, trialFor } from './model-circuits.ts';
+import { countFor, firstSuspect, wake } from './model-delays.ts';
 import { changeHistory, named, readable } from './model-histories.ts';
 import { forgetIds, isFollower, remember } from './model-ids.ts';
-import { available, noteRates, restartTurns, useRate } from './model-message-groups.ts';
+import { noteRates, restartTurns, useRate } from './model-message-groups.ts';
 import { nextFor } from './model-needs.ts';
 import { changePermits, givePermits, hasPermit, keepPermit, usePermit } from './model-permits.ts';
 import type { ModelQueues } from './model-queues.ts';
 import {
   consumerOf,
-  failuresOf,
   isPseudo,
   type ModelConsumer,
   type ModelMessage,
@@ -126,6 +125,7 @@ export class ModelCommands {
     const { config } = queue;
     const isNewer = (news.revision ?? 0) > (config.revision ?? 0);
     if (!isNewer || (news.stream === undefined) !== (config.stream === undefined)) return;
+    if (Number.isFinite(queue.isolatedUntilMs) && news.deliveryLimit === undefined) this.#queues.endIsolation(queue);
     const { vhost, name, autoDelete, exclusive, singleActive, maxPriority, defaultPriority, delays } = config;
     const { groupHeader } = config;
     const { groupConcurrency, fairTurns } =
@@ -262,11 +262,13 @@ export class ModelCommands {
     const suspect = getter.held.size === 0 ? firstSuspect(queue, getter) : undefined;
     if (isExempt(getter, version)) return { message: next ?? suspect };
     if (getter.isAlone) return {};
+    const isIsolating = Number.isFinite(queue.isolatedUntilMs);
+    if (isIsolating && suspect !== undefined && mayBeAlone(queue, getter, version)) return { message: suspect };
     const isFree = next === undefined ? mayBeAlone(queue, getter, version) : !isHeldBack(queue, getter);
     if (isFree) return { message: next ?? suspect };
     if (queue.circuit === undefined || queue.circuit.nextTrialMs > timeMs) return {};
     const trial = trialFor(queue, getter, front, timeMs);
-    return { message: (front && tried(available(queue, timeMs))) ?? trial, isTrial: true };
+    return { message: (front && tried(mayBeTried(queue, timeMs, version))) ?? trial, isTrial: true };
   }
 
   #get(
@@ -322,7 +324,7 @@ export class ModelCommands {
       consumer: id,
       number,
       body: { entry, position, length: message.bytes, pieces },
-      deliveryCount: failuresOf(message, this.#queues.version),
+      deliveryCount: countFor(getter, message, this.#queues.version),
       readyLeft: queue.ready.length + queue.suspects.length,
       autoSettle,
       ...(isDelayed && { restsUntilMs: message.delayedAgainUntilMs }),

@@ -1,9 +1,9 @@
 import { VERSIONS } from '../../../../src/lib/versions.ts';
-import { SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
+import { ISOLATED, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { hasPlaceAlone } from './model-message-groups.ts';
 import { suits } from './model-needs.ts';
-import { type ModelConsumer, type ModelMessage, type ModelQueue, makeReady } from './model-state.ts';
+import { failuresOf, type ModelConsumer, type ModelMessage, type ModelQueue, makeReady } from './model-state.ts';
 
 /** When it is ready, or its wait is over. */
 const endOf = ({ restsUntilMs, expiryMs }: ModelMessage): number => Math.min(restsUntilMs, expiryMs);
@@ -22,15 +22,21 @@ export function waits(queue: ModelQueue, message: ModelMessage, timeMs: number, 
   if (isSuspect && !(isNeeded && hasPlaceAlone(queue, message))) message.losses = SUSPECT_LOSSES - 1;
   if (!isSuspect || message.losses < SUSPECT_LOSSES) makeReady(queue, message);
   else {
-    message.restsUntilMs = timeMs + SUSPECT_WAIT_MS;
+    message.restsUntilMs = version < VERSIONS.v0_5_0 ? timeMs + SUSPECT_WAIT_MS : Number.POSITIVE_INFINITY;
+    if (version >= VERSIONS.v0_5_0) queue.isolatedUntilMs = timeMs + SUSPECT_WAIT_MS;
     queue.suspects.push(message);
   }
 }
 
-export const firstSuspect = (
-  { suspects }: ModelQueue,
-  worker: Pick<ModelConsumer, 'worker'>,
-): ModelMessage | undefined => suspects.filter(one => suits(worker, one)).sort((a, b) => a.place - b.place)[0];
+/** Workers get one suspect at a time. */
+export function firstSuspect(
+  { suspects, consumers, isolatedUntilMs }: ModelQueue,
+  worker: Pick<ModelConsumer, 'worker' | 'state'>,
+): ModelMessage | undefined {
+  const isOneOut = Number.isFinite(isolatedUntilMs) && consumers.some(({ isAlone }) => isAlone);
+  if (isOneOut && worker.state !== 'taker') return undefined;
+  return suspects.filter(one => suits(worker, one)).sort((a, b) => a.place - b.place)[0];
+}
 
 /** The message is in line with the others. */
 export function wake(queue: ModelQueue, message: ModelMessage, counters: MessageCounters): void {
@@ -42,6 +48,10 @@ export function wake(queue: ModelQueue, message: ModelMessage, counters: Message
   }
   makeReady(queue, message);
 }
+
+/** The delivery count with which the message comes to this consumer. */
+export const countFor = ({ isAlone }: ModelConsumer, message: ModelMessage, version: number): number =>
+  failuresOf(message, version) + (isAlone && version >= VERSIONS.v0_5_0 ? ISOLATED : 0);
 
 function endDelay(queue: ModelQueue, message: ModelMessage, counters: MessageCounters): void {
   queue.resting.splice(queue.resting.indexOf(message), 1);

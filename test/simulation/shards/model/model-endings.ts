@@ -119,9 +119,15 @@ export class ModelEndings {
     for (const queue of this.#queues.all.values()) {
       if (queue.config.length?.overflow !== 'drop-head') continue;
       while (isOver(queue, -queue.surplus.messages, -queue.surplus.bytes) && !this.#mustKeepSurplus(queue)) {
+        const isByAge = this.#queues.version >= VERSIONS.v0_5_0;
+        const waiting = [...queue.ready, ...queue.suspects].sort(
+          (a, b) => b.priority - a.priority || a.place - b.place,
+        );
+        if (isByAge && waiting.length > 0 && queue.suspects.includes(leastWanted(waiting)))
+          wake(queue, leastWanted(waiting), this.#queues.counters);
         if (queue.ready.length === 0) wake(queue, nextOf(queue), this.#queues.counters);
-        // Messages that wait for others of their group are dropped last.
-        const first = [...available(queue, this.#queues.timeMs)];
+        // In earlier versions, messages that wait for others of their group are dropped last.
+        const first = isByAge ? [] : [...available(queue, this.#queues.timeMs)];
         if (queue.config.fairTurns) first.sort((a, b) => a.place - b.place);
         this.giveUpReady(queue, leastWanted(first.length === 0 ? queue.ready : first), 'maxlen', 'discarded');
       }

@@ -1,3 +1,4 @@
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import type { MessageGroup } from '../../../../src/message/message-block.ts';
 import type { CommandOf } from '../../../../src/queue/commands/command-table.ts';
 import { RATE_TOLERANCE_MS } from '../../../../src/queue/commands/limits.ts';
@@ -61,8 +62,16 @@ export const hasPlaceAlone = (queue: ModelQueue, { messageGroup }: ModelMessage)
   outOf(queue, messageGroup) < (queue.config.groupConcurrency ?? Number.POSITIVE_INFINITY);
 
 /** The turn of a message that comes now. A new group is the last one. */
-export function drawTurn(queue: ModelQueue, messageGroup: number | undefined): number {
+export function drawTurn(queue: ModelQueue, messageGroup: number | undefined, version: number): number {
   if (messageGroup === undefined) return ++queue.lastTurn;
+  if (queue.circuit?.openSinceMs !== undefined && version >= VERSIONS.v0_5_0) {
+    // The message of a second group is tried at once.
+    const present = [...queue.turns.keys()].filter(other => membersOf(queue, other).length > 0);
+    if (present.length === 1 && present[0] !== messageGroup) {
+      queue.circuit.nextTrialMs = 0;
+      queue.circuit.trials += queue.circuit.trials % 2;
+    }
+  }
   if (membersOf(queue, messageGroup).length === 0) queue.turns.set(messageGroup, ++queue.lastTurn);
   return 0;
 }

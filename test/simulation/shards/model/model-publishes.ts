@@ -203,7 +203,7 @@ export class ModelPublishes {
       const inGroup = {
         messageGroup,
         isBarrier: isBarrier && messageGroup !== undefined,
-        turn: drawTurn(queue, messageGroup),
+        turn: drawTurn(queue, messageGroup, this.#queues.version),
       };
       const askedMs = notBeforeIn.get(queue.id)!;
       const { delayMaxMs } = queue.config.deduplication ?? {};

@@ -4,14 +4,14 @@ import { alikeReason, type FailedAttempt } from '../../../../src/message/failure
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { ConsumerAddress } from '../../../../src/queue/commands/effects.ts';
 import { historyId } from '../../../../src/queue/commands/histories.ts';
-import { FREE_ENDS, SUSPECT_LOSSES } from '../../../../src/queue/commands/limits.ts';
+import { FREE_ENDS, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import { NO_TERMS, type SettleTerms } from '../../../../src/queue/commands/settle-terms.ts';
 import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
 import { isAttempt, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { isHeldBack, isOnTrial, judge, mayBeAlone, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';
-import { firstSuspect, rest, waits } from './model-delays.ts';
+import { firstSuspect, rest, waits, wake } from './model-delays.ts';
 import { ModelEndings } from './model-endings.ts';
 import { forgetPurgedIds, isOutdated } from './model-ids.ts';
 import { ModelLetters } from './model-letters.ts';
@@ -188,7 +188,9 @@ export class ModelQueues {
     else {
       const isSuspect = queue.suspects.includes(message);
       // A getter that takes a chosen message beside its suspect still has the suspect.
-      consumer.isAlone ||= isSuspect;
+      const isAlone = isSuspect && (consumer.state !== 'taker' || this.version < VERSIONS.v0_5_0);
+      consumer.isAlone ||= isAlone;
+      if (isAlone && this.version >= VERSIONS.v0_5_0) queue.isolatedUntilMs = this.timeMs + SUSPECT_WAIT_MS;
       if (isSuspect) queue.suspects.splice(queue.suspects.indexOf(message), 1);
       else queue.ready.splice(queue.ready.indexOf(message), 1);
       this.counters.ready--;
@@ -214,7 +216,17 @@ export class ModelQueues {
     const { totals, config } = consumer.queue!;
     const { deliveryLimit = Number.POSITIVE_INFINITY } = config;
     const isLast = isAttempt(config, told) && message.attempts - message.pardons >= deliveryLimit;
-    const how = judge(consumer, message, told, isLast, this.timeMs, this.version);
+    const isGone = told === Settlement.settle || told === Settlement.taken || told === Settlement.moved;
+    const failure = isGone && this.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
+    const judged = judge(
+      consumer,
+      message,
+      failure ? Settlement.failed : told,
+      isLast && !isGone,
+      this.timeMs,
+      this.version,
+    );
+    const how = isGone ? told : judged;
     if (message.hasProgressed) message.freeEnds = 0;
     message.hasProgressed = false;
     message.wasLost ||= how === Settlement.lost || how === Settlement.ended;
@@ -271,7 +283,11 @@ export class ModelQueues {
       return;
     }
     const end = how === Settlement.moved ? 'moved' : how === Settlement.taken ? 'delivered' : 'done';
-    endTracked(consumer.queue!, message, end, timeMs, { consumer, version: this.version });
+    endTracked(consumer.queue!, message, failure ? 'rejected' : end, timeMs, {
+      consumer,
+      attempt: failure,
+      version: this.version,
+    });
     this.counters[departure]++;
     totals[how === Settlement.moved ? 'moved' : 'settled']++;
     this.listener.departed(message, departure, consumer, number);
@@ -292,7 +308,23 @@ export class ModelQueues {
     waits(queue, message, this.timeMs, this.version);
   }
 
+  /** The suspects of the queue are in line with the others, and their holder gets other messages. */
+  endIsolation(queue: ModelQueue): void {
+    this.#releaseHolders(queue);
+    for (const message of [...queue.suspects]) wake(queue, message, this.counters);
+    queue.isolatedUntilMs = Number.POSITIVE_INFINITY;
+  }
+
+  #releaseHolders({ consumers }: ModelQueue): void {
+    for (const consumer of consumers.filter(({ isAlone }) => isAlone)) {
+      consumer.isAlone = false;
+      this.offer(consumer);
+    }
+  }
+
   raiseVersion(version: number): void {
+    if (this.version < VERSIONS.v0_5_0 && version >= VERSIONS.v0_5_0)
+      for (const queue of this.all.values()) this.#releaseHolders(queue);
     const hadTotals = this.version >= VERSIONS.queueTotals;
     this.version = Math.max(this.version, version);
     if (hadTotals || this.version < VERSIONS.queueTotals) return;

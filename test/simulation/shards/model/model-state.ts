@@ -38,6 +38,8 @@ export interface ModelMessage {
   pardons: number;
   /** How often its consumer was lost with it; above 1 it is a suspect. */
   losses: number;
+  /** It has helped to open a circuit. */
+  hasOpened: boolean;
   /** It came back from a consumer that was gone. */
   wasLost: boolean;
   /** How often its consumer ended without this being a failure. */
@@ -82,6 +84,7 @@ export const NO_PAST = {
   pardons: 0,
   losses: 0,
   wasLost: false,
+  hasOpened: false,
   freeEnds: 0,
   hasProgressed: false,
   failure: undefined,
@@ -104,6 +107,8 @@ export interface ModelQueue {
   resting: ModelMessage[];
   /** Messages that only a consumer without other messages may have. */
   suspects: ModelMessage[];
+  /** When the isolation of its suspects ends; Infinity: there is none, or each suspect has its own time. */
+  isolatedUntilMs: number;
   /** It gives nothing out. */
   isPaused: boolean;
   /** The rate limit in its settings, and the one that an operator has set; 0: none. */
@@ -146,6 +151,7 @@ export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, lette
   ready: [],
   resting: [],
   suspects: [],
+  isolatedUntilMs: Number.POSITIVE_INFINITY,
   isPaused: false,
   ownRate: config.rate,
   perSecondSet: 0,

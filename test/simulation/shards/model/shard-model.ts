@@ -25,8 +25,8 @@ import { readTerms, settlementOf } from '../../../../src/queue/commands/settle-t
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { DeliveryReader, type ListedDelivery } from './delivery-reader.ts';
-import { noteTrial, trialFor } from './model-circuits.ts';
-import { wakeDue } from './model-delays.ts';
+import { mayBeTried, noteTrial, trialFor } from './model-circuits.ts';
+import { countFor, wakeDue } from './model-delays.ts';
 import { named } from './model-histories.ts';
 import type { ModelLetters } from './model-letters.ts';
 import { ModelMembers } from './model-members.ts';
@@ -176,6 +176,7 @@ export class ShardModel {
       this.#all.returns.continue();
       this.#all.returns.left = this.#shares.settlements;
       for (const queue of this.queues.values()) {
+        if (queue.isolatedUntilMs <= this.#all.timeMs) this.#all.endIsolation(queue);
         wakeDue(queue, this.#all.timeMs, this.#all.counters, this.#all.version);
         dropPermits(queue, this.#all.timeMs);
       }
@@ -239,7 +240,7 @@ export class ShardModel {
       this.#handedOut++;
       const problem = deliveries.compare(next, number, message, {
         isOfStream: queue.config.stream !== undefined,
-        version: this.version,
+        count: countFor(consumer, message, this.version),
       });
       if (problem !== undefined) this.#fail(`${name}: ${problem}`);
     }
@@ -259,7 +260,7 @@ export class ShardModel {
     deliveries: DeliveryReader,
   ): ModelMessage | undefined {
     const first = this.#all.front(queue);
-    const ready = available(queue, this.timeMs).filter(({ expiryMs }) => expiryMs > this.timeMs);
+    const ready = mayBeTried(queue, this.timeMs, this.version).filter(({ expiryMs }) => expiryMs > this.timeMs);
     const trial = trialFor(queue, consumer, first, this.timeMs);
     return first === undefined ? trial : (deliveries.find(next, ready) ?? first);
   }

@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { ConsumerReceiver, Home, OnOutcome } from '../../../../src/broker/gateway/gateway.ts';
+import { IsolatedDelivery } from '../../../../src/broker/session/isolated-delivery.ts';
 import { IDLE_GETTERS_MAX, SessionGetters } from '../../../../src/broker/session/session-getters.ts';
 import { assert } from '../../../../src/lib/assert.ts';
 import { type ConsumerId, incarnation, nodeId, type QueueId } from '../../../../src/lib/ids.ts';
@@ -68,7 +69,10 @@ async function getFrom(meanwhile: (gateway: LocalGateway, queue: QueueId) => voi
   assert(declared.ok, 'the queue is there');
   const { queue } = declared.value;
   const home = new StaleHome(() => meanwhile(gateway, queue.id));
-  const taken = await new SessionGetters(gateway, 'worker').take(home, queue, { autoAck: false, consumer: 1 });
+  const taken = await new SessionGetters(gateway, 'worker', new IsolatedDelivery(() => 0)).take(home, queue, {
+    autoAck: false,
+    consumer: 1,
+  });
   return { taken, introduced: home.introduced, queue: queue.id };
 }
 
@@ -89,7 +93,7 @@ describe('a get whose node was too far behind to introduce the queue', () => {
 it('keeps only some pseudo consumers of a client that polls any number of queues', async () => {
   const gateway = new LocalGateway();
   const home = new StaleHome(() => {});
-  const getters = new SessionGetters(gateway, 'worker');
+  const getters = new SessionGetters(gateway, 'worker', new IsolatedDelivery(() => 0));
   const poll = async (name: string) => {
     const declared = await gateway.declareQueue({ ...QUEUE, name });
     assert(declared.ok, 'the queue is there');

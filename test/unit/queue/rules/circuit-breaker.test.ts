@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
+import { consumerId } from '../../../../src/lib/ids.ts';
+import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
-import { ALICE, consume, declare, message, QUEUE, ShardDriver, settle } from '../../../harness/queue/shard-driver.ts';
+import { ALICE, consume, declare, enqueue, message, QUEUE, ShardDriver, settle } from '../../../harness/queue/shard-driver.ts';
 import { type Call, type CallEnd, jobs, Workforce } from '../../../harness/queue/workforce.ts';
 
 const SECOND = 1_000;
@@ -117,6 +118,41 @@ it.each([1, 20])(
     }
   },
 );
+
+const TURNS = { ...CONFIG, groupHeader: 'customer', fairTurns: true, groupConcurrency: 5 };
+
+it('opens in an outage while only one customer has jobs that could run', () => {
+  const all = new Workforce(3, TURNS, ({ atMs }) => (atMs < 10 * MINUTE ? failed() : done()));
+  const reminder = { ...message('reminder'), messageGroups: [{ header: 'customer', number: 2 }], notBeforeMs: HOUR };
+  all.driver.run(ALICE, out => writeEnqueue(out, [QUEUE], reminder));
+  all.publishOf(1, ...jobs(200));
+  all.workUntil(20 * MINUTE);
+  expect([all.done.size, all.parked]).toEqual([200, 0]);
+});
+
+it('tries the good job of a customer behind more invalid ones than may run at once', () => {
+  const all = new Workforce(3, TURNS, call => (isInvalid(call) ? failed() : done()));
+  all.publishOf(1, ...jobs(14, 'invalid'), 'good');
+  all.workUntil(5 * MINUTE);
+  expect([...all.done]).toEqual(['good']);
+});
+
+it('lets each invalid job help to open the circuit only once', () => {
+  const all = new Workforce(3, CONFIG, call => (isInvalid(call) ? failed() : done()));
+  all.publish(...jobs(10, 'invalid'));
+  all.workUntil(MINUTE);
+  all.publish('good');
+  all.workUntil(5 * MINUTE);
+  expect([all.done.size, all.parked]).toEqual([1, 10]);
+});
+
+it('counts an acknowledgement with a reason as a failure', () => {
+  const driver = new ShardDriver();
+  driver.run(ALICE, declare(QUEUE, { circuitBreaker: 2 }), enqueue('a'), enqueue('b'), consume(1));
+  const terms = { pauseMs: 0, attempt: { worker: 'shop', reason: 'the bank is closed' } };
+  driver.run(ALICE, out => writeSettle(out, Settlement.settle, consumerId(1), [1, 2], terms));
+  expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ unacked: 0, resting: 0, circuitOpenSinceMs: expect.any(Number) });
+});
 
 it('gives up a single message as before', () => {
   const all = new Workforce(10, CONFIG, () => failed());

@@ -32,14 +32,12 @@ it('hands a message that lost two consumers to one that holds nothing else, and 
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 3, resting: 0 });
   expect(driver.bodies(driver.run(ALICE, consume(3, { prefetch: 3 })))).toEqual(['poison']);
   driver.run(ALICE, enqueue('c'));
-  expect(driver.bodies(driver.run(BOB, consume(1, { prefetch: 3 })))).toEqual(['a']);
   driver.restore();
-  expect(driver.machine.suspectHolders(QUEUE)).toMatchObject([
-    { node: ALICE, consumer: 3 },
-    { node: BOB, consumer: 1 },
-  ]);
+  // Only one suspect is out at a time.
+  expect(driver.bodies(driver.run(BOB, consume(1, { prefetch: 3 })))).toEqual(['c']);
+  expect(driver.machine.suspectHolders(QUEUE)).toMatchObject([{ node: ALICE, consumer: 3 }]);
   const next = driver.run(ALICE, settle(Settlement.settle, 3, 1, 1));
-  expect(driver.deliveries(next)).toMatchObject([{ node: ALICE, body: 'b' }]);
+  expect(driver.deliveries(next)).toMatchObject([{ node: ALICE, body: 'a' }]);
 });
 
 it('isolates nothing in a queue without a delivery limit', () => {
@@ -72,23 +70,54 @@ it.each([1, 2])('spares the messages with such a one when the limit is %i', deli
     driver.run(ALICE, lose(consumer));
   }
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 2 });
-  const left = [10, 11].flatMap(consumer => driver.bodies(driver.run(ALICE, consume(consumer, { prefetch: 10 }))));
-  expect(left).toEqual(['a', 'b']);
+  expect(driver.bodies(driver.run(ALICE, consume(10, { prefetch: 10 })))).toEqual(['a']);
+  expect(driver.bodies(driver.run(ALICE, settle(Settlement.settle, 10, 1, 1)))).toEqual(['b']);
 });
 
-it('lets a suspect wait for a minute, then it is in line with the others', () => {
+function isolating(...bodies: string[]): ShardDriver {
   const driver = new ShardDriver();
-  driver.run(ALICE, declare(QUEUE, { deliveryLimit: 20 }), enqueue('x'));
+  driver.run(ALICE, declare(QUEUE, { deliveryLimit: 20 }), ...bodies.map(body => enqueue(body)));
   for (const consumer of [1, 2]) {
     driver.run(ALICE, consume(consumer));
     driver.run(ALICE, lose(consumer));
   }
-  driver.run(BOB, enqueue('kept'));
-  // Bob is busy with a message, so that he is not free for a suspect.
-  expect(outcomes(driver.run(BOB, get(5)))).toMatchObject([{ kind: 'message' }]);
-  driver.waitedMs = 61_000;
-  driver.lead(writeContinue);
-  expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 1, unacked: 1 });
+  return driver;
+}
+
+function after(driver: ShardDriver, ms: number): string[] {
+  driver.restore();
+  driver.waitedMs += ms;
+  return driver.bodies(driver.lead(writeContinue));
+}
+
+it('ends an isolation a minute after a message was last isolated or delivered alone', () => {
+  const driver = isolating('a', 'b', 'c');
+  after(driver, 50_000);
+  expect(driver.bodies(driver.run(ALICE, consume(3), enqueue('d')))).toEqual(['a']);
+  expect(after(driver, 50_000)).toEqual([]);
+  expect(driver.bodies(driver.run(ALICE, settle(Settlement.settle, 3, 1, 1)))).toEqual(['b']);
+  expect(after(driver, 59_000)).toEqual([]);
+  expect(after(driver, 1_000)).toEqual(['c', 'd']);
+  driver.restore();
+  expect(driver.machine.suspectHolders(QUEUE)).toEqual([]);
+});
+
+it('gives a worker that polls its suspects first, and other messages beside one after a minute', () => {
+  const driver = isolating('a');
+  const next = (): string => {
+    const got = outcomes(driver.run(BOB, get(5))).at(-1)!;
+    return got.kind === 'message' ? driver.bodyOf(got.body) : got.kind;
+  };
+  driver.run(ALICE, enqueue('b'));
+  expect([next(), next()]).toEqual(['a', 'empty']);
+  after(driver, 60_000);
+  expect(next()).toBe('b');
+});
+
+it('ends an isolation when a policy removes the delivery limit', () => {
+  const driver = isolating('a', 'b');
+  expect(driver.bodies(driver.run(ALICE, consume(3)))).toEqual(['a']);
+  expect(driver.bodies(driver.run(ALICE, declare(QUEUE, { revision: 1 })))).toEqual(['b']);
 });
 
 it('gives nothing out of a paused queue, and purges what is delayed', () => {

@@ -96,8 +96,9 @@ it('delivers a suspect alone, but only to a worker with its release', () => {
     driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(consumer) }));
   }
   expect(bodies(driver, worker(3, '1.42', 2))).toEqual(['a']);
-  expect(bodies(driver, worker(4, '1.43', 2), job('b'))).toEqual(['poison']);
-  expect(driver.machine.suspectHolders(QUEUE)).toMatchObject([{ consumer: 3 }, { consumer: 4 }]);
+  expect(bodies(driver, worker(4, '1.43', 2))).toEqual([]);
+  expect(bodies(driver, settle(Settlement.settle, 3, 1, 1))).toEqual(['poison']);
+  expect(driver.machine.suspectHolders(QUEUE)).toMatchObject([{ consumer: 4 }]);
 });
 
 it('gives a getter the jobs of its release, and one without a name all', () => {
