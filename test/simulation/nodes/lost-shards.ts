@@ -4,6 +4,7 @@ import { type GroupId, METADATA_GROUP } from '../../../src/lib/ids.ts';
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
 import { epochOf } from '../../../src/raft/epochs.ts';
 import type { EntryId } from '../../../src/raft/messages.ts';
+import type { Raft } from '../../../src/raft/raft.ts';
 import { NOTHING } from '../../../src/replication/replica/raft-start.ts';
 import { table, text } from '../../harness/broker/metadata.ts';
 import { withFewEntries } from './disasters.ts';
@@ -86,6 +87,8 @@ class Run {
   readonly #recovered = new Set<GroupId>();
   /** The last entry of each shard that any replica has applied. */
   readonly #applied = new Map<GroupId, EntryId>();
+  /** The epoch in which each replica with entries was seen last. */
+  readonly #epochs = new WeakMap<Raft, number>();
   readonly #clients = new Map<string, ShellClient | 'connecting'>();
   /** Nodes that are down or cut off, and have their disks. */
   #away: string[] = [];
@@ -146,12 +149,29 @@ class Run {
     return last;
   }
 
+  /** Only the survivor takes its log into a later epoch, and no old replica campaigns or leads on a node that knows of the recovery. */
+  #checkOldReplicas(): void {
+    for (const { name, cluster } of this.#cluster.running()) {
+      for (const { group, driver } of cluster?.replicas.shards() ?? []) {
+        const { raft } = driver;
+        const { epoch = 0, survivor } = cluster!.replicas.metadata.machine.shards.recoveries.get(group) ?? {};
+        if (raft.lastId.index === 0) continue;
+        const own = epochOf(raft.term);
+        const hasEntered = own > (this.#epochs.get(raft) ?? own) && survivor !== raft.id;
+        if (hasEntered || (own < epoch && raft.role !== 'follower'))
+          this.violation ??= `the old replica of shard ${group} on ${name} takes part as a ${raft.role}`;
+        this.#epochs.set(raft, own);
+      }
+    }
+  }
+
   // ---- Clients ----
 
   /** Each node has one client. It publishes to all queues, and takes from the queue of its node. */
   #work(): void {
     if (!this.#isWorking) return;
     this.#cluster.world.schedule(WORK_MS, () => this.#work());
+    this.#checkOldReplicas();
     const name = pick(this.#random, this.#cluster.names);
     const node = this.#cluster.node(name);
     const client = this.#clients.get(name);
@@ -382,13 +402,6 @@ class Run {
       await world.run(1_000);
     this.counts.lost = missing().length;
     if (unannounced().length > 0) return `messages are lost without notice: ${unannounced().slice(0, 5)}`;
-    for (const { name, cluster: node } of cluster.running()) {
-      const { shards } = node!.replicas.metadata.machine;
-      for (const { group, driver } of node!.replicas.shards()) {
-        if (epochOf(driver.raft.term) < shards.epochOf(group) && driver.raft.role !== 'follower')
-          return `the old replica of shard ${group} on ${name} is a ${driver.raft.role}`;
-      }
-    }
     if (!this.#hasStandby) return undefined;
     const nowMs = cluster.leaderOf()!.cluster!.members.wallMs();
     const follows = (): boolean => (cluster.node(STANDBY).cluster?.standbys.follower?.state().upToMs ?? 0) > nowMs;
