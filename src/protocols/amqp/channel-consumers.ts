@@ -180,14 +180,16 @@ export class ChannelConsumers {
       owesConsumeOk: !method.noWait,
       hasRefused: false,
     };
-    this.#byTag.set(tag, consumer);
+    // As in RabbitMQ, another consumer may have the tag of the consumer of replies.
+    if (queue !== REPLY_QUEUE) this.#byTag.set(tag, consumer);
     this.#byHandle.set(consumer.handle, consumer);
     return consumer;
   }
 
   /** An unknown tag is answered, too, as in RabbitMQ. */
   cancel(method: MethodOf<'basic.cancel'>): void {
-    const consumer = this.#byTag.get(method.consumerTag);
+    const ofReplies = this.#replies?.consumer;
+    const consumer = ofReplies?.tag === method.consumerTag ? ofReplies : this.#byTag.get(method.consumerTag);
     if (consumer === undefined) {
       this.#writeCancelOk(method);
       return;
@@ -309,7 +311,7 @@ export class ChannelConsumers {
   }
 
   #remove(consumer: ChannelConsumer): void {
-    this.#byTag.delete(consumer.tag);
+    if (consumer.queue !== REPLY_QUEUE) this.#byTag.delete(consumer.tag);
     this.#byHandle.delete(consumer.handle);
     if (this.#lastConsumer === consumer) this.#lastConsumer = undefined;
     if (this.#replies?.consumer === consumer) this.#replies = undefined;

@@ -62,6 +62,9 @@ export function* stories(): Generator<Program> {
     yield [queue(type), publish({ headers: { 'x-delivery-count': I(2) } }), get()];
   }
   yield [queue(''), ...three, { ...prefetch(1), global: true }, prefetch(5), consume()];
+  const cancel = { op: 'basic.cancel', consumer: 'c1' };
+  const replies = { ...consume({}, 'amq.rabbitmq.reply-to'), noAck: true };
+  yield [queue(''), replies, consume(), send('1'), cancel, send('2'), cancel, send('3')];
   for (const op of ['basic.nack', 'basic.reject'])
     for (const requeue of [false, true])
       yield [
