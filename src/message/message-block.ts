@@ -1,5 +1,5 @@
 import { assert } from '../lib/assert.ts';
-import type { ByteWriter } from '../lib/bytes.ts';
+import type { ByteReader, ByteWriter } from '../lib/bytes.ts';
 import type { Digest } from '../lib/digest.ts';
 
 /**
@@ -193,6 +193,14 @@ export function decodeMessageBlock(block: Uint8Array): MessageView {
     properties: block.subarray(propertiesStart, propertiesEnd),
     body: block.subarray(propertiesEnd),
   };
+}
+
+/** Reads a message block up to its properties, and returns the number of bytes before its body. */
+export function readHeadBytes(from: ByteReader): number {
+  const start = from.position;
+  from.skip(from.u8());
+  from.skip(from.u8());
+  return from.u32() + from.position - start;
 }
 
 /** The position of the properties in a message block. */

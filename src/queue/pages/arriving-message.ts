@@ -14,6 +14,10 @@ export class ArrivingMessage {
   /** The position in the entry; for a message in several entries, its id in `LargeMessages`. */
   position = 0;
   length = 0;
+  /** The bytes before the body: exchange, routing key and properties. Not read for a single queue without settings. */
+  headBytes = 0;
+  /** Those of them that the queue which is storing the message does not count. */
+  uncountedBytes = 0;
   /** The number of queues that store the message, or `LARGE`. */
   shares = 1;
   priority = NO_PRIORITY;

@@ -58,6 +58,8 @@ export class ChunkStorage {
   /** The number of queues that the message entered with one command. Each reference accounts for its part of the bytes. */
   readonly shares: Uint16Array;
   readonly states: Uint8Array;
+  /** The bytes that do not count towards the size of the queue: see `sizeAt`. Absent while all are 0. */
+  uncounted: Uint32Array | undefined = undefined;
   /** Shard time at which the message expires, or `NEVER`; in a stream, when it arrived. Absent while no message has one. */
   times: Float64Array | undefined = undefined;
   /**
@@ -110,6 +112,7 @@ export class ChunkStorage {
     this.states = original?.states.slice() ?? new Uint8Array(capacity);
     if (original === undefined) return;
     this.times = original.times;
+    this.uncounted = original.uncounted;
     this.ids = original.ids;
     this.messageGroups = original.messageGroups;
     this.barriers = original.barriers;
@@ -135,12 +138,14 @@ export class ChunkStorage {
     this.shares[slot] = message.shares;
     this.states[slot] = ReferenceState.ready;
     if (message.timeMs !== NEVER) this.timeColumn()[slot] = message.timeMs;
+    if (message.uncountedBytes !== 0) this.uncountedColumn()[slot] = message.uncountedBytes;
     if (message.neededRelease !== '') this.setNeed(slot, message.neededRelease);
   }
 
   /** Empties the slot of a message that is replaced, except for its deduplication id and the end of its delay. */
   clear(slot: number): void {
     if (this.times !== undefined) this.times[slot] = NEVER;
+    if (this.uncounted !== undefined) this.uncounted[slot] = 0;
     if (this.pardons !== undefined) this.pardons[slot] = 0;
     if (this.losses !== undefined) this.losses[slot] = 0;
     if (this.needs !== undefined) this.needs[slot] = '';
@@ -155,6 +160,7 @@ export class ChunkStorage {
     this.shares.set(other.shares);
     this.states.set(other.states);
     if (other.times !== undefined) this.timeColumn().set(other.times);
+    if (other.uncounted !== undefined) this.uncountedColumn().set(other.uncounted);
     if (other.dues !== undefined) this.dueColumn().set(other.dues);
     if (other.pardons !== undefined) this.pardonColumn().set(other.pardons);
     if (other.losses !== undefined) this.lossColumn().set(other.losses);
@@ -178,6 +184,7 @@ export class ChunkStorage {
     this.shares[to] = other.shares[from]!;
     this.states[to] = other.states[from]!;
     if (other.times !== undefined) this.timeColumn()[to] = other.times[from]!;
+    if (other.uncounted !== undefined) this.uncountedColumn()[to] = other.uncounted[from]!;
     if (other.dues !== undefined) this.dueColumn()[to] = other.dues[from]!;
     if (other.pardons !== undefined) this.pardonColumn()[to] = other.pardons[from]!;
     if (other.losses !== undefined) this.lossColumn()[to] = other.losses[from]!;
@@ -193,6 +200,11 @@ export class ChunkStorage {
     if (other.failures !== undefined) this.failureColumns().copySlot(to, other.failures, from);
     const notes = other.notes?.get(from);
     if (notes !== undefined) this.noteTable().set(to, notes);
+  }
+
+  /** The bytes that a message adds to the size of its queue: its body if it arrived under a limit of bytes, and otherwise all of it. */
+  sizeAt(slot: number): number {
+    return this.uncounted === undefined ? this.lengths[slot]! : this.lengths[slot]! - this.uncounted[slot]!;
   }
 
   /** The number of failures that consumers are told. `neverFailed`: the result for a message that was returned, but has never failed. */
@@ -288,6 +300,11 @@ export class ChunkStorage {
   timeColumn(): Float64Array {
     this.times ??= new Float64Array(this.capacity).fill(NEVER);
     return this.times;
+  }
+
+  uncountedColumn(): Uint32Array {
+    this.uncounted ??= new Uint32Array(this.capacity);
+    return this.uncounted;
   }
 
   dueColumn(): Float64Array {
@@ -405,6 +422,7 @@ export class ChunkPool {
   give(storage: ChunkStorage): void {
     if (storage.isShared) return;
     storage.times = undefined;
+    storage.uncounted = undefined;
     storage.dues = undefined;
     storage.pardons = undefined;
     storage.losses = undefined;

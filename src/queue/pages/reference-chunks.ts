@@ -55,6 +55,9 @@ const PRIORITIZED = 0x8000;
 /** Flag in the number of references on a chunk's page: each is followed by the release that its message needs. */
 const NEEDING = 0x4000;
 
+/** Flag in the number of references on a chunk's page: each is followed by the bytes that its queue does not count. */
+const UNCOUNTED = 0x2000;
+
 /** `shares` of a reference to a large message. Its `positions` contain the id in `LargeMessages`. */
 export const LARGE = 0;
 
@@ -200,7 +203,10 @@ export class ReferenceChunk extends StatePage {
     out.u16(this.origin - this.number * CHUNK_REFERENCES);
     const storage = this.storage;
     const isNeeding = storage?.needs !== undefined && this.#hasNeeds(storage);
-    out.u16(this.count | (this.priority === 0 ? 0 : PRIORITIZED) | (isNeeding ? NEEDING : 0));
+    const hasUncounted = storage?.uncounted !== undefined && this.#hasUncounted(storage);
+    out.u16(
+      this.count | (hasUncounted ? UNCOUNTED : 0) | (this.priority === 0 ? 0 : PRIORITIZED) | (isNeeding ? NEEDING : 0),
+    );
     if (this.priority > 0) out.u8(this.priority);
     if (!storage) return;
     let next = 0;
@@ -240,12 +246,18 @@ export class ReferenceChunk extends StatePage {
       out.u32(storage.lengths[i]!);
       out.u16(storage.counts[i]!);
       out.u16(storage.shares[i]!);
+      if (hasUncounted) out.u32(storage.uncounted![i]!);
       if (isNeeding) out.string(storage.needs![i]!);
     }
   }
 
   #hasNeeds({ needs, states }: ChunkStorage): boolean {
     for (let i = 0; i < this.slots; i++) if (needs![i] !== '' && states[i] !== ReferenceState.gone) return true;
+    return false;
+  }
+
+  #hasUncounted({ uncounted, states }: ChunkStorage): boolean {
+    for (let i = 0; i < this.slots; i++) if (uncounted![i] !== 0 && states[i] !== ReferenceState.gone) return true;
     return false;
   }
 
@@ -256,8 +268,9 @@ export class ReferenceChunk extends StatePage {
     const priority = (flagged & PRIORITIZED) === 0 ? 0 : from.u8();
     const chunk = new ReferenceChunk(queue, number, generation, priority);
     chunk.origin += passed;
-    chunk.count = flagged & ~(PRIORITIZED | NEEDING);
+    chunk.count = flagged & ~(UNCOUNTED | PRIORITIZED | NEEDING);
     const isNeeding = (flagged & NEEDING) !== 0;
+    const hasUncounted = (flagged & UNCOUNTED) !== 0;
     if (chunk.count === 0) return chunk;
     const storage = pool.take(chunk.count);
     chunk.storage = storage;
@@ -286,6 +299,7 @@ export class ReferenceChunk extends StatePage {
       storage.lengths[i] = from.u32();
       storage.counts[i] = from.u16();
       storage.shares[i] = from.u16();
+      if (hasUncounted) storage.uncountedColumn()[i] = from.u32();
       if (isNeeding) storage.setNeed(i, from.string());
       // An operator has let all consumers have the message.
       else if (state === ReferenceState.reserved) storage.needColumn();

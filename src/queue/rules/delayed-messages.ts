@@ -50,7 +50,7 @@ export function delayNew(
   if (isOverAtOnce(state, queue, position, expiryMs)) return;
   const { messages } = queue;
   const chunk = messages.chunkOfHeld(position);
-  messages.readyBytes -= chunk.storage!.lengths[chunk.slotOf(position)]!;
+  messages.readyBytes -= chunk.storage!.sizeAt(chunk.slotOf(position));
   state.counters.ready--;
   delay(state, queue, position, untilMs);
   messages.passOver(position, chunk.priority);
@@ -64,7 +64,7 @@ export function waitForTurn(state: ShardState, queue: QueueState, position: numb
   const i = chunk.slotOf(position);
   if (turns !== undefined && findTurn(state, queue, chunk, i)) return;
   if (turnMs(queue, chunk, i) <= state.timeMs || isOverAtOnce(state, queue, position, expiryMs)) return;
-  messages.readyBytes -= chunk.storage!.lengths[i]!;
+  messages.readyBytes -= chunk.storage!.sizeAt(i);
   standBehind(state, queue, chunk, i);
   messages.passOver(position, chunk.priority);
   noteDeadline(state, queue);

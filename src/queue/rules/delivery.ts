@@ -57,7 +57,7 @@ export function deliverKept(
   const chunk = messages.chunkOfHeld(position);
   const i = chunk.slotOf(position);
   messages.leaveAside(chunk, i);
-  messages.readyBytes += chunk.storage!.lengths[i]!;
+  messages.readyBytes += chunk.storage!.sizeAt(i);
   if (chunk.storage!.states[i] === ReferenceState.suspect) noteAlone(state, queue, consumer);
   checkOut(state, queue, consumer, chunk, i, list);
 }
@@ -77,13 +77,13 @@ function checkOut(
   const wasSuspect = storage.states[i] === ReferenceState.suspect;
   storage.states[i] = ReferenceState.checkedOut;
   if (storage.messageGroupOf(i) !== 0 || storage.tracked !== undefined) storage.dueColumn()[i] = state.timeMs;
-  const length = storage.lengths[i]!;
+  const size = storage.sizeAt(i);
   const number = ++consumer.lastDelivery;
-  consumer.bytesDelivered += length + noteBytes(storage.notes?.get(i));
+  consumer.bytesDelivered += storage.lengths[i]! + noteBytes(storage.notes?.get(i));
   consumer.unsettled.add(state, number, position);
   messages.unacked++;
-  messages.readyBytes -= length;
-  messages.unackedBytes += length;
+  messages.readyBytes -= size;
+  messages.unackedBytes += size;
   state.counters.ready--;
   state.counters.checkedOut++;
   state.hash.mix(number ^ Math.imul(position, 0x85ebca6b));

@@ -7,7 +7,7 @@ import {
   type NeededRelease,
   type ProducerSequence,
   type ResultOf,
-  type StoredAgain,
+  readHeadBytes,
 } from '../../message/message-block.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import {
@@ -77,15 +77,18 @@ export function enqueue(state: ShardState, session: ClientSession, from: ByteRea
   const count = from.u16();
   if (count > 1) {
     const targets = readTargets(state, from, count);
-    return targets === undefined ? MOVING : store(state, targets, restOf(state, from, end));
+    return targets === undefined ? MOVING : store(state, targets, readBlock(state, from, end));
   }
   const id = queueId(from.u48());
   const queue = state.queues.get(id);
   if (!queue) return mayBeElsewhere(state, id) ? MOVING : NO_SUCH_QUEUE;
   if (queue.isSealed) return MOVING;
-  const length = end - from.position;
-  if (queue.mayRefuse && hasNoRoom(state, queue, length)) return store(state, [queue], restOf(state, from, end));
-  message.position = from.position;
+  const { position } = from;
+  const length = end - position;
+  if (!queue.isPlain) message.headBytes = readHeadBytes(from);
+  if (queue.mayRefuse && hasNoRoom(state, queue, length))
+    return store(state, [queue], { entry: state.applied, position, length });
+  message.position = position;
   message.length = length;
   append(state, queue);
   state.effects.bodiesAdded.add(state.applied, length);
@@ -96,12 +99,23 @@ export function enqueue(state: ShardState, session: ClientSession, from: ByteRea
   return undefined;
 }
 
-/** The rest of the command, which is the message block. */
+/** The rest of the command. */
 const restOf = ({ applied }: ShardState, { position }: ByteReader, end: number): BodyPiece => ({
   entry: applied,
   position,
   length: end - position,
 });
+
+/** The rest of the command, which is the message block. */
+function readBlock(state: ShardState, from: ByteReader, end: number): BodyPiece {
+  const block = restOf(state, from, end);
+  state.arriving.headBytes = readHeadBytes(from);
+  return block;
+}
+
+/** The bytes of the arriving message that the queue does not count. As in RabbitMQ, a limit of bytes counts only bodies. */
+const uncountedIn = ({ version, arriving }: ShardState, { config }: QueueState): number =>
+  config.length?.maxBytes !== undefined && version >= VERSIONS.v0_5_0 ? arriving.headBytes : 0;
 
 /** Adds the arriving message to the targets that have room. It consists of `head`, and of the pieces that are taken out of `upload`. */
 function store(
@@ -201,7 +215,7 @@ function readRare(state: ShardState, session: ClientSession, from: ByteReader, e
   message.notBeforeIn = times;
   const addressed = readTargets(state, from, from.u16(), { times, areStored: resultOf === undefined });
   if ((flags & EnqueueFlag.checked) !== 0) from.skip(BLOCK_CHECKSUM_BYTES);
-  const head = restOf(state, from, end);
+  const head = readBlock(state, from, end);
   const lasting = publish && isLasting(publish) && state.version >= VERSIONS.lastingPublishers ? publish : undefined;
   const isWhole = letter !== undefined || lasting !== undefined || (terms & EnqueueTerm.whole) !== 0;
   return { session, addressed, head, uploadId, repeatId: publish ? { publish } : letter, resultOf, lasting, isWhole };
@@ -267,7 +281,7 @@ interface Admission {
 /** Decides which queues store a message of this length. */
 function admit(state: ShardState, targets: readonly QueueState[], length: number): Admission {
   const { again, needs } = state.arriving;
-  if (targets.some(queue => isCrowded(queue, length, again))) handOut(state);
+  if (targets.some(queue => isCrowded(state, queue, length))) handOut(state);
   const mayRefuse = (queue: QueueState): boolean => queue.mayRefuse || again !== undefined || needs !== undefined;
   const full = targets.filter(queue => mayRefuse(queue) && hasNoRoom(state, queue, length));
   if (full.length === 0)
@@ -292,16 +306,20 @@ function historiesOf({ histories, arriving }: ShardState, queues: readonly Queue
 }
 
 /** Whether the queue would refuse the message. Consumers are served before that, because it may make room. */
-function isCrowded(queue: QueueState, length: number, again: StoredAgain | undefined): boolean {
+function isCrowded(state: ShardState, queue: QueueState, length: number): boolean {
+  const { again } = state.arriving;
   const limit = queue.config.length;
   if (limit === undefined || again?.isAboveLimit) return false;
-  return (limit.overflow !== 'drop-head' || again !== undefined) && isOver(queue, limit, 1, length);
+  return (
+    (limit.overflow !== 'drop-head' || again !== undefined) &&
+    isOver(queue, limit, 1, length - uncountedIn(state, queue))
+  );
 }
 
 function hasNoRoom(state: ShardState, queue: QueueState, length: number): boolean {
-  const { again, needs } = state.arriving;
+  const { needs } = state.arriving;
   if (needs !== undefined && queue.messages.kept?.reserved.hasRoomFor(needs.release) === false) return true;
-  return isCrowded(queue, length, again) || isStuffed(state, queue);
+  return isCrowded(state, queue, length) || isStuffed(state, queue);
 }
 
 /** Stores a piece of a large message. */
@@ -386,7 +404,9 @@ function appendWithTerms(state: ShardState, queue: QueueState): number {
   message.timeMs = timeMs;
   const { needs } = message;
   message.neededRelease = needs === undefined || !isNeededIn(needs, queue) ? '' : needs.release;
+  message.uncountedBytes = uncountedIn(state, queue);
   const place = message.ids === undefined ? appendNew(state, queue) : appendWithIds(state, queue);
+  message.uncountedBytes = 0;
   if (message.again !== undefined) continuePast(state, queue, place);
   if (queue.grouped !== undefined) joinMessageGroup(state, queue, place);
   watchExpiry(state, queue, place, timeMs);

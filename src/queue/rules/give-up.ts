@@ -85,7 +85,7 @@ export function removeReady(
 function leaveReady(state: ShardState, queue: QueueState, position: number): ReferenceChunk {
   state.tracker.touch(queue);
   const chunk = queue.messages.chunkOfTaken(position);
-  queue.messages.readyBytes -= chunk.storage!.lengths[chunk.slotOf(position)]!;
+  queue.messages.readyBytes -= chunk.storage!.sizeAt(chunk.slotOf(position));
   state.counters.ready--;
   state.hash.mix(~position);
   return chunk;

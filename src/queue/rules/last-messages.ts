@@ -34,9 +34,9 @@ export function replace(state: ShardState, queue: QueueState, position: number):
   const chunk = messages.chunkOfHeld(position);
   state.tracker.touch(chunk);
   const slot = chunk.slotOf(position);
-  const { lengths, tracked } = chunk.storage!;
+  const { tracked } = chunk.storage!;
   if (tracked !== undefined) noteEnd(state, queue, chunk, slot, 'replaced');
-  messages.readyBytes += arriving.length - lengths[slot]!;
+  messages.readyBytes += arriving.length - arriving.uncountedBytes - chunk.storage!.sizeAt(slot);
   releaseReference(state, chunk, slot);
   chunk.replace(state.pool, slot, arriving);
   countDouble(state, queue);

@@ -151,7 +151,7 @@ export function stand(state: ShardState, queue: QueueState, position: number, un
   const { messages } = queue;
   const chunk = messages.chunkOfHeld(position);
   const i = chunk.slotOf(position);
-  const { states, times, lengths } = chunk.storage!;
+  const { states, times } = chunk.storage!;
   if ((times?.[i] ?? NEVER) <= state.timeMs) return;
   const isReady = states[i] === ReferenceState.ready;
   if (isReady && untilMs <= state.timeMs) return;
@@ -161,7 +161,7 @@ export function stand(state: ShardState, queue: QueueState, position: number, un
     makeReady(state, queue, chunk, i);
     return;
   }
-  if (isReady) messages.readyBytes -= lengths[i]!;
+  if (isReady) messages.readyBytes -= chunk.storage!.sizeAt(i);
   else messages.leaveAside(chunk, i);
   standBehind(state, queue, chunk, i, untilMs);
   if (isReady) messages.passOver(position, chunk.priority);

@@ -361,10 +361,10 @@ function restoreDelays({ version }: ShardState, queue: QueueState): void {
     const hasSome = [dues, messageGroups, ids, needs].some(column => column !== undefined);
     if (!hasSome || chunk.generation !== messages.generation) continue;
     for (let i = 0; i < chunk.slots; i++) {
-      const { states, lengths } = chunk.storage!;
+      const { states } = chunk.storage!;
       if (!isAside(states[i]!)) continue;
       // The queue's page includes such messages in `readyBytes`.
-      if (states[i] !== ReferenceState.delayed) messages.readyBytes -= lengths[i]!;
+      if (states[i] !== ReferenceState.delayed) messages.readyBytes -= chunk.storage!.sizeAt(i);
       messages.noteAside(chunk, i);
       queue.deadline ??= new Deadline(queue);
     }

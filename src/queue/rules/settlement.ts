@@ -220,7 +220,7 @@ function settleOne(
     if (queue.turns !== undefined) comeBackToMessageGroup(state, queue, chunk, i, true);
     return;
   }
-  messages.unackedBytes -= chunk.storage!.lengths[i]!;
+  messages.unackedBytes -= chunk.storage!.sizeAt(i);
   if (isGone || isCancelled || isReplaced) {
     if (isGone) {
       state.counters.settled++;
@@ -278,8 +278,8 @@ function comeBack(
   state.tracker.touch(chunk);
   const storage = chunk.storage!;
   const i = chunk.slotOf(position);
-  const length = storage.lengths[i]!;
-  messages.unackedBytes -= length;
+  const size = storage.sizeAt(i);
+  messages.unackedBytes -= size;
   storage.endProgress(i);
   const delayMs = delayLeftMs(state, storage, i);
   const askedMs = how === Settlement.unseen ? 0 : noteAttempt(state, consumer, chunk, i, how, terms.pauseMs);
@@ -307,7 +307,7 @@ function comeBack(
     return;
   }
   storage.states[i] = ReferenceState.ready;
-  messages.readyBytes += length;
+  messages.readyBytes += size;
   messages.putBack(position);
   noteReadiness(state, chunk, i);
   noteReturn(messages, position, timeMs);

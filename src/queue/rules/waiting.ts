@@ -75,7 +75,7 @@ export function reserve(state: ShardState, queue: QueueState, chunk: ReferenceCh
   const storage = chunk.storage!;
   if (storage.needAt(i) === '' || storage.states[i] !== ReferenceState.ready) return;
   const { messages } = queue;
-  messages.readyBytes -= storage.lengths[i]!;
+  messages.readyBytes -= storage.sizeAt(i);
   messages.setAside(chunk, i, NEVER, ReferenceState.reserved);
   messages.passOver(chunk.positionAt(i), chunk.priority);
   noteDeadline(state, queue);

@@ -107,7 +107,7 @@ export class MessageList {
     tracker.touch(chunk);
     chunk.append(pool, message);
     this.ready++;
-    this.readyBytes += message.length;
+    this.readyBytes += message.length - message.uncountedBytes;
     const place = list.tail++;
     if (list !== this.#list) this.compete(list);
     return place;
@@ -185,12 +185,12 @@ export class MessageList {
 
   /** Counts a message that waits aside, and notes when it must be checked. */
   noteAside(chunk: ReferenceChunk, slot: number): void {
-    const { states, lengths } = chunk.storage!;
+    const { states } = chunk.storage!;
     const position = chunk.positionAt(slot);
     if (states[slot] === ReferenceState.delayed) {
       this.delayed++;
-      this.delayedBytes += lengths[slot]!;
-    } else this.readyBytes += lengths[slot]!;
+      this.delayedBytes += chunk.storage!.sizeAt(slot);
+    } else this.readyBytes += chunk.storage!.sizeAt(slot);
     if (states[slot] !== ReferenceState.delayed) this.#behindOrder?.add(chunk.priority, position);
     if (states[slot] === ReferenceState.suspect) this.suspects++;
     else if (states[slot] !== ReferenceState.delayed) {
@@ -225,14 +225,14 @@ export class MessageList {
 
   /** Removes a message from the counts of those that wait aside. */
   leaveAside({ storage, priority }: ReferenceChunk, slot: number): void {
-    const length = storage!.lengths[slot]!;
+    const size = storage!.sizeAt(slot);
     const state = storage!.states[slot];
     if (state === ReferenceState.delayed) {
       this.delayed--;
-      this.delayedBytes -= length;
+      this.delayedBytes -= size;
       return;
     }
-    this.readyBytes -= length;
+    this.readyBytes -= size;
     if (state === ReferenceState.suspect) {
       this.suspects--;
       this.kept!.suspects.left(storage!.needAt(slot), 0);
@@ -249,7 +249,7 @@ export class MessageList {
     this.leaveAside(chunk, slot);
     chunk.storage!.states[slot] = ReferenceState.ready;
     this.ready++;
-    this.readyBytes += chunk.storage!.lengths[slot]!;
+    this.readyBytes += chunk.storage!.sizeAt(slot);
     const list = this.listOf(chunk.priority);
     list.wake(chunk.positionAt(slot));
     if (list !== this.#list) this.compete(list);

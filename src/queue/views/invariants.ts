@@ -126,7 +126,7 @@ function checkQueue(state: ShardState, queue: QueueState): void {
       if (slot === ReferenceState.checkedOut ? messages.isShared(chunk, i) : !isCurrent) continue;
       const count = slot === ReferenceState.checkedOut ? held : slot === ReferenceState.delayed ? delayed : ready;
       count.messages++;
-      count.bytes += chunk.storage!.lengths[i]!;
+      count.bytes += chunk.storage!.sizeAt(i);
     }
     assert(alive === chunk.alive, () => `chunk ${chunk.number} of ${name} counts ${chunk.alive}, has ${alive}`);
     assert(alive > 0 || messages.tailChunks.includes(chunk), () => `chunk ${chunk.number} of ${name} is empty`);

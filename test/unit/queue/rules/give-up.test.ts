@@ -199,9 +199,27 @@ describe('a queue with a length limit', () => {
     driver.machine.checkInvariants();
   });
 
-  it('counts bytes, too', () => {
-    const driver = limited({ maxBytes: 60, overflow: 'drop-head' });
-    driver.run(ALICE, enqueue('a'.repeat(20)), enqueue('b'.repeat(20)));
+  it.each(['drop-head', 'reject-publish'] as const)('counts only bodies, also after a restore: %s', overflow => {
+    const driver = limited({ maxBytes: 40, overflow });
+    const padded =
+      (body: string): Write =>
+      out =>
+        writeEnqueue(out, [QUEUE], { ...message(body.repeat(20)), properties: new Uint8Array(100) });
+    expect(outcomes(driver.run(ALICE, padded('a'), padded('b')))).toEqual([]);
+    driver.restore();
+    driver.run(ALICE, padded('c'));
+    driver.machine.checkInvariants();
+    const kept = overflow === 'drop-head' ? ['b', 'c'] : ['a', 'b'];
+    expect(driver.bodies(driver.run(ALICE, consume(1)))).toEqual(kept.map(body => body.repeat(20)));
+    driver.machine.checkInvariants();
+  });
+
+  it('counts the whole of a message that arrived before the limit of bytes', () => {
+    const driver = queueWith({});
+    driver.run(ALICE, enqueue('a'.repeat(20)));
+    const length = { maxMessages: undefined, maxBytes: 40, overflow: 'drop-head' } as const;
+    driver.run(ALICE, declare(QUEUE, { length, revision: 2 }), enqueue('b'.repeat(20)));
+    driver.machine.checkInvariants();
     expect(driver.bodies(driver.run(ALICE, consume(1)))).toEqual(['b'.repeat(20)]);
   });
 });
