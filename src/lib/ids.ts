@@ -25,3 +25,6 @@ export const incarnation = (value: number): Incarnation => value as Incarnation;
 export const consumerId = (value: number): ConsumerId => value as ConsumerId;
 
 export const METADATA_GROUP: GroupId = groupId(0);
+
+/** No queue ever has this id. A publish to it has no effect, and succeeds only if its shard knows the producer sequence. */
+export const NO_QUEUE_ID: QueueId = queueId(2 ** 48 - 1);

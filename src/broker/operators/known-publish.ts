@@ -1,11 +1,8 @@
-import { UINT48_MAX } from '../../lib/bytes.ts';
-import { queueId } from '../../lib/ids.ts';
+import { NO_QUEUE_ID } from '../../lib/ids.ts';
 import type { ProducerSequence } from '../../message/message-block.ts';
 import type { ClusterGateway, Decision, Home } from '../gateway/gateway.ts';
 import { placesOf, type QueueRecord } from '../records/topology-records.ts';
 
-/** No queue ever has this id. So the publish has no effect, and succeeds only if its home knows the producer sequence. */
-const NO_QUEUE = queueId(UINT48_MAX);
 const NOTHING = new Uint8Array(0);
 
 /** Whether a home of the queue has accepted a publish with this producer sequence. Undefined without an answer, such as while the queue moves. */
@@ -23,7 +20,8 @@ export async function isKnownPublish(
 async function knows(home: Home, producerSequence: ProducerSequence): Promise<boolean | undefined> {
   const outcome = await new Promise<Decision | undefined>(resolve => {
     const message = { exchange: NOTHING, routingKey: NOTHING, properties: NOTHING, body: [], producerSequence };
-    home.publish([NO_QUEUE], message, { published: (_first, _last, decision) => resolve(decision) }, 1);
+    home.publish([NO_QUEUE_ID], message, { published: (_first, _last, decision) => resolve(decision) }, 1);
   });
-  return outcome?.kind === 'abandoned' ? undefined : outcome === undefined;
+  // Without a decision, the message may be there, and must not be published again.
+  return outcome?.kind === 'abandoned' || outcome?.kind === 'moving' ? undefined : outcome === undefined;
 }

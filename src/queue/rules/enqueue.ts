@@ -1,5 +1,5 @@
 import type { ByteReader } from '../../lib/bytes.ts';
-import { type QueueId, queueId } from '../../lib/ids.ts';
+import { NO_QUEUE_ID, type QueueId, queueId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import {
@@ -352,7 +352,7 @@ export function dropUpload(state: ShardState, session: ClientSession, uploadId: 
 
 /** Whether a queue that the shard does not have may still exist. A message for a deleted queue is confirmed, so that needs its tombstone. */
 const mayBeElsewhere = ({ departures, tombstones, version }: ShardState, id: QueueId): boolean =>
-  departures.has(id) || (version >= VERSIONS.v0_5_0 && !tombstones.has(id));
+  departures.has(id) || (version >= VERSIONS.v0_5_0 && id !== NO_QUEUE_ID && !tombstones.has(id));
 
 /**
  * The targets that exist. Undefined: one may be in another shard, and the others must not store the message without it. `times` receives
