@@ -121,14 +121,13 @@ export class ChannelConsumers {
   consume(method: MethodOf<'basic.consume'>): void {
     const queue = this.#context.queueNamed(method.queue);
     if (queue === undefined) return;
-    // RabbitMQ checks for a second consumer of replies before it checks the tag.
+    if (this.#byTag.has(method.consumerTag)) {
+      this.#context.fail(amqpError('not-allowed', `attempt to reuse consumer tag '${method.consumerTag}'`));
+      return;
+    }
     if (queue === REPLY_QUEUE && (!method.noAck || this.#replies !== undefined)) {
       const text = method.noAck ? 'reply consumer already set' : 'reply consumer cannot acknowledge';
       this.#context.fail(amqpError('precondition-failed', text));
-      return;
-    }
-    if (this.#byTag.has(method.consumerTag)) {
-      this.#context.fail(amqpError('not-allowed', `attempt to reuse consumer tag '${method.consumerTag}'`));
       return;
     }
     if (queue === REPLY_QUEUE) {

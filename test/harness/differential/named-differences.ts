@@ -34,6 +34,8 @@ const SHUTDOWN = /"op":"(channel\.close|disconnect)"/;
 const OTHER_MESSAGES = /^events|\.messages differs/;
 const DELIVERY_COUNT = /^field: message\.props\.headers(\.x-delivery-count)? /;
 
+const redeliveries = (events: readonly Step[]): number => events.filter(({ redelivered }) => redelivered).length;
+
 /** Whether both brokers send the same, except for which messages they redeliver. */
 function hasOtherRedeliveries({ rabbit, warren }: Difference): boolean {
   const rest = (events: readonly Step[]): string =>
@@ -123,6 +125,12 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     kind: /^events/,
     when: difference =>
       inProgram(/"x-delivery-limit":\["I",[1-9]/)(difference) && shows(difference.rabbit, /"redelivered":true/),
+  },
+  {
+    row: 'requeued messages exceed the length limit',
+    kind: /^events/,
+    when: difference =>
+      inProgram(/max-length/)(difference) && redeliveries(difference.warren) > redeliveries(difference.rabbit),
   },
   {
     row: 'a policy lowers the length limit of a queue with `reject-publish`',

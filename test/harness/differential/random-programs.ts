@@ -51,12 +51,15 @@ class Drawing {
   readonly #type: string;
   readonly #topics: ReadonlySet<string>;
   readonly #hasPriorities: boolean;
+  /** Whether messages have `CC` or `BCC`. */
+  readonly #hasCopies: boolean;
   #published = 0;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
     this.#type = this.#pick(['', '', '', '', '', 'quorum', 'quorum', 'stream']);
     this.#hasPriorities = this.#type === '' && this.#chance(0.15);
+    this.#hasCopies = this.#chance(0.5);
     const chances = {
       topology: 0.4,
       consumers: 0.4,
@@ -209,8 +212,8 @@ class Drawing {
     if (this.#topics.has('expiry') && name !== 'q3~' && this.#chance(0.6)) args['x-message-ttl'] = SHORT;
     if (this.#type === '' && !this.#topics.has('gets') && this.#chance(0.2))
       args['x-single-active-consumer'] = ['t', true];
-    // No dead letter returns to a queue in which it expires, since that would never end.
-    const targets = this.#topics.has('expiry') ? ['q3~'] : ['q3~', 'q3~', 'q2~', 'q1~'];
+    // No dead letter returns to a queue in which it expires, since that would never end. Nor does it race with a copy of its message.
+    const targets = this.#topics.has('expiry') || this.#hasCopies ? ['q3~'] : ['q3~', 'q3~', 'q2~', 'q1~'];
     if (name !== 'q3~' && this.#chance(0.5))
       Object.assign(args, this.#pick([{ 'x-dead-letter-exchange': S('e2~') }, deadLettersTo(this.#pick(targets))]));
     if (type) return queue(type, args, name);
@@ -236,7 +239,7 @@ class Drawing {
       ['expiration', 'deliveryMode', 'replyTo', ...(this.#type ? [] : ['priority'])],
       this.#hasPriorities ? 0.4 : 0.12,
     );
-    if (this.#chance(0.2))
+    if (this.#hasCopies && this.#chance(0.35))
       props.headers = { [this.#pick(['CC', 'BCC'])]: ['A', [S(this.#pick(['q2~', 'q1~', 'a', 'b']))]] };
     const step = this.#chance(0.6)
       ? publish(props, this.#queue())
