@@ -13,6 +13,7 @@ import { DISASTER_MUTANTS, LIMIT_MUTANTS, MOVE_MUTANTS, REDRIVE_MUTANTS, SHELL_M
 import { RAFT_MUTANTS } from './raft-mutants.ts';
 import { JOURNAL_MUTANTS, READ_ERROR_MUTANTS } from './read-error-mutants.ts';
 import { SERVICE_MUTANTS } from './service-mutants.ts';
+import { REVERT_MUTANTS } from './revert-mutants.ts';
 import { SETTINGS_MUTANTS } from './settings-mutants.ts';
 import { STORAGE_MUTANTS } from './storage-mutants.ts';
 import { STREAM_MUTANTS } from './stream-mutants.ts';
@@ -49,5 +50,6 @@ export const MUTANTS: readonly Quarry[] = [
   ...noticedBy('test/standalone/simulate-disasters.ts', DISASTER_MUTANTS),
   ...noticedBy('test/standalone/simulate-journal.ts', JOURNAL_MUTANTS),
   ...noticedBy('test/standalone/simulate-read-errors.ts', READ_ERROR_MUTANTS),
+  ...noticedBy('test/standalone/simulate-reverts.ts', REVERT_MUTANTS),
   ...noticedBy('test/standalone/simulate-gate.ts', GATE_MUTANTS),
 ];
