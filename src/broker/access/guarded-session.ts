@@ -35,8 +35,9 @@ const inTime = (error: BrokerError | undefined): Promise<Result<never>> | undefi
 
 /** The permission that each operation of a session needs. An operation that is not in this table does not compile. */
 export const SESSION_PERMISSIONS = {
-  publish: (access, { exchange, routingKey }) => access.publish(exchange, routingKey),
-  checkPublish: (access, { exchange, routingKey }) => access.publish(exchange, routingKey),
+  publish: (access, { exchange, routingKey, moreRoutingKeys }) => access.publish(exchange, routingKey, moreRoutingKeys),
+  checkPublish: (access, { exchange, routingKey, moreRoutingKeys }) =>
+    access.publish(exchange, routingKey, moreRoutingKeys),
 
   declareExchange: (access, request) => inTime(access.declareExchange(request)),
   deleteExchange: (access, { name }) => inTime(access.deleteExchange(name)),

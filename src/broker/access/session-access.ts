@@ -86,7 +86,7 @@ export class SessionAccess {
   }
 
   /** Called for each message. It only makes three comparisons while a session publishes to one exchange. */
-  publish(exchange: string, routingKey: string): BrokerError | undefined {
+  publish(exchange: string, routingKey: string, moreRoutingKeys?: readonly string[]): BrokerError | undefined {
     const { nextExchange } = this.#topology.counters;
     const isSame = exchange === this.#lastExchange && nextExchange === this.#declared;
     if (isSame && this.#version === this.#identity.version) return undefined;
@@ -94,7 +94,11 @@ export class SessionAccess {
     const refused = this.exchange('write', exchange);
     if (refused !== undefined) return refused;
     const topic = this.#topic(exchange);
-    if (topic !== undefined && this.#isTopic(exchange)) return this.#checkTopic(topic, 'write', exchange, routingKey);
+    if (topic !== undefined && this.#isTopic(exchange)) {
+      let refusal = this.#checkTopic(topic, 'write', exchange, routingKey);
+      for (const key of moreRoutingKeys ?? []) refusal ??= this.#checkTopic(topic, 'write', exchange, key);
+      return refusal;
+    }
     this.#lastExchange = exchange;
     this.#declared = nextExchange;
     return undefined;

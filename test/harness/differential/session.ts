@@ -26,7 +26,8 @@ const WITHOUT_REPLY = /^basic\.(publish|ack|nack|reject|recover-async)$/;
 /** Its answer follows the effects of earlier methods on the channel. */
 const BARRIER: Method = { op: 'exchange.declare', exchange: 'amq.direct', passive: true };
 const GOODBYE: Method = { op: 'connection.close', code: 200 };
-const ANSWER_MAX_MS = 30_000;
+/** On a busy machine, RabbitMQ can take a minute to create a queue. */
+const ANSWER_MAX_MS = 180_000;
 
 interface Channel {
   held: number[];

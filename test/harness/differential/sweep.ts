@@ -75,6 +75,15 @@ export function* stories(): Generator<Program> {
         { op, tag: 'first', requeue },
         send('4'),
       ];
+  const topics = [
+    PUT_USER,
+    http('PUT', 'permissions/%2F/u~', { configure: '', write: '.*', read: '' }),
+    http('PUT', 'topic-permissions/%2F/u~', { exchange: 'e1~', write: '^a', read: '' }),
+  ];
+  const copied = ['CC', 'BCC'].flatMap(name =>
+    ['a.b', 'b'].map(key => ({ ...publish({ headers: { [name]: ['A', [S(key)]] } }, 'a', 'e1~'), on: 3 })),
+  );
+  yield [exchange('topic'), ...topics, ...copied];
   yield [exchange('direct'), http('GET', 'bindings/%2F/e/e1~/q/q1~'), http('GET', 'bindings/%2F/e/e2~/e/e1~')];
 }
 
@@ -84,7 +93,12 @@ const each = <T>(table: Choices<T>, more: readonly T[] = []): Record<string, T>[
 function* queueArguments(type: string): Generator<Program> {
   const declare = (args: Table = {}): Step =>
     queue(type, { ...('x-dead-letter-routing-key' in args && { 'x-dead-letter-exchange': S('') }), ...args });
-  for (const args of each(QUEUE_ARGS, VALUES)) yield [declare(args), declare(args)];
+  for (const args of each(QUEUE_ARGS, VALUES)) {
+    // RabbitMQ creates files for each priority, so the types of numbers are tried with a small one.
+    const [letter, value] = args['x-max-priority'] ?? [];
+    const step = declare(value === 100 ? { 'x-max-priority': [letter!, 3] } : args);
+    yield [step, step];
+  }
   for (const [name, [first, second]] of Object.entries(QUEUE_ARGS)) {
     const pairs: (Value | undefined)[][] = [[first, second], [first], [undefined, first], [first, ['V', null]]];
     if (first![0] === 'I') pairs.push([first, ['l', first![1]]]);

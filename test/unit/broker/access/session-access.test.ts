@@ -155,6 +155,14 @@ describe('publishing', () => {
     expect(publish('alice-topic', 'any')).toBe(refused("topic 'any' in exchange 'alice-topic'"));
   });
 
+  it('asks the topic permission for the keys of copies, too', () => {
+    permitTopics('^alice', '');
+    expect(alice.publish('alice-topic', 'alice', ['alice.b'])).toBeUndefined();
+    expect(textOf(alice.publish('alice-topic', 'alice', ['bob', 'alice.b']))).toBe(
+      refused("topic 'bob' in exchange 'alice-topic'"),
+    );
+  });
+
   it('asks the topic permission for each routing key, from the moment when there is one', () => {
     expect(publish('alice-topic', 'any')).toBeUndefined();
     permitTopics('^{username}\\.{vhost}', '');
