@@ -1,4 +1,5 @@
 import type { MessageGroup } from '../../message/message-block.ts';
+import { narrowGroup } from '../../queue/commands/group-number.ts';
 import type { Publish, PublishEnd, PublishResult } from '../port/broker.ts';
 import type { BrokerError } from '../port/broker-error.ts';
 import { HASHED_PROPERTIES } from '../port/routable.ts';
@@ -51,7 +52,8 @@ export class MessageGroupOrder {
     { isAlone, ended }: { readonly isAlone: boolean; readonly ended: Waiting['ended'] },
   ): PublishResult {
     const { number, settledTo } = publish.producerSequence!;
-    const key = messageGroups.map(messageGroup => messageGroup.number).join();
+    // The key stays the same over an upgrade.
+    const key = messageGroups.map(({ number }) => narrowGroup(number)).join();
     const line = this.#lines.get(key) ?? { waiting: [], underWay: 0, refused: new Set() };
     this.#forget(line, number);
     for (const earlier of line.refused) {

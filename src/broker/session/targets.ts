@@ -1,6 +1,7 @@
 import type { QueueId } from '../../lib/ids.ts';
 import type { MessageFields } from '../../message/message-block.ts';
 import { priorityOf } from '../../message/properties.ts';
+import { narrowGroup } from '../../queue/commands/group-number.ts';
 import { keepsLast, mayRefuse, type QueueConfig } from '../../queue/commands/queue-config.ts';
 import type { ClusterGateway, Home } from '../gateway/gateway.ts';
 import { partsOf, type QueueRecord } from '../records/topology-records.ts';
@@ -117,7 +118,7 @@ export function partKeyOf(
 ): number | undefined {
   const messageGroup =
     groupHeader === undefined ? undefined : messageGroups?.find(({ header }) => header === groupHeader);
-  if (messageGroup !== undefined) return messageGroup.number;
+  if (messageGroup !== undefined) return narrowGroup(messageGroup.number);
   const id = deduplication === undefined ? undefined : ids?.find(({ header }) => header === deduplication.header);
   if (id !== undefined) return id.digest[0];
   // The two publishers of a message that is also delayed differ in the last bit.

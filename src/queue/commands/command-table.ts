@@ -27,6 +27,7 @@ import {
 import { NEWEST_VERSION } from '../../lib/versions.ts';
 import { isReleaseNumber, RELEASE_BYTES_MAX } from '../../message/worker-release.ts';
 import { InPlaceKind, type LetterEnd } from './commands.ts';
+import { storedGroup } from './group-number.ts';
 import { MOVED_STATE_BYTES_MAX, RATE_MAX, REMEMBERED_MAX, REMOVED_MAX } from './limits.ts';
 import { type PartNumbers, storedHeldGroups, storedPartNumbers } from './part-numbers.ts';
 import { NAME_BYTES_MAX, type QueueConfig } from './queue-config.ts';
@@ -295,7 +296,7 @@ const COMMANDS = new Variants({
       /** Shard time at which the messages were sent. */
       sentMs: number('f64'),
       /** The groups of the messages that have one. */
-      groups: list('u32', number('u32')),
+      groups: list('u32', storedGroup),
     },
   ],
   /** Moves the queue to another shard, if all nodes are among `senders`, which hold their publishes back (R33). */

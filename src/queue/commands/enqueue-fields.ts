@@ -13,6 +13,7 @@ import {
   type StoredAgain,
 } from '../../message/message-block.ts';
 import { isReleaseNumber } from '../../message/worker-release.ts';
+import { isGroupNumber, storedGroup } from './group-number.ts';
 import { MESSAGE_BLOCK_BYTES_MAX, PUBLISH_IDS_MAX } from './limits.ts';
 
 /**
@@ -176,7 +177,7 @@ function writeMessageGroups(out: ByteWriter, messageGroups: readonly MessageGrou
   out.u8(messageGroups.length);
   for (const { header, number } of messageGroups) {
     out.string(header);
-    out.u32(number);
+    storedGroup.write(out, number);
   }
 }
 
@@ -203,7 +204,7 @@ export function isEnqueueSound(reader: ByteReader, bytes: Uint8Array, end: numbe
   }
   if ((more & MoreEnqueueFlag.grouped) !== 0) {
     const messageGroups = readMessageGroups(reader);
-    if (messageGroups.length === 0 || messageGroups.some(({ number }) => number === 0)) return false;
+    if (messageGroups.length === 0 || messageGroups.some(({ number }) => !isGroupNumber(number))) return false;
   } else if ((more & MoreEnqueueFlag.barrier) !== 0) return false;
   if ((more & MoreEnqueueFlag.result) !== 0) readResultOf(reader);
   readStoredAgain(reader, terms);
@@ -301,5 +302,5 @@ export function readPublishIds(from: ByteReader): PublishId[] {
 }
 
 export function readMessageGroups(from: ByteReader): MessageGroup[] {
-  return Array.from({ length: from.u8() }, () => ({ header: from.string(), number: from.u32() }));
+  return Array.from({ length: from.u8() }, () => ({ header: from.string(), number: storedGroup.read(from) }));
 }

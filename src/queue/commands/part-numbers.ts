@@ -1,4 +1,5 @@
 import { layout } from '../../lib/layout.ts';
+import { storedGroup } from './group-number.ts';
 
 /** Counters, which continue in the totals of the queue: see `QueueTotals`. */
 export const COUNTED = [
@@ -60,11 +61,11 @@ const TOO_MANY = 0xffff_ffff;
 export const storedHeldGroups = layout<PartNumbers['heldGroups']>(
   (out, messageGroups) => {
     out.u32(messageGroups?.length ?? TOO_MANY);
-    for (const messageGroup of messageGroups ?? []) out.u32(messageGroup);
+    for (const messageGroup of messageGroups ?? []) storedGroup.write(out, messageGroup);
   },
   from => {
     const count = from.u32();
-    return count === TOO_MANY ? undefined : Array.from({ length: count }, () => from.u32());
+    return count === TOO_MANY ? undefined : Array.from({ length: count }, () => storedGroup.read(from));
   },
 );
 

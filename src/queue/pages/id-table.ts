@@ -46,6 +46,17 @@ export class IdTable {
     return NOT_FOUND;
   }
 
+  /** The places of all ids that begin with the same two words as this one, in no order. */
+  *alike(id: Digest): Generator<number> {
+    const slots = this.#tables[id[0] >>> 24];
+    if (slots === undefined) return;
+    const mask = slots.length - 1;
+    for (let at = id[1] & mask; slots[at] !== 0; at = (at + 1) & mask) {
+      const place = placeIn(slots[at]!);
+      if (this.#store.idWordAt(place, 1) === id[1] && this.#store.idWordAt(place, 0) === id[0]) yield place;
+    }
+  }
+
   /** Records the place of an id that is already in the store. Returns its previous place, or `NOT_FOUND`. */
   set(id: Digest, place: number): number {
     const number = id[0] >>> 24;

@@ -31,17 +31,17 @@ class PositionColumn {
 }
 
 /**
- * The groups of a chunk's messages: 16 bytes per message. The messages of a group are a line, which is stored as a ring: the last message
+ * The groups of a chunk's messages: 20 bytes per message. The messages of a group are a line, which is stored as a ring: the last message
  * precedes the first one.
  */
 export class MessageGroupColumns {
   /** 0: the message is in no group. */
-  readonly messageGroups: Uint32Array;
+  readonly messageGroups: Float64Array;
   readonly next: PositionColumn;
   readonly previous: PositionColumn;
 
   constructor(capacity: number) {
-    this.messageGroups = new Uint32Array(capacity);
+    this.messageGroups = new Float64Array(capacity);
     this.next = new PositionColumn(capacity);
     this.previous = new PositionColumn(capacity);
   }

@@ -3,6 +3,7 @@ import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import type { Digest } from '../../lib/digest.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import type { PageKey } from '../../raft/checkpoint.ts';
+import { storedGroup } from '../commands/group-number.ts';
 import { CHUNK_REFERENCES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { ArrivingMessage } from './arriving-message.ts';
@@ -238,7 +239,7 @@ export class ReferenceChunk extends StatePage {
         out.u8(losses);
       }
       if (id !== undefined) for (const word of id) out.u32(word);
-      if (messageGroup !== 0) out.u32(messageGroup);
+      if (messageGroup !== 0) storedGroup.write(out, messageGroup);
       if (hasDue(state, messageGroup)) out.f64(storage.dues![i]!);
       if (turnFields !== 0) writeTurn(out, storage, i, turnFields);
       out.u48(storage.entries[i]!);
@@ -290,7 +291,7 @@ export class ReferenceChunk extends StatePage {
         storage.lossColumn()[i] = from.u8();
       }
       if ((flagged & IDENTIFIED) !== 0) storage.idColumn().set([from.u32(), from.u32(), from.u32()], i * 3);
-      const messageGroup = (flagged & GROUPED) === 0 ? 0 : from.u32();
+      const messageGroup = (flagged & GROUPED) === 0 ? 0 : storedGroup.read(from);
       if (messageGroup !== 0) storage.messageGroupColumns().messageGroups[i] = messageGroup;
       if (hasDue(state, messageGroup)) storage.dueColumn()[i] = from.f64();
       if ((flagged & IN_TURN) !== 0) readTurn(from, storage, i);

@@ -1,6 +1,7 @@
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { Settlement } from '../commands/commands.ts';
+import { narrowGroup } from '../commands/group-number.ts';
 import { CIRCUIT_OPEN_MAX_MS, CIRCUIT_PAUSE_MAX_MS, CIRCUIT_PAUSE_MS, CIRCUIT_ROW_MAX } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { type ChunkStorage, ReferenceState } from '../pages/chunk-storage.ts';
@@ -86,7 +87,7 @@ export function judge(
   }
   const { counts, pardons } = chunk.storage!;
   const most = queue.config.circuitBreaker!;
-  const messageGroup = chunk.storage!.messageGroupOf(i);
+  const messageGroup = narrowGroup(chunk.storage!.messageGroupOf(i));
   const isNew = counts[i] === (pardons?.[i] ?? 0) && !chunk.storage!.hasOpenedCircuit(i);
   const limitedGroup = state.version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, chunk, i) ? 0 : messageGroup;
   if (isNew && row.size < CIRCUIT_ROW_MAX && countOf(row, limitedGroup) < most / 2) {

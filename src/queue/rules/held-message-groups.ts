@@ -1,5 +1,6 @@
 import type { QueueId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
+import { hasGroup } from '../commands/group-number.ts';
 import { HELD_GROUPS_MAX } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -37,9 +38,9 @@ export function holdMessageGroups(state: ShardState, queue: QueueState): void {
   if (now === undefined) return;
   reached(before === undefined ? 'shard.groups-held' : 'shard.held-groups-told');
   // Until now, nothing was delivered, and the first message of each group was ready.
-  for (const messageGroup of before === undefined ? now : before) {
-    const front = before !== undefined && now.has(messageGroup) ? undefined : grouped!.frontOf(messageGroup);
-    if (front === undefined) continue;
+  for (const messageGroup of [...(before ?? now)].flatMap(held => grouped!.groupsOf(held))) {
+    if (before !== undefined && hasGroup(now, messageGroup)) continue;
+    const front = grouped!.frontOf(messageGroup)!;
     if (queue.turns !== undefined) lineUpAgain(state, queue, front);
     else if (before === undefined) pauseOffered(state, queue, messageGroup, NEVER);
     else takeTurnOf(state, queue, front);

@@ -10,7 +10,8 @@ import { takeTurnOf } from './waiting.ts';
 /** Adds the arriving message, which is at `position`, to the end of its group. */
 export function joinMessageGroup(state: ShardState, queue: QueueState, position: number): void {
   const { messageGroups, isBarrier } = state.arriving;
-  const messageGroup = messageGroups?.find(({ header }) => header === queue.config.groupHeader)?.number;
+  const told = messageGroups?.find(({ header }) => header === queue.config.groupHeader)?.number;
+  const messageGroup = told && queue.grouped!.numberFor(told, state.version >= VERSIONS.v0_5_0);
   if (queue.circuit !== undefined && messageGroup !== undefined) noteArrival(state, queue, messageGroup);
   if (queue.turns !== undefined) joinTurn(queue.turns, position, messageGroup, isBarrier);
   else if (messageGroup !== undefined) {

@@ -1,5 +1,6 @@
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
+import { hasGroup } from '../commands/group-number.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
@@ -15,7 +16,7 @@ export function turnMs({ grouped, turns, pace, queuedIds }: QueueState, chunk: R
   if (grouped === undefined) return 0;
   // With turns, `lineUp` decides this when the message waits.
   if (turns !== undefined) return chunk.storage!.messageGroupOf(i) === 0 ? 0 : NEVER;
-  if (grouped.heldGroups?.has(chunk.storage!.messageGroupOf(i))) return NEVER;
+  if (hasGroup(grouped.heldGroups, chunk.storage!.messageGroupOf(i))) return NEVER;
   return grouped.isFront(chunk, i) ? (pace?.pauseEndMs(chunk.storage!.messageGroupOf(i)) ?? 0) : NEVER;
 }
 

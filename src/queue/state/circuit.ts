@@ -6,7 +6,7 @@ export class Circuit {
   /** Shard time at which the circuit opened. 0: it is not open. */
   openSinceMs = 0;
   /**
-   * The new messages that have failed since the last success: their positions, and their groups or 0. Empty once trials have confirmed the
+   * The new messages that have failed since the last success: their positions, and their narrow groups or 0. Empty once trials have confirmed the
    * outage.
    */
   readonly row = new Map<number, number>();

@@ -1,4 +1,5 @@
 import type { Digest } from '../../lib/digest.ts';
+import { narrowGroup } from '../commands/group-number.ts';
 import type { ArrivingMessage } from '../pages/arriving-message.ts';
 import type { PageTracker } from '../pages/checkpoint-pages.ts';
 import type { ChunkPool } from '../pages/chunk-storage.ts';
@@ -9,8 +10,12 @@ import { MessageList } from './message-list.ts';
 
 const NO_GROUPS: ReadonlySet<number> = new Set();
 
-/** The number of a message group, as an id for `IdTable`. */
-const idOf = (messageGroup: number): Digest => [messageGroup, messageGroup, messageGroup >>> 8];
+/** The number of a message group, as an id for `IdTable`. Only its last word differs from that of the narrow number. */
+const idOf = (messageGroup: number): Digest => [
+  narrowGroup(messageGroup),
+  narrowGroup(messageGroup),
+  Math.floor(messageGroup / 256),
+];
 
 /**
  * The messages of a queue that delivers the messages of a group one after the other. Each group is a line in the order of positions,
@@ -68,6 +73,24 @@ export class GroupedList extends MessageList implements IdStore {
     return isFront && next !== position ? next : undefined;
   }
 
+  /**
+   * The number under which an arriving message joins its group. A group keeps its order over an upgrade: it stays narrow until it is empty, and
+   * a node that does not know the new version yet finds the wide one.
+   */
+  numberFor(messageGroup: number, mayBeWide: boolean): number {
+    if (!mayBeWide || this.frontOf(messageGroup) !== undefined) return messageGroup;
+    const narrow = narrowGroup(messageGroup);
+    if (narrow !== messageGroup) return this.frontOf(narrow) === undefined ? messageGroup : narrow;
+    const held = [...(this.heldGroups ?? [])].find(other => narrowGroup(other) === narrow);
+    return this.groupsOf(narrow)[0] ?? held ?? narrow;
+  }
+
+  /** The groups with messages for which this number stands, ascending. */
+  groupsOf(messageGroup: number): number[] {
+    const alike = Array.from(this.#fronts.alike(idOf(messageGroup)), place => this.#groupAt(place));
+    return alike.filter(other => other === messageGroup || narrowGroup(other) === messageGroup).sort((a, b) => a - b);
+  }
+
   /** The number of groups that have messages. */
   get groupCount(): number {
     return this.#fronts.size;
@@ -76,14 +99,14 @@ export class GroupedList extends MessageList implements IdStore {
   /** The groups that have messages, ascending, because the order in the table may differ between replicas. Undefined: more than `max`. */
   groupsUpTo(max: number): readonly number[] | undefined {
     if (this.groupCount > max) return undefined;
-    return Array.from(this.#fronts.places(), place => this.idWordAt(place, 0)).sort((a, b) => a - b);
+    return Array.from(this.#fronts.places(), place => this.#groupAt(place)).sort((a, b) => a - b);
   }
 
   /** The groups that have messages and fulfil this condition, like `groupsUpTo`. */
   groupsThat(isMeant: (messageGroup: number) => boolean, max: number): readonly number[] | undefined {
     const found: number[] = [];
     for (const place of this.#fronts.places()) {
-      const messageGroup = this.idWordAt(place, 0);
+      const messageGroup = this.#groupAt(place);
       if (isMeant(messageGroup) && found.push(messageGroup) > max) return undefined;
     }
     return found.sort((a, b) => a - b);
@@ -113,8 +136,12 @@ export class GroupedList extends MessageList implements IdStore {
   }
 
   idWordAt(position: number, word: number): number {
+    return idOf(this.#groupAt(position))[word]!;
+  }
+
+  #groupAt(position: number): number {
     const chunk = this.chunkOfHeld(position);
-    return idOf(chunk.storage!.messageGroupOf(chunk.slotOf(position)))[word]!;
+    return chunk.storage!.messageGroupOf(chunk.slotOf(position));
   }
 
   #previousOf(position: number): number {

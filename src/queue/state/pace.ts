@@ -1,4 +1,5 @@
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
+import { narrowGroup, storedGroup } from '../commands/group-number.ts';
 import { GROUP_PAUSES_MAX, RATE_DEBT_MS_MAX, RATE_TOLERANCE_MS } from '../commands/limits.ts';
 import type { DeliveryRate } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
@@ -38,7 +39,7 @@ export class Pace {
   }
 
   pauseEndMs(messageGroup: number): number {
-    return this.#pauses.get(messageGroup) ?? 0;
+    return this.#pauses.get(messageGroup) ?? this.#pauses.get(narrowGroup(messageGroup)) ?? 0;
   }
 
   pause(messageGroup: number, nowMs: number, untilMs: number): void {
@@ -66,7 +67,7 @@ export class Pace {
     out.f64(this.heldUntilMs);
     out.u32(this.#pauses.size);
     for (const [messageGroup, endMs] of this.#pauses) {
-      out.u32(messageGroup);
+      storedGroup.write(out, messageGroup);
       out.f64(endMs);
     }
   }
@@ -74,6 +75,6 @@ export class Pace {
   decode(from: ByteReader): void {
     this.nextMs = from.f64();
     this.heldUntilMs = from.f64();
-    for (let count = from.u32(); count > 0; count--) this.#pauses.set(from.u32(), from.f64());
+    for (let count = from.u32(); count > 0; count--) this.#pauses.set(storedGroup.read(from), from.f64());
   }
 }

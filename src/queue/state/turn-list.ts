@@ -1,4 +1,5 @@
 import type { QueueId } from '../../lib/ids.ts';
+import { hasGroup } from '../commands/group-number.ts';
 import type { QueueConfig } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
@@ -180,7 +181,7 @@ export class TurnList extends GroupedList {
 
   /** The number of messages of the group that may be offered. */
   roomOf({ out, messageGroup }: MessageGroupTurn): number {
-    if (this.heldGroups?.has(messageGroup)) return 0;
+    if (hasGroup(this.heldGroups, messageGroup)) return 0;
     const { groupConcurrency, groupRate } = this.config;
     if (groupConcurrency === undefined) return 1;
     return Math.min(Math.max(0, groupConcurrency - out), groupRate === undefined ? NO_MESSAGE : 1);

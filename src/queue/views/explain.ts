@@ -1,4 +1,5 @@
 import type { ConsumerAddress } from '../commands/effects.ts';
+import { hasGroup } from '../commands/group-number.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { isOnTrial } from '../rules/circuit-breaker.ts';
@@ -110,7 +111,7 @@ function whyBehind({ messages, queuedIds, grouped, consumers }: QueueState): Omi
   const { chunk, slot } = found;
   if (queuedIds?.isFollower(chunk.positionAt(slot))) return { reason: 'same-id' };
   const messageGroup = chunk.storage!.messageGroupOf(slot);
-  if (grouped?.heldGroups?.has(messageGroup)) return { reason: 'moving' };
+  if (hasGroup(grouped?.heldGroups, messageGroup)) return { reason: 'moving' };
   const front = grouped!.frontOf(messageGroup)!;
   const first = messages.chunkOfHeld(front);
   const at = first.slotOf(front);

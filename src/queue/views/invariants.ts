@@ -1,6 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { VERSIONS } from '../../lib/versions.ts';
+import { hasGroup } from '../commands/group-number.ts';
 import { historyId } from '../commands/histories.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
@@ -328,7 +329,7 @@ function checkMessageGroups({ timeMs }: ShardState, { id, grouped }: QueueState)
       const mayWait = states[i] !== ReferenceState.ready && states[i] !== ReferenceState.paced;
       assert(isFirst || mayWait || isOver, () => `queue ${id} has two messages of one group ready`);
       assert(
-        !isFirst || states[i] !== ReferenceState.behind || grouped!.heldGroups?.has(messageGroup),
+        !isFirst || states[i] !== ReferenceState.behind || hasGroup(grouped!.heldGroups, messageGroup),
         () => `the first message of a group in queue ${id} waits, though no other one precedes it`,
       );
     }

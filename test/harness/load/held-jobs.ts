@@ -235,6 +235,7 @@ export const HOLDS: Readonly<Record<string, Hold>> = {
   },
   'a job that has crashed two workers is delivered alone': {
     appliesTo: keeps,
+    policy: () => ({ 'delivery-limit': 20 }),
     async before(stage) {
       await stage.publish(1, {}, 'suspect');
       for (let i = 0; i < 2; i++) await (await stage.oldWorker()).end('crash');

@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest';
 import { messageGroupsOf, publishIdsOf } from '../../../../src/broker/session/publish-ids.ts';
+import { partKeyOf } from '../../../../src/broker/session/targets.ts';
 import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { digestOf } from '../../../../src/lib/digest.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import type { FieldValue } from '../../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../../src/message/properties.ts';
 
@@ -35,8 +37,18 @@ it('takes the property or, where there is none, a header for the message id', ()
 
 it('puts a message with nothing in the header into no group', () => {
   const groupsOf = (field: FieldValue) =>
-    messageGroupsOf({ headers: () => new Map([['account', field]]) }, ['account']);
+    messageGroupsOf({ headers: () => new Map([['account', field]]) }, ['account'], VERSIONS.v0_5_0);
   expect(groupsOf({ type: 'string', value: 'a' })).toMatchObject([{ header: 'account' }]);
   expect(groupsOf({ type: 'string', value: '' })).toBeUndefined();
   expect(groupsOf({ type: 'void' })).toBeUndefined();
+});
+
+it('tells groups apart that had one number before, and keeps their partition', () => {
+  const groupsOf = (value: string, version: number) =>
+    messageGroupsOf({ headers: () => new Map([['account', { type: 'string', value }]]) }, ['account'], version)!;
+  const before = groupsOf('customer-33931', VERSIONS.v0_4_0);
+  expect(groupsOf('customer-70211', VERSIONS.v0_4_0)).toEqual(before);
+  const messageGroups = groupsOf('customer-33931', VERSIONS.v0_5_0);
+  expect(groupsOf('customer-70211', VERSIONS.v0_5_0)).not.toEqual(messageGroups);
+  expect(partKeyOf({ messageGroups }, { groupHeader: 'account' })).toBe(before[0]!.number);
 });

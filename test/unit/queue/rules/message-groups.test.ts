@@ -3,7 +3,9 @@ import { consumerId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
+import { groupNumber } from '../../../../src/queue/commands/group-number.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { divide, move } from '../../../harness/queue/moves-driver.ts';
 import {
   ALICE,
   consume,
@@ -189,5 +191,47 @@ describe('rates', () => {
     driver.run(ALICE, ...Array.from({ length: 5 }, (_, i) => send(`${i}`, 0)));
     expect(bodies(driver, consume(1))).toHaveLength(1);
     expect(bodies(driver, declare(QUEUE, { revision: 1 }))).toHaveLength(4);
+  });
+});
+
+describe.each([{}, { fairTurns: true }])('groups with %j', config => {
+  const NARROW = 0xfedc_ba98;
+  const [ONE, OTHER] = [groupNumber(NARROW, 0xffff_ffff), groupNumber(NARROW, 0x1234_5678)];
+
+  it('differ also if their lower 32 bits are the same', () => {
+    const driver = driverWith(config);
+    driver.run(ALICE, send('a1', ONE), send('a2', ONE), send('b1', OTHER));
+    driver.restore();
+    expect(bodies(driver, consume(1))).toEqual(['a1', 'b1']);
+    expect(bodies(driver, settle(Settlement.settle, 1, 1, 2))).toEqual(['a2']);
+    driver.machine.checkInvariants();
+  });
+
+  it.each([
+    [NARROW, ONE],
+    [ONE, NARROW],
+  ])('keep their order if %d is followed by %d in an upgrade', (first, second) => {
+    const driver = driverWith(config);
+    expect(bodies(driver, send('1', first), send('2', second), send('3', first), consume(1))).toEqual(['1']);
+    driver.restore();
+    expect(bodies(driver, settle(Settlement.settle, 1, 1, 1))).toEqual(['2']);
+  });
+
+  it.each([NARROW, ONE])('wait for the messages of %d in the former shard', left => {
+    const [from, to] = [driverWith(config), new ShardDriver()];
+    from.run(ALICE, send('a1', left));
+    move(from, to, divide);
+    to.run(ALICE, send('a2', ONE), send('b1', OTHER), send('c1', 7));
+    to.restore();
+    expect(bodies(to, consume(1))).toEqual(left === NARROW ? ['c1'] : ['b1', 'c1']);
+    to.machine.checkInvariants();
+  });
+
+  it('lose their oldest message at a length limit, also if it waits for its group', () => {
+    const driver = driverWith({ ...config, length: { maxMessages: 2, overflow: 'drop-head' } });
+    driver.run(ALICE, send('a1', 1), consume(1, { prefetch: 1 }));
+    driver.run(ALICE, send('later', 3, { notBeforeMs: 1e9 }), send('a2', 1), send('b1', 2));
+    expect(bodies(driver, settle(Settlement.settle, 1, 1, 1))).toEqual(['b1']);
+    expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 0, resting: 1 });
   });
 });
