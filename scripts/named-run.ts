@@ -19,6 +19,7 @@ const UNBUILT: ReadonlySet<string> = new Set([
   'simulate',
   'simulate-shell',
   'simulate-gate',
+  'simulate-jobs',
   'simulate-lost-shards',
   'simulate-journal',
   'simulate-read-errors',

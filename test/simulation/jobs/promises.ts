@@ -1,0 +1,237 @@
+import type { Arrival, Scenario } from './scenario.ts';
+
+/**
+ * The promises of the manual about jobs, in the terms of an application. They know nothing of the queue's rules. Each exception quotes the
+ * sentence of the manual that makes it. All times are in seconds.
+ */
+
+const RETRY_DELAYS = [5, 10, 20, 40];
+const ATTEMPTS_MAX = RETRY_DELAYS.length + 1;
+const MINUTE = 60;
+/** The time that a free worker may need to get a job. */
+const SLACK = 3;
+
+export interface Job extends Arrival {
+  readonly queue: string;
+  readonly number: number;
+  state: 'waiting' | 'held' | 'ended';
+  deliveries: number;
+  /** Why its attempts have failed. A number stands for the poison job that crashed the process. */
+  readonly failures: ('invalid' | 'outage' | 'worker' | number)[];
+  /** Failures while the circuit was closed, and stayed so. */
+  counted: number;
+  /** How often a process has ended while it held the job. */
+  interruptions: number;
+  /** It is not delivered before. */
+  due: number;
+  /** Since when it waits although nothing in the manual holds it back. */
+  neglectedSince: number | undefined;
+}
+
+/** What the application and `warren queues list` see of a queue. */
+export interface QueueView {
+  readonly hasFreeWorker: boolean;
+  readonly isOpen: boolean;
+  /** The queue ramps up, or has half-open workers. */
+  readonly isRecovering: boolean;
+}
+
+/** retries.md: a job is isolated "once two consumers have crashed or disconnected while holding it", or one before its last attempt. */
+const isIsolated = ({ interruptions, failures }: Job): boolean =>
+  interruptions >= (failures.length >= ATTEMPTS_MAX - 1 ? 1 : 2);
+
+/** What has happened to the circuit of a queue. */
+interface CircuitPast {
+  isOpen: boolean;
+  /** How often it has opened while the service worked. */
+  falseAlarms: number;
+  /** The successes since it first opened, less the failures that they have spared. Undefined: it was never open. */
+  spare: number | undefined;
+  /** Since when a good job waits at it although the service works. */
+  blockedSince: number | undefined;
+}
+
+export class Promises {
+  readonly jobs: Job[] = [];
+  now = 0;
+  violation: string | undefined;
+  readonly #scenario: Scenario;
+  readonly #circuits = new Map<string, CircuitPast>();
+
+  constructor(scenario: Scenario) {
+    this.#scenario = scenario;
+    for (const queue of scenario.queues)
+      this.#circuits.set(queue, { isOpen: false, falseAlarms: 0, spare: undefined, blockedSince: undefined });
+  }
+
+  published(arrival: Scenario['arrivals'][number]): Job {
+    const begun = { state: 'waiting', deliveries: 0, counted: 0, interruptions: 0, neglectedSince: undefined } as const;
+    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], due: this.now });
+    return this.jobs.at(-1)!;
+  }
+
+  delivered(number: number): Job {
+    const job = this.jobs[number]!;
+    if (job.state !== 'waiting') this.#broken(job, `is delivered while it is ${job.state}`);
+    Object.assign(job, { state: 'held', deliveries: job.deliveries + 1, neglectedSince: undefined });
+    return job;
+  }
+
+  attempted(job: Job, cause: 'invalid' | 'outage' | 'worker' | undefined, isAcknowledged: boolean): void {
+    job.state = isAcknowledged ? 'ended' : 'waiting';
+    const circuit = this.#circuits.get(job.queue)!;
+    if (cause === undefined) {
+      if (circuit.spare !== undefined) circuit.spare++;
+      return;
+    }
+    job.due = this.now + RETRY_DELAYS[Math.min(job.failures.length, RETRY_DELAYS.length - 1)]!;
+    this.#failed(job, cause);
+    if (isAcknowledged && cause === 'outage') this.#checkAcknowledged(job);
+  }
+
+  interrupted(job: Job, poison: Job | undefined): void {
+    job.state = 'waiting';
+    job.interruptions++;
+    if (poison !== undefined) this.#failed(job, poison.number);
+  }
+
+  /** A bad job is dead-lettered after its fifth failure. */
+  #failed(job: Job, cause: Job['failures'][number]): void {
+    job.failures.push(cause);
+    if (++job.counted <= ATTEMPTS_MAX) return;
+    const circuit = this.#circuits.get(job.queue)!;
+    // circuit-breaker.md: "While it ramps up, each success keeps one failure from counting."
+    if (circuit.spare) circuit.spare--;
+    else this.#broken(job, 'has failed more often than its delivery limit allows');
+  }
+
+  /** A good job is never dead-lettered. */
+  deadLettered(number: number, isOverLength: boolean): void {
+    const job = this.jobs[number]!;
+    job.state = 'ended';
+    if (isOverLength) this.#checkDropped(job);
+    else if (job.kind === 'good' && !this.#mayReachLimit(job)) this.#broken(job, 'is dead-lettered');
+  }
+
+  /** queues.md: "The oldest message of the lowest priority is dropped or dead-lettered, also if it waits for its group or for a release." */
+  #checkDropped(job: Job): void {
+    const older = this.#of(job.queue).find(one => one.state === 'waiting' && one.deliveries === 0);
+    if (older !== undefined && older.number < job.number) this.#broken(job, `is dropped before job ${older.number}`);
+  }
+
+  #mayReachLimit(job: Job): boolean {
+    const causes = new Set(job.failures);
+    // circuit-breaker.md: "If half of the workers are broken, an unlucky job can go to a broken worker every time".
+    if (causes.has('worker')) return true;
+    // retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
+    if (!causes.has('outage')) return causes.size > 2;
+    // circuit-breaker.md: "a job that had already failed before the outage, or in a crash".
+    if (causes.size > 1) return true;
+    // circuit-breaker.md: "With one customer and one job at a time, an outage looks like an invalid job", and "a job that is alone in its queue".
+    const isApart = (other: Job): boolean =>
+      this.#scenario.concurrency === 1 ? other.customer !== job.customer : other !== job;
+    return !this.#of(job.queue).some(other => isApart(other) && other.failures[0] === 'outage');
+  }
+
+  /** The circuit also opens for workers that acknowledge their failures. Then an outage takes only the jobs that they hold, and the probes. */
+  #checkAcknowledged(job: Job): void {
+    const { processes, consumers, prefetch, concurrency } = this.#scenario;
+    // circuit-breaker.md: "While other groups have jobs that can run, the jobs of one group count for at most half of this number."
+    if (concurrency !== undefined) return;
+    const most = 10 + 2 * processes * consumers * Math.max(1, prefetch) + 10;
+    const taken = this.#of(job.queue).filter(({ failures }) => failures.includes('outage')).length;
+    if (taken > most) this.#broken(job, `is one of ${taken} that the outage has taken`);
+  }
+
+  /** Called each second. */
+  check(queue: string, { hasFreeWorker, isOpen, isRecovering }: QueueView, isOutage: boolean): void {
+    const living = this.#of(queue).filter(({ state }) => state !== 'ended');
+    // circuit-breaker.md: "Failures during an outage do not count towards the delivery limit".
+    if (isOpen || isRecovering) for (const job of living) job.counted = 0;
+    this.#checkOpening(queue, isOpen, living);
+    this.#checkCircuit(queue, isOpen && !isOutage && hasFreeWorker, living);
+    // While a worker is free, no job waits for a job of another customer, and no retry is late.
+    const mayRun = hasFreeWorker && !isOpen && !isRecovering;
+    for (const job of living) {
+      const isNeglected = mayRun && job.state === 'waiting' && job.due <= this.now && !this.#isHeldBack(job, living);
+      job.neglectedSince = isNeglected ? (job.neglectedSince ?? this.now) : undefined;
+      if (isNeglected && this.now - job.neglectedSince! > SLACK) this.#broken(job, 'waits while a worker is free');
+    }
+  }
+
+  #isHeldBack(job: Job, living: readonly Job[]): boolean {
+    // retries.md: "A queue has at most one isolated job out at a time, and so has a connection over all of its queues."
+    if (isIsolated(job)) return true;
+    // retries.md: "A consumer whose isolated job waits for that of another queue gets no other job meanwhile."
+    const isElsewhere = (other: Job): boolean =>
+      other.queue !== job.queue && other.state !== 'ended' && isIsolated(other);
+    if (living.some(isIsolated) && this.jobs.some(isElsewhere)) return true;
+    const { concurrency } = this.#scenario;
+    if (concurrency === undefined) return false;
+    const own = living.filter(({ customer }) => customer === job.customer);
+    if (concurrency === 1) return own[0] !== job;
+    return own.filter(other => other.state === 'held' || isIsolated(other)).length >= concurrency;
+  }
+
+  /** circuit-breaker.md: "Invalid jobs that fail in a row look like an outage", but "a job helps to open the circuit only once". */
+  #checkOpening(queue: string, isOpen: boolean, living: readonly Job[]): void {
+    const circuit = this.#circuits.get(queue)!;
+    const hasOpened = isOpen && !circuit.isOpen;
+    circuit.isOpen = isOpen;
+    if (!hasOpened) return;
+    circuit.spare ??= 0;
+    const jobs = this.#of(queue);
+    if (jobs.some(({ kind, failures }) => kind !== 'invalid' && failures.length > 0)) return;
+    const invalid = jobs.filter(({ kind }) => kind === 'invalid').length;
+    if (++circuit.falseAlarms > invalid / 2)
+      this.#broken(living[0] ?? jobs[0]!, 'sees the circuit open once too often');
+  }
+
+  /** circuit-breaker.md: the queue "notices the end of an outage within a minute", and "each broken worker can add another minute". */
+  #checkCircuit(queue: string, isNeedless: boolean, living: readonly Job[]): void {
+    const circuit = this.#circuits.get(queue)!;
+    const good = living.find(job => job.kind === 'good' && job.state === 'waiting' && this.#mayBeProbe(job));
+    if (!isNeedless || good === undefined) {
+      circuit.blockedSince = undefined;
+      return;
+    }
+    circuit.blockedSince ??= this.now;
+    const since = circuit.blockedSince;
+    // circuit-breaker.md: "So can each invalid job that is chosen as a probe."
+    const bad = living.filter(({ kind }) => kind !== 'good').length;
+    const minutes = (1 + bad) * (this.#scenario.hasBrokenWorker ? 2 : 1);
+    if (this.now - since > minutes * MINUTE + SLACK)
+      this.#broken(good, `waits at an open circuit since second ${since}`);
+  }
+
+  /** The first job that has arrived until this second, and has not ended. */
+  unfinished(second: number): Job | undefined {
+    return this.jobs.find(job => job.second <= second && job.state !== 'ended' && !this.#isStuck(job.queue));
+  }
+
+  #mayBeProbe(job: Job): boolean {
+    const isFirst = (): boolean =>
+      this.#of(job.queue).find(one => one.customer === job.customer && one.state !== 'ended') === job;
+    return this.#scenario.concurrency !== 1 || isFirst();
+  }
+
+  /** circuit-breaker.md: "If the first job of every group is invalid, the circuit stays open until a job of another group arrives". */
+  #isStuck(queue: string): boolean {
+    if (!this.#circuits.get(queue)!.isOpen || this.#scenario.concurrency !== 1) return false;
+    const good = this.#of(queue).filter(({ kind, state }) => kind === 'good' && state !== 'ended');
+    return good.length > 0 && !good.some(job => this.#mayBeProbe(job));
+  }
+
+  finish(second: number): void {
+    const job = this.unfinished(second);
+    if (job !== undefined) this.#broken(job, 'has not ended');
+  }
+
+  #of(queue: string): Job[] {
+    return this.jobs.filter(job => job.queue === queue);
+  }
+
+  #broken({ kind, number, customer, queue, failures }: Job, what: string): void {
+    this.violation ??= `second ${this.now}: ${kind} job ${number} of ${customer} in ${queue} ${what}; failures: ${failures}`;
+  }
+}

@@ -1,0 +1,101 @@
+import type { BrokerSession } from '../../../src/broker/port/broker.ts';
+import { SeededRandom } from '../../../src/lib/random.ts';
+import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts';
+import { plainPublish } from '../../harness/broker/plain-publish.ts';
+import { policySet } from '../../harness/broker/policy-commands.ts';
+import { begin, clock, gateway, service } from '../../harness/broker/session-client.ts';
+import { Promises, type QueueView } from './promises.ts';
+import { drawScenario, RECIPES, RUN_SECONDS_MAX, type Scenario, STANDARD } from './scenario.ts';
+import { connect, consume, jobNumberOf, openSession, WorkerProcess } from './workers.ts';
+
+const FAILED = 'failed';
+/** No burst, deploy or outage begins after this second. */
+const TROUBLES_UNTIL = 100;
+
+const tableOf = (values: Readonly<Record<string, string | number>>): FieldTable =>
+  new Map(
+    Object.entries(values).map(([name, value]): [string, FieldValue] => [
+      name,
+      typeof value === 'string' ? { type: 'string', value } : { type: 'int32', value },
+    ]),
+  );
+
+async function declareQueues({ queues, groups, recipes }: Scenario, session: BrokerSession): Promise<void> {
+  for (const name of recipes) {
+    const more = {
+      component: 'additive_policy',
+      pattern: '^(jobs|mails)$',
+      priority: name === 'limits' ? -1 : 0,
+    } as const;
+    gateway.parameters.apply(policySet(name, RECIPES[name], more));
+  }
+  const table = tableOf({ ...STANDARD, ...groups, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': FAILED });
+  const flags = { passive: false, durable: true, exclusive: false, autoDelete: false };
+  for (const name of [FAILED, ...queues])
+    await gateway.answer(session.declareQueue({ name, ...flags, arguments: name === FAILED ? new Map() : table }));
+}
+
+function viewOf(queue: string, processes: readonly WorkerProcess[]): QueueView {
+  const { id } = gateway.topology.queue('/', queue)!;
+  const machine = gateway.machine('shard');
+  const { circuitOpenSinceMs, consumersOnTrial = 0 } = machine.queueCounts(id)!;
+  const workers = processes.flatMap(({ workers, isBroken }) => (isBroken ? [] : workers));
+  return {
+    hasFreeWorker: workers.some(worker => worker.queue === queue && worker.held.length === 0),
+    isOpen: circuitOpenSinceMs !== undefined,
+    isRecovering:
+      consumersOnTrial > 0 || machine.browser.explain(id, 0)!.waiting.some(({ reason }) => reason === 'recovering'),
+  };
+}
+
+/** An application with its customers and workers on a broker in memory, second by second. */
+export async function runJobs(seed: number) {
+  const scenario = drawScenario(new SeededRandom(seed));
+  const { outage, deploys, hasBrokenWorker } = scenario;
+  const promises = new Promises(scenario);
+  begin();
+  const shop = await connect('shop');
+  const letters: [number: number, isOverLength: boolean][] = [];
+  const session = openSession(shop, letter => {
+    letters.push([jobNumberOf(letter), Buffer.from(letter.content).includes('maxlen')]);
+  });
+  await declareQueues(scenario, session);
+  await gateway.answer(consume(session, FAILED, undefined));
+  const processes = Array.from({ length: scenario.processes }, () => new WorkerProcess(scenario, promises));
+  const lastSecond = Math.max(TROUBLES_UNTIL, outage?.until ?? 0);
+
+  for (let now = 0; now < RUN_SECONDS_MAX && promises.violation === undefined; promises.now = ++now) {
+    if (now > lastSecond && promises.unfinished(lastSecond) === undefined) break;
+    for (const one of [clock, gateway.clock]) one.advance(1_000);
+    await gateway.settle();
+    const isOutage = outage !== undefined && now >= outage.from && now < outage.until;
+    processes[0]!.isBroken = hasBrokenWorker && now >= outage!.from;
+    for (const process of processes) {
+      const reconnects = processes[0]!.isBroken && !process.isBroken && now % 20 === 0;
+      const isIdle = process.workers.every(({ held }) => held.length === 0);
+      if (reconnects && isIdle) process.stop('orderly');
+      if (!process.isRunning) await process.start(deploys.filter(second => second <= now).length);
+      else process.work(isOutage);
+    }
+    if (deploys.includes(now)) for (const process of processes) process.stop('orderly');
+    for (const arrival of scenario.arrivals.filter(({ second }) => second === now)) {
+      const publish = plainPublish(arrival.queue, `${promises.published(arrival).number}`, { sequence: 0 });
+      session.publish({ ...publish, headers: () => tableOf({ customer: arrival.customer }) });
+    }
+    gateway.reconcile();
+    service.offerRefused();
+    for (const process of processes) process.read();
+    // The dead letters come some at a time.
+    for (let seen = -1; seen < letters.length; ) {
+      seen = letters.length;
+      shop.flushed(shop.deliveredMark());
+      await gateway.settle();
+    }
+    for (const letter of letters.splice(0)) promises.deadLettered(...letter);
+    for (const queue of scenario.queues) promises.check(queue, viewOf(queue, processes), isOutage);
+  }
+  promises.finish(lastSecond);
+  gateway.machine('shard').checkInvariants();
+  const { arrivals: _, ...drawn } = scenario;
+  return { seed, ...drawn, jobs: promises.jobs.length, seconds: promises.now, violation: promises.violation };
+}
