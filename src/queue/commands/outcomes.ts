@@ -54,7 +54,7 @@ const gotMessage = shared(
  * command gets it again (R23). Stored and sent, so numbers and orders must never change.
  */
 export const OUTCOMES = new Variants({
-  /** The queue is unknown or deleted. For an enqueue: none of its targets exists. */
+  /** The queue is unknown or deleted. For an enqueue: all of its targets were deleted. */
   'no-such-queue': [0, {}],
   'no-such-upload': [1, {}],
   /** The upload would exceed `LARGE_MESSAGE_BYTES_MAX`, and is dropped. */
@@ -83,7 +83,7 @@ export const OUTCOMES = new Variants({
   'credit-left': [16, { last: number('u48') }],
   /** Answers a `consume` from a stream: the consumer begins with the message at this offset. */
   reading: [17, { offset: number('u48') }],
-  /** The queue is moving to another shard. The client session tries again when group 0 names that shard. */
+  /** The queue is moving to another shard, or an enqueue names an unknown one. The client session tries again when group 0 names that shard. */
   moving: [18, {}],
   /** Answers a `message-status`. */
   status: [19, { status: layout(writeMessageStatus, readMessageStatus) }],
