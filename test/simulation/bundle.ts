@@ -22,7 +22,11 @@ export type Program =
  * Puts a program with all it imports into one file that node runs as it is; with patches, a build of other sources. A process
  * that starts from it needs a tenth of a second. Returns its path.
  */
-export async function bundle(program: Program, folder: string, patches: readonly Patch[] = []): Promise<string> {
+export async function bundle(
+  program: Program | 'test/simulation/nodes/moves-scenes.ts',
+  folder: string,
+  patches: readonly Patch[] = [],
+): Promise<string> {
   rmSync(folder, { recursive: true, force: true });
   await build({
     configFile: false,
