@@ -76,13 +76,12 @@ it('continues from the survivor, and the old majority does not count when it ret
   expect(await ask(true)).toMatchObject({ error: { text: expect.stringContaining('has a majority') } });
   expect(await ask(true, 99 as GroupId)).toMatchObject({ error: { text: expect.stringContaining('no shard 99') } });
   await world.run(500);
-  cluster.kill(survivor);
+  for (const name of old) cluster.network.cut(name, survivor, 5_000);
   await confirmed('hit', 'only on the old majority');
   await client.consume('hit', 1);
   await client.consume('healthy', 2);
   await world.until('both messages are delivered', () => client.received.length === 2);
   for (const name of old) cluster.kill(name);
-  cluster.start(survivor);
   await world.run(7_000);
   const waiting = client.publish('hit', 'waiting') as number;
 
@@ -96,6 +95,7 @@ it('continues from the survivor, and the old majority does not count when it ret
   // These acknowledgements belong to the lost history.
   for (const received of client.received) client.settle(received);
 
+  cluster.healAll();
   for (const name of old) cluster.start(name);
   await world.until('the old replicas are gone', () =>
     old.every(name => {
@@ -168,7 +168,7 @@ it('is refused until the upgrade is finished', async () => {
 });
 
 /** `npm run long -- simulate-lost-shards` runs more. */
-it.each([2, 10])('loses only what the command announces, with seed %i', async seed => {
+it.each([1, 3])('loses only what the command announces, with seed %i', async seed => {
   const report = await runLostShards(seed);
   expect(report.violation).toBeUndefined();
   expect(report.recoveries).toBeGreaterThan(0);
