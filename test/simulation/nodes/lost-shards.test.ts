@@ -167,8 +167,8 @@ it('is refused until the upgrade is finished', async () => {
   expect(await ask(true)).toMatchObject({ error: { text: expect.stringContaining('finish-upgrade') } });
 });
 
-/** `npm run long -- simulate-lost-shards` runs more. */
-it.each([1, 3])('loses only what the command announces, with seed %i', async seed => {
+/** `npm run long -- simulate-lost-shards` runs more. With seed 2004, a node hears of a leader before it knows that member. */
+it.each([3, 2004])('loses only what the command announces, with seed %i', async seed => {
   const report = await runLostShards(seed);
   expect(report.violation).toBeUndefined();
   expect(report.recoveries).toBeGreaterThan(0);
