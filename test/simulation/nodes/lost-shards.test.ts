@@ -69,7 +69,8 @@ async function loseDisks(cluster: ShellCluster, [first, second, third]: readonly
 
 it('continues from the survivor, and the old majority does not count when it returns with more entries', async () => {
   const { cluster, world, shard, holders, client, ask, confirmed } = await fiveNodes();
-  const [survivor, ...old] = holders;
+  const survivor = holders.find(name => name !== cluster.leaderOf(shard)!.name)!;
+  const old = holders.filter(name => name !== survivor);
   await client.declare('in memory', { durable: false, exclusive: true });
   await confirmed('in memory', 'volatile');
   await confirmed('hit', 'on all');
