@@ -5,6 +5,7 @@ import { EXPIRY_MUTANTS } from './expiry-mutants.ts';
 import { FAILURE_MUTANTS } from './failure-mutants.ts';
 import { GATE_MUTANTS } from './gate-mutants.ts';
 import { HISTORY_MUTANTS } from './history-mutants.ts';
+import { JOB_MUTANTS } from './job-mutants.ts';
 import { LEFT_OVER_MUTANTS } from './left-over-mutants.ts';
 import { LETTER_MUTANTS } from './letter-mutants.ts';
 import { GROUP_MUTANTS } from './message-group-mutants.ts';
@@ -52,4 +53,5 @@ export const MUTANTS: readonly Quarry[] = [
   ...noticedBy('test/standalone/simulate-read-errors.ts', READ_ERROR_MUTANTS),
   ...noticedBy('test/standalone/simulate-reverts.ts', REVERT_MUTANTS),
   ...noticedBy('test/standalone/simulate-gate.ts', GATE_MUTANTS),
+  ...noticedBy('test/standalone/simulate-jobs.ts', JOB_MUTANTS),
 ];
