@@ -63,7 +63,8 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   },
   {
     row: 'keys of policies that have no effect',
-    kind: /^lenient: http: .* 400 \/ ok: Validation failed.*(are not recognised?|qq target count)/,
+    kind: /^lenient: http: .* 400 \/ ok: Validation failed/,
+    when: ({ rabbit }) => shows(rabbit, /not recognised policy settings|qq target count/),
   },
   { row: 'a binding with a key at an `x-local-random` exchange', kind: /^lenient: queue\.bind: .*Non empty binding/ },
   {
@@ -89,7 +90,7 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   },
   {
     row: 'properties of messages in streams',
-    kind: /^field: message\.props\.(deliveryMode|clusterId|headers\.h) /,
+    kind: /^field: message\.props\.(deliveryMode|expiration|clusterId|headers\.h) /,
     when: ({ warren }) => shows(warren, /x-stream-offset/),
   },
   {
