@@ -9,6 +9,7 @@ import { runJournal } from '../../harness/storage/journal-runs.ts';
 import { bundle, type Program } from '../bundle.ts';
 import { runDisaster } from '../nodes/disasters.ts';
 import { runLimited } from '../nodes/limited.ts';
+import { runLostShards } from '../nodes/lost-shards.ts';
 import { runRestless } from '../nodes/moves-run.ts';
 import { runReadErrors } from '../nodes/read-errors.ts';
 import { loseRedriver } from '../nodes/redriven.ts';
@@ -97,6 +98,8 @@ async function runUnbroken(program: Program, number: number): Promise<string | u
       return (await runRestless(number)).violation;
     case 'test/standalone/simulate-limits.ts':
       return (await runLimited(number)).violation;
+    case 'test/standalone/simulate-lost-shards.ts':
+      return (await runLostShards(number)).violation;
     case 'test/standalone/simulate-disasters.ts':
       return (await runDisaster(number)).violation;
     case 'test/standalone/simulate-journal.ts':

@@ -8,13 +8,14 @@ import { HISTORY_MUTANTS } from './history-mutants.ts';
 import { JOB_MUTANTS } from './job-mutants.ts';
 import { LEFT_OVER_MUTANTS } from './left-over-mutants.ts';
 import { LETTER_MUTANTS } from './letter-mutants.ts';
+import { LOST_SHARD_MUTANTS } from './lost-shard-mutants.ts';
 import { GROUP_MUTANTS } from './message-group-mutants.ts';
 import type { Mutant, Quarry } from './mutant.ts';
 import { DISASTER_MUTANTS, LIMIT_MUTANTS, MOVE_MUTANTS, REDRIVE_MUTANTS, SHELL_MUTANTS } from './node-mutants.ts';
 import { RAFT_MUTANTS } from './raft-mutants.ts';
 import { JOURNAL_MUTANTS, READ_ERROR_MUTANTS } from './read-error-mutants.ts';
-import { SERVICE_MUTANTS } from './service-mutants.ts';
 import { REVERT_MUTANTS } from './revert-mutants.ts';
+import { SERVICE_MUTANTS } from './service-mutants.ts';
 import { SETTINGS_MUTANTS } from './settings-mutants.ts';
 import { STORAGE_MUTANTS } from './storage-mutants.ts';
 import { STREAM_MUTANTS } from './stream-mutants.ts';
@@ -48,6 +49,7 @@ export const MUTANTS: readonly Quarry[] = [
   ...noticedBy('test/standalone/simulate-services.ts', SERVICE_MUTANTS),
   ...noticedBy('test/standalone/simulate-moves.ts', MOVE_MUTANTS),
   ...noticedBy('test/standalone/simulate-limits.ts', LIMIT_MUTANTS),
+  ...noticedBy('test/standalone/simulate-lost-shards.ts', LOST_SHARD_MUTANTS),
   ...noticedBy('test/standalone/simulate-disasters.ts', DISASTER_MUTANTS),
   ...noticedBy('test/standalone/simulate-journal.ts', JOURNAL_MUTANTS),
   ...noticedBy('test/standalone/simulate-read-errors.ts', READ_ERROR_MUTANTS),
