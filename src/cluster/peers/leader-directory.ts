@@ -56,7 +56,8 @@ export class LeaderDirectory {
     const shard = replicas().shard(home.group);
     // At some point, the leader sends nothing more to a replica that other nodes take over.
     const isLeftover = replicas().metadata.machine.shards.get(home.group)?.replicas.includes(self) === false;
-    if (shard === undefined || (isLeftover && shard.driver.leader === undefined)) {
+    const isContradicted = shard?.driver.raft.contradictedAt !== undefined;
+    if (shard === undefined || isContradicted || (isLeftover && shard.driver.leader === undefined)) {
       const heard = gossip.leaderOf(group);
       return heard && peers.shardLeader(heard.node, group, heard.term);
     }

@@ -50,7 +50,8 @@ export class DiskTroubles {
   #outdatedMajority(): DiskTrouble | undefined {
     const { self, stamps, peers, replicas } = this.#deps;
     const { raft } = replicas.metadata.driver;
-    if (raft.leader !== undefined) return undefined;
+    // A node that has not answered yet may have the newest disk.
+    if (raft.leader !== undefined || stamps.isSilent) return undefined;
     const disks: (DiskState & { id: NodeId; name: string })[] = [{ id: self, name: this.#name, ...stamps.ownState() }];
     for (const id of peers.nodes()) {
       const state = stamps.stateOf(id);

@@ -17,8 +17,13 @@ export const driversOf = (replicas: Replicas): Driver[] => [
 export const storedMembership = ({ configurations, base }: RecoveredGroup): Membership =>
   (configurations.at(-1) ?? base).membership;
 
-/** Whether the replica has a committed entry of a living leader. A mark would gain nothing then, and might stop the group. */
-export const goesOn = ({ raft, hearsLeader }: Driver): boolean => hearsLeader && raft.termAt(raft.commit) === raft.term;
+/** Whether the replica has gone on with a leader since the start. A mark would gain nothing then, and might stop the group. */
+export function goesOn({ group, raft, hearsLeader }: Driver, store: NodeStore): boolean {
+  const committedTerm = raft.termAt(raft.commit)!;
+  return (
+    committedTerm > (store.recovered.get(group)?.hardState.term ?? 0) || (hearsLeader && committedTerm === raft.term)
+  );
+}
 
 /**
  * Marks the replicas of an outdated disk as damaged, so that they count in no majority until leaders have filled them (R16). Nothing is

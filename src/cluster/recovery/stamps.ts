@@ -65,6 +65,8 @@ export class Stamps {
   readonly #options: StampsOptions;
   readonly #deps: StampsDependencies;
   #book!: StampBook;
+  /** Whether an earlier start has stored stamps. A copy from before an upgrade has no other sign of the version while it is damaged. */
+  #wereUsed = false;
   /** Undefined once the node takes part. */
   #silence: StartSilence | undefined;
   /** The members of the cluster according to the disk at the start; undefined on a new disk. */
@@ -92,7 +94,14 @@ export class Stamps {
   async load(): Promise<void> {
     const { store, random } = this.#deps;
     const start = random.fork('start').integer(0, 2 ** 32 - 1);
-    this.#book = new StampBook(await store.stamps.load(), { start, batch: store.recoveredBatch });
+    const stored = await store.stamps.load();
+    this.#wereUsed = stored !== undefined;
+    this.#book = new StampBook(stored, { start, batch: store.recoveredBatch });
+  }
+
+  /** Whether the node still waits for the answers of members. */
+  get isSilent(): boolean {
+    return this.#silence !== undefined;
   }
 
   /** All Raft messages of the node pass through here. */
@@ -155,7 +164,8 @@ export class Stamps {
   /** Until an upgrade is finished, nothing is stored or sent, because an earlier release would not keep the book up to date. */
   get #areUsed(): boolean {
     const { isStandby, version } = this.#options.formation;
-    return !isStandby && Math.max(version, this.#deps.replicas.metadata.machine.version) >= VERSIONS.v0_5_0;
+    const known = Math.max(version, this.#deps.replicas.metadata.machine.version);
+    return !isStandby && (this.#wereUsed || known >= VERSIONS.v0_5_0);
   }
 
   #tellAll(): void {
@@ -166,7 +176,7 @@ export class Stamps {
     const { store, replicas, logger } = this.#deps;
     // Only a machine that was reverted with its memory lacks a stamp of its present start. What it knows of leaders is old, too.
     const isLate = this.#silence === undefined && seen.start !== this.#book.own(0).start;
-    const spared = isLate ? driversOf(replicas).filter(goesOn) : [];
+    const spared = isLate ? driversOf(replicas).filter(driver => goesOn(driver, store)) : [];
     const effect =
       spared.length > 0
         ? 'this node has already continued with it, so confirmed messages may be lost'

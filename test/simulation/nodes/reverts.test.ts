@@ -8,8 +8,18 @@ it.each([
   ['late-witness', 1],
   ['in-turn', 2],
   ['unseen', 1],
-] as const)('reverted disks (%s, seed 1) are noticed, and lose nothing more than the manual says', async (round, noticed) => {
-  expect(await runReverts(1, round)).toMatchObject({ violation: undefined, noticed });
+] as const)(
+  'reverted disks (%s, seed 1) are noticed, and lose nothing more than the manual says',
+  async (round, noticed) => {
+    expect(await runReverts(1, round)).toMatchObject({ violation: undefined, noticed });
+  },
+);
+
+it.each([
+  [123011, 'a damaged copy from before an upgrade is started again'],
+  [123083, 'a node is told late, while a leadership is transferred'],
+])('seed %i: %s', async seed => {
+  expect((await runReverts(seed)).violation).toBeUndefined();
 });
 
 it('a restart waits for no timer while all members run, and five seconds for one that is away', async () => {
