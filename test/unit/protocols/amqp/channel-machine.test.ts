@@ -194,6 +194,16 @@ describe('a channel', () => {
       > 1 basic.reject deliveryTag=3
       = discard 1 1-2: wrong-iban
       = discard 1 3-3
+      > 1 basic.publish routingKey=q body=4
+      > 1 basic.publish routingKey=q body=5
+      < 1 basic.deliver consumerTag=c deliveryTag=4 routingKey=q body=4
+      < 1 basic.deliver consumerTag=c deliveryTag=5 routingKey=q body=5
+      < 1 basic.ack deliveryTag=6 multiple=true
+      > 1 basic.publish routingKey=amq.reason.4 body=timeout
+      < 1 basic.ack deliveryTag=7
+      > 1 basic.ack deliveryTag=5 multiple=true
+      = settle 1 4-4: timeout
+      = settle 1 5-5
       `,
     );
   });

@@ -45,6 +45,14 @@ function cancel(driver: ShardDriver, number: number) {
 }
 
 describe('the state of a message by its id', () => {
+  it('is a failure if the worker acknowledges the message with a reason', () => {
+    const driver = driverWith();
+    driver.run(ALICE, send(1), consume(WORKER));
+    const attempt = { worker: 'pay-2', reason: 'card declined' };
+    driver.run(ALICE, out => writeSettle(out, Settlement.settle, WORKER as never, [1, 1], { pauseMs: 0, attempt }));
+    expect(stateOf(driver, 1)).toMatchObject({ state: 'rejected', attempts: 1, ...attempt });
+  });
+
   it('follows its life, and tells the worker and the attempts', () => {
     const driver = driverWith({ retries: { minMs: 50 } });
     const seen = [stateOf(driver, 1).state];
