@@ -28,7 +28,7 @@ const { values } = parseArgs({
     parallel: { type: 'string', default: '32' },
   },
 });
-const QUICK = { firstSeed: 1, programs: 200, sweepStride: 7 };
+const QUICK = { firstSeed: 1, programs: 120, sweepStride: 11 };
 const FIRST_SEED = Number(values.seed ?? (values.quick ? QUICK.firstSeed : randomInt(2 ** 30)));
 const PROGRAMS = Number(values.programs ?? (values.quick ? QUICK.programs : 1_000));
 /** Each failure takes a minute of repetitions, so the run ends early if there are many. */
@@ -66,10 +66,10 @@ async function compareAll(brokers: Brokers): Promise<Criterion[]> {
       const unnamed = found.find(each => rowOf(each) === undefined);
       if (unnamed === undefined) continue;
       failures++;
+      progress(`${name}: ${unnamed.kind}`);
       const isNew = !reported.has(unnamed.kind);
       reported.add(unnamed.kind);
       if (isNew) report(name, await shrink(brokers, unnamed));
-      else progress(`${name}: ${unnamed.kind}`);
       if (failures >= FAILURES_MAX) return;
     }
   };

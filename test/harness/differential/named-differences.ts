@@ -122,6 +122,17 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     when: difference => inProgram(QUORUM)(difference) && hasOtherRedeliveries(difference),
   },
   {
+    // A length limit drops the first messages, so this order decides which become dead letters.
+    row: 'the order of requeued messages in a quorum queue',
+    kind: /^events/,
+    when: ({ steps, rabbit, warren }) =>
+      [QUORUM, /max-length/, /basic\.(consume|get).*basic\.(consume|get).*basic\.(consume|get)/].every(one =>
+        shows(steps, one),
+      ) &&
+      rabbit.length === warren.length &&
+      [rabbit, warren].every(events => shows(events, /"maxlen"/)),
+  },
+  {
     row: 'a message that was lost with its consumer, in a queue with a delivery limit',
     kind: /^events/,
     when: difference =>
