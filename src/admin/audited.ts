@@ -57,6 +57,7 @@ const auditedGateway = (gateway: Gateway, by: Actor): Gateway => ({
   topology: gateway.topology,
   parameters: gateway.parameters,
   settings: gateway.settings,
+  defaultQueueType: gateway.defaultQueueType,
   router: gateway.router,
   home: home => gateway.home(home),
   changed: () => gateway.changed(),

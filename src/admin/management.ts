@@ -482,6 +482,7 @@ export class Management {
 /** The part of the port to the cluster that operators need. */
 type ManagementGateway = Pick<
   ClusterGateway,
+  | 'defaultQueueType'
   | 'self'
   | 'version'
   | 'access'

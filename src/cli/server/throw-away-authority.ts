@@ -60,7 +60,8 @@ export class ThrowAwayAuthority {
   readonly #keyId: Buffer;
   readonly #subject: Subject;
 
-  constructor(name: string, fromMs: number, days: number) {
+  /** With a `parent`, the authority is an intermediate one. */
+  constructor(name: string, fromMs: number, days: number, parent?: ThrowAwayAuthority) {
     const { publicKey, privateKey } = newKeys();
     this.#key = privateKey;
     this.#keyId = keyIdOf(publicKey);
@@ -71,7 +72,7 @@ export class ThrowAwayAuthority {
       extension('2.5.29.15', der(Tag.bitString, Buffer.of(1, 0b00000110)), { isCritical: true }),
       extension('2.5.29.14', der(Tag.octetString, this.#keyId)),
     ];
-    this.certificate = this.#sign({ subject: this.#subject, fromMs, days }, publicKey, extensions);
+    this.certificate = (parent ?? this).#sign({ subject: this.#subject, fromMs, days }, publicKey, extensions);
   }
 
   issue(request: CertificateRequest): KeyAndCertificate {

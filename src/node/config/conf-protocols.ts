@@ -31,9 +31,10 @@ export function convertProtocols(conf: ConfSettings): void {
   for (const [key, path] of Object.entries(SAME)) {
     const line = conf.take(key);
     if (line === undefined) continue;
-    const { parse, wanted } = OPTIONS.find(option => option.path === path)!;
+    const { fallback, parse, wanted } = OPTIONS.find(option => option.path === path)!;
+    const text = typeof fallback === 'boolean' ? line.value.toLowerCase() : line.value;
     // A type of queues may be named by its module.
-    const value = path === 'defaultQueueType' ? line.value.replace(/^rabbit_(\w+)_queue$/, '$1') : line.value;
+    const value = path === 'defaultQueueType' ? text.replace(/^rabbit_(\w+)_queue$/, '$1') : text;
     if (parse(value) === undefined) conf.remark(line, `it has no effect; it must be ${wanted}`);
     else conf.set(path, value, line);
   }

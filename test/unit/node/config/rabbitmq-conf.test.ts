@@ -239,3 +239,11 @@ it('the anonymous user is that of MQTT, and of AMQP 1.0 if its mechanism is list
   expect(users('anonymous_login_user = ada\nauth_mechanisms.1 = PLAIN')).toEqual(['', 'ada', undefined]);
   expect(users('anonymous_login_user = ada\nmqtt.allow_anonymous = False')).toEqual(['ada', '', undefined]);
 });
+
+it.each([
+  ['stomp.default_nack_requeue = False', { stompNackRequeue: 'false' }],
+  ['default_queue_type = rabbit_quorum_queue', { defaultQueueType: 'quorum' }],
+  ['mqtt.max_session_expiry_interval_seconds = infinity', { mqttSessionExpirySeconds: 315_360_000 }],
+])('a value may have another spelling: %j', (text, settings) => {
+  expect(settingsOf(text)).toMatchObject(settings);
+});
