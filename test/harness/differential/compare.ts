@@ -14,7 +14,7 @@ import type { Step } from './session.ts';
  * Texts of errors, times, and the delivery tags of consumers are not compared.
  */
 export function kindsOfDifferences({ op }: Step, ofRabbit: readonly Step[], ofWarren: readonly Step[]): string[] {
-  const [a, b] = [ordered(ofRabbit), ordered(ofWarren)];
+  const [a, b] = [ordered(withoutRaces(ofRabbit)), ordered(withoutRaces(ofWarren))];
   if (outcome(a) !== outcome(b)) {
     const sort = outcome(a) === 'ok' ? 'stricter' : outcome(b) === 'ok' ? 'lenient' : 'other error';
     return [`${sort}: ${op}: ${outcome(a)} / ${outcome(b)}: ${gist(sort === 'stricter' ? b : a)}`];
@@ -39,6 +39,12 @@ const comparable = (event: Step) => ({
   text: isRefusal(event) ? '' : event.text,
   tag: event.op === 'basic.deliver' ? 0 : event.tag,
 });
+
+/** While a connection closes, one of its channels may still get the messages that the other has lost. */
+function withoutRaces(events: readonly Step[]): readonly Step[] {
+  const isClosed = events.some(({ op, on }) => op === 'connection.close' && on === 0);
+  return isClosed ? events.filter(({ on, redelivered }) => !(redelivered && on! <= 1)) : events;
+}
 
 /** Only the order of one consumer's messages, and of one sort of method, is promised. */
 const lane = ({ on, op, consumer, tag }: Step): string =>

@@ -145,6 +145,11 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
       inProgram(/max-length/)(difference) && redeliveries(difference.warren) > redeliveries(difference.rabbit),
   },
   {
+    row: 'requeued messages exceed the length limit',
+    kind: /^field: .*reason differs/,
+    when: ({ rabbit, warren }) => shows(rabbit, /"maxlen"/) && shows(warren, /"expired".*x-failure-worker/),
+  },
+  {
     row: 'a policy lowers the length limit of a queue with `reject-publish`',
     kind: OTHER_MESSAGES,
     when: inProgram(/"max-length":/, /reject-publish/),
