@@ -43,8 +43,8 @@ const isIsolated = ({ interruptions, failures }: Job): boolean =>
 /** What has happened to the circuit of a queue. */
 interface CircuitPast {
   isOpen: boolean;
-  /** How often it has opened while the service worked. */
-  falseAlarms: number;
+  /** The least number of jobs that have helped to open it while the service worked. */
+  helpers: number;
   /** The successes since it first opened, less the failures that they have spared. Undefined: it was never open. */
   spare: number | undefined;
   /** Since when a good job waits at it although the service works. */
@@ -61,7 +61,7 @@ export class Promises {
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
     for (const queue of scenario.queues)
-      this.#circuits.set(queue, { isOpen: false, falseAlarms: 0, spare: undefined, blockedSince: undefined });
+      this.#circuits.set(queue, { isOpen: false, helpers: 0, spare: undefined, blockedSince: undefined });
   }
 
   published(arrival: Scenario['arrivals'][number]): Job {
@@ -183,7 +183,9 @@ export class Promises {
     const jobs = this.#of(queue);
     if (jobs.some(({ kind, failures }) => kind !== 'invalid' && failures.length > 0)) return;
     const invalid = jobs.filter(({ kind }) => kind === 'invalid').length;
-    if (++circuit.falseAlarms > invalid / 2)
+    // Fewer than ten jobs suffice if one of them would reach the delivery limit.
+    circuit.helpers += jobs.some(({ failures }) => failures.length >= ATTEMPTS_MAX) ? 2 : 10;
+    if (circuit.helpers > invalid)
       this.#broken(living[0] ?? jobs[0]!, 'sees the circuit open once too often');
   }
 
