@@ -76,13 +76,13 @@ function compareQueue(found: QueueOverview, queue: ModelQueue): string | undefin
   let unacked = 0;
   let consuming = 0;
   let bytes = 0;
-  for (const message of [...ready, ...resting]) bytes += message.bytes;
+  for (const message of [...ready, ...resting]) bytes += message.bytes - (message.uncounted ?? 0);
   for (const { held, state } of consumers) {
     if (state === 'active' || state === 'waiting') consuming++;
     // The messages that readers of a stream hold are still in the stream.
     if (isStream(queue)) continue;
     unacked += held.size;
-    for (const message of held.values()) bytes += message.bytes;
+    for (const message of held.values()) bytes += message.bytes - (message.uncounted ?? 0);
   }
   if (found.name !== config.name || found.vhost !== config.vhost) return `its name is ${found.name}`;
   if (found.ready !== ready.length) return `${found.ready} messages ready, but should be ${ready.length}`;

@@ -105,13 +105,13 @@ export class ModelLetters {
 export function surplusOf({ config, ready, resting, suspects }: ModelQueue): ModelQueue['surplus'] {
   const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = config.length ?? {};
   const waiting = [...ready, ...resting, ...suspects];
-  const waitingBytes = waiting.reduce((sum, message) => sum + message.bytes, 0);
+  const waitingBytes = waiting.reduce((sum, message) => sum + message.bytes - (message.uncounted ?? 0), 0);
   return { messages: Math.max(0, waiting.length - maxMessages), bytes: Math.max(0, waitingBytes - maxBytes) };
 }
 
 export function isOver({ config, ready, resting, suspects }: ModelQueue, messages: number, bytes: number): boolean {
   const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = config.length ?? {};
   const waiting = [...ready, ...resting, ...suspects];
-  const waitingBytes = waiting.reduce((sum, message) => sum + message.bytes, 0);
+  const waitingBytes = waiting.reduce((sum, message) => sum + message.bytes - (message.uncounted ?? 0), 0);
   return waiting.length + messages > maxMessages || waitingBytes + bytes > maxBytes;
 }

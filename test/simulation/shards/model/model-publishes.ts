@@ -73,6 +73,8 @@ export interface ModelPublish {
   readonly messageGroups: readonly MessageGroup[];
   readonly needs: NeededRelease | undefined;
   readonly isBarrier: boolean;
+  /** The bytes before its body. */
+  readonly headBytes: number;
 }
 
 /** Which queues take a message. */
@@ -84,14 +86,23 @@ export class ModelPublishes {
   }
 
   /** Whether one of the queues has no room for a message of this size; waiting consumers make room first. */
-  isCrowded(queues: readonly QueueId[], bytes: number, again: StoredAgain | undefined): boolean {
+  isCrowded(
+    queues: readonly QueueId[],
+    bytes: number,
+    { again, headBytes }: Pick<ModelPublish, 'again' | 'headBytes'>,
+  ): boolean {
     if (again?.isAboveLimit) return false;
     return queues.some(id => {
       const queue = named(this.#queues, id);
       const { overflow } = queue?.config.length ?? {};
       const mayRefuse = overflow !== undefined && (overflow !== 'drop-head' || again !== undefined);
-      return queue !== undefined && mayRefuse && isOver(queue, 1, bytes);
+      return queue !== undefined && mayRefuse && isOver(queue, 1, bytes - this.#uncounted(queue, headBytes));
     });
+  }
+
+  /** A limit of bytes counts only bodies. */
+  #uncounted({ config }: ModelQueue, headBytes: number): number {
+    return config.length?.maxBytes !== undefined && this.#queues.version >= VERSIONS.v0_5_0 ? headBytes : 0;
   }
 
   /** Whether one of the queues has had the message; whatever is over leaves first. */
@@ -109,8 +120,8 @@ export class ModelPublishes {
     return queues.flatMap(id => named(this.#queues, id) ?? []);
   }
 
-  #refuses(queue: ModelQueue, bytes: number, again: StoredAgain | undefined): boolean {
-    return this.#queues.letters.refuses(queue, this.#queues.timeMs) || this.isCrowded([queue.id], bytes, again);
+  #refuses(queue: ModelQueue, bytes: number, about: ModelPublish): boolean {
+    return this.#queues.letters.refuses(queue, this.#queues.timeMs) || this.isCrowded([queue.id], bytes, about);
   }
 
   enqueue(
@@ -164,13 +175,13 @@ export class ModelPublishes {
     const targets = named.filter(queue => !doubles.includes(queue));
     const isWhole =
       letter !== undefined || about.isWhole || (producerSequence !== undefined && isLasting(producerSequence));
-    if (isWhole && targets.some(queue => this.#refuses(queue, bytesOf(pieces), again))) return REFUSED;
+    if (isWhole && targets.some(queue => this.#refuses(queue, bytesOf(pieces), about))) return REFUSED;
     for (const queue of doubles) {
       queue.totals.deduplicated++;
       this.#queues.listener.passedOver(queue.id, head);
     }
     if (named.length > 0 && targets.length === 0 && again !== undefined) return OUTDATED;
-    const full = targets.filter(queue => this.#refuses(queue, bytesOf(pieces), again));
+    const full = targets.filter(queue => this.#refuses(queue, bytesOf(pieces), about));
     const givers = full.filter(
       queue =>
         queue.config.length?.overflow === 'reject-publish-dlx' &&
@@ -217,6 +228,7 @@ export class ModelPublishes {
         delayEndMs,
         pieces,
         bytes,
+        uncounted: this.#uncounted(queue, about.headBytes),
         isAssembled,
         shares,
         ...times,
@@ -280,7 +292,8 @@ export class ModelPublishes {
       credit.prefetch === 0 ? Number.POSITIVE_INFINITY : credit.prefetch - held.size;
     const messages = sum(one => Math.min(roomOf(one), Math.max(0, one.credit.deliverThrough - one.last)));
     const bytes = sum(one => Math.max(0, one.credit.bytesThrough - one.bytes));
-    const hasCredit = messages > waiting.length && bytes > waiting.reduce((all, one) => all + one.bytes, 0);
+    const hasCredit =
+      messages > waiting.length && bytes > waiting.reduce((all, one) => all + one.bytes - (one.uncounted ?? 0), 0);
     if (sum(roomOf) <= waiting.length) return ttlMs;
     if (!hasCredit) return CREDIT_WAIT_MS;
     const needsPermit = queue.permits !== undefined && this.#queues.version >= VERSIONS.v0_4_0;

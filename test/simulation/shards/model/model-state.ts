@@ -22,6 +22,8 @@ export interface ModelMessage {
   /** Where its body is; a message in several pieces lists them. */
   readonly pieces: readonly BodyPiece[];
   readonly bytes: number;
+  /** Those of them that its queue does not count, because it came under a limit of bytes. */
+  readonly uncounted?: number;
   /** It came in pieces, which all its queues share. */
   readonly isAssembled: boolean;
   /** Queues that took it with one command. */

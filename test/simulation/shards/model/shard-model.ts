@@ -1,6 +1,7 @@
 import { ByteReader } from '../../../../src/lib/bytes.ts';
 import { consumerId, type LogIndex, type QueueId, queueId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { decodeMessageBlock } from '../../../../src/message/message-block.ts';
 import { type Command, type CommandOf, readCommand } from '../../../../src/queue/commands/command-table.ts';
 import { InPlaceKind, Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { ConsumerAddress, ShardEffects } from '../../../../src/queue/commands/effects.ts';
@@ -443,13 +444,15 @@ export class ShardModel {
       this.#listener.executed(session, sequence, { kind: 'publish', queues, outcome, body: undefined }, this.#index);
       return;
     }
+    const headBytes = body.length - decodeMessageBlock(reader.bytes(body.length)).body.length;
     const pieces = upload === undefined ? [] : session.uploads.get(upload)?.pieces;
     const isKnown =
       letter !== undefined ? this.letters.known.has(letter) : this.#all.known.find(producerSequence) !== undefined;
     const isNews = pieces !== undefined && !isKnown && !this.#all.publishes.hasUnknown(queues);
     const { publishes } = this.#all;
     const mustLook = (): boolean =>
-      publishes.hasDouble(queues, ids) || publishes.isCrowded(queues, bytesOf([body, ...pieces!]), again);
+      publishes.hasDouble(queues, ids) ||
+      publishes.isCrowded(queues, bytesOf([body, ...pieces!]), { again, headBytes });
     if (isNews && mustLook()) this.#handOutAll(deliveries);
     const isReplayed = (more & MoreEnqueueFlag.replayed) !== 0;
     const isMoved = (more & MoreEnqueueFlag.moved) !== 0;
@@ -465,6 +468,7 @@ export class ShardModel {
       messageGroups,
       isBarrier,
       needs,
+      headBytes,
       ...past,
     };
     const outcome = this.#all.publishes.enqueue(session, queues, body, upload, about);
