@@ -7,8 +7,8 @@ import { ShellCluster } from '../simulation/nodes/shell-cluster.ts';
 
 /**
  * Three nodes with 18 equally busy queues become nine. Each queue has a backlog of a second. Prints when no node leads more than one and a
- * half times the work of another, and the work of the nodes five minutes after the last one has joined. The nodes are simulated, and six
- * queues fill the event loop of one (`ShellNode.capacity`). With `--real`, they are processes on this machine.
+ * half times the work of another, and the work of the nodes five minutes after the last one has joined. The nodes are simulated, and are
+ * busy with three queues or more: a node that has room keeps its queues. With `--real`, they are processes on this machine.
  *
  *   npm run long -- growing-work [--real]
  */
@@ -22,6 +22,8 @@ const WINDOW = 30;
 const MINUTE_MS = 60_000;
 const STEP_MS = 5_000;
 const RATIO_MAX = 1.5;
+/** The publishes and deliveries per second of four queues fill the event loop of a simulated node. */
+const CAPACITY = (4 * 2 * 1_000) / PUBLISH_MS;
 
 /** Nine nodes, of which six have just joined. */
 interface GrownCluster {
@@ -47,6 +49,7 @@ async function simulated(): Promise<GrownCluster> {
     next();
   }
   for (let i = 0; i < NODES_ADDED; i++) cluster.grow(`added-${i}`);
+  for (const node of cluster.running()) node.capacity = CAPACITY;
   await cluster.allReady();
   return {
     nowMs: () => world.nowMs,

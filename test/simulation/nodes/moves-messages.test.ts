@@ -450,7 +450,7 @@ it('busy queues that are never empty spread over the shards by themselves', asyn
       const i = client.received.findIndex(one => one.handle === handle);
       if (i >= 0) client.settle(client.received.splice(i, 1)[0]!);
     }
-    if (!isOver) cluster.world.schedule(20, next);
+    if (!isOver) cluster.world.schedule(40, next);
   };
   next();
   const isSpread = (): boolean => new Set(names.map(name => cluster.homeOf(name))).size === 3;

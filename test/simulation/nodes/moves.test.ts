@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { heldQueuesOf, relocateQueue } from '../../../src/admin/collect/queue-places.ts';
+import { heldQueuesOf, immovableQueuesOf, relocateQueue } from '../../../src/admin/collect/queue-places.ts';
 import type { Obstacle } from '../../../src/cluster/membership/obstacles.ts';
 import type { QueueMove } from '../../../src/cluster/queue-moves/queue-moves.ts';
 import { type GroupId, groupId, queueId } from '../../../src/lib/ids.ts';
@@ -286,26 +286,46 @@ it('a late release by a former leader does not end the hold of the next move', a
   expect(await refused()).toEqual([0, 0, 0]);
 });
 
-it('queues with much work spread over the shards by themselves', async () => {
-  const cluster = await ShellCluster.formed();
+/** Three queues with a load of ten each, in a cluster whose nodes can handle `capacity`. */
+async function withWork(capacity: number, settings = table({})) {
+  const cluster = await ShellCluster.formed({ change: options => ({ ...options, busyPerSecond: 10 }) });
+  for (const node of cluster.running()) node.capacity = capacity;
   // A queue begins in a shard that is led where it is declared.
   const publisher = await cluster.client('node-0');
   const names = ['q0', 'q1', 'q2'];
   for (const name of names) {
-    await publisher.declare(name);
+    await publisher.declare(name, { arguments: settings });
     await publisher.consume(name, Number(name[1]));
   }
   publisher.onDelivery = received => publisher.settle(received);
-  expect(new Set(names.map(name => cluster.homeOf(name))).size).toBeLessThan(3);
-  let left = 50_000;
+  const shards = (): number => new Set(names.map(name => cluster.homeOf(name))).size;
+  expect(shards()).toBeLessThan(3);
   const next = (): void => {
     if (publisher.connection.mayPublish) for (const name of names) publisher.publish(name, 'work');
-    if (left-- > 0) cluster.world.schedule(20, next);
+    cluster.world.schedule(200, next);
   };
   next();
-  const isSpread = (): boolean => new Set(names.map(name => cluster.homeOf(name))).size === 3;
-  await cluster.world.until('each is in a shard of its own', isSpread, 120_000);
-  left = 0;
+  return { cluster, shards };
+}
+
+it('queues of a busy node spread over the other nodes by themselves', async () => {
+  const { cluster, shards } = await withWork(20);
+  await cluster.world.until('each is in a shard of its own', () => shards() === 3, 120_000);
+});
+
+it('queues of a node that has room stay in their shards', async () => {
+  const { cluster, shards } = await withWork(60);
+  const before = shards();
+  await cluster.world.run(90_000);
+  expect(shards()).toBe(before);
+});
+
+it('a queue that can neither move nor have partitions is reported while its node is busy, without that advice', async () => {
+  const { cluster } = await withWork(20, table({ 'x-history-max-age': text('1h') }));
+  const found = (isBusy: boolean) =>
+    cluster.running().flatMap(node => immovableQueuesOf(node.cluster!, 10, { isShortOfTime: () => isBusy }));
+  while (found(true).length === 0 && cluster.world.nowMs < 120_000) await cluster.world.run(1_000);
+  expect([found(true), found(false)]).toMatchObject([[{ mayDivide: false }], []]);
 });
 
 it('a queue with a limit for all of its messages stays while it has some, and the operator hears of it', async () => {
