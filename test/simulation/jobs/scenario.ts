@@ -76,7 +76,7 @@ export function drawScenario(random: SeededRandom): Scenario {
   const from = below(60);
   const outage = recipes.includes('bank') && random.next() < 0.6 ? { from, until: from + oneOf(30, 200) } : undefined;
   const hasBrokenWorker = outage !== undefined && random.next() < 0.2;
-  return {
+  const scenario = {
     queues,
     groups,
     concurrency: 'x-group-concurrency' in groups ? 5 : 'x-group-header' in groups ? 1 : undefined,
@@ -90,6 +90,10 @@ export function drawScenario(random: SeededRandom): Scenario {
     hasBrokenWorker,
     deploys: Array.from({ length: hasBrokenWorker ? 0 : oneOf(0, 1, 2) }, () => 1 + below(100)),
   };
+  // Half of the runs have a quarter of the quiet traffic.
+  const every = oneOf(25, 100);
+  const isKept = ({ kind, second }: Arrival): boolean => kind !== 'good' || second % 25 !== 0 || second % every === 0;
+  return { ...scenario, arrivals: arrivals.filter(isKept) };
 }
 
 /** Every job of the first minute must have ended by then. */

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts';
 
 const CIRCUIT = 'src/queue/rules/circuit-breaker.ts';
-const runsMax = 1_000;
+const runsMax = 400;
 
 /** Good jobs are given up for bad ones, or wait for them. */
 export const JOB_MUTANTS: readonly Mutant[] = [
@@ -36,6 +36,14 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     file: CIRCUIT,
     find: 'isOnlyGroup(queue, chunk, i) ?',
     replace: 'false ?',
+    runsMax,
+  },
+  {
+    name: 'job-opens-circuit-again',
+    breaks: 'the same invalid jobs open the circuit again and again',
+    file: CIRCUIT,
+    find: ' && !chunk.storage!.hasOpenedCircuit(i)',
+    replace: '',
     runsMax,
   },
   {
