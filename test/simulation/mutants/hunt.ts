@@ -7,6 +7,7 @@ import { assert } from '../../../src/lib/assert.ts';
 import { runGate } from '../../harness/queue/gate-promises.ts';
 import { runJournal } from '../../harness/storage/journal-runs.ts';
 import { bundle, type Program } from '../bundle.ts';
+import { runJobs } from '../jobs/run.ts';
 import { runDisaster } from '../nodes/disasters.ts';
 import { runLimited } from '../nodes/limited.ts';
 import { runLostShards } from '../nodes/lost-shards.ts';
@@ -108,6 +109,8 @@ async function runUnbroken(program: Program, number: number): Promise<string | u
       return (await runReadErrors(number)).violation;
     case 'test/standalone/simulate-reverts.ts':
       return (await runReverts(number)).violation;
+    case 'test/standalone/simulate-jobs.ts':
+      return (await runJobs(number)).violation;
     case 'test/standalone/simulate-gate.ts':
       return runGate(number).violation;
   }
