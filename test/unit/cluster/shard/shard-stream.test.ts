@@ -425,12 +425,12 @@ describe('a stream to a shard', () => {
     node.port = shard.leader;
     node.publish('too early');
     settleAll();
-    expect(node.decided).toEqual([[1, 'stale-topology']]);
+    expect(node.decided).toEqual([[1, 'moving']]);
     node.topologyIndex = 100;
     node.publish('in time');
     settleAll();
     expect(node.decided).toEqual([
-      [1, 'stale-topology'],
+      [1, 'moving'],
       [2, undefined],
     ]);
     expect(shard.machine.overview().queues.map(({ ready }) => ready)).toEqual([1]);
@@ -454,10 +454,10 @@ describe('a stream to a shard', () => {
     node.topologyIndex = 100;
     settleAll();
     expect(node.decided).toEqual([
-      [1, 'stale-topology'],
+      [1, 'moving'],
       [2, undefined],
-      [3, 'stale-topology'],
-      [4, 'stale-topology'],
+      [3, 'moving'],
+      [4, 'moving'],
     ]);
   });
 
@@ -483,7 +483,7 @@ describe('a stream to a shard', () => {
     node.topologyIndex = 90;
     node.port = shard.leader;
     settleAll();
-    expect(node.decided).toEqual([[1, 'stale-topology']]);
+    expect(node.decided).toEqual([[1, 'moving']]);
     expect(shard.machine.overview().queues.map(({ id }) => id)).toEqual([3]);
   });
 
