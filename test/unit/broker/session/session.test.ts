@@ -280,8 +280,7 @@ describe('the end of a client that holds messages', () => {
   it.each([
     ['consumes', consume, [3, 3, 3, 2, 2]],
     ['has cancelled its consumer', cancel, [3, 3, 3, 2, 2]],
-    // After two ends, the first message waits for a consumer of its own, and the next one is the first to be got.
-    ['gets', get, [3, 3, 3, 3, 3]],
+    ['gets', get, [3, 3, 3, 2, 2]],
   ])(
     'fails at most the message that it has had longest, if it ends in an orderly manner and %s',
     async (_, take, left) => {

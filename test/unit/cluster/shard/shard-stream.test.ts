@@ -456,8 +456,8 @@ describe('a stream to a shard', () => {
     expect(node.decided).toEqual([
       [1, 'moving'],
       [2, undefined],
-      [3, 'moving'],
-      [4, 'moving'],
+      [3, 'stale-topology'],
+      [4, 'stale-topology'],
     ]);
   });
 
