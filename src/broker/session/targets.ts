@@ -144,6 +144,9 @@ export function partIndex(key: number, count: number): number {
   }
 }
 
+/** The part that takes the messages of a group, as `partKeyOf` determines it. */
+export const partOfGroup = (messageGroup: number, count: number): number => partIndex(narrowGroup(messageGroup), count);
+
 /** The finalizer of MurmurHash3: similar numbers become different ones. */
 export function mixed(number: number): number {
   let hash = Math.imul(number ^ (number >>> 16), 0x85eb_ca6b);

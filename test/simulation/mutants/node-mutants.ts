@@ -133,7 +133,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     name: 'group-in-two-parts',
     breaks: 'a part delivers messages of a group that has earlier ones in another part (R34)',
     file: 'src/cluster/queue-moves/part-handover.ts',
-    find: 'const left = view.groups(part.id, isTheirs);',
+    find: 'const left = view.groups(part.id, group => partOfGroup(group, wanted) === place);',
     replace: 'const left = view.groups(part.id, () => false);',
     runsMax: 12,
   },

@@ -92,6 +92,22 @@ it('a queue keeps its shard and its partitions if too many groups would leave de
   expect(shut()).toEqual([]);
 });
 
+it('a group waits in its new partition from the first moment on', async () => {
+  const { cluster, record, publish, policy } = await started(GROUPED);
+  const client = await cluster.client('node-1');
+  await client.consume('q', 1, { window: 0 });
+  await publish('customer', 40);
+  await cluster.world.until('the first ones have come', () => client.received.length === 40);
+  await policy({ parts: 3 });
+  await cluster.world.until('publishes are held', () => record().partsChange?.isHeld === true);
+  await publish('customer', 40);
+  await cluster.world.run(500);
+  expect(record().partCount).toBe(3);
+  expect(client.received.length).toBe(40);
+  for (const received of [...client.received]) client.settle(received);
+  await cluster.world.until('the second ones have come', () => client.received.length === 80);
+});
+
 it('a queue that an earlier release has moved with many delayed groups is reported', async () => {
   const { record, publish, relocate, shut } = await started(GROUPED, VERSIONS.v0_4_0);
   await publish('tomorrow', HELD_GROUPS_MAX + 1, DAY_MS);
