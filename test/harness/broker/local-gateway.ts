@@ -100,7 +100,8 @@ export class LocalGateway implements ClusterGateway {
           spill: { write: () => 0, read: () => new Uint8Array(0), reset: () => {}, close: () => {} },
           version: () => NEWEST_VERSION,
           fenced: () => [],
-          removeName: async () => 1,
+          // The node has applied index 1, so the tombstone stays while the topology has the queue.
+          removeName: async queue => (this.topology.queueById(queue) === undefined ? 1 : 2),
           letters: {
             office: () => this.#office,
             monotonicMs: () => this.clock.monotonicMs(),

@@ -36,6 +36,7 @@ const QUEUE_FORMATS: Readonly<Record<string, number>> = {
   c9ecb694: 14,
   a874415b: 15,
   '160a5841': 15,
+  '0d7a8f7f': 15,
 };
 /** The format follows the queue's id. */
 const formatOf = ({ key, bytes }: Page): number => (key.kind === PageKind.queue ? bytes![6]! : 0);
