@@ -25,7 +25,9 @@ export class AdminTarget {
   readonly base: string;
   readonly vhost: string | undefined;
   readonly #options: AdminOptions;
-  readonly #login: string;
+  /** The node whose default login is used. */
+  readonly #own: OwnNode | undefined;
+  #login: string;
 
   /** Without an address, the node in this container or on this machine is used. */
   constructor(options: AdminOptions, environment: Environment) {
@@ -43,13 +45,18 @@ export class AdminTarget {
     this.base = `${(own?.managementUrl ?? address).replace(/\/$/, '')}${prefix}/api`;
     const user = decodeURIComponent(uri?.username ?? '') || username;
     const secret = decodeURIComponent(uri?.password ?? '') || password;
-    this.#login = own !== undefined && user === undefined ? own.login() : `${user ?? 'guest'}:${secret ?? 'guest'}`;
+    this.#own = user === undefined ? own : undefined;
+    this.#login = this.#own?.login() ?? `${user ?? 'guest'}:${secret ?? 'guest'}`;
   }
 
   /** Resolves with the text of the answer. Rejects with a `Fault` if the request is refused. */
   async ask(method: string, path: string, body?: unknown): Promise<string> {
     const { status, text } = await this.#send(method, path, typeof body === 'string' ? body : JSON.stringify(body));
     if (status < 400) return text;
+    if (status === 401 && this.#own?.fallBack() === true) {
+      this.#login = this.#own.login();
+      return this.ask(method, path, body);
+    }
     if (status === 401) throw new RefusedRequest(status, `Access refused: ${path}`);
     if (status === 404) throw new RefusedRequest(status, `Not found: ${path}`);
     throw new RefusedRequest(status, reasonIn(text) ?? `the node answers ${status}`);

@@ -7,6 +7,7 @@ import { SECRET_HOLDER, secretPassword } from '../../node/secret-login.ts';
 import { parseAddress, type SocketAddress } from '../../node/tls/node-links.ts';
 import { rabbitName } from '../../protocols/http/rows/node-names.ts';
 import { TLS_SCHEME } from '../lib/node-address.ts';
+import { readInstalledConfig } from './installed-node.ts';
 import { EXIT, Fault } from './tool.ts';
 
 const HEALTH_TIMEOUT_MS = 10_000;
@@ -47,11 +48,14 @@ export class OwnNode {
   readonly #config: Config;
   readonly #environment: Environment;
   readonly #named: SocketAddress | undefined;
+  /** The configuration that names the first administrator. */
+  #loginConfig: Config;
   /** The warnings about policies so far, such as what a change has deleted. */
   readonly warnings: string[] = [];
 
   private constructor(config: Config, environment: Environment, named: SocketAddress | undefined) {
     this.#config = config;
+    this.#loginConfig = config;
     this.#environment = environment;
     this.#named = named;
   }
@@ -104,11 +108,17 @@ export class OwnNode {
     path: string,
     { body, headers, login, parse = parseJson }: Asked = {},
   ): Promise<unknown> {
-    const answer = await this.#ask(this.#config.listen.managementPort, `/api${path}`, {
-      method,
-      headers: { authorization: `Basic ${Buffer.from(login ?? this.login()).toString('base64')}`, ...headers },
-      ...(body === undefined ? {} : { body: longJsonText(body) }),
-    });
+    const send = (as: string): Promise<Response> =>
+      this.#ask(this.#config.listen.managementPort, `/api${path}`, {
+        method,
+        headers: { authorization: `Basic ${Buffer.from(as).toString('base64')}`, ...headers },
+        ...(body === undefined ? {} : { body: longJsonText(body) }),
+      });
+    const first = login ?? this.login();
+    let answer = await send(first);
+    // A concurrent request may have fallen back already.
+    if (answer.status === UNAUTHORIZED && login === undefined && (this.fallBack() || this.login() !== first))
+      answer = await send(this.login());
     const warnings = OF_POLICIES.test(path) ? (answer.headers.get('warning') ?? '') : '';
     for (const [, quoted] of warnings.matchAll(/299 - "((?:[^"\\]|\\.)*)"/g)) {
       this.warnings.push(quoted!.replace(/\\(.)/g, '$1'));
@@ -126,13 +136,25 @@ export class OwnNode {
 
   /** With the cluster's secret, no user is needed. */
   login(): string {
-    const { defaultUser, defaultPassword, secret } = this.#config;
+    const { defaultUser, defaultPassword, secret } = this.#loginConfig;
     if (this.#named === undefined && secret.length >= SECRET_LENGTH_MIN) {
       return `${SECRET_HOLDER}:${secretPassword(secret, new SystemClock().wallMs())}`;
     }
     const { WARREN_USER: user = defaultUser, WARREN_PASSWORD: password = defaultPassword || defaultUser } =
       this.#environment;
     return `${user}:${password}`;
+  }
+
+  /**
+   * Changes `login` to the first administrator without mounted files, and returns whether that is another one. A cluster that is older than the
+   * files does not have their user.
+   */
+  fallBack(): boolean {
+    const read = readInstalledConfig({ ...this.#environment, WARREN_RABBITMQ_DIRECTORY: '' });
+    if (!read.ok) return false;
+    const { defaultUser, defaultPassword } = this.#loginConfig;
+    this.#loginConfig = read.config;
+    return read.config.defaultUser !== defaultUser || read.config.defaultPassword !== defaultPassword;
   }
 
   get managementUrl(): string {
