@@ -58,6 +58,7 @@ export class NodeNetwork {
         peers: config.peers,
         isStandby: config.standby,
         hasSecret: config.secret !== '',
+        foundingFault: config.foundingFault,
       },
       {
         logger,

@@ -20,7 +20,10 @@ export async function checkStart(config: Config, logger: Logger): Promise<StartC
   if (!stored.ok) return stored;
   const isNew = stored.formation === undefined && config.definitionsFile !== '';
   const definitions = isNew ? readFirstDefinitions(config.definitionsFile) : undefined;
+  // Without a secret, the node cannot belong to an existing cluster.
+  const isFounder = stored.formation === undefined && config.secret === '';
   const fault =
+    (isFounder ? config.foundingFault : undefined) ??
     directoryFault(config.dataDir) ??
     (await tlsFault(config)) ??
     (await loginFault(config)) ??

@@ -719,6 +719,18 @@ describe('a file that is newer than its cluster', () => {
     expect(await node.start(text, [])).toBe(true);
     expect(await node.run('status')).toMatch(/error.*does not follow line 1 of .*trust_store\.directory/i);
   });
+
+  it.each(['default_pass = ada', ''])(
+    "locks out neither warren nor RabbitMQ's programs with default_user: %s",
+    async line => {
+      await node.stop();
+      const lines = `management.tcp.port = ${node.ports.management}\ndefault_user = ada\n${line}`;
+      expect(await node.start(lines, ['management'])).toBe(true);
+      expect(await node.run('users', 'list')).toMatch(/guest +administrator/);
+      expect(await node.run('rabbitmqctl', 'list_users')).toContain('guest\t[administrator]');
+      expect(await node.run('rabbitmqadmin', 'list', 'users')).toContain('administrator');
+    },
+  );
 });
 
 /** Keys that are read only to refuse other values, or because they change nothing. The unit tests have them. */

@@ -4,7 +4,14 @@ import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
 import { type ConfText, filesLike, readConf } from '../../node/config/conf-files.ts';
 import { isConf, isErlang, WrongLine } from '../../node/config/conf-lines.ts';
-import { isDispensable, MOUNTED, mountedFiles, unusedMounts, WAY_OUT } from '../../node/config/conf-mounted.ts';
+import {
+  isDispensable,
+  isForNewCluster,
+  MOUNTED,
+  mountedFiles,
+  unusedMounts,
+  WAY_OUT,
+} from '../../node/config/conf-mounted.ts';
 import { type Config, type ConfigResult, OPTIONS, parseConfig } from '../../node/config/config.ts';
 import { type Environment, environmentName, withoutLineBreak } from '../../node/config/environment.ts';
 import { givenKeys, isRecord } from '../../node/config/given-keys.ts';
@@ -143,6 +150,7 @@ function readTogether(own: unknown, files: readonly ConfText[], environment: Env
   const options = { isGiven, memoryBytes: usableBytes(), isMounted: files.every(file => file.isMounted) };
   /** Remarks by the places of their lines. */
   const skipped = new Map<string, string>();
+  let foundingFault: string | undefined;
   for (;;) {
     try {
       const converted = convertRabbitmqConf(readConf(files, environment, skipped), options);
@@ -155,11 +163,17 @@ function readTogether(own: unknown, files: readonly ConfText[], environment: Env
       const remarks = [...skipped.values(), ...converted.remarks];
       if (ignored.length > 0)
         remarks.push(`these keys of rabbitmq.conf have no equivalent and no effect: ${ignored.join(', ')}`);
-      return { result: { ok: true, config: { ...result.config, unfollowed } }, remarks };
+      if (unfollowed.length > 0)
+        foundingFault ??= `${unfollowed[0]}; remove the line to start a new cluster without this protection`;
+      return { result: { ok: true, config: { ...result.config, unfollowed, foundingFault } }, remarks };
     } catch (error) {
       if (!(error instanceof WrongLine) || error.line.isMounted !== true) throw error;
-      if (!isDispensable(error.line, isGiven)) throw new WrongInput(`${error.message}; ${WAY_OUT}`);
-      skipped.set(error.line.place, `${error.message}; the line is ignored`);
+      const isNeeded = !isDispensable(error.line, isGiven);
+      const refusal = `${error.message}; ${WAY_OUT}`;
+      if (isNeeded && !isForNewCluster(error.line)) throw new WrongInput(refusal);
+      if (isNeeded) foundingFault ??= refusal;
+      const effect = isNeeded ? 'an existing cluster ignores the line' : 'the line is ignored';
+      skipped.set(error.line.place, `${error.message}; ${effect}`);
     }
   }
 }

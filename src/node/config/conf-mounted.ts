@@ -25,6 +25,8 @@ const REPLACED: ReadonlyMap<string, string> = new Map([
   ['default_user', 'defaultUser'],
   ['loopback_users', 'loopbackUsers'],
 ]);
+/** Keys about the first administrator, who is created only with a new cluster. */
+const FIRST_USER = /^default_(user|pass|user_tags|permissions)\b/;
 const IN_ERLANG = ['advanced.config', 'rabbitmq.config'];
 const WITHOUT_EFFECT = ['enabled_plugins', 'rabbitmq-env.conf'];
 
@@ -80,6 +82,9 @@ export function isDispensable({ key }: LineOrigin, isGiven: (path: string) => bo
   const own = REPLACED.get(key.split('.')[0]!);
   return !PROTECTING.test(key) || (own !== undefined && isGiven(own));
 }
+
+/** Whether the line has no effect on an existing cluster. */
+export const isForNewCluster = ({ key }: LineOrigin): boolean => FIRST_USER.test(key);
 
 /** Returns sentences about mounts for RabbitMQ that a node with these settings does not use. */
 export function unusedMounts(

@@ -39,13 +39,6 @@ export function readStoredFormation(config: Config): StoredFormation {
     return refused(
       'is empty, and "standby" is set: set "peers" to the nodes of the cluster that this node must follow',
     );
-  const isJoining =
-    config.standby || (config.peers.length > 0 && config.peers.every(({ name }) => name !== config.nodeName));
-  if (stored.formation === undefined && !isJoining && config.unfollowed.length > 0)
-    return {
-      ok: false,
-      error: `${config.unfollowed[0]}; remove the line to start a new cluster without this protection`,
-    };
   if (stored.formation === undefined) return { ok: true, formation: undefined, directoryId: undefined };
   const formation = decoded(stored.formation);
   if (formation === 'damaged') {

@@ -72,7 +72,7 @@ export class ConfiguredNode {
 
   /** Runs a command in the environment of the node, as in its container, and returns what it prints. */
   async run(...words: readonly string[]): Promise<string> {
-    const address = ['--address', `127.0.0.1:${this.ports.grpc}`];
+    const address = words[0]!.startsWith('rabbitmq') ? [] : ['--address', `127.0.0.1:${this.ports.grpc}`];
     const child = spawn(process.execPath, [PROGRAM, ...words, ...address], { env: this.#environment });
     let text = '';
     for (const stream of [child.stdout, child.stderr]) stream.on('data', chunk => (text += chunk));

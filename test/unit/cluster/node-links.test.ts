@@ -13,7 +13,7 @@ let links: NodeLinks;
 let sentences: string[];
 let lines: string[];
 
-const linksOf = (nodeName: string, formation?: Formation): NodeLinks =>
+const linksOf = (nodeName: string, formation?: Formation, foundingFault?: string): NodeLinks =>
   new NodeLinks(
     {
       nodeName,
@@ -22,6 +22,7 @@ const linksOf = (nodeName: string, formation?: Formation): NodeLinks =>
       newestEntryMs: 0,
       address: `${nodeName}:1`,
       peers,
+      foundingFault,
     },
     {
       logger,
@@ -114,6 +115,27 @@ describe('an empty node without other peers', () => {
     links.connected({ ...link, peer: { ...link.peer, clusterId: 'old', clusterState } });
     clock.advance(60_000);
     expect([formed, links.unformed]).toEqual([[], 'cluster old to take this node in']);
+  });
+});
+
+describe('an empty node whose configuration allows no new cluster', () => {
+  beforeEach(() => {
+    links = linksOf('c', undefined, 'line 1 is not followed');
+  });
+
+  it('ends when all of its peers are empty, too', () => {
+    links.connected(linkTo('a'));
+    expect(sentences).toEqual([]);
+    links.connected(linkTo('b'));
+    expect([sentences, links.identity().clusterId]).toEqual([['line 1 is not followed'], undefined]);
+  });
+
+  it('replaces a lost disk of an existing cluster', () => {
+    const members = peers.map((peer, i) => ({ ...peer, id: nodeId(i + 1), directoryId: `lost of ${peer.name}` }));
+    const clusterState = encodeFormation({ clusterId: 'old', members, hasJoined: false, version: 1 });
+    for (const link of ['a', 'b'].map(linkTo))
+      links.connected({ ...link, peer: { ...link.peer, clusterId: 'old', clusterState } });
+    expect([sentences, links.unformed]).toEqual([[], 'cluster old to take this node in']);
   });
 });
 

@@ -109,7 +109,19 @@ cluster_name = shop`;
     'default_pass secret',
     'default_pass = $(UNSET)',
     'default_pas = secret',
+    'default_pass = encrypted:secret\ndefault_user = ada',
     'default_user = ada',
+    'default_permissions.read = ^own',
+  ])('stop only a new cluster with such a line about the first administrator: %s', line => {
+    const { config, remarks } = read(line);
+    expect(config).toMatchObject({ defaultUser: 'guest', defaultPassword: '', unfollowed: [] });
+    expect(config?.foundingFault).toMatch(/line 1 of .*rabbitmq\.conf.*set WARREN_RABBITMQ_DIRECTORY/);
+    expect(remarks?.[0]).toMatch(/an existing cluster ignores the line$/);
+    expect(`${config?.foundingFault} ${remarks}`).not.toContain('secret');
+  });
+
+  it.each([
+    'default_users.ada.password = secret',
     'loopback_users.guest = no',
     'auth_backends.1 = http',
     'auth_mechanisms.1 = EXTERNAL',
@@ -133,7 +145,7 @@ cluster_name = shop`;
   it('may have another encoding in comments, but not in a password', () => {
     const latin = (text: string): Files => ({ 'rabbitmq.conf': Buffer.from(text, 'latin1') });
     expect(read(latin('# größer\nheartbeat = 7'))).toMatchObject({ config: { heartbeatSeconds: 7 }, remarks: [] });
-    expect(read(latin('default_pass = größer')).error).toMatch(/default_pass, is not valid UTF-8/);
+    expect(read(latin('default_pass = größer')).config?.foundingFault).toMatch(/default_pass, is not valid UTF-8/);
   });
 
   it('are named if they are not read', () => {
