@@ -136,7 +136,7 @@ describe('a cluster with one link cut, of which no socket tells', () => {
   });
 });
 
-it('the first publish of a node to a shard is refused if the shard forgets another queue before it arrives, and the next is stored (R3)', async () => {
+it('the first publish of a node to a shard is stored although the shard retires another queue before it arrives (R3)', async () => {
   const cluster = await ShellCluster.formed();
   const { world, network } = cluster;
   await world.run(20_000);
@@ -158,8 +158,5 @@ it('the first publish of a node to a shard is refused if the shard forgets anoth
   await world.run(200);
   network.heal(far, leader);
   await world.until('it is answered', () => publisher.unanswered === 0);
-  expect([publisher.rejectedNumbers.size, await publisher.count('q')]).toEqual([1, 0]);
-  publisher.publish('q', 'x');
-  await world.until('it is confirmed', () => publisher.confirmedNumbers.size === 1);
-  expect(await publisher.count('q')).toBe(1);
+  expect([publisher.confirmedNumbers.size, await publisher.count('q')]).toEqual([1, 1]);
 });
