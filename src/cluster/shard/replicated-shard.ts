@@ -103,6 +103,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     );
     this.departures = new ShardDepartures({
       machine,
+      isRecovered: () => this.leaderRole.epoch > 0,
       propose: write => this.#propose(write),
       bring: departure => deps.bringQueue(departure, group, machine.isSealed(departure.queue)),
       endPart: part => deps.endPart(part, machine.browser.partNumbers(part.queue)),

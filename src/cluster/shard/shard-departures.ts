@@ -14,6 +14,8 @@ export interface PartEnd {
 
 export interface ShardDeparturesDependencies {
   readonly machine: Pick<ShardMachine, 'departures' | 'isDeparting' | 'isSealed' | 'leftParts' | 'version'>;
+  /** Whether the shard has continued from one replica after the loss of its majority. */
+  readonly isRecovered: () => boolean;
   readonly propose: (write: (out: ByteWriter) => void) => boolean;
   /** Moves the queue to the other shard, and has group 0 tell all nodes. Resolves with the index of group 0's log at which they know. */
   readonly bring: (departure: Departure) => Promise<number>;
@@ -79,7 +81,9 @@ export class ShardDepartures {
   async #endPart(part: LeftPart): Promise<Step | undefined> {
     const end = await this.#deps.endPart(part);
     if (end === undefined) return undefined;
-    const isDropped = end.isDeleted && this.#deps.machine.version >= VERSIONS.v0_5_0;
+    // A recovery can bring back messages that had left the part. No consumer would take them, and the queue could never return here.
+    const hasReturned = part.left === 'messages' && this.#deps.isRecovered();
+    const isDropped = (end.isDeleted || hasReturned) && this.#deps.machine.version >= VERSIONS.v0_5_0;
     return { kind: isDropped ? 'drop-part' : 'end-part', topologyIndex: end.topologyIndex };
   }
 

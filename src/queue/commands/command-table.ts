@@ -307,7 +307,7 @@ const COMMANDS = new Variants({
   'end-part': [75, { queue, topologyIndex }],
   /** Like `depart`, but the queue need not be empty, because it may leave its messages behind. */
   divide: [76, departure],
-  /** Like `end-part`, but the queue was deleted, so the part may still have messages. */
+  /** Like `end-part`, but the part may still have messages: the queue was deleted, or a recovery has brought them back. */
   'drop-part': [77, { queue, topologyIndex }],
   /** After a recovery of the shard, the node has given up its commands up to `through`, and its consumers. */
   'restart-session': [

@@ -65,7 +65,7 @@ import { reviveQueue } from './restore.ts';
  *
  * - A queue leaves only when each publish to it has arrived, and all nodes hold further ones.
  * - A queue has messages in at most two shards, so it leaves only when its last old part is empty.
- * - A part ends only after its move, and only without messages unless its queue was deleted.
+ * - A part ends only after its move, and only without messages unless the leader drops it (`drop-part`).
  */
 
 /** Gives a queue up for another shard, when all nodes hold their publishes to it. */

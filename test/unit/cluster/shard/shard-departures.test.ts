@@ -2,6 +2,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
 import { type PartEnd, ShardDepartures } from '../../../../src/cluster/shard/shard-departures.ts';
 import { groupId, incarnation } from '../../../../src/lib/ids.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { ALICE, consume, declare, enqueue, QUEUE, ShardDriver } from '../../../harness/queue/shard-driver.ts';
 
@@ -9,6 +10,7 @@ it('a shard that is no longer led here refuses to give a queue away, at once', a
   const { machine } = new ShardDriver();
   const departures = new ShardDepartures({
     machine,
+    isRecovered: () => false,
     propose: () => true,
     bring: async () => 0,
     endPart: async () => undefined,
@@ -34,6 +36,7 @@ it('an answer from before another leader does not end the part that a later move
   let proposed = 0;
   const departures = new ShardDepartures({
     machine: shard.machine,
+    isRecovered: () => false,
     propose: () => ++proposed > 0,
     bring: async () => 0,
     endPart: () => new Promise(resolve => void answers.push(resolve)),
@@ -49,3 +52,28 @@ it('an answer from before another leader does not end the part that a later move
   await nextTurn();
   expect(proposed).toBe(1);
 });
+
+it.each([false, true])(
+  'messages in a part that group 0 has ended stay, unless the shard was recovered: %s',
+  async isRecovered => {
+    const shard = new ShardDriver();
+    shard.run(ALICE, out => writeCommand(out, { kind: 'require-version', version: VERSIONS.v0_5_0 }));
+    shard.run(ALICE, declare(), enqueue('a'));
+    const senders = [{ node: ALICE, incarnation: incarnation(1), through: shard.sender(ALICE).nextSequence - 1 }];
+    shard.lead(out => writeCommand(out, { kind: 'divide', queue: QUEUE, to: groupId(2), senders }));
+    shard.lead(out => writeCommand(out, { kind: 'departed', queue: QUEUE, topologyIndex: 1 }));
+    expect(shard.machine.isSealed(QUEUE)).toBe(true);
+    new ShardDepartures({
+      machine: shard.machine,
+      isRecovered: () => isRecovered,
+      propose: write => {
+        shard.lead(write);
+        return true;
+      },
+      bring: async () => 0,
+      endPart: async () => ({ topologyIndex: 5, isDeleted: false }),
+    }).reconcile();
+    await nextTurn();
+    expect(shard.machine.isSealed(QUEUE)).toBe(!isRecovered);
+  },
+);
