@@ -76,9 +76,9 @@ export function raiseVersion(state: ShardState, version: number): void {
   const hadNames = state.version >= VERSIONS.v0_4_0;
   const hadIsolation = state.version >= VERSIONS.v0_5_0;
   state.raiseVersion(version);
-  // Nothing would end the isolation of the consumers that hold suspects now.
+  // Nothing would end the isolation of the consumers that hold suspects now. The order of `queues` differs between replicas.
   if (!hadIsolation && state.version >= VERSIONS.v0_5_0)
-    for (const queue of state.queues.values()) releaseHolders(state, queue);
+    for (const queue of [...state.queues.values()].sort((a, b) => a.id - b.id)) releaseHolders(state, queue);
   if (!hadNames && state.version >= VERSIONS.v0_4_0) for (const queue of state.queues.values()) readNames(state, queue);
   // Before this version, each replica counted from its own start.
   if (!hadTotals && state.version >= VERSIONS.queueTotals)

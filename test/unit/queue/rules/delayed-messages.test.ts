@@ -1,10 +1,13 @@
 import { expect, it } from 'vitest';
 import type { ByteWriter } from '../../../../src/lib/bytes.ts';
-import { consumerId } from '../../../../src/lib/ids.ts';
+import { consumerId, queueId } from '../../../../src/lib/ids.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { countOf, failuresIn, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
+import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
+import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
   ALICE,
@@ -169,4 +172,24 @@ it('makes messages ready in steps when more are due than one entry may handle, a
   expect(step()).toEqual([['c', 'd'], true]);
   expect(step()).toEqual([['e'], false]);
   driver.machine.checkInvariants();
+});
+
+it('releases the holders of suspects in an upgrade in the same order after a checkpoint', () => {
+  const upgraded = (isRestored: boolean): string[] => {
+    const driver = new ShardDriver();
+    driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_4_0));
+    for (const id of [8, 7]) {
+      const queue = queueId(id);
+      driver.run(ALICE, declare(queue, { deliveryLimit: 20 }), enqueue('suspect', queue));
+      for (const consumer of [1, 2]) {
+        driver.run(ALICE, consume(consumer, { queue }));
+        driver.run(ALICE, lose(consumer));
+      }
+      expect(driver.bodies(driver.run(ALICE, consume(id, { queue }), enqueue(`${id}`, queue)))).toEqual(['suspect']);
+    }
+    if (isRestored) driver.restore();
+    return driver.bodies(driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v0_5_0 })));
+  };
+  expect(upgraded(false)).toEqual(upgraded(true));
+  expect(upgraded(false)).toEqual(['7', '8']);
 });
