@@ -113,7 +113,7 @@ export interface PublishId {
 /** The group of a message, named by one of its headers. */
 export interface MessageGroup {
   readonly header: string;
-  /** 32 bits of a digest, never 0. Few message groups have the same number. */
+  /** A part of a digest, never 0: see `queue/commands/group-number.ts`. */
   readonly number: number;
 }
 

@@ -62,6 +62,8 @@ export interface ConnectRequest {
   readonly clientName: string | undefined;
   /** Set by protocols without channels. The limit of the user's channels then also applies to the connection. */
   readonly hasOneSession?: boolean;
+  /** Set by protocols that connect once for each call. The calls from one `peerAddress` hold at most one isolated message together. */
+  readonly sharesSocket?: boolean;
   /**
    * Set by protocols in which a client has one connection. An earlier connection with this id in the virtual host ends first, on whichever
    * node it is.

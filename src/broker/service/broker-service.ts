@@ -104,6 +104,8 @@ export class BrokerService implements InternalBroker {
   readonly #waiting = new Set<Connection>();
   /** Connections of clients with a client id. */
   readonly #named = new Map<string, Connection>();
+  /** By peer address: the connections with `sharesSocket`. */
+  readonly #sockets = new Map<string, { readonly isolated: IsolatedDelivery; connections: number }>();
   readonly #ahead: AheadBudget;
   readonly #refused: RefusedDeliveries;
   readonly #closingParts: ClosingParts;
@@ -195,6 +197,9 @@ export class BrokerService implements InternalBroker {
     if (refused !== undefined) return { ok: false, error: refused };
     const owner = { ...gateway.self, connection: gateway.nextConnectionNumber() };
     const { bodyBytesMax } = this.#options;
+    const newSocket = () => ({ isolated: new IsolatedDelivery(this.#deps.monotonicMs), connections: 0 });
+    const socket = request.sharesSocket ? getOrCreate(this.#sockets, request.peerAddress, newSocket) : newSocket();
+    socket.connections++;
     const connection = new Connection(
       {
         request,
@@ -204,6 +209,7 @@ export class BrokerService implements InternalBroker {
         bodyBytesMax,
         ahead: this.#ahead,
         refused: this.#refused,
+        isolated: socket.isolated,
         closingParts: this.#closingParts,
         wallMs: this.#deps.wallMs,
         connectedAtMs: this.#deps.wallMs(),
@@ -226,6 +232,7 @@ export class BrokerService implements InternalBroker {
         closed: closed => {
           this.#connections.delete(closed);
           this.#waiting.delete(closed);
+          if (--socket.connections === 0 && request.sharesSocket) this.#sockets.delete(request.peerAddress);
           if (client !== undefined && this.#named.get(keyOf(client)) === closed) this.#named.delete(keyOf(client));
         },
       },

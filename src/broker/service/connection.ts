@@ -21,7 +21,7 @@ import type { AheadBudget } from '../session/ahead-budget.ts';
 import type { Churn } from '../session/churn.ts';
 import { type ConnectionRow, type LinkRow, type ListedConnection, workerName } from '../session/client-listing.ts';
 import type { ClosingParts } from '../session/closing-parts.ts';
-import { IsolatedDelivery } from '../session/isolated-delivery.ts';
+import type { IsolatedDelivery } from '../session/isolated-delivery.ts';
 import type { PartConsumer } from '../session/part-consumer.ts';
 import type { RefusedDeliveries } from '../session/refused-deliveries.ts';
 import { Session } from '../session/session.ts';
@@ -42,6 +42,7 @@ export interface ConnectionOptions {
   readonly bodyBytesMax: number;
   readonly ahead: AheadBudget;
   readonly refused: RefusedDeliveries;
+  readonly isolated: IsolatedDelivery;
   readonly closingParts: ClosingParts;
   readonly wallMs: () => number;
   readonly connectedAtMs: number;
@@ -93,7 +94,6 @@ export class Connection implements BrokerConnection, ListedConnection {
   #isPublishing = false;
   /** Consumers with deliveries since the last mark. */
   readonly #unmarked = new Set<PartConsumer>();
-  readonly #isolated: IsolatedDelivery;
   #lastMark = 0;
   #marks: Mark[] = [];
   /** Whether the connection may have declared exclusive queues. */
@@ -114,7 +114,6 @@ export class Connection implements BrokerConnection, ListedConnection {
 
   constructor(options: ConnectionOptions, deps: ConnectionDependencies) {
     this.#options = options;
-    this.#isolated = new IsolatedDelivery(options.refused.monotonicMs);
     this.#deps = deps;
     this.#hold = deps.nodeHold();
     const { topology, load } = deps.gateway;
@@ -210,7 +209,7 @@ export class Connection implements BrokerConnection, ListedConnection {
         backlog: home => this.#backlog(home),
         observers: spans === undefined ? [tap] : [tap, spans],
         unmarked: this.#unmarked,
-        isolated: this.#isolated,
+        isolated: this.#options.isolated,
         cancelled: spans && (consumer => spans.lost(consumer)),
         exclusiveDeclared: () => {
           this.#mayOwnQueues = true;

@@ -21,19 +21,19 @@ interface Pause {
 
 /** The pauses of consumers whose clients could not receive a message. */
 export class RefusedDeliveries {
-  readonly monotonicMs: () => number;
+  readonly #monotonicMs: () => number;
   readonly #pauses = new Map<PartConsumer, Pause>();
   /** Clients that get no messages for another reason. */
   readonly suspendedWorkers: SuspendedWorkers;
 
   constructor(monotonicMs: () => number) {
-    this.monotonicMs = monotonicMs;
+    this.#monotonicMs = monotonicMs;
     this.suspendedWorkers = new SuspendedWorkers(monotonicMs);
   }
 
   /** Called when the consumer has another such message. */
   add(consumer: PartConsumer): void {
-    const now = this.monotonicMs();
+    const now = this.#monotonicMs();
     const last = this.#pauses.get(consumer);
     if (last !== undefined && now < last.endsMs) return;
     const lengthMs = last === undefined ? FIRST_PAUSE_MS : Math.min(2 * last.lengthMs, LAST_PAUSE_MS);
@@ -49,7 +49,7 @@ export class RefusedDeliveries {
   reconcile(): void {
     this.suspendedWorkers.reconcile();
     if (this.#pauses.size === 0 || this.suspendedWorkers.areAll) return;
-    const now = this.monotonicMs();
+    const now = this.#monotonicMs();
     for (const [consumer, { endsMs }] of this.#pauses) {
       consumer.setSuspended(false);
       if (now < endsMs) continue;

@@ -39,7 +39,7 @@ export class CallerLogin {
     if (isCallError(credentials)) return credentials;
     const clientName = clientNameOf(metadata);
     const request = { vhost: vhostOf(metadata), protocol: 'gRPC', peerAddress: call.getPeer(), clientName };
-    const entered = await enter(this.#deps.broker, credentials, request, listener);
+    const entered = await enter(this.#deps.broker, credentials, { ...request, sharesSocket: true }, listener);
     return entered.ok ? entered.value : fromBrokerError(entered.error);
   }
 

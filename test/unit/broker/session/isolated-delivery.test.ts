@@ -45,6 +45,21 @@ it('gives it after a minute if the connection keeps the first', async () => {
   expect(got(client)).toEqual(['a 2', 'b 2']);
 });
 
+it('counts the calls on one socket as one connection', async () => {
+  const call = async (peerAddress: string, queue: string): Promise<Client> => {
+    const client = await Client.connect({
+      connect: (request, listener) => service.connect({ ...request, peerAddress, sharesSocket: true }, listener),
+    });
+    await client.consume(queue, 1);
+    return client;
+  };
+  const [first, second] = [await call('127.0.0.1:1', 'a'), await call('127.0.0.1:1', 'b')];
+  await wait(3);
+  expect([got(first), got(second)]).toEqual([['a 2'], []]);
+  await gateway.answer(second.connection.close('failed'));
+  expect(got(await call('127.0.0.1:2', 'b'))).toEqual(['b 2']);
+});
+
 it('counts no failure of the waiting job if the process crashes', async () => {
   await gateway.answer((await worker()).connection.close('failed'));
   const client = await Client.connect();
