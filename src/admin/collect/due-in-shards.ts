@@ -79,8 +79,17 @@ function* dueMoves(
   }
 }
 
-/** A change of the number of parts waits on purpose for a task, and for consumers to take messages. */
-const AWAITED: ReadonlySet<Obstacle | undefined> = new Set(['task', 'moved', 'messages', 'groups', 'length'] as const);
+/** A change of the number of parts waits on purpose for a task, for earlier messages to leave, and while an operator has set a rate. */
+const AWAITED: ReadonlySet<Obstacle | undefined> = new Set([
+  'task',
+  'moved',
+  'messages',
+  'groups',
+  'length',
+  'ids',
+  'delayed',
+  'rate',
+] as const);
 
 async function* duePartitions(node: ClusterNode): AsyncGenerator<DueWork> {
   const changing = node.replicas.metadata.machine.topology.changingQueues();
@@ -98,9 +107,14 @@ export const waitsForRoom = ({ waiting, consumers }: QueueExplanation): boolean 
   waiting.some(({ reason }) => reason === 'no-consumer' || reason === 'consumers') &&
   consumers.every(({ reason }) => reason === 'prefetch' || reason === 'credit' || reason === 'next');
 
-const hasOnlyDelayed = ({ waiting, consumers }: QueueExplanation): boolean =>
-  waiting.every(({ reason }) => reason === 'delay' || reason === 'group-pause') &&
-  consumers.every(({ unacked }) => unacked === 0);
+export const hasUnacked = ({ consumers }: QueueExplanation): boolean => consumers.some(({ unacked }) => unacked > 0);
+
+const hasOnlyDelayed = (part: QueueExplanation): boolean =>
+  part.waiting.every(({ reason }) => reason === 'delay' || reason === 'group-pause') && !hasUnacked(part);
+
+/** If a moved queue has one order or one count, idle consumers stay in the former shard while it has other than delayed messages. */
+const keepsConsumers = (part: QueueExplanation): boolean =>
+  hasUnacked(part) || part.waiting.some(({ reason }) => reason !== 'delay');
 
 const hasIdleConsumer = ({ consumers }: QueueExplanation): boolean =>
   consumers.some(({ reason, unacked }) => reason === 'none' && unacked === 0);
@@ -134,7 +148,8 @@ async function dueDeliveries(
   );
   // New messages wait on purpose while consumers work on the earlier ones in another part.
   if (isHeld) return others.every(other => other !== undefined && hasOnlyDelayed(other)) ? work : undefined;
-  if (others.some(other => other !== undefined && hasIdleConsumer(other))) return work;
+  const isMoved = whole.previous !== undefined;
+  if (others.some(other => other && hasIdleConsumer(other) && !(isMoved && keepsConsumers(other)))) return work;
   return consumers.length === 0 ? undefined : { work, queue, consumers };
 }
 

@@ -10,7 +10,7 @@ import { tasksIn } from '../../service-definitions/task.ts';
 import type { Management } from '../management.ts';
 import type { ShovelStatus } from '../parameters/shovel-administration.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
-import { waitsForRoom } from './due-in-shards.ts';
+import { hasUnacked, waitsForRoom } from './due-in-shards.ts';
 import type { DueWork } from './due-work.ts';
 
 /** Schedules that are read without a pause. Each takes up to 0.5 ms (R10). */
@@ -134,7 +134,10 @@ export class DueServices {
     const asked = placesOf(source).map(place =>
       this.#deps.questions.ask('explanation', { ...place, isPart: true }, {}),
     );
-    const waiting = (await Promise.all(asked)).filter(part => !part?.waiting.every(({ reason }) => reason === 'delay'));
+    const parts = await Promise.all(asked);
+    // New messages of a moved queue may wait until consumers have finished the earlier ones.
+    if (source.previous !== undefined && parts.some(part => part && hasUnacked(part))) return false;
+    const waiting = parts.filter(part => !part?.waiting.every(({ reason }) => reason === 'delay'));
     return waiting.length > 0 && waiting.every(part => part !== undefined && waitsForRoom(part));
   }
 

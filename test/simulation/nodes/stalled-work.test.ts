@@ -236,7 +236,7 @@ it('reports each kind of work within two minutes after it has frozen, and not wi
   await shell.world.run(11_000);
   const others = Object.keys(FREEZES).filter(problem => !/failing|delaying/.test(problem));
   expect(await watched.stalled()).toEqual(others.sort());
-}, 120_000);
+});
 
 it('reports no work that is slow, waits on purpose, or runs on a node of 0.4.0', async () => {
   const scene = await Scene.begin();
@@ -316,7 +316,37 @@ it('reports no work that is slow, waits on purpose, or runs on a node of 0.4.0',
     'of-rate': 'rate',
     second: 'consumers',
   });
-}, 120_000);
+});
+
+it('reports no moved queue and no change of partitions that waits for its consumers', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched } = scene;
+  const { partChanges } = watched.nodes[0]!.cluster.members;
+  const breaker = { 'x-circuit-breaker': int(5) };
+  const groupRate = {
+    'x-group-header': text('customer'),
+    'x-group-rate-limit': { type: 'double', value: 0.01 },
+  } as const;
+  await scene.queue('sink');
+  for (const [name, settings] of Object.entries({ breaker, shovelled: breaker, groupRate })) {
+    await scene.queue(name, settings);
+    await scene.publish(name, name === 'groupRate' ? 2 : 1, { customer: text('one') });
+    await scene.move(name);
+    if (name !== 'groupRate') await scene.worker(name, 'keep', 1);
+    if (name === 'shovelled') await scene.shovel(name, { 'src-predeclared': true }, settings);
+    else await scene.worker(name);
+    await scene.publish(name, 3, { customer: text('two') });
+  }
+  await scene.queue('ids', { 'x-message-deduplication': { type: 'boolean', value: true } });
+  await scene.publish('ids', 1);
+  await scene.done(partChanges.change(scene.recordOf('ids'), 2));
+
+  await shell.world.run(80_000);
+  expect(watched.logged).toEqual([]);
+  for (const name of ['breaker', 'shovelled']) expect(await scene.client.count(name)).toBe(3);
+  expect(await scene.client.count('groupRate')).toBe(4);
+  expect(await scene.client.answer('the obstacle', partChanges.obstacleOf(scene.recordOf('ids').id))).toBe('ids');
+});
 
 it('shows only the known problem that explains a standstill', async () => {
   const scene = await Scene.begin();
@@ -335,7 +365,7 @@ it('shows only the known problem that explains a standstill', async () => {
   expect(await watched.problems()).toContain(
     'queue failing has a dead letter that cannot be sent: their exchange does not exist',
   );
-}, 120_000);
+});
 
 it('reports a webhook that cannot start and a shovel that is blocked, however often they try again', async () => {
   const scene = await Scene.begin();
@@ -349,4 +379,4 @@ it('reports a webhook that cannot start and a shovel that is blocked, however of
     expect.stringMatching(`^shovel blocked ${NO_PROGRESS}: .* is held`),
     expect.stringMatching(`^shovel hook ${NO_PROGRESS}: .*nobody`),
   ]);
-}, 120_000);
+});
