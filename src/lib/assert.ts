@@ -1,5 +1,5 @@
 /** A broken invariant: the state of this process can no longer be trusted, so the node stops. Never caught. */
-class InvariantError extends Error {
+export class InvariantError extends Error {
   override readonly name = 'InvariantError';
 }
 

@@ -1,3 +1,4 @@
+import { InvariantError } from '../../lib/assert.ts';
 import type { ByteWriter } from '../../lib/bytes.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
@@ -97,7 +98,11 @@ export class ShardDepartures {
       if (step !== undefined) this.#deps.propose(out => writeCommand(out, { ...step, queue }));
       this.#bringing.delete(queue);
     };
-    asked.then(end, () => end());
+    // The next check repeats a step that has failed, but a broken invariant stops the node.
+    void asked.then(end, error => {
+      if (error instanceof InvariantError) throw error;
+      end();
+    });
   }
 
   stop(): void {
