@@ -80,6 +80,8 @@ export function markDamaged(core: Core): void {
   core.damagedTerm = core.term;
   core.mustRaiseTerm = true;
   core.healedAt = undefined;
+  // These votes and acknowledgements would leave after the mark is durable.
+  core.afterSync = [];
 }
 
 /** The last entry of the leader's log that the message names, among those that are committed here. Equal entries have equal logs before them. */

@@ -24,9 +24,10 @@ import { StartSilence } from './start-silence.ts';
  * 2. A node that lacks a stamp at which it was seen is outdated, and marks its replicas as damaged.
  * 3. The node takes part, and sends its own stamp.
  *
- * A new stamp replaces the other node's evidence. So it is sent only after that evidence was checked, and only by a node
- * that can promise something: if an operator puts the newer disk back before that, the disk counts as whole. Standbys
- * have no part in this, because they neither vote nor may stop the cluster (R35).
+ * A new stamp replaces the other node's evidence. So it is sent only after that evidence was checked, and not while the
+ * node's replica of group 0 is damaged. While group 0 has no majority, nothing is confirmed, so a newer disk that an
+ * operator puts back then still counts as whole. Standbys have no part in this, because they neither vote nor may stop
+ * the cluster (R35).
  */
 
 /** The longest time that a starting node waits for members that do not answer. */
@@ -58,6 +59,8 @@ export interface StampsDependencies {
   readonly replicas: Replicas;
   readonly random: Random;
   readonly logger: Logger;
+  /** Called when the data directory must not be used again: the node must remember that, and stop. */
+  readonly superseded: (reason: string) => void;
 }
 
 /** This node's side of the exchange of stamps. */
@@ -137,13 +140,13 @@ export class Stamps {
   }
 
   tell(node: NodeId): void {
-    const { peers, store, replicas } = this.#deps;
+    const { peers, store } = this.#deps;
     const link = peers.link(node);
     if (link === undefined || link.peer.isStandby || !this.#areUsed) return;
     const mayTell = this.#isStored && this.#marks === 0 && this.#silence === undefined && this.#told.has(link);
-    const mayPromise = driversOf(replicas).some(({ raft }) => !raft.damaged);
-    const own = mayTell && mayPromise ? this.#book.own(store.syncedBatch) : undefined;
-    const frame = { own, seen: this.#book.seenOf(link.peer.directoryId), ...this.ownState() };
+    const state = this.ownState();
+    const own = mayTell && !state.isDamaged ? this.#book.own(store.syncedBatch) : undefined;
+    const frame = { own, seen: this.#book.seenOf(link.peer.directoryId), ...state };
     link.send('control', FrameKind.stamps, 0, encoded(frameLayout, frame));
   }
 
@@ -151,7 +154,7 @@ export class Stamps {
     const { own, seen, ...state } = decoded(frameLayout, payload);
     const isFirst = !this.#told.has(link);
     this.#told.set(link, state);
-    if (seen !== undefined && this.#book.lacks(seen, this.#deps.store.syncedBatch)) this.#outdated(link, seen);
+    if (seen !== undefined && this.#book.lacks(seen, this.#deps.store.syncedBatch)) this.#outdated(node, link, seen);
     if (own !== undefined && this.#areUsed && this.#book.see(link.peer.directoryId, own)) {
       this.#isUnsynced = true;
       if (this.#writes < WRITES_MAX) this.#save({ sync: false });
@@ -172,8 +175,16 @@ export class Stamps {
     for (const node of this.#deps.peers.nodes()) this.tell(node);
   }
 
-  #outdated({ peer }: PeerLink, seen: Stamp): void {
-    const { store, replicas, logger } = this.#deps;
+  #outdated(witness: NodeId, { peer }: PeerLink, seen: Stamp): void {
+    const { store, replicas, logger, superseded } = this.#deps;
+    const { membership, damaged } = replicas.metadata.driver.raft;
+    // The only voter elects itself at once, perhaps in a term that has another leader. No replica could tell the two logs apart.
+    if (!damaged && membership.voters.length === 1 && !membersOf(membership).includes(witness)) {
+      superseded(
+        `it is an older copy, from before node ${peer.nodeName} joined the cluster: start this node with an empty data directory, and keep the old one if clients have published to this node since its start`,
+      );
+      return;
+    }
     // Only a machine that was reverted with its memory lacks a stamp of its present start. What it knows of leaders is old, too.
     const isLate = this.#silence === undefined && seen.start !== this.#book.own(0).start;
     const spared = isLate ? driversOf(replicas).filter(driver => goesOn(driver, store)) : [];

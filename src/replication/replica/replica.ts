@@ -188,7 +188,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
 
   /**
    * A replica with an unreadable entry acknowledges nothing, so it neither gives nor takes answers to heartbeats. A leader that needs it
-   * then steps down, and no starting node gives up its own data because of that leader (R11).
+   * then steps down (R11).
    */
   #isWithheld({ type }: RaftMessage): boolean {
     return type === 'heartbeat-response' && this.#deps.store.hasUnreadable(this.group);

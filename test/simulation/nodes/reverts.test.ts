@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { SeededRandom } from '../../../src/lib/random.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
 import { runReverts } from './reverts.ts';
 import { ShellCluster } from './shell-cluster.ts';
@@ -20,6 +21,50 @@ it.each([
   [123083, 'a node is told late, while a leadership is transferred'],
 ])('seed %i: %s', async seed => {
   expect((await runReverts(seed)).violation).toBeUndefined();
+});
+
+const snapshot = (cluster: ShellCluster, name: string) =>
+  Object.assign(cluster.diskOf(name).copy(new SeededRandom(7)), { isOutdated: false });
+
+it('the newer disks of an outdated majority count as whole, although some shards have filled the older ones', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 5 });
+  const { world, names, log } = cluster;
+  const victims = names.slice(0, 3);
+  const restartWith = (disks: ReturnType<ShellCluster['diskOf']>[]): void => {
+    for (const name of names) cluster.kill(name);
+    for (const [i, name] of victims.entries()) cluster.useDisk(name, disks[i]!);
+    for (const name of names) cluster.start(name);
+  };
+  const alarms = () => log.filter(line => line.includes('the data directory is outdated')).length;
+  const older = victims.map(name => snapshot(cluster, name));
+  await (await cluster.client('node-0')).declare('q');
+  await world.run(1_200);
+  const newer = victims.map(name => cluster.diskOf(name));
+  restartWith(older);
+  await world.run(4_000);
+  const shards = victims.flatMap(name => [...cluster.node(name).cluster!.replicas.shards()]);
+  expect([alarms(), shards.some(({ driver }) => !driver.raft.damaged)]).toEqual([3, true]);
+  restartWith(newer);
+  await cluster.allReady(5_000);
+  expect(alarms()).toBe(3);
+});
+
+it('a node exits whose disk is from the time when it was the only node', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 1 });
+  const { world } = cluster;
+  const older = snapshot(cluster, 'node-0');
+  for (const name of ['node-1', 'node-2']) cluster.grow(name);
+  await world.until('all nodes vote', () => cluster.isRedundant);
+  cluster.kill('node-0');
+  cluster.useDisk('node-0', older);
+  await world.run(1_000);
+  cluster.isolate('node-0', 0);
+  const node = cluster.start('node-0');
+  await world.until('it leads alone', () => node.isReady);
+  cluster.healAll();
+  await world.until('it exits', () => node.life.isOver, 3_000);
+  expect(older.superseded).toContain('older copy');
+  await cluster.allReady();
 });
 
 it('a restart waits for no timer while all members run, and five seconds for one that is away', async () => {

@@ -240,9 +240,10 @@ class RevertRun {
     await cluster.allReady();
     await this.#work(this.#random.integer(500, 4_000));
     await this.#start([witness]);
-    await this.#witness();
-    const troubles = cluster.node(witness).cluster!.diskTroubles.list();
-    if (!troubles.some(({ text }) => text.includes(CONTRADICTED))) throw new Error(`${witness} sees no contradiction`);
+    // A witness with a higher term wins an election, and contradicts the others. That shard then confirms nothing.
+    await this.#work(2 * WITNESSED_MS);
+    const troubles = cluster.running().flatMap(node => node.cluster!.diskTroubles.list());
+    if (!troubles.some(({ text }) => text.includes(CONTRADICTED))) throw new Error('no node sees a contradiction');
     this.#kill(this.#names);
     this.#excuseAfter(atMs);
     await this.#recover(witness);

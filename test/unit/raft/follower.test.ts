@@ -56,6 +56,13 @@ it('a leader whose disk is outdated steps down, keeps its log, and gives no vote
   expect(raft.takeReady()!.messages).toMatchObject([{ type: 'vote-response', granted: false }]);
 });
 
+it('a vote that was given just before the disk was found outdated is not sent', () => {
+  const raft = newRaft();
+  raft.step({ type: 'vote-request', from: TWO, to: ONE, term: 9, last: { term: 8, index: 99 }, force: false });
+  raft.markDamaged();
+  expect(raft.takeReady()!.write).toMatchObject({ hardState: { vote: TWO }, afterSync: [] });
+});
+
 it.each([
   [false, 1, 1],
   [true, 1_000, 2_001],
