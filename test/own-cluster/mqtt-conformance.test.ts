@@ -132,8 +132,6 @@ describe('once connected', () => {
 
   // A client that lost its connection over one would send it again, before all others, for ever.
   it.each([
-    ['with a tab in its topic', publish('a\tb', 'x')],
-    ['with a line feed in its topic', publish('a\nb', 'x', { retain: true })],
     ['with a topic of 300 bytes', publish('x'.repeat(300), 'x')],
     ['to a topic of the broker', publish('$SYS/mine', 'x')],
   ])('3.3.5-2: answers a message %s, drops it, and goes on', async (_, message) => {
@@ -156,13 +154,29 @@ describe('once connected', () => {
     expect(await client.closed()).toEqual([]);
   });
 
-  it('refuses a filter with a control character, and lets a client in whose will could not be published', async () => {
-    const will = { topic: 'a\tb', payload: Buffer.from('x'), qos: 1, retain: false };
+  it('takes topics and filters with control characters, and lets a client in whose will could not be published', async () => {
+    const will = { topic: 'x'.repeat(300), payload: Buffer.from('x'), qos: 1, retain: false };
     const client = await RawMqttClient.enter(port, { will });
-    client.send(subscribe('a\tb'));
-    expect(await client.next('suback')).toMatchObject({ granted: [0x80] });
+    client.send(subscribe('a\tb\nc'));
+    expect(await client.next('suback')).toMatchObject({ granted: [1] });
+    client.send(publish('a\tb\nc', 'x'));
+    expect(await client.next('publish')).toMatchObject({ topic: 'a\tb\nc' });
     client.drop();
   });
+
+  it.each(['line/a\nb', 'line/+'])(
+    'retains a message with a line feed in its topic for the filter %j',
+    async filter => {
+      const client = await RawMqttClient.enter(port);
+      client.send(publish('line/a\nb', 'x', { qos: 1, messageId: 1, retain: true }));
+      await client.next('puback');
+      client.send(subscribe(filter, 0));
+      expect(await client.next('publish')).toMatchObject({ topic: 'line/a\nb', retain: true });
+      client.send(publish('line/a\nb', '', { qos: 1, messageId: 2, retain: true }));
+      await client.next('puback');
+      client.drop();
+    },
+  );
 
   it('4.3.3: a message of QoS 2 goes on once, however often it comes', async () => {
     const [receiver, sender] = [await RawMqttClient.enter(port, { clientId: 'r' }), await RawMqttClient.enter(port)];

@@ -222,12 +222,12 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
 
 /** The beginning of a stream's name, followed by the topic of its retained message. */
 const PREFIX = 'mqtt-retained-';
-/** The beginning of a stream's name for a topic that is too long. The message itself has the topic. */
+/** The beginning of a stream's name for a topic that is too long or has a line break. The message itself has the topic. */
 const LONG_PREFIX = 'mqtt-long-retained-';
 
 const streamOf = (topic: string): string => nameFor(topic, PREFIX, LONG_PREFIX);
 
-/** The topic in a stream's name. Undefined if it was too long. */
+/** The topic in a stream's name. Undefined if it did not fit. */
 const topicIn = (stream: string): string | undefined =>
   stream.startsWith(PREFIX) ? stream.slice(PREFIX.length) : undefined;
 
