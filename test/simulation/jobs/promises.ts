@@ -1,4 +1,4 @@
-import type { Arrival, Scenario } from './scenario.ts';
+import { type Arrival, BANK, type Scenario } from './scenario.ts';
 
 /**
  * The promises of the manual about jobs, in the terms of an application. They know nothing of the queue's rules. Each exception quotes the
@@ -8,6 +8,8 @@ import type { Arrival, Scenario } from './scenario.ts';
 const RETRY_DELAYS = [5, 10, 20, 40];
 const ATTEMPTS_MAX = RETRY_DELAYS.length + 1;
 const MINUTE = 60;
+/** The failures in a row that open the circuit. */
+const ROW = 10;
 /** The time that a free worker may need to get a job. */
 const SLACK = 3;
 
@@ -49,6 +51,8 @@ interface CircuitPast {
   spare: number | undefined;
   /** Since when a good job waits at it although the service works. */
   blockedSince: number | undefined;
+  /** The acknowledged failures of the outage, without those that the manual does not count. */
+  taken: number;
 }
 
 export class Promises {
@@ -57,22 +61,27 @@ export class Promises {
   violation: string | undefined;
   readonly #scenario: Scenario;
   readonly #circuits = new Map<string, CircuitPast>();
+  /** When a job of each queue was last isolated or delivered alone. */
+  readonly #lastIsolated = new Map<string, number>();
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
     for (const queue of scenario.queues)
-      this.#circuits.set(queue, { isOpen: false, helpers: 0, spare: undefined, blockedSince: undefined });
+      this.#circuits.set(queue, { isOpen: false, helpers: 0, spare: undefined, blockedSince: undefined, taken: 0 });
   }
 
   published(arrival: Scenario['arrivals'][number]): Job {
     const begun = { state: 'waiting', deliveries: 0, counted: 0, interruptions: 0, neglectedSince: undefined } as const;
-    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], due: this.now });
+    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], due: arrival.eta ?? this.now });
     return this.jobs.at(-1)!;
   }
 
   delivered(number: number): Job {
     const job = this.jobs[number]!;
     if (job.state !== 'waiting') this.#broken(job, `is delivered while it is ${job.state}`);
+    if (this.#isEarly(job)) this.#broken(job, 'is delivered before its time');
+    if (this.#isLimitUsed()) this.#broken(job, 'is delivered above the shared limit');
+    if (this.#isAlone(job)) this.#lastIsolated.set(job.queue, this.now);
     Object.assign(job, { state: 'held', deliveries: job.deliveries + 1, neglectedSince: undefined });
     return job;
   }
@@ -93,6 +102,23 @@ export class Promises {
     job.state = 'waiting';
     job.interruptions++;
     if (poison !== undefined) this.#failed(job, poison.number);
+    if (isIsolated(job)) this.#lastIsolated.set(job.queue, this.now);
+  }
+
+  /** retries.md: "The isolation ends a minute after a job of the queue was last isolated or delivered alone." */
+  #isAlone(job: Job): boolean {
+    return isIsolated(job) && this.now < (this.#lastIsolated.get(job.queue) ?? -MINUTE) + MINUTE;
+  }
+
+  /** delays.md: a delivery time "holds a message back until the given time". */
+  #isEarly({ eta = 0 }: Job): boolean {
+    return this.now < eta;
+  }
+
+  /** queues.md: "`--at-once` counts unacknowledged messages, including prefetched messages that the worker has not started." */
+  #isLimitUsed(): boolean {
+    if (!this.#scenario.recipes.includes('calls-the-bank')) return false;
+    return this.jobs.filter(({ state }) => state === 'held').length >= BANK.atOnce;
   }
 
   /** A bad job is dead-lettered after its fifth failure. */
@@ -115,14 +141,19 @@ export class Promises {
 
   /** queues.md: "The oldest message of the lowest priority is dropped or dead-lettered, also if it waits for its group or for a release." */
   #checkDropped(job: Job): void {
-    const older = this.#of(job.queue).find(one => one.state === 'waiting' && one.deliveries === 0);
-    if (older !== undefined && older.number < job.number) this.#broken(job, `is dropped before job ${older.number}`);
+    // queues.md: "Delayed messages go last."
+    const first = this.#of(job.queue).find(
+      one => one.state === 'waiting' && one.deliveries === 0 && !this.#isEarly(one),
+    );
+    if (first !== undefined && (first.number < job.number || this.#isEarly(job)))
+      this.#broken(job, `is dropped before job ${first.number}`);
   }
 
   #mayReachLimit(job: Job): boolean {
-    const causes = new Set(job.failures);
     // circuit-breaker.md: "If half of the workers are broken, an unlucky job can go to a broken worker every time".
-    if (causes.has('worker')) return true;
+    // Failures before these belong to the outage, and "do not count towards the delivery limit".
+    if (job.failures.slice(-ATTEMPTS_MAX).every(cause => cause === 'worker')) return true;
+    const causes = new Set(job.failures.filter(cause => cause !== 'worker'));
     // retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
     if (!causes.has('outage')) return causes.size > 2;
     // circuit-breaker.md: "a job that had already failed before the outage, or in a crash".
@@ -135,12 +166,22 @@ export class Promises {
 
   /** The circuit also opens for workers that acknowledge their failures. Then an outage takes only the jobs that they hold, and the probes. */
   #checkAcknowledged(job: Job): void {
-    const { processes, consumers, prefetch, concurrency } = this.#scenario;
+    const { processes, consumers, prefetch } = this.#scenario;
+    const circuit = this.#circuits.get(job.queue)!;
+    if (circuit.taken < ROW && !this.#countsForRow(job)) return;
+    const most = ROW + 2 * processes * consumers * Math.max(1, prefetch) + 10;
+    if (++circuit.taken > most) this.#broken(job, `is one of ${circuit.taken} that the outage has taken`);
+  }
+
+  #countsForRow(job: Job): boolean {
+    const { concurrency } = this.#scenario;
+    const jobs = this.#of(job.queue);
+    const own = jobs.filter(({ customer, failures }) => customer === job.customer && failures.includes('outage'));
+    if (concurrency === undefined || own.length <= ROW / 2) return true;
+    // circuit-breaker.md: "With one customer and one job at a time, an outage looks like an invalid job".
+    if (concurrency === 1) return false;
     // circuit-breaker.md: "While other groups have jobs that can run, the jobs of one group count for at most half of this number."
-    if (concurrency !== undefined) return;
-    const most = 10 + 2 * processes * consumers * Math.max(1, prefetch) + 10;
-    const taken = this.#of(job.queue).filter(({ failures }) => failures.includes('outage')).length;
-    if (taken > most) this.#broken(job, `is one of ${taken} that the outage has taken`);
+    return !jobs.some(({ customer, state, due }) => customer !== job.customer && state !== 'ended' && due <= this.now);
   }
 
   /** Called each second. */
@@ -148,10 +189,13 @@ export class Promises {
     const living = this.#of(queue).filter(({ state }) => state !== 'ended');
     // circuit-breaker.md: "Failures during an outage do not count towards the delivery limit".
     if (isOpen || isRecovering) for (const job of living) job.counted = 0;
+    // A job that was isolated is isolated again when its retry is due.
+    if (living.some(job => job.due === this.now && isIsolated(job))) this.#lastIsolated.set(queue, this.now);
+    const mayDeliver = hasFreeWorker && !this.#isLimitUsed();
     this.#checkOpening(queue, isOpen, living);
-    this.#checkCircuit(queue, isOpen && !isOutage && hasFreeWorker, living);
+    this.#checkCircuit(queue, isOpen && !isOutage && mayDeliver, living);
     // While a worker is free, no job waits for a job of another customer, and no retry is late.
-    const mayRun = hasFreeWorker && !isOpen && !isRecovering;
+    const mayRun = mayDeliver && !isOpen && !isRecovering;
     for (const job of living) {
       const isNeglected = mayRun && job.state === 'waiting' && job.due <= this.now && !this.#isHeldBack(job, living);
       job.neglectedSince = isNeglected ? (job.neglectedSince ?? this.now) : undefined;
@@ -161,16 +205,16 @@ export class Promises {
 
   #isHeldBack(job: Job, living: readonly Job[]): boolean {
     // retries.md: "A queue has at most one isolated job out at a time, and so has a connection over all of its queues."
-    if (isIsolated(job)) return true;
+    if (this.#isAlone(job)) return true;
     // retries.md: "A consumer whose isolated job waits for that of another queue gets no other job meanwhile."
     const isElsewhere = (other: Job): boolean =>
-      other.queue !== job.queue && other.state !== 'ended' && isIsolated(other);
-    if (living.some(isIsolated) && this.jobs.some(isElsewhere)) return true;
+      other.queue !== job.queue && other.state !== 'ended' && this.#isAlone(other);
+    if (living.some(other => this.#isAlone(other)) && this.jobs.some(isElsewhere)) return true;
     const { concurrency } = this.#scenario;
     if (concurrency === undefined) return false;
     const own = living.filter(({ customer }) => customer === job.customer);
     if (concurrency === 1) return own[0] !== job;
-    return own.filter(other => other.state === 'held' || isIsolated(other)).length >= concurrency;
+    return own.filter(other => other.state === 'held' || this.#isAlone(other)).length >= concurrency;
   }
 
   /** circuit-breaker.md: "Invalid jobs that fail in a row look like an outage", but "a job helps to open the circuit only once". */
@@ -184,15 +228,16 @@ export class Promises {
     if (jobs.some(({ kind, failures }) => kind !== 'invalid' && failures.length > 0)) return;
     const invalid = jobs.filter(({ kind }) => kind === 'invalid').length;
     // Fewer than ten jobs suffice if one of them would reach the delivery limit.
-    circuit.helpers += jobs.some(({ failures }) => failures.length >= ATTEMPTS_MAX) ? 2 : 10;
-    if (circuit.helpers > invalid)
-      this.#broken(living[0] ?? jobs[0]!, 'sees the circuit open once too often');
+    circuit.helpers += jobs.some(({ failures }) => failures.length >= ATTEMPTS_MAX) ? 2 : ROW;
+    if (circuit.helpers > invalid) this.#broken(living[0] ?? jobs[0]!, 'sees the circuit open once too often');
   }
 
   /** circuit-breaker.md: the queue "notices the end of an outage within a minute", and "each broken worker can add another minute". */
   #checkCircuit(queue: string, isNeedless: boolean, living: readonly Job[]): void {
     const circuit = this.#circuits.get(queue)!;
-    const good = living.find(job => job.kind === 'good' && job.state === 'waiting' && this.#mayBeProbe(job));
+    const good = living.find(
+      job => job.kind === 'good' && job.state === 'waiting' && !this.#isEarly(job) && this.#mayBeProbe(job),
+    );
     if (!isNeedless || good === undefined) {
       circuit.blockedSince = undefined;
       return;

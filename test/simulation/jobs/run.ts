@@ -4,6 +4,7 @@ import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts
 import { plainPublish } from '../../harness/broker/plain-publish.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
 import { begin, clock, gateway, service } from '../../harness/broker/session-client.ts';
+import { PermitCarrier } from './permits.ts';
 import { Promises, type QueueView } from './promises.ts';
 import { drawScenario, RECIPES, RUN_SECONDS_MAX, type Scenario, STANDARD } from './scenario.ts';
 import { connect, consume, jobNumberOf, openSession, WorkerProcess } from './workers.ts';
@@ -62,6 +63,10 @@ export async function runJobs(seed: number) {
   await declareQueues(scenario, session);
   await gateway.answer(consume(session, FAILED, undefined));
   const processes = Array.from({ length: scenario.processes }, () => new WorkerProcess(scenario, promises));
+  const permits = scenario.recipes.includes('calls-the-bank') ? new PermitCarrier(scenario.queues) : undefined;
+  const read = (): void => {
+    for (const process of processes) process.read();
+  };
   const lastSecond = Math.max(TROUBLES_UNTIL, outage?.until ?? 0);
 
   for (let now = 0; now < RUN_SECONDS_MAX && promises.violation === undefined; promises.now = ++now) {
@@ -80,11 +85,14 @@ export async function runJobs(seed: number) {
     if (deploys.includes(now)) for (const process of processes) process.stop('orderly');
     for (const arrival of scenario.arrivals.filter(({ second }) => second === now)) {
       const publish = plainPublish(arrival.queue, `${promises.published(arrival).number}`, { sequence: 0 });
-      session.publish({ ...publish, headers: () => tableOf({ customer: arrival.customer }) });
+      const { customer, eta } = arrival;
+      const time = eta === undefined ? {} : { eta: new Date(clock.wallMs() + (eta - now) * 1_000).toISOString() };
+      session.publish({ ...publish, headers: () => tableOf({ customer, ...time }) });
     }
     gateway.reconcile();
     service.offerRefused();
-    for (const process of processes) process.read();
+    read();
+    await permits?.give(now, read);
     // The dead letters come some at a time.
     for (let seen = -1; seen < letters.length; ) {
       seen = letters.length;

@@ -18,7 +18,15 @@ export const RECIPES = {
   jobs: { 'max-length': 60 },
   tasks: { track: '7D' },
   deploys: { 'release-start': 5 },
+  'calls-the-bank': { 'shared-limit': 'bank' },
+  'celery-times': { 'delivery-time-header': 'eta' },
 } satisfies Record<string, Policy['definition']>;
+
+/** The recipes that make jobs wait on purpose. */
+const WAITS: Scenario['recipes'] = ['calls-the-bank', 'celery-times'];
+
+/** The shared limit of docs/use/queues.md. */
+export const BANK = { perSecond: 20, atOnce: 10 };
 
 /** `invalid`: fails each time. `poison`: crashes its process. */
 export type JobKind = 'good' | 'invalid' | 'poison';
@@ -27,6 +35,8 @@ export interface Arrival {
   readonly second: number;
   readonly customer: string;
   readonly kind: JobKind;
+  /** The second that its header `eta` names. */
+  readonly eta?: number;
 }
 
 /** All times are in seconds. */
@@ -54,7 +64,7 @@ export function drawScenario(random: SeededRandom): Scenario {
   const below = (count: number): number => Math.floor(random.next() * count);
   const oneOf = <Value>(...values: readonly Value[]): Value => values[below(values.length)]!;
   const groups = oneOf(...GROUPS, GROUPS[2]);
-  const names = Object.keys(RECIPES) as Scenario['recipes'];
+  const names = (Object.keys(RECIPES) as Scenario['recipes']).filter(name => !WAITS.includes(name));
   const recipes = names.filter(name => random.next() < (name === 'bank' ? 0.65 : 0.25));
   const queues = oneOf(['jobs'], ['jobs'], ['jobs', 'mails']);
   const [customers, noise] = [oneOf(1, 3, 50), oneOf(0, 0.8)];
@@ -93,7 +103,12 @@ export function drawScenario(random: SeededRandom): Scenario {
   // Half of the runs have a quarter of the quiet traffic.
   const every = oneOf(25, 100);
   const isKept = ({ kind, second }: Arrival): boolean => kind !== 'good' || second % 25 !== 0 || second % every === 0;
-  return { ...scenario, arrivals: arrivals.filter(isKept) };
+  const waits = WAITS.filter(() => random.next() < 0.25);
+  const withEta = (arrival: Scenario['arrivals'][number]): Scenario['arrivals'][number] =>
+    waits.includes('celery-times') && random.next() < 0.2
+      ? { ...arrival, eta: arrival.second + oneOf(10, 90) }
+      : arrival;
+  return { ...scenario, recipes: [...recipes, ...waits], arrivals: arrivals.filter(isKept).map(withEta) };
 }
 
 /** Every job of the first minute must have ended by then. */

@@ -18,6 +18,8 @@ export interface Worker {
   readonly held: { readonly job: Job; readonly number: number }[];
   /** The seconds for which it has worked on that job. */
   worked: number;
+  /** Whether it waits for the answer to a `get`. */
+  isAsking: boolean;
 }
 
 export async function connect(clientName: string): Promise<BrokerConnection> {
@@ -69,7 +71,7 @@ export class WorkerProcess {
     this.#connection = connection;
     for (let i = 0; i < consumers * queues.length; i++) {
       const session = openSession(connection, delivery => this.#take(worker, delivery));
-      const worker: Worker = { queue: queues[i % queues.length]!, session, held: [], worked: 0 };
+      const worker: Worker = { queue: queues[i % queues.length]!, session, held: [], worked: 0, isAsking: false };
       this.workers.push(worker);
       if (prefetch > 0) void consume(session, worker.queue, prefetch);
     }
@@ -111,8 +113,10 @@ export class WorkerProcess {
   read(): void {
     this.#connection?.flushed(this.#connection.deliveredMark());
     if (this.#scenario.prefetch > 0) return;
-    for (const worker of this.workers.filter(({ held }) => held.length === 0)) {
+    for (const worker of this.workers.filter(({ held, isAsking }) => held.length === 0 && !isAsking)) {
+      worker.isAsking = true;
       void worker.session.get({ queue: worker.queue, autoAck: false, consumer: HANDLE }).then(got => {
+        worker.isAsking = false;
         if (got.ok && !got.value.empty) this.#take(worker, got.value.delivery);
       });
     }
