@@ -2,7 +2,16 @@ import { describe, expect, it } from 'vitest';
 import { consumerId } from '../../../../src/lib/ids.ts';
 import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
-import { ALICE, consume, declare, enqueue, message, QUEUE, ShardDriver, settle } from '../../../harness/queue/shard-driver.ts';
+import {
+  ALICE,
+  consume,
+  declare,
+  enqueue,
+  message,
+  QUEUE,
+  ShardDriver,
+  settle,
+} from '../../../harness/queue/shard-driver.ts';
 import { type Call, type CallEnd, jobs, Workforce } from '../../../harness/queue/workforce.ts';
 
 const SECOND = 1_000;
@@ -151,7 +160,11 @@ it('counts an acknowledgement with a reason as a failure', () => {
   driver.run(ALICE, declare(QUEUE, { circuitBreaker: 2 }), enqueue('a'), enqueue('b'), consume(1));
   const terms = { pauseMs: 0, attempt: { worker: 'shop', reason: 'the bank is closed' } };
   driver.run(ALICE, out => writeSettle(out, Settlement.settle, consumerId(1), [1, 2], terms));
-  expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ unacked: 0, resting: 0, circuitOpenSinceMs: expect.any(Number) });
+  expect(driver.machine.queueCounts(QUEUE)).toMatchObject({
+    unacked: 0,
+    resting: 0,
+    circuitOpenSinceMs: expect.any(Number),
+  });
 });
 
 it('gives up a single message as before', () => {
