@@ -51,6 +51,8 @@ interface CircuitPast {
   spare: number | undefined;
   /** Since when a good job waits at it although the service works. */
   blockedSince: number | undefined;
+  /** The bad jobs that have been in the queue since then. */
+  readonly bad: Set<Job>;
   /** The acknowledged failures of the outage, without those that the manual does not count. */
   taken: number;
 }
@@ -67,7 +69,14 @@ export class Promises {
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
     for (const queue of scenario.queues)
-      this.#circuits.set(queue, { isOpen: false, helpers: 0, spare: undefined, blockedSince: undefined, taken: 0 });
+      this.#circuits.set(queue, {
+        isOpen: false,
+        helpers: 0,
+        spare: undefined,
+        blockedSince: undefined,
+        bad: new Set(),
+        taken: 0,
+      });
   }
 
   published(arrival: Scenario['arrivals'][number]): Job {
@@ -153,6 +162,8 @@ export class Promises {
     // circuit-breaker.md: "If half of the workers are broken, an unlucky job can go to a broken worker every time".
     // Failures before these belong to the outage, and "do not count towards the delivery limit".
     if (job.failures.slice(-ATTEMPTS_MAX).every(cause => cause === 'worker')) return true;
+    // circuit-breaker.md: "They do count if the outage ends before the circuit has opened". A broken worker can add the rest.
+    if (job.counted >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
     const causes = new Set(job.failures.filter(cause => cause !== 'worker'));
     // retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
     if (!causes.has('outage')) return causes.size > 2;
@@ -240,13 +251,14 @@ export class Promises {
     );
     if (!isNeedless || good === undefined) {
       circuit.blockedSince = undefined;
+      circuit.bad.clear();
       return;
     }
     circuit.blockedSince ??= this.now;
     const since = circuit.blockedSince;
     // circuit-breaker.md: "So can each invalid job that is chosen as a probe."
-    const bad = living.filter(({ kind }) => kind !== 'good').length;
-    const minutes = (1 + bad) * (this.#scenario.hasBrokenWorker ? 2 : 1);
+    for (const job of living) if (job.kind !== 'good') circuit.bad.add(job);
+    const minutes = (1 + circuit.bad.size) * (this.#scenario.hasBrokenWorker ? 2 : 1);
     if (this.now - since > minutes * MINUTE + SLACK)
       this.#broken(good, `waits at an open circuit since second ${since}`);
   }
