@@ -15,8 +15,8 @@ import { AHEAD_MS, ClientPace } from './client-pace.ts';
  * - before a purge, so that it removes and counts them, too.
  *
  * Another consumer may then get them after later ones; with a single active consumer, the next one gets all of them in
- * order. If the node itself fails, its shards do not know which messages its clients have seen, so all of them are
- * `redelivered` and count as one delivery.
+ * order. If the node stops, they are `redelivered`, but not counted. If it fails, its shards do not know which messages its
+ * clients have seen, so all of them are `redelivered` and count as one delivery.
  *
  * Only replicated queues that are no streams are read ahead, and not where a message on a node would be in the wrong
  * place (`consumer-options.ts`):

@@ -12,6 +12,7 @@ interface LoadOptions {
   readonly perSecond: number;
   readonly bodyBytes: number;
   readonly prefetch: number;
+  readonly queueArguments?: Record<string, unknown>;
 }
 
 /** Labels of the marks that kills leave in the history. */
@@ -37,7 +38,7 @@ export class LoadedQueue {
     const second = cluster.nodes[1]!;
     const client = await connect(cluster.url(at));
     const channel = await client.createChannel();
-    await channel.assertQueue(options.queue, { durable: true });
+    await channel.assertQueue(options.queue, { durable: true, arguments: options.queueArguments });
     await client.close();
     const load = new LoadedQueue(cluster, options);
     await load.consumer.start(second.name);

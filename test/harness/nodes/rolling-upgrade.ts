@@ -9,7 +9,9 @@ import { LoadedQueue } from '../load/loaded-queue.ts';
 import { eventually } from '../waiting.ts';
 import { ServerCluster } from './warren-cluster.ts';
 
-const LOAD = { queue: 'upgraded', perSecond: 300, bodyBytes: 500, prefetch: 200 };
+/** A node of 0.4.0 that stops returns unseen messages unmarked. Only a single active consumer is sure to get them in order. */
+const queueArguments = { 'x-single-active-consumer': true };
+const LOAD = { queue: 'upgraded', perSecond: 300, bodyBytes: 500, prefetch: 200, queueArguments };
 
 interface Upgrade {
   /** The programs of both builds. */

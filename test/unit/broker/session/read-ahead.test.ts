@@ -297,6 +297,21 @@ describe('a client that acknowledges fast', () => {
     );
   });
 
+  it('loses it marked, but not counted, when its node stops, because later messages may have overtaken it', async () => {
+    await fill(300, new Map([['x-delivery-limit', { type: 'int32', value: 3 }]]));
+    await client.consume('q', 1, { window: PREFETCH });
+    await work(60, 1);
+    const held = parked() + PREFETCH;
+    expect(held).toBeGreaterThan(PREFETCH);
+    const other = await Client.connect();
+    await other.consume('q', 1, { window: 300 });
+    await gateway.answer(client.connection.close('dismissed'));
+    for (let i = 0; i < 10; i++) await other.flush();
+    const unmarked = other.taken.filter(({ redelivered }) => !redelivered).map(({ body }) => Number(body.slice(2)));
+    expect(unmarked).toEqual(upTo(other.taken.length - held).map(i => settled + held + i));
+    expect(new Set(other.taken.map(({ deliveryCount }) => deliveryCount))).toEqual(new Set([0]));
+  });
+
   it.each([
     { isSingle: false, isLate: true },
     { isSingle: true, isLate: false },
