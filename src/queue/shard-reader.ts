@@ -47,6 +47,7 @@ import {
   type ShardOverview,
   unsettledAfter,
 } from './views/shard-view.ts';
+import { shortTracking } from './views/short-tracking.ts';
 
 /** The answers of a shard's state machine to the questions of its node and of operators. They change nothing. */
 export class ShardReader {
@@ -271,6 +272,11 @@ export class ShardReader {
   /** Queues that forget ids before the time in their settings. */
   shortWindows(): IterableIterator<ShortWindow> {
     return shortWindows(this.state);
+  }
+
+  /** Queues that forget job states or results before the time in their settings. */
+  shortTracking(): IterableIterator<ShortWindow> {
+    return shortTracking(this.state);
   }
 
   histories(): IterableIterator<HistoryView> {

@@ -299,12 +299,22 @@ const PROBLEMS = {
     }),
   }),
   forgetful: problemKind({
-    find: forgetfulQueuesOf,
+    find: (node, max) => forgetfulQueuesOf(node, max, 'shortWindows'),
     join: oncePerQueue,
     tell: ({ vhost, queue, knownMs, wantedMs, isSizeOwn }) => ({
       level: 'warning',
       text: `queue ${queue} remembers message ids for ${lengthText(knownMs)} instead of ${lengthText(wantedMs)}`,
       next: `${isSizeOwn ? 'its argument x-cache-size takes precedence over policies: declare the queue again with a higher value' : 'set a higher cache-size in a policy'}; until then, later duplicates are stored`,
+      about: queueOf(vhost, queue),
+    }),
+  }),
+  shortTracking: problemKind({
+    find: (node, max) => forgetfulQueuesOf(node, max, 'shortTracking'),
+    join: oncePerQueue,
+    tell: ({ vhost, queue, knownMs, wantedMs, isSizeOwn }) => ({
+      level: 'warning',
+      text: `queue ${queue} keeps job states or results for ${lengthText(knownMs)} instead of ${lengthText(wantedMs)}, because it has reached x-track-max`,
+      next: `${isSizeOwn ? 'its argument x-track-max takes precedence over policies: declare the queue again with a higher value' : 'set a higher track-max in a policy'}, or shorten x-track; until then, the oldest are deleted early`,
       about: queueOf(vhost, queue),
     }),
   }),

@@ -169,6 +169,17 @@ it('says how long a queue remembers message ids', async () => {
   ]);
 });
 
+it('says how long a queue keeps job states and results', async () => {
+  const short = { vhost: '/', queue: 'jobs', knownMs: 42_000, wantedMs: 300_000, isSizeOwn: false };
+  expect(await told({ shortTracking: [short, short] })).toMatchObject([
+    {
+      level: 'warning',
+      text: 'queue jobs keeps job states or results for 42 s instead of 5 minutes, because it has reached x-track-max',
+      next: 'set a higher track-max in a policy, or shorten x-track; until then, the oldest are deleted early',
+    },
+  ]);
+});
+
 it('reports rows of databases that are not published', async () => {
   const nowMs = Date.UTC(2026, 0, 2, 3, 4, 5);
   const row = {

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import type { Digest } from '../../../../src/lib/digest.ts';
 import { ResultWay, TRACKED_ID } from '../../../../src/message/message-block.ts';
-import { writeContinue } from '../../../../src/queue/commands/command-table.ts';
+import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import {
@@ -32,6 +32,11 @@ const give =
   out =>
     writeEnqueue(out, [QUEUE], { ...withId(number), resultOf: { consumer: 0, number: way } });
 
+const cancel =
+  (number: number): Write =>
+  out =>
+    writeCommand(out, { kind: 'message-status', queue: QUEUE, id: idOf(number), isCancelled: true });
+
 function driverWith(idsMax = 100_000): ShardDriver {
   const driver = new ShardDriver();
   driver.run(ALICE, declare(QUEUE, { track: { ms: HOUR_MS, idsMax } }));
@@ -40,6 +45,22 @@ function driverWith(idsMax = 100_000): ShardDriver {
 
 const versions = ({ machine }: ShardDriver, ...numbers: readonly number[]) =>
   numbers.map(number => machine.resultOf(QUEUE, idOf(number))?.position);
+
+it.each([
+  ['results', (driver: ShardDriver, number: number) => driver.run(ALICE, give(number, ResultWay.final))],
+  ['ends', (driver: ShardDriver, number: number) => driver.run(ALICE, send(number), cancel(number))],
+])('tells for how long it keeps %s while their number limits that time', (_, add) => {
+  const driver = driverWith(3);
+  const short = () => [...driver.machine.shortTracking()];
+  for (const number of [1, 2]) add(driver, number);
+  expect(short()).toEqual([]);
+  driver.waitedMs += 60_000;
+  for (const number of [3, 4]) add(driver, number);
+  expect(short()).toMatchObject([{ wantedMs: HOUR_MS, knownMs: expect.closeTo(60_000, -2) }]);
+  driver.waitedMs += HOUR_MS - 30_000;
+  driver.lead(writeContinue);
+  expect(short()).toEqual([]);
+});
 
 it('stores a result under an id without a message, and gives each write a new version', () => {
   const driver = driverWith();
