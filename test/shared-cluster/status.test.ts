@@ -116,6 +116,11 @@ it("names a queue that deduplicates Celery's tasks by their id, until it is dele
 
 it("does not call Celery's events and broadcasts lost when no program listens", async () => {
   const channel = channels[1]!;
+  const alerted = async (): Promise<number> => {
+    const metrics = await (await fetch(`http://127.0.0.1:${cluster.ports[1]!.metrics}/metrics`)).text();
+    return Number(/^warren_unroutable_messages_total\{protocol="amqp091"\} (\d+)$/m.exec(metrics)![1]);
+  };
+  const before = await alerted();
   for (const exchange of ['celeryev', 'celery.pidbox', 'reply.celery.pidbox', 'celery']) {
     await channel.assertExchange(exchange, 'direct');
     channel.publish(exchange, 'worker.heartbeat', Buffer.from('{}'));
@@ -123,6 +128,7 @@ it("does not call Celery's events and broadcasts lost when no program listens", 
   await channel.waitForConfirms();
   const lost = (await statusFor('guest:guest')).concerns.filter(({ text }) => text.includes('reached no queue'));
   expect(lost).toMatchObject([{ text: expect.stringContaining('of exchange celery reached') }]);
+  expect(await alerted()).toBe(before + 1);
 });
 
 it('names clients that acknowledge automatically on durable queues', async () => {

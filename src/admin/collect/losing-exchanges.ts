@@ -14,8 +14,6 @@ export interface LosingExchange extends RecentLosses {
 
 /** MQTT clients publish to this exchange, and often before others subscribe. */
 const FOR_SUBSCRIBERS = 'amq.topic';
-/** Exchanges of the broker itself, whose messages are for whoever wants them. */
-const OWN = 'amq.rabbitmq.';
 
 const byCount = (a: RecentLosses, b: RecentLosses): number => b.count - a.count;
 
@@ -25,7 +23,7 @@ export function losingExchanges(topology: TopologyView, nowMs: number, max: numb
   for (const { vhost, name } of topology.exchanges()) {
     const exchange = topology.exchange(vhost, name);
     const losses = exchange?.lost?.recent(nowMs);
-    if (losses === undefined || name.startsWith(OWN)) continue;
+    if (losses === undefined) continue;
     const isUsual = name === FOR_SUBSCRIBERS || (name !== DEFAULT_EXCHANGE && exchange!.bindingCount === 0);
     found.push({ vhost, exchange: name, isUsual, ...losses });
   }

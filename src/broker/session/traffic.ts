@@ -31,6 +31,8 @@ export class Traffic {
   confirmed = 0;
   /** Messages that reached no queue. Their publishers did not learn of it. */
   dropped = 0;
+  /** The dropped messages that `warren status` reports. */
+  lost = 0;
   /** Messages that reached no queue. Their publishers learned of it. */
   returned = 0;
   readonly taken = new Map<QueueKind, TakenTraffic>();
@@ -59,6 +61,7 @@ export class Traffic {
     this.routed += other.routed;
     this.confirmed += other.confirmed;
     this.dropped += other.dropped;
+    this.lost += other.lost;
     this.returned += other.returned;
     for (const [kind, taken] of other.taken) addTaken(this.takenFrom(kind), taken);
   }

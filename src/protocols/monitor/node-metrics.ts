@@ -283,6 +283,7 @@ export function trafficMetrics({ traffic, clients }: MonitorSources): string {
       'rabbitmq_global_messages_unroutable_dropped_total',
       'Published messages without a queue, dropped',
     ),
+    lost: new Family('warren_unroutable_messages_total', 'Dropped messages without a queue that warren status reports'),
     returned: new Family(
       'rabbitmq_global_messages_unroutable_returned_total',
       'Published messages without a queue, returned',
@@ -322,6 +323,7 @@ export function trafficMetrics({ traffic, clients }: MonitorSources): string {
     families.confirmed.add(found?.confirmed ?? 0, { protocol });
     families.routed.add(found?.routed ?? 0, { protocol });
     families.dropped.add(found?.dropped ?? 0, { protocol });
+    families.lost.add(found?.lost ?? 0, { protocol });
     families.returned.add(found?.returned ?? 0, { protocol });
     for (const type of QUEUE_TYPES) {
       const labels = { protocol, queue_type: `rabbit_${type}_queue` };

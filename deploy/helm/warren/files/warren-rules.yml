@@ -133,7 +133,7 @@ groups:
           description: "warren status and the web UI list them, each with the next step."
 
       - alert: WarrenUnroutable
-        expr: rate(rabbitmq_channel_messages_unroutable_dropped_total{job="warren"}[5m]) > 0
+        expr: sum without (protocol) (rate(warren_unroutable_messages_total{job="warren"}[5m])) > 0
         for: 10m
         labels: { severity: warning }
         annotations:
