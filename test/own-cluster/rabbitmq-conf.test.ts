@@ -425,7 +425,8 @@ withFile(
       },
     ],
     [
-      { 'mqtt.listeners.tcp.1': port('mqtt'), 'mqtt.default_user': 'ada', 'mqtt.default_pass': 'ada' },
+      // The user needs no `anonymous_login_pass`.
+      { 'mqtt.listeners.tcp.1': port('mqtt'), anonymous_login_user: 'ada' },
       async () => {
         const client = await RawMqttClient.enter(node.ports.mqtt);
         await hasConnection({ user: 'ada' });

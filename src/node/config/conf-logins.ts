@@ -35,11 +35,10 @@ export function convertLogins(conf: ConfSettings): void {
 
 /** The anonymous user is that of MQTT, and that of AMQP 1.0 if its mechanism is offered. STOMP has keys of its own. */
 function convertAnonymous(conf: ConfSettings, isOffered: boolean): void {
-  // RabbitMQ 3 has the keys of MQTT.
-  const [user, formerUser] = [conf.take('anonymous_login_user'), conf.take('mqtt.default_user')];
-  const password = [conf.take('anonymous_login_pass'), conf.take('mqtt.default_pass')].find(Boolean);
-  if (formerUser !== undefined) conf.set('mqttAnonymousUser', formerUser.value, formerUser);
-  if (password !== undefined) conf.set('mqttAnonymousPassword', password.value, password);
+  const [user, password] = [conf.take('anonymous_login_user'), conf.take('anonymous_login_pass')];
+  if (password?.value.startsWith('encrypted:') === true)
+    conf.remark(password, 'it has no effect; a node of Warren does not decrypt values');
+  else if (password !== undefined) conf.set('mqttAnonymousPassword', password.value, password);
   if (user !== undefined) {
     const name = user.value === 'none' ? '' : user.value;
     conf.set('auth.anonymousUser', isOffered ? name : '', user);

@@ -41,7 +41,9 @@ export function convertProtocols(conf: ConfSettings): void {
   for (const [key, path, factor] of NUMBERS) {
     const line = conf.take(key);
     if (line === undefined) continue;
-    if (line.value === 'infinity') setNearest(conf, path, Number.POSITIVE_INFINITY, line);
+    // A prefetch of 0 means no limit.
+    const isUnlimited = line.value === 'infinity' || (path === 'mqttPrefetch' && line.value === '0');
+    if (isUnlimited) setNearest(conf, path, Number.POSITIVE_INFINITY, line);
     else if (/^\d+$/.test(line.value)) setNearest(conf, path, Number(line.value) * factor, line);
     else conf.remark(line, 'it has no effect; it must be a whole number');
   }

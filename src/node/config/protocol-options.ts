@@ -1,4 +1,5 @@
 import { GUEST } from '../../broker/access/initial-access.ts';
+import { CERTIFIED, type Credentials } from '../../broker/port/identity.ts';
 import type { LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { DEFAULT_VHOST } from '../../broker/port/names.ts';
 import { flag, integer, milliseconds, type Option, type OptionValue, secret, text } from './option-kinds.ts';
@@ -25,10 +26,10 @@ const urlPath = (path: string, fallback: string, help: string): Option => ({
     typeof raw === 'string' && !/[\s?#"]/.test(raw) ? `/${raw}`.replace(/\/+/g, '/').replace(/\/$/, '') : undefined,
 });
 
-const optionsOf = (name: 'mqtt' | 'stomp', protocol: string): Option[] => [
+const optionsOf = (name: 'mqtt' | 'stomp', protocol: string, password: Option): Option[] => [
   text(`${name}Vhost`, DEFAULT_VHOST, `virtual host of ${protocol} clients that name none`, /./),
   text(`${name}AnonymousUser`, GUEST, `user of ${protocol} clients without a user name; if empty, they are refused`),
-  { ...secret(`${name}AnonymousPassword`, `password of ${name}AnonymousUser`), fallback: GUEST },
+  password,
   flag(`${name}CertificateLogin`, true, `whether a certificate logs ${protocol} clients without a user name in`),
   urlPath(`${name}WebPath`, '/ws', `path of ${protocol} over WebSocket; /ws answers, too`),
 ];
@@ -36,10 +37,20 @@ const optionsOf = (name: 'mqtt' | 'stomp', protocol: string): Option[] => [
 const HOUR_MS = 3_600_000;
 
 export const PROTOCOL_OPTIONS: readonly Option[] = [
-  ...optionsOf('mqtt', 'MQTT'),
+  ...optionsOf(
+    'mqtt',
+    'MQTT',
+    secret(
+      'mqttAnonymousPassword',
+      'password of mqttAnonymousUser; without it, guest has its default password, and other users need none',
+    ),
+  ),
   integer('mqttPrefetch', 1_000, 1, 65_535, 'maximum number of unacknowledged messages of an MQTT client'),
   integer('mqttSessionExpirySeconds', 86_400, 0, 315_360_000, 'maximum time that an MQTT session waits for its client'),
-  ...optionsOf('stomp', 'STOMP'),
+  ...optionsOf('stomp', 'STOMP', {
+    ...secret('stompAnonymousPassword', 'password of stompAnonymousUser'),
+    fallback: GUEST,
+  }),
   flag('stompNackRequeue', true, 'whether NACK without the header requeue requeues the message'),
   urlPath('managementPathPrefix', '', 'path below which the HTTP API and the web UI answer, too'),
   milliseconds('managementLoginMs', 12 * HOUR_MS, 60_000, 12 * HOUR_MS, 'time after which a login to the web UI ends'),
@@ -47,15 +58,21 @@ export const PROTOCOL_OPTIONS: readonly Option[] = [
   flag('metricsPerObject', false, 'whether the metrics include those of /metrics/per-object'),
 ];
 
+/** The anonymous user needs no password, as in AMQP 1.0. `guest` does, so that a changed password shuts nameless clients out. */
+function mqttLogin(user: string, password: string): Credentials {
+  if (password !== '') return { user, proof: password };
+  return user === GUEST ? { user, proof: GUEST } : { user, proof: CERTIFIED, origin: 'stored' };
+}
+
 export function buildProtocols(values: ReadonlyMap<string, OptionValue>): ProtocolConfig {
   const string = (path: string): string => values.get(path) as string;
   const number = (path: string): number => values.get(path) as number;
   const isOn = (path: string): boolean => values.get(path) === true;
   const common = (name: 'mqtt' | 'stomp') => {
-    const user = string(`${name}AnonymousUser`);
+    const [user, password] = [string(`${name}AnonymousUser`), string(`${name}AnonymousPassword`)];
     return {
       vhost: string(`${name}Vhost`),
-      anonymous: user === '' ? undefined : { user, proof: string(`${name}AnonymousPassword`) },
+      anonymous: user === '' ? undefined : name === 'mqtt' ? mqttLogin(user, password) : { user, proof: password },
       hasCertificateLogin: isOn(`${name}CertificateLogin`),
       webPath: string(`${name}WebPath`),
     };

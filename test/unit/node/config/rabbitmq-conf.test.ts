@@ -224,12 +224,14 @@ it.each([
   expect([unfollowed.length, ignored]).toEqual([count, []]);
 });
 
-it.each(['default_queue_type = stream', 'mqtt.prefetch = many', 'stomp.default_nack_requeue = no'])(
-  'a line with which earlier releases started is a remark, not an error: %j',
-  text => {
-    expect(convert(text)).toMatchObject({ document: settingsOf(''), remarks: [expect.stringContaining('no effect')] });
-  },
-);
+it.each([
+  'default_queue_type = stream',
+  'anonymous_login_pass = encrypted:AAAA',
+  'mqtt.prefetch = many',
+  'stomp.default_nack_requeue = no',
+])('a line with which earlier releases started is a remark, not an error: %j', text => {
+  expect(convert(text)).toMatchObject({ document: settingsOf(''), remarks: [expect.stringContaining('no effect')] });
+});
 
 it('the anonymous user is that of MQTT, and of AMQP 1.0 if its mechanism is listed', () => {
   const users = (text: string) =>
@@ -242,6 +244,7 @@ it('the anonymous user is that of MQTT, and of AMQP 1.0 if its mechanism is list
 
 it.each([
   ['stomp.default_nack_requeue = False', { stompNackRequeue: 'false' }],
+  ['mqtt.prefetch = 0', { mqttPrefetch: 65_535 }],
   ['default_queue_type = rabbit_quorum_queue', { defaultQueueType: 'quorum' }],
   ['mqtt.max_session_expiry_interval_seconds = infinity', { mqttSessionExpirySeconds: 315_360_000 }],
 ])('a value may have another spelling: %j', (text, settings) => {
