@@ -9,7 +9,8 @@ export function own(pid: number): void {
   owned.add(pid);
   if (installed) return;
   installed = true;
-  process.once('exit', () => {
+  // The processes end before other listeners remove their directories.
+  process.prependOnceListener('exit', () => {
     for (const id of owned) signal(id, 'SIGKILL');
   });
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(name, () => process.exit(130));
