@@ -1,4 +1,5 @@
 import { assert } from '../lib/assert.ts';
+import { splitBlindKeys } from './blind-keys.ts';
 import { INTEGERS } from './erlang-term.ts';
 import type { FailedAttempt } from './failure-reason.ts';
 import { EMPTY_TABLE, type FieldTable, type FieldValue, text, textOf, textsOf } from './field-table.ts';
@@ -26,7 +27,7 @@ export interface Death {
 export interface DeadLetter {
   readonly properties: Uint8Array;
   readonly routingKey: string;
-  /** The keys of the header CC, which the exchange uses in the same way as `routingKey`. */
+  /** The keys of the headers CC and BCC, which the exchange uses in the same way as `routingKey`. */
   readonly moreRoutingKeys: readonly string[];
   /** The headers in `properties`, for headers exchanges and `isCycle`. */
   readonly headers: FieldTable;
@@ -62,6 +63,9 @@ export function deadLetterOf(bytes: Uint8Array, death: Death): DeadLetter {
   delete properties.expiration;
   const copies = textsOf(published.get(COPIES));
   const isRerouted = death.deadLetterRoutingKey !== undefined;
+  const blind = splitBlindKeys(properties.sections);
+  if (isRerouted) delete properties.sections;
+  if (isRerouted && blind.rest !== undefined) properties.sections = blind.rest;
 
   const letterWith = (deaths: readonly FieldTable[]): Uint8Array => {
     const headers = new Map(published);
@@ -80,7 +84,7 @@ export function deadLetterOf(bytes: Uint8Array, death: Death): DeadLetter {
   return {
     properties: letter,
     routingKey: death.deadLetterRoutingKey ?? death.routingKey,
-    moreRoutingKeys: isRerouted ? [] : copies,
+    moreRoutingKeys: isRerouted ? [] : [...copies, ...blind.keys],
     headers: properties.headers!,
   };
 }

@@ -1,7 +1,8 @@
 import { assert } from '../lib/assert.ts';
+import { joinBlindKeys, splitBlindKeys } from './blind-keys.ts';
 import { INTEGERS } from './erlang-term.ts';
 import { EMPTY_TABLE, type FieldTable, type FieldValue, textsOf } from './field-table.ts';
-import { decodeProperties, encodeProperties } from './properties.ts';
+import { type BasicProperties, decodeProperties, encodeProperties } from './properties.ts';
 
 const DELAY = 'x-delay';
 /** The header that keeps the keys of blind copies while the message is delayed. */
@@ -63,6 +64,21 @@ export function withBlindCopies(bytes: Uint8Array, keys: readonly string[]): Uin
   return encodeProperties({ ...properties, headers });
 }
 
+/** The properties for a queue, with the keys of blind copies for a dead letter. `keys` begins with those of the header CC. */
+export function withBlindKeys(bytes: Uint8Array, keys: readonly string[]): Uint8Array {
+  if (keys.length === 0) return bytes;
+  const properties = decodeProperties(bytes)!;
+  const blind = keys.slice(textsOf(properties.headers?.get(COPIES)).length);
+  if (blind.length === 0) return bytes;
+  return encodeProperties({ ...properties, sections: joinBlindKeys(blind, properties.sections) });
+}
+
+/** The further routing keys of a stored message. */
+export const storedCopiesOf = ({ headers, sections }: BasicProperties): string[] => [
+  ...copiesOf(headers),
+  ...splitBlindKeys(sections).keys,
+];
+
 /** The further routing keys of a message, from the headers CC and BCC. */
 export const copiesOf = (headers: FieldTable | undefined): string[] => [
   ...textsOf(headers?.get(COPIES)),
@@ -84,7 +100,7 @@ export function released(bytes: Uint8Array): Released {
   const properties = decodeProperties(bytes);
   assert(properties !== undefined, 'properties are checked before they are stored');
   const headers = new Map<string, FieldValue>(properties.headers ?? EMPTY_TABLE);
-  const moreRoutingKeys = copiesOf(headers);
+  const moreRoutingKeys = storedCopiesOf(properties);
   headers.delete(BLIND_COPIES);
   const delayMs = delayMsOf(headers) ?? 0;
   headers.set(

@@ -1,3 +1,4 @@
+import { hasBlindKeys } from './blind-keys.ts';
 import type { FieldTable, FieldValue } from './field-table.ts';
 import { readTable, writeTable } from './field-table-wire.ts';
 import { AmqpReader, AmqpWriter, copyRun, readU32 } from './primitives.ts';
@@ -21,7 +22,7 @@ export interface BasicProperties {
   clusterId?: string;
   /**
    * The parts of an AMQP 1.0 message that the other properties cannot hold, for clients of that protocol only. They are stored as the
-   * first header, which `headers` does not contain.
+   * first header, which `headers` does not contain. The keys of blind copies come before them: see `blind-keys.ts`.
    */
   sections?: Uint8Array;
 }
@@ -84,7 +85,9 @@ function readHeaders(properties: BasicProperties): void {
     return;
   }
   properties.sections = sections.value;
-  if (headers.size > 1) properties.headers = new Map([...headers].filter(([name]) => name !== SECTIONS));
+  // A message that had only the header BCC keeps its empty table.
+  if (headers.size > 1 || hasBlindKeys(sections.value))
+    properties.headers = new Map([...headers].filter(([name]) => name !== SECTIONS));
 }
 
 const writer = new AmqpWriter();

@@ -113,7 +113,7 @@ export function unchanging({
         copyExchange(vhost, source);
         if (destination.kind === 'queue') copyQueue(vhost, destination.name);
         else copyExchange(vhost, destination.name);
-        return answer(copy.bind(request));
+        return answer(copy.bind(request, version));
       },
     },
     declareQueue: async request => {

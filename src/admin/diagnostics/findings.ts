@@ -1,7 +1,7 @@
 import { whyIgnored } from '../../broker/arguments/ignored-arguments.ts';
 import { patternOf } from '../../broker/exchange-types/header-patterns.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
+import { DEFAULT_EXCHANGE, LOG_EXCHANGE } from '../../broker/port/names.ts';
 import { type BindingRecord, destinationExchange, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
@@ -156,6 +156,10 @@ function neverMatches({ record, type }: Exchange, binding: BindingRecord): Findi
   const { name } = record;
   const { routingKey } = binding;
   const about = { kind: 'exchange', name } as const;
+  if (name === LOG_EXCHANGE) {
+    const text = `a binding of exchange '${name}' has no effect: nodes do not publish their logs`;
+    return { kind: 'never-matches', text, about };
+  }
   if (type.name === 'headers') {
     const { matchesAny, fields } = patternOf(binding);
     if (!matchesAny || fields.length > 0) return undefined;

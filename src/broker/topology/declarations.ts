@@ -1,11 +1,11 @@
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import { typeWord } from '../../message/erlang-term.ts';
-import { type FieldTable, textOf } from '../../message/field-table.ts';
+import { EMPTY_TABLE, type FieldTable, textOf } from '../../message/field-table.ts';
 import { checkQueueArguments, checkQueueArgumentsEquivalent } from '../arguments/queue-argument-checks.ts';
 import type { ExchangeType } from '../exchange-types/exchange-type.ts';
 import type { ExchangeDeclareRequest, QueueDeclareRequest } from '../port/broker.ts';
 import type { BrokerError } from '../port/broker-error.ts';
-import { checkNameLength, described } from '../port/names.ts';
+import { checkNameLength, described, LOG_EXCHANGE } from '../port/names.ts';
 import { checkArgument, checkProperty, type Declared } from '../records/argument-equivalence.ts';
 import type { ConnectionOwner, ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
 import { checkHistory } from './history-queues.ts';
@@ -15,6 +15,17 @@ import { checkStreamProperties, type QueueProperties } from './stream-requests.t
 export interface ExchangeDeclaration extends Omit<ExchangeDeclareRequest, 'passive'> {
   readonly vhost: string;
 }
+
+export const logExchangeOf = (vhost: string) =>
+  ({
+    vhost,
+    name: LOG_EXCHANGE,
+    type: 'topic',
+    durable: true,
+    autoDelete: false,
+    internal: true,
+    arguments: EMPTY_TABLE,
+  }) satisfies ExchangeDeclaration;
 
 export interface QueueDeclaration extends Omit<QueueDeclareRequest, 'passive'> {
   readonly vhost: string;

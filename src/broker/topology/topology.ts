@@ -12,6 +12,7 @@ import {
   checkNotReserved,
   DEFAULT_EXCHANGE,
   described,
+  LOG_EXCHANGE,
   RESERVED_PREFIX,
   TRACE_EXCHANGE,
   withoutLineBreaks,
@@ -37,6 +38,7 @@ import {
   checkNewQueue,
   type ExchangeDeclaration,
   isDurable,
+  logExchangeOf,
   type QueueDeclaration,
 } from './declarations.ts';
 import { Exchange } from './exchange.ts';
@@ -109,6 +111,7 @@ export class Topology extends TopologyView {
 
   /** `version` is the version of the cluster (R22). */
   declareExchange(request: ExchangeDeclaration, version = NEWEST_VERSION): Result<ExchangeRecord> {
+    this.#provideLogExchange(request.vhost, request.name, version);
     const existing = this.declaredExchange(request, version);
     if (existing !== undefined) return existing;
     const { vhost } = request;
@@ -221,7 +224,8 @@ export class Topology extends TopologyView {
   }
 
   /** Nothing happens if a binding with the same key and arguments exists. */
-  bind(request: BindRequest): Result<void> {
+  bind(request: BindRequest, version = NEWEST_VERSION): Result<void> {
+    this.#provideLogExchange(request.vhost, request.source, version);
     const existing = this.declaredBinding(request);
     if (existing !== undefined) return existing.ok ? DONE : existing;
     const found = findBindingEnds(this.state.exchanges, this.state.queues, request);
@@ -273,6 +277,11 @@ export class Topology extends TopologyView {
   }
 
   // ---- Inside ----
+
+  #provideLogExchange(vhost: string, name: string, version: number): void {
+    if (name !== LOG_EXCHANGE || version < VERSIONS.v0_5_0) return;
+    if (this.hasVhost(vhost) && this.exchange(vhost, name) === undefined) this.#createExchange(logExchangeOf(vhost));
+  }
 
   #createExchange(properties: Omit<ExchangeRecord, 'id'>): ExchangeRecord {
     const record: ExchangeRecord = { id: this.state.counters.nextExchange, ...properties };

@@ -276,7 +276,7 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
       case 'declare-queue':
         return this.#declareQueue(command);
       case 'bind':
-        return replyTo(topology.bind(command));
+        return replyTo(topology.bind(command, this.version));
       case 'unbind':
         return replyTo(topology.unbind(command));
       case 'remove-queue':

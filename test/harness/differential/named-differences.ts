@@ -48,7 +48,11 @@ function hasOtherRedeliveries({ rabbit, warren }: Difference): boolean {
 
 /** The differences that are allowed. Each is as narrow as its row, so that it hides no other. */
 export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
-  { row: 'the exchange `amq.rabbitmq.log`', kind: /^(stricter|other error)/, when: inStep(/"amq\.rabbitmq\.log"/) },
+  {
+    row: 'the exchange `amq.rabbitmq.log`',
+    kind: /^other error: basic\.publish: .* 403 \/ .* 404/,
+    when: inStep(/"amq\.rabbitmq\.log"/),
+  },
   {
     row: '`x-recent-history` and exchange types of other plugins',
     kind: /^other error: exchange\.declare: .* 406 \/ .* 503: (invalid|unknown) exchange type/,

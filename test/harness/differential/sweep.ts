@@ -51,6 +51,9 @@ export function* stories(): Generator<Program> {
     const dying = (args: Table = {}): Step => queue(type, { 'x-dead-letter-exchange': S('e1~'), ...args });
     yield [...letters, dying(), send('1'), get(), REJECT, get('q2~'), publish({}, '', 'e1~')];
     yield [...letters, dying({ 'x-message-ttl': ['I', '@short'] }), send('1'), WAIT, get('q2~')];
+    const blind = publish({ headers: { BCC: ['A', [S('b')]] } });
+    const audit = [exchange('direct'), queue('', {}, 'q2~'), bind('b', {}, 'q2~')];
+    yield [...audit, dying(), blind, get(), REJECT, get('q2~')];
     const unlimited = queue(type, type ? { 'x-delivery-limit': I(-1) } : {});
     for (const end of [{ op: 'disconnect' }, { op: 'channel.close', code: 200 }]) {
       const worker = [prefetch(10), consume()];

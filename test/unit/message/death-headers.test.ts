@@ -10,6 +10,7 @@ import {
   PROPERTIES_BYTES_MAX,
   withPastDeaths,
 } from '../../../src/message/death-headers.ts';
+import { withBlindKeys } from '../../../src/message/delay-header.ts';
 import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../../src/message/properties.ts';
 import { propertiesArb, tableArb } from '../../harness/clients/amqp-arbitraries.ts';
@@ -225,6 +226,23 @@ describe('a dead letter', () => {
     const rerouted = afterDeaths(published, [['q1', 'rejected', 'x1', 'dl']]);
     expect(rerouted).toMatchObject({ routingKey: 'dl', moreRoutingKeys: [] });
   });
+
+  it.each([undefined, Uint8Array.of(0, 0, 0, 0, 0, 0, 0, 0, 7)])(
+    'goes by the keys of BCC, too, until a queue gives it another key (sections: %s)',
+    sections => {
+      const stored = encodeProperties({ headers: table({ CC: ['cc'] }), ...(sections && { sections }) });
+      const published = decodeProperties(withBlindKeys(stored, ['cc', 'blind', 'ü']))!;
+      const twice = afterDeaths(published, [...rejected, ['q2', 'rejected', 'x2']]);
+      expect(twice).toMatchObject({ moreRoutingKeys: ['cc', 'blind', 'ü'] });
+      expect(shownFields({ headers: twice.properties.headers })).not.toContain('blind');
+      const rerouted = afterDeaths(published, [
+        ['q1', 'rejected', 'x1', 'dl'],
+        ['q2', 'rejected', 'x2'],
+      ]);
+      expect(rerouted).toMatchObject({ routingKey: 'dl', moreRoutingKeys: [] });
+      expect(rerouted.properties.sections).toEqual(sections);
+    },
+  );
 
   it('has its last death first, then the others from new to old', () => {
     const stops: readonly Stop[] = [

@@ -1,3 +1,4 @@
+import { hasBlindKeys, splitBlindKeys } from '../../../message/blind-keys.ts';
 import { AmqpReader, AmqpWriter, readU32 } from '../../../message/primitives.ts';
 import { Section } from './fields.ts';
 import type { Sections } from './sections.ts';
@@ -74,8 +75,9 @@ function headsBetween(bytes: Uint8Array, data: NonNullable<Sections['data']>): r
 }
 
 /** Returns views of the parts. Undefined if the bytes have another format. */
-export function readStoredSections(bytes: Uint8Array): StoredSections | undefined {
-  if (bytes.length < 8) return undefined;
+export function readStoredSections(stored: Uint8Array): StoredSections | undefined {
+  const bytes = hasBlindKeys(stored) ? splitBlindKeys(stored).rest : stored;
+  if (bytes === undefined || bytes.length < 8) return undefined;
   if (readU32(bytes, 0) === WITH_HEADS) return readWithHeads(bytes);
   const annotationsEnd = 4 + readU32(bytes, 0);
   if (annotationsEnd + 4 > bytes.length) return undefined;

@@ -258,6 +258,7 @@ describe('a linter', () => {
         binding('amq.direct', 'idle', 'order.*'),
         binding('amq.topic', 'idle', 'order*'),
         binding('amq.topic', 'idle', 'order.*'),
+        binding('amq.rabbitmq.log', 'idle', '#'),
         binding('amq.headers', 'idle', '', { arguments: { 'x-match': 'any' } }),
         binding('x', 'y', '', TO_EXCHANGE),
         binding('y', 'x', '', TO_EXCHANGE),
@@ -274,6 +275,7 @@ describe('a linter', () => {
         "never-matches amq.direct: binding key 'order.*' of exchange 'amq.direct' is taken literally: a direct exchange has no wildcards",
         "never-matches amq.headers: a binding of exchange 'amq.headers' matches any of its headers, but has none",
         "never-matches amq.topic: binding key 'order*' of exchange 'amq.topic' is taken literally: a wildcard stands for whole words only",
+        "never-matches amq.rabbitmq.log: a binding of exchange 'amq.rabbitmq.log' has no effect: nodes do not publish their logs",
         "cycle a: dead letters of queue 'a' return to it (a -> b): they are dropped, unless a consumer has rejected them on the way",
         "cycle x: exchanges are bound to each other in a cycle (x -> y): a message passes each of them once",
       ]
