@@ -3,7 +3,6 @@
  * after the import: `max-length` without `overflow` drops messages. A policy therefore waits for others while it would take something from a
  * queue that both its old and its final settings keep. The order does not depend on the messages in the queues, which change in the meantime.
  */
-import { isClaim } from '../../broker/internal/claim.ts';
 import { type Parameter, parameterKey } from '../../broker/policies/parameter-records.ts';
 import { type Policies, type Selection, selectionOf } from '../../broker/policies/policies.ts';
 import { tableToJson } from '../../broker/records/json-arguments.ts';
@@ -143,7 +142,7 @@ interface Target {
 }
 
 function* targetsIn(topology: OrderDependencies['gateway']['topology'], vhost: string): Generator<Target> {
-  for (const queue of topology.queues(vhost)) if (!isClaim(queue)) yield queueTarget(queue);
+  for (const queue of topology.queues(vhost)) yield queueTarget(queue);
   for (const exchange of topology.exchanges(vhost)) yield exchangeTarget(exchange);
 }
 

@@ -1,6 +1,7 @@
 import { ofParts } from '../arguments/part-arguments.ts';
 import { type QueueType, queueType } from '../arguments/queue-type.ts';
 import { isClaim } from '../internal/claim.ts';
+import { LONG_RETAINED_PREFIX, RETAINED_PREFIX, WILLS_PREFIX } from '../internal/mqtt-queues.ts';
 import type { ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
 import { effectiveArguments, effectiveDefinition, type Matched, type SettingSource } from './effective-settings.ts';
 import { parseJson } from './json-value.ts';
@@ -51,6 +52,15 @@ const NONE: Matched = { policy: undefined, operatorPolicy: undefined };
 
 const isForExchanges = (applyTo: ApplyTo): boolean => applyTo === 'all' || applyTo === 'exchanges';
 
+const OF_MQTT = [WILLS_PREFIX, RETAINED_PREFIX, LONG_RETAINED_PREFIX];
+
+/**
+ * Whether the queue holds state of the broker itself, so that no policy applies to it. If a claim expired, a second node would begin the same
+ * work, and a TTL or a length limit would delete wills and retained messages.
+ */
+const isExempt = (queue: PolicyTarget): boolean =>
+  isClaim(queue) || OF_MQTT.some(prefix => queue.name.startsWith(prefix));
+
 /** One policy, and the objects that it matches regardless of other policies. */
 export interface Selection {
   readonly component: PolicyComponent;
@@ -69,7 +79,7 @@ export function selectionOf(parameter: Parameter): Selection | undefined {
   return {
     component: parameter.component as PolicyComponent,
     policy,
-    hasQueue: queue => isForQueues(applyTo, queueType(queue.arguments)) && matcher.matches(queue.name),
+    hasQueue: queue => !isExempt(queue) && isForQueues(applyTo, queueType(queue.arguments)) && matcher.matches(queue.name),
     hasExchange: ({ name }) => isForExchanges(applyTo) && matcher.matches(name),
     isForTypeOf: queue => !notOf.has(queueType(queue.arguments)),
   };
@@ -96,8 +106,7 @@ export class Policies {
   }
 
   ofQueue(queue: PolicyTarget): Matched {
-    // If a claim expired, a second node would begin the same work.
-    if (isClaim(queue)) return NONE;
+    if (isExempt(queue)) return NONE;
     const { vhost, name, arguments: table } = queue;
     const type = queueType(table);
     return this.#match(vhost, name, ({ applyTo, notOf }) => isForQueues(applyTo, type) && !notOf.has(type));

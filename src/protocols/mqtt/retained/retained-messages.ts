@@ -1,3 +1,4 @@
+import { LONG_RETAINED_PREFIX, RETAINED_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
 import { InternalClient } from '../../../broker/internal/internal-client.ts';
 import type { BrokerSession, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
@@ -220,19 +221,14 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return whole;
 }
 
-/** The beginning of a stream's name, followed by the topic of its retained message. */
-const PREFIX = 'mqtt-retained-';
-/** The beginning of a stream's name for a topic that is too long or has a line break. The message itself has the topic. */
-const LONG_PREFIX = 'mqtt-long-retained-';
-
-const streamOf = (topic: string): string => nameFor(topic, PREFIX, LONG_PREFIX);
+const streamOf = (topic: string): string => nameFor(topic, RETAINED_PREFIX, LONG_RETAINED_PREFIX);
 
 /** The topic in a stream's name. Undefined if it did not fit. */
 const topicIn = (stream: string): string | undefined =>
-  stream.startsWith(PREFIX) ? stream.slice(PREFIX.length) : undefined;
+  stream.startsWith(RETAINED_PREFIX) ? stream.slice(RETAINED_PREFIX.length) : undefined;
 
 const countStreams = (session: BrokerSession): number =>
-  session.queuesNamed(PREFIX).length + session.queuesNamed(LONG_PREFIX).length;
+  session.queuesNamed(RETAINED_PREFIX).length + session.queuesNamed(LONG_RETAINED_PREFIX).length;
 
 /** The streams that may have a message for this filter. */
 function findStreams(session: BrokerSession, filter: string): readonly string[] {
@@ -241,7 +237,7 @@ function findStreams(session: BrokerSession, filter: string): readonly string[] 
     return session.bindings(stream).ok ? [stream] : [];
   }
   return [
-    ...session.queuesNamed(PREFIX).filter(name => matches(filter, topicIn(name)!)),
-    ...session.queuesNamed(LONG_PREFIX).filter(name => mayMatch(filter, beginningIn(name, LONG_PREFIX))),
+    ...session.queuesNamed(RETAINED_PREFIX).filter(name => matches(filter, topicIn(name)!)),
+    ...session.queuesNamed(LONG_RETAINED_PREFIX).filter(name => mayMatch(filter, beginningIn(name, LONG_RETAINED_PREFIX))),
   ];
 }

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { claim, claimName, isClaimed } from '../../../broker/internal/claim.ts';
 import { InternalClient } from '../../../broker/internal/internal-client.ts';
+import { WILLS_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
 import type { AbsentClient, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
 import { type Clock, pause } from '../../../lib/clock.ts';
@@ -10,7 +11,6 @@ import { decodeProperties, encodeProperties } from '../../../message/properties.
 import type { Will } from '../packets/packets.ts';
 import { sessionIdentity, sessionName } from '../subscriptions/session-queue.ts';
 
-const PREFIX = 'mqtt-wills-';
 const NAME_BYTES = 16;
 const PERSISTENT = 2;
 /** The interval between searches for wills of failed nodes. */
@@ -112,7 +112,7 @@ export class Wills {
   }
 
   async #openOwn(): Promise<OwnWills | undefined> {
-    const queue = PREFIX + randomBytes(NAME_BYTES).toString('base64url');
+    const queue = WILLS_PREFIX + randomBytes(NAME_BYTES).toString('base64url');
     const opened = await this.#claim(queue, () => {
       this.#own = undefined;
     });
@@ -140,7 +140,7 @@ export class Wills {
     if (this.#isChecking) return;
     this.#isChecking = true;
     const opened = await this.#open();
-    for (const queue of opened?.session.queuesNamed(PREFIX) ?? []) {
+    for (const queue of opened?.session.queuesNamed(WILLS_PREFIX) ?? []) {
       const holder = isClaimed(opened!, keeperOf(queue)) ? undefined : await this.#claim(queue);
       if (holder !== undefined) void this.#takeOver(holder, queue);
     }

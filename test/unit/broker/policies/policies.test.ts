@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { claimName } from '../../../../src/broker/internal/claim.ts';
 import type { JsonObject } from '../../../../src/broker/policies/json-value.ts';
 import { Parameters } from '../../../../src/broker/policies/parameters.ts';
-import { Policies } from '../../../../src/broker/policies/policies.ts';
+import { Policies, selectionOf } from '../../../../src/broker/policies/policies.ts';
 import type { QueueRecord } from '../../../../src/broker/records/topology-records.ts';
 import type { FieldTable } from '../../../../src/message/field-table.ts';
 import { declareQueueIn, emptyTopology, exchangeNamed, int, table, text } from '../../../harness/broker/metadata.ts';
@@ -44,6 +44,18 @@ describe('the policy that counts', () => {
     clear('high');
     expect(nameFor(queue('qx'))).toBe('low');
   });
+
+  it.each(['mqtt-wills-0a1b', 'mqtt-retained-state/pump', 'mqtt-long-retained-state/0a1b'])(
+    'is none of any kind for %s, in which MQTT keeps its own state',
+    name => {
+      for (const component of ['policy', 'operator_policy'] as const) {
+        parameters.apply({ ...policySet('all', { 'message-ttl': 1 }, { pattern: '.*' }), component });
+      }
+      expect(plain(policies.argumentsOf(queue(name)))).toEqual({});
+      expect(parameters.policiesOf('/').map(one => selectionOf(one)!.hasQueue(queue(name)))).toEqual([false, false]);
+      expect(nameFor(queue('mqtt-subscription-pumpqos1'))).toBe('all');
+    },
+  );
 
   it('is none for the claim of a node, which must not expire while the node does its work', () => {
     set('all', { expires: 1 }, { pattern: '.*' });
