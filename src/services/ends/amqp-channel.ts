@@ -6,7 +6,6 @@ import type { Frame } from '../../protocols/amqp/frame-parser.ts';
 import type { FrameWriter } from '../../protocols/amqp/frame-writer.ts';
 import { DEFAULT_LIMITS } from '../../protocols/amqp/limits.ts';
 import type { Method, MethodOf } from '../../protocols/amqp/methods.ts';
-import { methodId } from '../../protocols/amqp/spec.ts';
 import type { PumpedMessage } from '../pump/ends.ts';
 
 /** Events that are not answers to requests. */
@@ -19,8 +18,6 @@ export interface AmqpChannelListener {
   blocked(reason: string | undefined): void;
   /** Called once, unless this side has closed the channel. */
   ended(reason: string): void;
-  /** The other end has closed the whole connection, possibly because of a request on this channel. */
-  accused?(): void;
 }
 
 /** An answer of the other end. `channel.close` refuses the request, and the channel must be opened again. */
@@ -194,14 +191,6 @@ export class AmqpChannel {
 
   blocked(reason: string | undefined): void {
     if (!this.#isClosing) this.#listener.blocked(reason);
-  }
-
-  /** The other end names the method for which it closes the connection. Passive declarations are never the cause. */
-  connectionClosed({ classId, methodId: number }: MethodOf<'connection.close'>): void {
-    const id = classId * 0x1_0000 + number;
-    const isCause = (method: Method): boolean =>
-      methodId(method.name) === id && !('passive' in method && method.passive);
-    if (this.#asked.some(({ method }) => isCause(method))) this.#listener.accused?.();
   }
 
   /** Called when the connection has ended. */

@@ -224,7 +224,6 @@ export class AmqpConnection implements ClientProtocol, ChannelCarrier {
         return;
       case 'connection.close':
         this.output.method(0, { name: 'connection.close-ok' });
-        for (const channel of this.#channels.values()) channel.connectionClosed(method);
         this.#end(`${method.replyCode} ${method.replyText}`);
         this.#socket.end();
         return;

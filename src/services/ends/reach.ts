@@ -15,7 +15,7 @@ export const PATIENT_CONNECT = { autoSelectFamilyAttemptTimeout: 2_000 };
 /** Opens a channel to another broker, or returns the reason why that failed. */
 export type Reach = (address: RemoteAddress, listener: AmqpChannelListener) => Promise<AmqpChannel | string>;
 
-/** Opens a new connection for each channel. */
+/** Opens a new connection for each channel. A channel can only pause its whole connection, which then stops no other work. */
 export const reachAlone =
   (deps: AmqpConnectionDependencies): Reach =>
   async (address, listener) => {
@@ -23,23 +23,8 @@ export const reachAlone =
     return typeof connection === 'string' ? connection : connection.openChannel(listener);
   };
 
-/**
- * All channels to one address with the same login share a connection, as far as the other end allows it. The returned function creates a
- * `Reach` for each link. Brokers close the whole connection for some errors, such as an unknown exchange type. A link that may have caused
- * such an error gets its own connection from then on, so it does not disturb the others again.
- */
-export function reachTogether(deps: AmqpConnectionDependencies): () => Reach {
-  const [alone, together] = [reachAlone(deps), sharedReach(deps)];
-  return () => {
-    let isAccused = false;
-    const accused = (): void => {
-      isAccused = true;
-    };
-    return (address, listener) => (isAccused ? alone : together)(address, { ...listener, accused });
-  };
-}
-
-function sharedReach(deps: AmqpConnectionDependencies): Reach {
+/** All channels to one address with the same login share a connection, as far as the other end allows it. */
+export function reachTogether(deps: AmqpConnectionDependencies): Reach {
   /** The newest connection to each address. A further one is opened only if it is full. */
   const connections = new Map<string, Promise<AmqpConnection | string>>();
   return async (address, listener) => {

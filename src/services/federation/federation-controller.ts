@@ -6,7 +6,7 @@ import { type FederationLink, linkId } from '../../service-definitions/federatio
 import { upstreamConsent } from '../../service-definitions/federation/upstream.ts';
 import { WantedLinks } from '../../service-definitions/federation/wanted-links.ts';
 import { type Login, type RemoteAddress, UNLIMITED } from '../../service-definitions/shovel/amqp-address.ts';
-import { type Reach, reachAlone, reachTogether } from '../ends/reach.ts';
+import { type Reach, reachAlone } from '../ends/reach.ts';
 import { SingletonController, type SingletonControllerDependencies } from '../singleton/singleton-controller.ts';
 import type { SingletonDefinition, SingletonRun } from '../singleton/singleton-service.ts';
 import type { Carrier, LinkDependencies } from './carrier.ts';
@@ -40,10 +40,9 @@ export function newFederationController(deps: FederationControllerDependencies):
     if (known?.links !== now) known = { links: now, ids: new Set(now.map(linkId)) };
     return known.ids.has(id);
   };
-  const client = { clock, name: 'Federation', version: broker.serverInfo.version };
-  const newReach = reachTogether(client);
   const run = {
     ...deps,
+    reach: withHere(reachAlone({ clock, name: 'Federation', version: broker.serverInfo.version }), deps),
     exchange: (id: number) => gateway()?.topology.exchangeById(id),
     queue: (id: number) => gateway()?.topology.queueById(queueId(id)),
     bindings: ({ vhost, name }: FederationLink) => gateway()?.topology.bindingsOfExchange(vhost, name) ?? [],
@@ -54,21 +53,21 @@ export function newFederationController(deps: FederationControllerDependencies):
       kind: 'federation',
       wanted: () => wantedOf(links(), gateway()!.parameters),
       revision: links,
-      begin: wanted => new LinkRun(wanted, { ...run, reach: withHere(newReach(), reachAlone(client), deps) }),
+      begin: wanted => new LinkRun(wanted, run),
     },
     deps,
   );
 }
 
-/** Links within this cluster connect to this node. Each has a connection of its own, because `unlimited` changes with each login. */
+/** Links within this cluster connect to this node. */
 const withHere =
-  (others: Reach, alone: Reach, { here }: Pick<FederationControllerDependencies, 'here'>): Reach =>
+  (reach: Reach, { here }: Pick<FederationControllerDependencies, 'here'>): Reach =>
   async (address, listener) => {
-    if (address.host !== '') return others(address, listener);
+    if (address.host !== '') return reach(address, listener);
     const found = here();
     if (typeof found === 'string') return found;
     const { unlimited, ...place } = found;
-    return alone({ ...address, ...place, login: address.login === UNLIMITED ? unlimited : address.login }, listener);
+    return reach({ ...address, ...place, login: address.login === UNLIMITED ? unlimited : address.login }, listener);
   };
 
 /** The links whose upstream an operator has approved. */

@@ -21,12 +21,6 @@ const START: Method = {
 };
 const NOT_FOUND = { replyCode: 404, replyText: 'NOT_FOUND', classId: 50, methodId: 10 };
 const UNEXPECTED = { replyCode: 504, replyText: "CHANNEL_ERROR - expected 'channel.open'", classId: 20, methodId: 40 };
-const UNKNOWN_TYPE = {
-  replyCode: 503,
-  replyText: 'COMMAND_INVALID - unknown exchange type',
-  classId: 40,
-  methodId: 10,
-};
 
 let server: Server;
 /** The heartbeat that the broker offers, and the agreed one. */
@@ -54,8 +48,6 @@ function serve(socket: Socket): void {
       answer(channel, { name: 'channel.open-ok' });
     } else if (channel > 0 && !open.has(channel) && name !== 'channel.close-ok') {
       answer(0, { name: 'connection.close', ...UNEXPECTED });
-    } else if (name === 'exchange.declare') {
-      answer(0, { name: 'connection.close', ...UNKNOWN_TYPE });
     } else if (name === 'queue.declare') {
       open.delete(channel);
       answer(channel, { name: 'channel.close', ...NOT_FOUND });
@@ -82,8 +74,7 @@ async function listen(query = ''): Promise<RemoteAddress> {
   return parseAmqpAddress(`amqp://127.0.0.1:${port}${query}`) as RemoteAddress;
 }
 
-const newLinks = () => reachTogether({ clock: new SystemClock(), name: 'test', version: '1' });
-const newReach = () => newLinks()();
+const newReach = () => reachTogether({ clock: new SystemClock(), name: 'test', version: '1' });
 const ignore = (): void => {};
 const listener = { delivered: ignore, returned: ignore, decided: ignore, blocked: ignore, ended: ignore };
 
@@ -116,30 +107,4 @@ it('a channel that the other end has closed does not take the others along', asy
   expect(typeof (await reach(address, listener))).toBe('object');
   expect((await one.ask({ name: 'confirm.select', noWait: false })).name).toBe('confirm.select-ok');
   expect(sockets).toHaveLength(1);
-});
-
-it('a link whose request ends the shared connection does not end it again', async () => {
-  const address = await listen();
-  const newLink = newLinks();
-  const [good, bad] = [newLink(), newLink()];
-  const declare = async () => {
-    const channel = await bad(address, listener);
-    if (typeof channel === 'string') throw new Error(channel);
-    const flags = { passive: false, durable: true, autoDelete: false, internal: false, noWait: false };
-    const answer = await channel.ask({
-      name: 'exchange.declare',
-      exchange: 'x',
-      type: 'odd',
-      ...flags,
-      arguments: new Map(),
-    });
-    return channel.giveUp(answer);
-  };
-  const first = await good(address, listener);
-  expect(await declare()).toContain('503 COMMAND_INVALID');
-  expect(typeof first === 'object' && (await first.ask({ name: 'confirm.select', noWait: false })).name).toBe('ended');
-  const next = await good(address, listener);
-  for (let i = 0; i < 3; i++) expect(await declare()).toContain('503 COMMAND_INVALID');
-  const answer = typeof next === 'object' && (await next.ask({ name: 'confirm.select', noWait: false }));
-  expect(answer).toMatchObject({ name: 'confirm.select-ok' });
 });
