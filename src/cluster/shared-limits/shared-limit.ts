@@ -38,6 +38,8 @@ export class SharedLimit {
   #values: SharedLimitValues | undefined;
   #running = 0;
   #open = 0;
+  /** Permits that have come back since the last command. The next one brings them, too, so that a backlog without calls passes quickly. */
+  #returned = 0;
 
   /** Undefined: there is no such limit. */
   set values(values: SharedLimitValues | undefined) {
@@ -101,6 +103,7 @@ export class SharedLimit {
     this.#waiting.delete(to!);
     member.sent += count;
     this.#open += count;
+    this.#returned = 0;
     const { perSecond } = this.#values!;
     if (perSecond !== undefined) this.#pace.step(nowMs, { perSecond: perSecond / count, burst: 1 });
     return { to: to!, count };
@@ -132,7 +135,7 @@ export class SharedLimit {
       else this.#told.delete(atMs);
     }
     const most = Math.max(1, Math.floor((perSecond * COMMAND_MS) / SECOND_MS));
-    return Math.min(most, Math.floor(perSecond) + 1 - recent);
+    return Math.min(most + this.#returned, Math.floor(perSecond) + 1 - recent);
   }
 
   #count(member: Member, sign: 1 | -1): void {
@@ -140,7 +143,7 @@ export class SharedLimit {
     this.#open += sign * openOf(member);
   }
 
-  /** Unused permits do not count for the rate. */
+  /** Unused and returned permits do not count for the rate. */
   #settle(before: LimitUse, now: LimitUse, nowMs: number): void {
     const { perSecond } = this.#values ?? {};
     if (perSecond === undefined) return;
@@ -148,7 +151,21 @@ export class SharedLimit {
     const atMs = Math.ceil(nowMs / COMMAND_MS) * COMMAND_MS;
     if (used > 0) this.#told.set(atMs, (this.#told.get(atMs) ?? 0) + used);
     const dropped = now.given - now.used - now.left - (before.given - before.used - before.left);
-    this.#pace.nextMs -= (dropped * SECOND_MS) / perSecond;
+    const returned = (now.returned ?? 0) - (before.returned ?? 0);
+    this.#pace.nextMs -= ((dropped + returned) * SECOND_MS) / perSecond;
+    this.#returned += returned;
+    this.#uncount(returned);
+  }
+
+  /** Forgets the oldest deliveries, so that none of the others counts for less than a second. */
+  #uncount(count: number): void {
+    let left = count;
+    for (const [atMs, told] of this.#told) {
+      if (left === 0) return;
+      if (told > left) this.#told.set(atMs, told - left);
+      else this.#told.delete(atMs);
+      left -= Math.min(left, told);
+    }
   }
 
   /** A queue gets no further permits before it has told what became of the last ones. */

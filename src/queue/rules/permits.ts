@@ -21,6 +21,8 @@ export interface LimitUse {
   readonly since: number;
   readonly given: number;
   readonly used: number;
+  /** Missing in 0.4.0. */
+  readonly returned?: number;
   readonly left: number;
   readonly wish: Wish;
 }
@@ -35,9 +37,9 @@ export function limitUse({ queues }: ShardState, id: QueueId): LimitUse | undefi
     running += unsettled.count;
     workers++;
   }
-  const { since, given, used, left, wish } = permits;
+  const { since, given, used, returned, left, wish } = permits;
   const [vhost, limit] = [config!.vhost, config!.sharedLimit!];
-  return { queue: id, vhost, limit, running, workers, since, given, used, left, wish };
+  return { queue: id, vhost, limit, running, workers, since, given, used, returned, left, wish };
 }
 
 /** Called when the queue has come to a limit or to this shard, or has left its limit. Permits of before do not count any more. */

@@ -3,7 +3,7 @@ import type { ByteReader } from '../../lib/bytes.ts';
 import type { ConsumerId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { isShovelTag, SHARED_WEBHOOK_TAG } from '../../message/shovel-tags.ts';
+import { isShovelTag, isWebhookTag, SHARED_WEBHOOK_TAG } from '../../message/shovel-tags.ts';
 import { Settlement } from '../commands/commands.ts';
 import { DELIVERY_COUNT_MAX, FREE_ENDS, SUSPECT_BYTES_MAX, SUSPECT_LOSSES } from '../commands/limits.ts';
 import { NO_TERMS, readTerms, type SettleTerms, settlementOf } from '../commands/settle-terms.ts';
@@ -199,7 +199,9 @@ function settleOne(
   const told = asked === Settlement.ended ? endOf(consumer, chunk.storage!, i) : asked;
   // The failures of one endpoint among many tell nothing about the others, and a message without a call does not use the rate.
   const isOfOne = hasFailed(told) && consumer.tag === SHARED_WEBHOOK_TAG && state.version >= VERSIONS.v0_4_0;
-  if (isOfOne && told === Settlement.released && terms.attempt === undefined) queue.pace?.stepBack(queue.config.rate);
+  const isUncalled = told === Settlement.released && terms.attempt === undefined && isWebhookTag(consumer.tag);
+  if (isOfOne && isUncalled) queue.pace?.stepBack(queue.config.rate);
+  if (isUncalled && queue.permits !== undefined && state.version >= VERSIONS.v0_5_0) queue.permits.returned++;
   const isJudged = queue.circuit !== undefined && !isOfOne && !isExempt(state, consumer);
   // A framework acknowledges a message that has failed, after it has told the reason.
   const failure = isGone && state.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;

@@ -6,9 +6,10 @@ import { NEVER } from '../commands/shard-time.ts';
 export const Wish = { none: 0, permit: 2 } as const;
 export type Wish = (typeof Wish)[keyof typeof Wish];
 
-/** Stored with the wish if `since` and `allKeptUntilMs` follow. */
+/** Stored with the wish if `since`, `allKeptUntilMs` and `returned` follow. */
 const HAS_SINCE = 0x80;
 const HAS_ALL_KEPT = 0x40;
+const HAS_RETURNED = 0x20;
 
 /** The permits of a queue with a shared limit. The rules are in `rules/permits.ts`. */
 export class Permits {
@@ -16,6 +17,8 @@ export class Permits {
   since = 0;
   given = 0;
   used = 0;
+  /** Used permits whose messages a webhook has put back without a call. */
+  returned = 0;
   /** Permits that can still be used. The others were dropped. */
   left = 0;
   /** Shard time until which one unused permit is kept, because a client has asked for a message at once. Others are dropped. */
@@ -60,9 +63,11 @@ export class Permits {
     out.u48(this.used);
     out.u32(this.left);
     out.f64(this.keptUntilMs);
-    out.u8(this.wish | (this.since === 0 ? 0 : HAS_SINCE) | (this.allKeptUntilMs === 0 ? 0 : HAS_ALL_KEPT));
+    const flags = (this.since === 0 ? 0 : HAS_SINCE) | (this.allKeptUntilMs === 0 ? 0 : HAS_ALL_KEPT);
+    out.u8(this.wish | flags | (this.returned === 0 ? 0 : HAS_RETURNED));
     if (this.since > 0) out.u48(this.since);
     if (this.allKeptUntilMs > 0) out.f64(this.allKeptUntilMs);
+    if (this.returned > 0) out.u48(this.returned);
   }
 
   decode(from: ByteReader): void {
@@ -71,8 +76,9 @@ export class Permits {
     this.left = from.u32();
     this.keptUntilMs = from.f64();
     const wish = from.u8();
-    this.wish = (wish & ~(HAS_SINCE | HAS_ALL_KEPT)) === 0 ? Wish.none : Wish.permit;
+    this.wish = (wish & ~(HAS_SINCE | HAS_ALL_KEPT | HAS_RETURNED)) === 0 ? Wish.none : Wish.permit;
     if ((wish & HAS_SINCE) !== 0) this.since = from.u48();
     if ((wish & HAS_ALL_KEPT) !== 0) this.allKeptUntilMs = from.f64();
+    if ((wish & HAS_RETURNED) !== 0) this.returned = from.u48();
   }
 }

@@ -10,6 +10,8 @@ const PLACES_PER_SHARE = 100;
 const FIRST_CALL_WEIGHT = 1 / 3;
 /** A message that has waited this long for its endpoint returns to its queue. */
 const WAIT_MS_MAX = 1_000;
+/** The same with a shared limit. A permit must come back within the second in which it counts, or it would be used on top of the next ones. */
+const LIMITED_WAIT_MS_MAX = 100;
 /** The number of other lines that get their turn when a call has ended. */
 const TURNS = 8;
 
@@ -26,6 +28,7 @@ export interface CallPlacesDependencies<Job> {
   readonly begin: (job: Job) => void;
   /** Returns the message to its queue. */
   readonly defer: (job: Job) => void;
+  readonly hasSharedLimit?: (job: Job) => boolean;
 }
 
 interface Load {
@@ -110,7 +113,8 @@ export class CallPlaces<Job extends Callable> {
       const { job, sinceMs } = line[0]!;
       const allowed = this.#deps.allowed(job.endpoint);
       const hasPlace = allowed !== undefined && this.#hasPlace(job.endpoint, allowed);
-      if (!hasPlace && allowed !== undefined && nowMs - sinceMs < WAIT_MS_MAX) break;
+      const waitMs = this.#deps.hasSharedLimit?.(job) ? LIMITED_WAIT_MS_MAX : WAIT_MS_MAX;
+      if (!hasPlace && allowed !== undefined && nowMs - sinceMs < waitMs) break;
       line.shift();
       add(this.#waiting, job, -1);
       if (hasPlace) this.#begin(job);

@@ -14,6 +14,9 @@ class BusyQueue {
   #used = 0;
   /** Whether messages wait. */
   isBusy = true;
+  /** The number of next messages that a webhook puts back without a call. */
+  uncalled = 0;
+  #returned = 0;
 
   constructor(name: string, world: Bank) {
     this.#name = name;
@@ -25,17 +28,20 @@ class BusyQueue {
     const { running } = this;
     const numbers = { running, workers: running, since: 0, given: this.#given, used: this.#used, left: 0 };
     const wish = this.isBusy ? Wish.permit : Wish.none;
-    limit.told(this.#name, { queue: queueId(1), vhost: '/', limit: 'bank', wish, ...numbers }, nowMs);
+    limit.told(this.#name, { queue: queueId(1), vhost: '/', limit: 'bank', wish, returned: this.#returned, ...numbers }, nowMs);
   }
 
   permitted(count: number): void {
     this.#given += count;
-    const used = this.isBusy ? Math.min(count, 3) : 0;
+    const used = this.isBusy ? Math.min(count, 3 + this.uncalled) : 0;
     this.#used += used;
     for (let i = 0; i < used; i++) {
       this.running++;
-      this.#world.started(this.#name);
-      this.#world.after(this.#world.jobMs(), () => {
+      const isCalled = this.uncalled === 0;
+      if (isCalled) this.#world.started(this.#name);
+      else this.uncalled--;
+      this.#world.after(isCalled ? this.#world.jobMs() : 5, () => {
+        if (!isCalled) this.#returned++;
         this.running--;
         this.tell();
       });
@@ -157,4 +163,13 @@ it('does not wait for a permit that came while its queue had left the limit', ()
   expect([limit.next(0), limit.next(0)]).toEqual([{ to: 'payments', count: 1 }, undefined]);
   limit.told('payments', { ...use, since: 9 }, 5);
   expect(limit.next(5)).toEqual({ to: 'payments', count: 1 });
+});
+
+it('lets messages without a call pass quickly, and keeps the rate for the calls behind them', () => {
+  const bank = new Bank({ perSecond: 10 }, () => 5, 50);
+  for (const queue of bank.queues.values()) queue.uncalled = 300;
+  bank.run(10_000);
+  expect(bank.starts[0]!.atMs).toBeLessThan(3_000);
+  expect(bank.starts.length).toBeGreaterThan(65);
+  expect(bank.mostPerSecond).toBeLessThanOrEqual(11);
 });
