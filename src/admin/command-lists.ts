@@ -71,7 +71,8 @@ export const COMMAND_LISTS = {
         const { vhost, name, state, reason, sourceUri = '', destinationUri = '', run } = sight.shovel(shovel);
         const { node, forwarded, pending, push } = run ?? {};
         const calls = { callsPerSecond: push?.callsPerSecond, endpointsResting: push?.restingCount };
-        return { vhost, name, state, reason, sourceUri, destinationUri, node, forwarded, pending, ...calls };
+        const dropped = shovel.definition?.destination.dropsUnroutable ? run?.dropped : undefined;
+        return { vhost, name, state, reason, sourceUri, destinationUri, node, forwarded, dropped, pending, ...calls };
       },
     );
   },

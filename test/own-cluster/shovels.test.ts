@@ -131,6 +131,59 @@ describe('a shovel', () => {
     await untilState('held', 'running');
   });
 
+  it.each(['local', 'remote'])(
+    'names unroutable messages for a %s exchange, and drops them if asked to',
+    async kind => {
+      const [name, cluster] = [`events-${kind}`, kind === 'local' ? here : there];
+      const [from, to] = [await here.connect('guest'), await cluster.connect('guest')];
+      const [source, target] = [await from.createConfirmChannel(), await to.createChannel()];
+      await source.assertQueue(name);
+      await source.bindQueue(name, 'amq.topic', `${kind}.#`);
+      await target.assertQueue(`${name}-paid`);
+      await target.bindQueue(`${name}-paid`, 'amq.direct', `${kind}.paid`);
+      for (const key of ['seen', 'left', 'seen', 'paid'])
+        source.publish('amq.topic', `${kind}.${key}`, Buffer.from(key));
+      await source.waitForConfirms();
+      await Promise.all([from.close(), to.close()]);
+      const destination = { 'dest-uri': kind === 'local' ? 'amqp://' : uri, 'dest-exchange': 'amq.direct' };
+      const value = { 'src-uri': 'amqp://', 'src-queue': name, 'src-prefetch-count': 3, ...destination };
+      await shovel(name, value);
+      const text = `shovel ${name} is blocked by unroutable messages with routing keys '${kind}.seen', '${kind}.left'`;
+      const problems = async () => (await http.ask('GET', '/api/warren/problems')).text;
+      await eventually('the warning', async () => (await problems()).includes(text));
+      expect(await problems()).toContain('dest-unroutable');
+      await put(name, { ...value, 'dest-unroutable': 'drop' });
+      expect(await drain(cluster, `${name}-paid`, 1)).toEqual(['paid']);
+      expect(await untilState(name, 'running')).toMatchObject({ dropped: 3 });
+    },
+  );
+
+  it('keeps the messages of a local exchange while it is paused, and deletes its queue with its definition', async () => {
+    await shovel('lasting', {
+      'src-uri': 'amqp://',
+      'src-exchange': 'amq.fanout',
+      'dest-uri': uri,
+      'dest-queue': 'lasting',
+    });
+    await untilState('lasting', 'running');
+    const own = async () =>
+      (await http.get<readonly { name: string }[]>('/api/queues')).filter(({ name }) =>
+        name.startsWith('shovel-lasting-'),
+      );
+    await http.ask('PUT', '/api/shovels/vhost/%2F/lasting/pause');
+    await eventually(
+      'the end of its consumer',
+      async () => !(await http.ask('GET', '/api/consumers')).text.includes('shovel-lasting-'),
+    );
+    const message = { routing_key: '', properties: {}, payload: 'kept', payload_encoding: 'string' };
+    await http.ask('POST', '/api/exchanges/%2F/amq.fanout/publish', message);
+    expect(await own()).toMatchObject([{ durable: true }]);
+    await http.ask('PUT', '/api/shovels/vhost/%2F/lasting/resume');
+    expect(await drain(there, 'lasting', 1)).toEqual(['kept']);
+    await http.ask('DELETE', '/api/parameters/shovel/%2F/lasting');
+    await eventually('the end of its queue', async () => (await own()).length === 0);
+  });
+
   it('takes from an exchange, and adds what is asked for', async () => {
     const source = { 'src-uri': uri, 'src-exchange': 'amq.topic', 'src-exchange-key': 'a.#' };
     const more = { 'dest-add-forward-headers': true, 'dest-publish-properties': { app_id: 'shovelled' } };

@@ -6,6 +6,7 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { SCHEDULE, scheduleConsent, scheduleOf } from '../../service-definitions/schedule/definition.ts';
 import type { DueTimes } from '../../service-definitions/schedule/due-times.ts';
 import { progressIn, progressOf } from '../../service-definitions/schedule/progress.ts';
+import { ownQueueOf } from '../../service-definitions/shovel/own-queue.ts';
 import { tasksIn } from '../../service-definitions/task.ts';
 import type { Management } from '../management.ts';
 import type { ShovelStatus } from '../parameters/shovel-administration.ts';
@@ -123,8 +124,8 @@ export class DueServices {
   }
 
   /** Undefined unless the shovel takes all messages of one known queue of this cluster. */
-  #localSource({ definition, run }: ShovelStatus): QueueRecord | undefined {
-    const { addresses, queue = run?.push?.queue } = definition!.source;
+  #localSource({ vhost, name, definition, run }: ShovelStatus): QueueRecord | undefined {
+    const { addresses, queue = run?.push?.queue ?? ownQueueOf({ vhost, name }, definition!) } = definition!.source;
     const [address, other] = addresses;
     if (address?.kind !== 'local' || other !== undefined || definition!.bridge !== undefined) return undefined;
     return queue === undefined ? undefined : this.#node.replicas.metadata.machine.topology.queue(address.vhost, queue);

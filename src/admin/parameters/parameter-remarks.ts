@@ -9,11 +9,13 @@ import { VHOST_SETTINGS } from '../../broker/policies/vhost-settings.ts';
 import { idleFields, UPSTREAM, UPSTREAM_SET } from '../../service-definitions/federation/upstream.ts';
 import { SCHEDULE } from '../../service-definitions/schedule/definition.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
+import { leavesUnroutableOpen, UNROUTABLE_FIELD } from '../../service-definitions/shovel/definition.ts';
 
 const KEPT_ONLY = 'stored, listed and exported, without an effect';
 const OF_EXCHANGES = "in RabbitMQ it applies to exchanges only; Warren's queues have 'cache-ttl' and 'cache-size'";
 /** Setting a single shovel implies consent to it. Imported ones stay paused. */
 const PAUSED = 'it is paused: resume it with warren shovels resume';
+const KEEPS_UNROUTABLE = `it keeps unroutable messages, and stops when they fill its prefetch: to drop them as RabbitMQ does, set "${UNROUTABLE_FIELD}": "drop"`;
 const UPSTREAM_PAUSED = 'its links are paused: resume it with warren federation resume';
 const SCHEDULE_PAUSED = 'it is paused: resume it with warren schedules resume';
 
@@ -22,7 +24,9 @@ export function remarksOn(parameter: Parameter): string[] {
   const { vhost, component, name } = parameter;
   if (component === VHOST_SETTINGS) return [];
   if ((component === SHARED_LIMIT || component === QUEUE_SETTINGS) && vhost !== undefined) return [];
-  if (component === SHOVEL && vhost !== undefined) return [PAUSED];
+  if (component === SHOVEL && vhost !== undefined) {
+    return leavesUnroutableOpen(parseJson(parameter.value) ?? null) ? [PAUSED, KEEPS_UNROUTABLE] : [PAUSED];
+  }
   if ((component === UPSTREAM || component === UPSTREAM_SET) && vhost !== undefined) {
     const idle = idleRemarks(component, parseJson(parameter.value));
     return component === UPSTREAM ? [UPSTREAM_PAUSED, ...idle] : idle;

@@ -66,6 +66,10 @@ export interface ShovelRow {
   readonly forwarded: number;
   /** The number of messages that are being transferred. */
   readonly pending: number;
+  /** The part of `forwarded` that was unroutable, and was dropped. Missing in 0.4.0. */
+  readonly dropped?: number;
+  /** The first routing keys of the unroutable messages that the shovel holds, and the number of all such keys. Missing in 0.4.0. */
+  readonly unroutable?: { readonly keys: readonly string[]; readonly keyCount: number } | undefined;
   /** The table that is the source. Undefined if the source is a queue or an exchange. */
   readonly table?: string | undefined;
   /** Parameters of the database's address that have no effect, and the remedy. Absent from nodes of an earlier release. */

@@ -79,7 +79,8 @@ export function selectionOf(parameter: Parameter): Selection | undefined {
   return {
     component: parameter.component as PolicyComponent,
     policy,
-    hasQueue: queue => !isExempt(queue) && isForQueues(applyTo, queueType(queue.arguments)) && matcher.matches(queue.name),
+    hasQueue: queue =>
+      !isExempt(queue) && isForQueues(applyTo, queueType(queue.arguments)) && matcher.matches(queue.name),
     hasExchange: ({ name }) => isForExchanges(applyTo) && matcher.matches(name),
     isForTypeOf: queue => !notOf.has(queueType(queue.arguments)),
   };

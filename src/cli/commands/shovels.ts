@@ -39,6 +39,7 @@ export const SHOVEL_COMMANDS: readonly Command[] = [
         isDetail: 'some',
       },
       { name: 'endpointsResting', value: ({ endpointsResting }) => endpointsResting, isDetail: 'some' },
+      { name: 'dropped', value: ({ dropped }) => dropped, isDetail: 'some' },
     ],
     order: ['vhost', 'name'],
     pages: pagesOf('shovels'),

@@ -25,10 +25,10 @@ export async function moveDefinitions(
   { other, to, vhost }: WantedMove,
 ): Promise<readonly string[]> {
   const [own, others] = [await ownDefinitions(client), await other.definitions()];
-  if (to === 'there') return post(other, movedDefinitions(own, { vhost, users: usersIn(others) }));
+  if (to === 'there') return post(other, movedDefinitions(own, { vhost, there: others }));
   const declared = new Set(queuesIn(own).map(queue => `queue ${queueText(queue)}`));
   const missing: string[] = [];
-  const moved = movedDefinitions(others, { vhost, users: usersIn(own) });
+  const moved = movedDefinitions(others, { vhost, there: own });
   const parsed = parseDefinitions(moved, { vhost: undefined });
   if (parsed.ok)
     await warnOfPolicies(client, policiesIn(parsed.definitions), { flags: WITHOUT_ASKING, isImport: true });
@@ -70,9 +70,6 @@ const refusalText = ({ item, outcome, detail }: ImportedEntry): string =>
 
 const queuesIn = ({ queues }: Definitions): readonly { readonly vhost: string; readonly name: string }[] =>
   Array.isArray(queues) ? queues : [];
-
-const usersIn = ({ users }: Definitions): ReadonlySet<string> =>
-  new Set(Array.isArray(users) ? users.map(({ name }: { readonly name: unknown }) => String(name)) : []);
 
 /** Another broker refuses a document if one entry is invalid. Then each entry is sent separately. */
 async function post(other: OtherBroker, document: Definitions): Promise<readonly string[]> {

@@ -26,7 +26,7 @@ import { isMeant, queuesText, type SideQueue } from './side.ts';
 export async function readPlan(client: AdminClient, wanted: WantedMove): Promise<MovePlan> {
   const { other, to, vhost } = wanted;
   const document = to === 'here' ? await other.definitions() : await ownDefinitions(client);
-  const moved = movedDefinitions(document, { vhost, users: new Set() });
+  const moved = movedDefinitions(document, { vhost, there: {} });
   const parsed = parseDefinitions(moved, { vhost: undefined });
   if (!parsed.ok) throw new AdminError(`the definitions cannot be read: ${parsed.problems.join('; ')}`);
   const queues = (await sidesOf(client, wanted).old.queues()).filter(queue => isMeant(queue.vhost, vhost));

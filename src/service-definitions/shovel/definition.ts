@@ -1,4 +1,4 @@
-import { isJsonObject, type JsonValue, jsonTerm } from '../../broker/policies/json-value.ts';
+import { isJsonObject, type JsonObject, type JsonValue, jsonTerm } from '../../broker/policies/json-value.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { type AmqpAddress, asLocal } from './amqp-address.ts';
@@ -53,6 +53,8 @@ export interface ShovelDestination {
   readonly exchangeKey: string | undefined;
   readonly queueArguments: FieldTable;
   readonly isPredeclared: boolean;
+  /** Whether messages that no queue takes are acknowledged, as in RabbitMQ. Otherwise they are sent again. */
+  readonly dropsUnroutable: boolean;
   readonly addsForwardHeaders: boolean;
   readonly addsTimestampHeader: boolean;
   /** Properties that replace those of each message. */
@@ -73,6 +75,7 @@ export type ParsedShovel =
   | { readonly ok: true; readonly definition: ShovelDefinition }
   | { readonly ok: false; readonly problems: readonly string[] };
 
+export const UNROUTABLE_FIELD = 'dest-unroutable';
 const BRIDGE_MODES: readonly BridgeMode[] = ['on-demand', 'to-here', 'to-there'];
 const SECOND_MS = 1_000;
 
@@ -111,6 +114,9 @@ export function parseShovel(name: string, value: JsonValue): ParsedShovel {
   if (definition.bridge !== undefined && !joinsHereAndThere(definition)) {
     fields.wrong("'bridge' needs a queue of this cluster (URI without a user) and a queue elsewhere");
   }
+  if (definition.bridge !== undefined && fields.has(UNROUTABLE_FIELD)) {
+    fields.wrong(`Cannot specify 'bridge' and '${UNROUTABLE_FIELD}'`);
+  }
   const problems = fields.end();
   return problems.length === 0 ? { ok: true, definition } : { ok: false, problems };
 }
@@ -124,10 +130,11 @@ const NOT_WITH_TABLE = [
   'src-delete-after-duration',
   'delete-after-duration',
   'bridge',
+  UNROUTABLE_FIELD,
 ];
 
 /** Fields that cannot be combined with an HTTP endpoint. */
-const NOT_WITH_PUSH = ['src-table', 'bridge'];
+const NOT_WITH_PUSH = ['src-table', 'bridge', UNROUTABLE_FIELD];
 
 function checkPush(fields: ParameterFields, { source, destination }: ShovelDefinition): void {
   const wrong = [
@@ -155,6 +162,14 @@ function checkTable(fields: ParameterFields, { ackMode, source, destination }: S
       "with 'src-table', 'dest-uri' must be this cluster, such as 'amqp://'; another shovel can send the rows on",
     );
   }
+}
+
+/** Whether the shovel publishes to an exchange, and does not say what becomes of unroutable messages. RabbitMQ drops them, Warren keeps them. */
+export function leavesUnroutableOpen(value: JsonValue): value is JsonObject {
+  const parsed = parseShovel('', value);
+  if (!parsed.ok || !isJsonObject(value) || UNROUTABLE_FIELD in value) return false;
+  const { source, destination } = parsed.definition;
+  return (source.table ?? destination.push ?? destination.queue) === undefined;
 }
 
 /** The destination for operators, without logins. */
@@ -208,6 +223,7 @@ function readDestination(fields: ParameterFields, protocol: string): ShovelDesti
     exchangeKey: fields.text('dest-exchange-key'),
     queueArguments: fields.table('dest-queue-args'),
     isPredeclared: fields.flag('dest-predeclared'),
+    dropsUnroutable: fields.choice(UNROUTABLE_FIELD, ['keep', 'drop'], 'keep') === 'drop',
     addsForwardHeaders: fields.flag('dest-add-forward-headers', 'add-forward-headers'),
     addsTimestampHeader: fields.flag('dest-add-timestamp-header', 'add-timestamp-header'),
     properties: fields.properties('dest-publish-properties', 'publish-properties'),

@@ -8,26 +8,27 @@ import type { LocalAddress } from './amqp-address.ts';
 import { parseShovel, type ShovelDefinition } from './definition.ts';
 
 /**
- * A shovel with `src-exchange` takes its messages through a queue of its own, which in RabbitMQ ends with the connection. The messages of
- * a webhook may wait for days, so its queue is durable, and ends only with its definition.
+ * A shovel with `src-exchange` takes its messages through a queue of its own, which in RabbitMQ ends with the connection. In this cluster,
+ * the queue has confirmed its messages, so it is durable, and ends only with the definition.
  */
 
 const NAME_BYTES = 100;
 const DIGEST_LENGTH = 16;
 const DONE = { ok: true, value: undefined } as const;
 
-/** The name of the durable queue. Undefined if the shovel is no webhook, has no exchange as its source, or deletes itself. */
+/** The name of the durable queue. Undefined if the shovel has no exchange as its source, or deletes itself. */
 export function ownQueueOf(
   { vhost, name }: NameInVhost,
   { source, destination }: ShovelDefinition,
 ): string | undefined {
   const isLasting = source.deleteAfter === 'never' && source.deleteAfterMs === undefined;
-  if (destination.push === undefined || source.queue !== undefined || !isLasting) return undefined;
+  if (source.table !== undefined || source.queue !== undefined || !isLasting) return undefined;
   // Shovels of different virtual hosts can have the same name and the same source.
   const digest = createHash('sha256')
     .update(JSON.stringify([vhost, name]))
     .digest('base64url');
-  return `webhook-${shortened(withoutLineBreaks(name), NAME_BYTES)}-${digest.slice(0, DIGEST_LENGTH)}`;
+  const kind = destination.push === undefined ? 'shovel' : 'webhook';
+  return `${kind}-${shortened(withoutLineBreaks(name), NAME_BYTES)}-${digest.slice(0, DIGEST_LENGTH)}`;
 }
 
 function definitionIn(text: string): ShovelDefinition | undefined {

@@ -68,6 +68,8 @@ export interface OwnQueue {
   readonly name: string;
   /** Whether the shovel has stopped, so that its successor may be binding the queue. */
   readonly isStopped: () => boolean;
+  /** Whether the definition is gone. The shovel stops a moment later. */
+  readonly isDeleted: () => boolean;
 }
 
 /** Without `ownQueue`, the queue for an exchange is temporary. */
@@ -83,9 +85,15 @@ export async function openLocalQueue(
   const client = opened.value;
   const durable = ownQueue === undefined ? undefined : await durableQueueOf(client.session, source, ownQueue);
   const queue = durable ?? (await queueOf(client.session, source));
-  if (queue.ok) return { ok: true, end: { client, ...queue.value, close: () => client.close() } };
+  if (queue.ok && !ownQueue?.isDeleted()) {
+    return { ok: true, end: { client, ...queue.value, close: () => client.close() } };
+  }
+  // The deletion of the shovel may have come before the queue existed.
+  const last = queue.ok
+    ? await client.session.deleteQueue({ name: queue.value.name, ifUnused: true, ifEmpty: false })
+    : queue;
   client.close();
-  return refused(queue.error);
+  return last.ok ? { ok: false, reason: 'it was deleted' } : refused(last.error);
 }
 
 export async function openLocalSource(
@@ -94,8 +102,9 @@ export async function openLocalSource(
   source: ShovelSource,
   listener: SourceListener,
   isProbe = false,
+  ownQueue?: OwnQueue,
 ): Promise<Opened<PumpSource>> {
-  const opened = await openLocalQueue(context, address, source, reason => listener.lost(reason));
+  const opened = await openLocalQueue(context, address, source, reason => listener.lost(reason), ownQueue);
   if (!opened.ok) return opened;
   const { client, name, messageCount } = opened.end;
   const { consumerArguments, prefetch } = source;

@@ -47,6 +47,8 @@ export class Unconfirmed {
     const published = this.#published.get(number);
     if (published === undefined) return;
     this.#published.delete(number);
-    published.decided(published.isReturned ? NO_QUEUE : isSafe ? undefined : REFUSED);
+    // A refusal comes first, because the return may have been that of another message, and unroutable ones may be dropped.
+    if (isSafe) published.decided(published.isReturned ? NO_QUEUE : undefined);
+    else published.decided(REFUSED);
   }
 }

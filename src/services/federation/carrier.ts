@@ -47,6 +47,7 @@ export const AS_PUBLISHED: ShovelDestination = {
   exchangeKey: undefined,
   queueArguments: EMPTY_TABLE,
   isPredeclared: true,
+  dropsUnroutable: false,
   addsForwardHeaders: false,
   addsTimestampHeader: false,
   properties: {},

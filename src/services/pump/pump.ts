@@ -111,6 +111,12 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     return this.#entries.size;
   }
 
+  /** The messages that the pump holds because the target has refused them for this reason. */
+  refusedBecause(reason: string): readonly Message[] {
+    const entries = this.#refused === 0 ? [] : [...this.#entries];
+    return entries.filter(({ refusal }) => refusal === reason).map(({ message }) => message);
+  }
+
   /** Stops taking messages, waits at most `waitMs` for those under way, and ends. */
   async stop(waitMs: number): Promise<void> {
     if (this.#isClosed) return;

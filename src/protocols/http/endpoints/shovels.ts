@@ -48,6 +48,7 @@ function shovelJson(node: string, status: ShovelStatus): JsonObject {
     dest_exchange: destination?.exchange,
     dest_exchange_key: destination?.exchangeKey,
     forwarded: run?.forwarded,
+    dropped: destination?.dropsUnroutable ? run?.dropped : undefined,
     pending: run?.pending,
     rows_waiting: run?.outbox?.waiting,
     rows_set_aside: run?.outbox?.aside,

@@ -1,5 +1,5 @@
-import { LONG_RETAINED_PREFIX, RETAINED_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
 import { InternalClient } from '../../../broker/internal/internal-client.ts';
+import { LONG_RETAINED_PREFIX, RETAINED_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
 import type { BrokerSession, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
@@ -238,6 +238,8 @@ function findStreams(session: BrokerSession, filter: string): readonly string[] 
   }
   return [
     ...session.queuesNamed(RETAINED_PREFIX).filter(name => matches(filter, topicIn(name)!)),
-    ...session.queuesNamed(LONG_RETAINED_PREFIX).filter(name => mayMatch(filter, beginningIn(name, LONG_RETAINED_PREFIX))),
+    ...session
+      .queuesNamed(LONG_RETAINED_PREFIX)
+      .filter(name => mayMatch(filter, beginningIn(name, LONG_RETAINED_PREFIX))),
   ];
 }

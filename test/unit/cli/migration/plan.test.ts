@@ -60,14 +60,14 @@ const queue = (name: string, more: Partial<SideQueue> = {}): SideQueue => ({
 const namesIn = (list: unknown): unknown[] => (list as { name: string }[]).map(({ name }) => name);
 
 it('definitions that move contain nothing that clients declare themselves, no bridges, and no users who exist there', () => {
-  const moved = movedDefinitions(DOCUMENT, { vhost: undefined, users: new Set(['known']) });
+  const moved = movedDefinitions(DOCUMENT, { vhost: undefined, there: { users: [{ name: 'known' }] } });
   expect(namesIn(moved.queues)).toEqual(['lazy', 'orders']);
   expect((moved.bindings as { destination: string }[]).map(({ destination }) => destination)).toEqual(['lazy']);
   expect([namesIn(moved.users), moved.parameters]).toEqual([['app'], []]);
 });
 
 it('those of one virtual host move alone', () => {
-  const moved = movedDefinitions(DOCUMENT, { vhost: 'shop', users: new Set() });
+  const moved = movedDefinitions(DOCUMENT, { vhost: 'shop', there: {} });
   expect([namesIn(moved.vhosts), namesIn(moved.queues), moved.exchanges, moved.bindings]).toEqual([
     ['shop'],
     ['orders'],
@@ -160,4 +160,21 @@ it('a plan for the way back names exchanges whose type is missing there', () => 
   expect(remarksOnExport(definitionsOf(document), new Set(['direct']))).toEqual([
     { item: "exchange 'later' in vhost '/'", verdict: 'left', why: "there is no exchange type 'x-delayed-message'" },
   ]);
+});
+
+const TO_EXCHANGE = { 'src-uri': 'amqp://', 'src-queue': 'out', 'dest-uri': 'amqp://', 'dest-exchange': 'events' };
+const TO_QUEUE = { 'src-uri': 'amqp://', 'src-queue': 'out', 'dest-uri': 'amqp://', 'dest-queue': 'in' };
+const DROPPING = { ...TO_EXCHANGE, 'dest-unroutable': 'drop' };
+
+it.each([
+  ['RabbitMQ', 'Warren', TO_EXCHANGE, DROPPING],
+  ['RabbitMQ', 'Warren', TO_QUEUE, TO_QUEUE],
+  ['Warren', 'RabbitMQ', DROPPING, TO_EXCHANGE],
+  ['Warren', 'Warren', TO_EXCHANGE, TO_EXCHANGE],
+  ['Warren', 'Warren', DROPPING, DROPPING],
+])('from %s to %s, the shovel %j becomes %j', (from, to, value, copied) => {
+  const shovel = { vhost: '/', component: 'shovel', name: 's' };
+  const document = { product_name: from, parameters: [{ ...shovel, value }] };
+  const moved = movedDefinitions(document, { vhost: undefined, there: { product_name: to } });
+  expect(moved.parameters).toEqual([{ ...shovel, value: copied }]);
 });

@@ -28,7 +28,11 @@ class BusyQueue {
     const { running } = this;
     const numbers = { running, workers: running, since: 0, given: this.#given, used: this.#used, left: 0 };
     const wish = this.isBusy ? Wish.permit : Wish.none;
-    limit.told(this.#name, { queue: queueId(1), vhost: '/', limit: 'bank', wish, returned: this.#returned, ...numbers }, nowMs);
+    limit.told(
+      this.#name,
+      { queue: queueId(1), vhost: '/', limit: 'bank', wish, returned: this.#returned, ...numbers },
+      nowMs,
+    );
   }
 
   permitted(count: number): void {

@@ -84,14 +84,17 @@ it.each([
   [SHARED_WEBHOOK_TAG, '429 Too Many Requests', VERSIONS.v0_5_0, 0],
   ['worker', undefined, VERSIONS.v0_5_0, 0],
   [SHARED_WEBHOOK_TAG, undefined, VERSIONS.v0_4_0, 0],
-])('%s returns a message with the reason %s in version %i, and with it %i permits', (tag, reason, version, returned) => {
-  const driver = driverOf(version);
-  driver.run(ALICE, declare(QUEUE, { sharedLimit: 'bank' }), enqueue('a'), consume(1, { tag }));
-  driver.run(ALICE, out => writeCommand(out, { kind: 'give-permits', term: 1, to: QUEUE, count: 1 }));
-  driver.run(ALICE, giveBack(Settlement.released, 1, 1, reason));
-  driver.restore();
-  expect(driver.machine.browser.limitUse(QUEUE)).toMatchObject({ used: 1, returned, left: 0, running: 0 });
-});
+])(
+  '%s returns a message with the reason %s in version %i, and with it %i permits',
+  (tag, reason, version, returned) => {
+    const driver = driverOf(version);
+    driver.run(ALICE, declare(QUEUE, { sharedLimit: 'bank' }), enqueue('a'), consume(1, { tag }));
+    driver.run(ALICE, out => writeCommand(out, { kind: 'give-permits', term: 1, to: QUEUE, count: 1 }));
+    driver.run(ALICE, giveBack(Settlement.released, 1, 1, reason));
+    driver.restore();
+    expect(driver.machine.browser.limitUse(QUEUE)).toMatchObject({ used: 1, returned, left: 0, running: 0 });
+  },
+);
 
 it('a webhook learns the position of a message, which is the same for each delivery', () => {
   const driver = driverOf();

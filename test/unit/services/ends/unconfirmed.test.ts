@@ -62,3 +62,10 @@ describe('what was published to another broker', () => {
     expect(outcomes).toEqual(['no queue takes it', 'no queue takes it', undefined]);
   });
 });
+
+it('a refused message is not unroutable, although a return may have meant it', () => {
+  publish(messageOf('a'), messageOf('a'));
+  unconfirmed.returned(messageOf('a'));
+  unconfirmed.decided(1, false, false);
+  expect(outcomes[0]).toMatch(/a queue is full/);
+});
