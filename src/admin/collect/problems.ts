@@ -29,6 +29,7 @@ import { retryDroppingQueuesOf } from './retry-dropping-queues.ts';
 import { outboxProblem, troubledOutboxes } from './troubled-outboxes.ts';
 import { pushProblem, troubledPushes } from './troubled-pushes.ts';
 import { leftLettersOf, stuckQueuesOf, togetherLeft } from './troubled-queues.ts';
+import { unroutableProblem, unroutableShovels } from './unroutable-shovels.ts';
 import {
   oncePerRelease,
   queuesWithoutReleaseOf,
@@ -172,6 +173,10 @@ const PROBLEMS = {
     find: (_, max, { shovels, wallMs }) => troubledPushes(shovels(), wallMs(), max),
     join: withoutUnstarted,
     tell: pushProblem,
+  }),
+  unroutableShovels: problemKind({
+    find: (_, max, { shovels }) => unroutableShovels(shovels()).slice(0, max),
+    tell: unroutableProblem,
   }),
   stalled: problemKind({ find: (_, __, { stalled }) => stalled(), join: oncePerWork, tell: stalledProblem }),
   heldQueues: problemKind({

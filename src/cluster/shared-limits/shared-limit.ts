@@ -19,6 +19,8 @@ interface Member {
   use: LimitUse;
   /** All permits that the queue has got in its present shard, or soon will. */
   sent: number;
+  /** Permits that came back since the last command. The next one brings them, too, so that a backlog without calls passes quickly. */
+  returned: number;
 }
 
 /** Permits that the queue may still use. */
@@ -38,8 +40,6 @@ export class SharedLimit {
   #values: SharedLimitValues | undefined;
   #running = 0;
   #open = 0;
-  /** Permits that have come back since the last command. The next one brings them, too, so that a backlog without calls passes quickly. */
-  #returned = 0;
 
   /** Undefined: there is no such limit. */
   set values(values: SharedLimitValues | undefined) {
@@ -69,10 +69,10 @@ export class SharedLimit {
     const known = this.#members.get(name);
     const isSame = known !== undefined && known.use.since === use.since;
     if (known !== undefined) this.#count(known, -1);
-    const member = { use, sent: isSame ? Math.max(known.sent, use.given) : use.given };
+    const member = { use, sent: isSame ? Math.max(known.sent, use.given) : use.given, returned: known?.returned ?? 0 };
     this.#members.set(name, member);
     this.#count(member, 1);
-    if (isSame) this.#settle(known.use, use, nowMs);
+    if (isSame) this.#settle(known.use, member, nowMs);
     this.#lineUp(name, member);
   }
 
@@ -99,12 +99,13 @@ export class SharedLimit {
     if (free < 1) return undefined;
     const [to] = this.#waiting;
     const member = this.#members.get(to!)!;
-    const count = Math.min(Math.ceil(free / waiting), PERMITS_MAX);
+    const { perSecond } = this.#values!;
+    const most = perSecond === undefined ? free : Math.max(1, Math.floor((perSecond * COMMAND_MS) / SECOND_MS));
+    const count = Math.min(Math.ceil(Math.min(free, most) / waiting) + member.returned, free, PERMITS_MAX);
     this.#waiting.delete(to!);
     member.sent += count;
     this.#open += count;
-    this.#returned = 0;
-    const { perSecond } = this.#values!;
+    member.returned = 0;
     if (perSecond !== undefined) this.#pace.step(nowMs, { perSecond: perSecond / count, burst: 1 });
     return { to: to!, count };
   }
@@ -134,8 +135,7 @@ export class SharedLimit {
       if (atMs + SECOND_MS > nowMs) recent += count;
       else this.#told.delete(atMs);
     }
-    const most = Math.max(1, Math.floor((perSecond * COMMAND_MS) / SECOND_MS));
-    return Math.min(most + this.#returned, Math.floor(perSecond) + 1 - recent);
+    return Math.floor(perSecond) + 1 - recent;
   }
 
   #count(member: Member, sign: 1 | -1): void {
@@ -144,7 +144,8 @@ export class SharedLimit {
   }
 
   /** Unused and returned permits do not count for the rate. */
-  #settle(before: LimitUse, now: LimitUse, nowMs: number): void {
+  #settle(before: LimitUse, member: Member, nowMs: number): void {
+    const now = member.use;
     const { perSecond } = this.#values ?? {};
     if (perSecond === undefined) return;
     const used = now.used - before.used;
@@ -153,7 +154,7 @@ export class SharedLimit {
     const dropped = now.given - now.used - now.left - (before.given - before.used - before.left);
     const returned = (now.returned ?? 0) - (before.returned ?? 0);
     this.#pace.nextMs -= ((dropped + returned) * SECOND_MS) / perSecond;
-    this.#returned += returned;
+    member.returned += returned;
     this.#uncount(returned);
   }
 
