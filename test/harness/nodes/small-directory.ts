@@ -51,6 +51,8 @@ export class SmallDirectory {
   entriesMax = 1_000;
   /** Whether it knows the control for pages. */
   hasPages = true;
+  /** Whether an empty page with a cookie comes before each page with entries. */
+  hasEmptyPages = false;
 
   private constructor(certificate: Certificate | undefined) {
     this.#certificate = certificate;
@@ -136,8 +138,10 @@ export class SmallDirectory {
       const base = canonicalName(request.baseDN) ?? '';
       const found = request.scope === 'base' ? [this.#entries.get(base)] : this.#below(base, request.filter);
       const page = this.hasPages ? pageIn(reader) : undefined;
-      const from = Number(page?.value?.cookie?.toString() || 0);
-      const to = from + Math.min(page?.value?.size ?? this.entriesMax, this.entriesMax);
+      const [last, wasEmpty] = (page?.value?.cookie?.toString() ?? '').split(' ');
+      const isEmpty = this.hasEmptyPages && page !== undefined && wasEmpty !== 'true';
+      const from = Number(last);
+      const to = from + (isEmpty ? 0 : Math.min(page?.value?.size ?? this.entriesMax, this.entriesMax));
       for (const entry of found.slice(from, to)) {
         if (entry === undefined) continue;
         socket.write(written(id, ProtocolOperation.LDAP_RES_SEARCH_ENTRY, row(entry, request.attributes)));
@@ -145,7 +149,7 @@ export class SmallDirectory {
       const isThere = request.scope !== 'base' || found[0] !== undefined || base === '';
       const hasMore = to < found.length;
       const code = !isThere ? NO_SUCH_OBJECT : hasMore && page === undefined ? SIZE_LIMIT_EXCEEDED : SUCCESS;
-      const cookie = Buffer.from(hasMore ? String(to) : '');
+      const cookie = Buffer.from(hasMore ? `${to} ${isEmpty}` : '');
       const next = page && new PagedResultsControl({ value: { size: 0, cookie } });
       socket.write(written(id, ProtocolOperation.LDAP_RES_SEARCH, result(code), next));
     } else if (operation === ProtocolOperation.LDAP_REQ_EXTENSION) {

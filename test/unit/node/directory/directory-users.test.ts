@@ -135,6 +135,13 @@ it('finds all groups, also if the server sends only some of them at a time', asy
   expect(directory.trouble).toContain('raise its limit for searches');
 });
 
+it('finds the groups behind empty pages', async () => {
+  server.entriesMax = 1;
+  server.hasEmptyPages = true;
+  server.put(`cn=ops,${GROUPS}`, { member: [`uid=alice,${PEOPLE}`] });
+  expect((await entered()).tags).toEqual(['operators', 'traders']);
+});
+
 it('explains that a stored user has no password', async () => {
   access.apply({ kind: 'put-user', user: 'clerks', mustBeNew: true, password: 'none', tags: [] });
   const { steps } = await new StoredUsers(access, new SystemPasswordHasher()).explainLogin('clerks', undefined);
