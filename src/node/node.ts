@@ -309,6 +309,7 @@ export class RunningNode {
     this.#stopCollecting();
     this.#resources.identity?.close();
     this.#resources.directory?.close();
+    this.#resources.tokens?.close();
     await this.#resources.store.close();
   }
 

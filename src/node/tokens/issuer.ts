@@ -9,6 +9,8 @@ import { KeyRing } from './key-ring.ts';
 
 /** The minimum time between two requests for unknown keys, however many clients use them. */
 const ASK_AGAIN_MS = 10_000;
+/** The time between regular requests, by which a node learns that a key was withdrawn. */
+const REFRESH_MS = 60_000;
 /** The time limit for all requests of one refresh. */
 const TIMEOUT_MS = 5_000;
 const DISCOVERY = '/.well-known/openid-configuration';
@@ -29,10 +31,12 @@ export interface IssuerDependencies {
   readonly authority: readonly string[] | undefined;
 }
 
-/** The issuer of tokens. It is asked at the start, and again when a token has an unknown key. */
+/** The issuer of tokens. It is asked for its keys at the start, regularly, and when a token has an unknown key. */
 export class Issuer {
   readonly #options: IssuerOptions;
   readonly #deps: IssuerDependencies;
+  /** Ends the regular requests. */
+  readonly close: () => void;
   #keys = new KeyRing([]);
   #places: LoginPlaces | undefined;
   #asking: Promise<void> | undefined;
@@ -42,6 +46,7 @@ export class Issuer {
   constructor(options: IssuerOptions, deps: IssuerDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.close = deps.clock.every(REFRESH_MS, () => void this.refresh());
   }
 
   get keys(): KeyRing {
@@ -78,6 +83,7 @@ export class Issuer {
       const isDiscovered = jwksUrl === '' || pageClientId !== '';
       const about = isDiscovered ? await ask(`${issuer.replace(/\/$/, '')}${DISCOVERY}`) : undefined;
       this.#keys = KeyRing.published(await ask(isDiscovered ? this.#understand(about) : jwksUrl));
+      if (this.#keys.find(undefined).length === 0) throw new Error('there is no key for signatures');
       if (this.#trouble !== undefined) logger.info({}, 'the token issuer answers again');
       this.#trouble = undefined;
     } catch (error) {

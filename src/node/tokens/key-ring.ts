@@ -19,9 +19,7 @@ export class KeyRing {
   /** Returns the keys that an issuer publishes. */
   static published(set: unknown): KeyRing {
     if (!isKeySet(set)) throw new Error('there is no list of keys');
-    const usable = keysOfSet(set);
-    if (usable.length === 0) throw new Error('there is no key for signatures');
-    return new KeyRing(usable);
+    return new KeyRing(keysOfSet(set));
   }
 
   /** Returns the keys with the id in the header of a token, or all keys if the header has none. */

@@ -51,6 +51,10 @@ export class TokenSource implements IdentitySource {
     return new TokenSource(config, clock, issuer, keys);
   }
 
+  close(): void {
+    this.#issuer?.close();
+  }
+
   /** Why the last request to the issuer has failed. */
   get trouble(): string | undefined {
     return this.#issuer?.trouble;

@@ -66,6 +66,16 @@ describe('the issuer is asked for its keys', () => {
     expect(await enter(source, old)).toMatch(/unknown key "key-1"/);
   });
 
+  it('every minute, so that a withdrawn key ends although no token has a new one', async () => {
+    const source = await open();
+    const token = await issuer.sign();
+    expect(await enter(source, token)).toBe('program');
+    await issuer.newKey();
+    clock.advance(60_000);
+    await expect.poll(() => enter(source, token)).toMatch(/unknown key "key-1"/);
+    expect(keysAsked()).toBe(2);
+  });
+
   it('and may be away: the keys that are known go on to count', async () => {
     const source = await open();
     expect(await enter(source, await issuer.sign())).toBe('program');
