@@ -120,10 +120,11 @@ export class ScheduleRunner implements SingletonRun {
   /** Reads the schedules, which may be added, changed and paused at any time. */
   async #read(parameters: ParametersView): Promise<void> {
     this.#changes = parameters.changes;
-    const { clock, nextTurn } = this.#deps;
+    const { clock, wallMs, nextTurn } = this.#deps;
     const deps: Omit<ScheduledWorkDependencies, 'notedMs'> = {
       client: this.#client,
       clock,
+      wallMs,
       nextTurn,
       note: () => this.#note(),
       isOver: () => this.#isOver,

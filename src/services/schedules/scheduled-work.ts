@@ -20,6 +20,7 @@ export interface ActiveSchedule extends NameInVhost {
 export interface ScheduledWorkDependencies {
   readonly client: InternalClient;
   readonly clock: Pick<Clock, 'after'>;
+  readonly wallMs: () => number;
   readonly nextTurn: () => Promise<void>;
   /** The stored progress: runs up to this time are done. */
   readonly notedMs: () => number;
@@ -70,7 +71,7 @@ export class ScheduledWork {
   /** Starts to publish the due runs. Resolves when they are known. */
   async check(nowMs: number): Promise<void> {
     this.#checkClock(nowMs);
-    if (this.nextMs === undefined || this.nextMs > nowMs) return;
+    if (this.nextMs === undefined || this.nextMs > nowMs || this.#isHeld()) return;
     const { missed } = this.schedule.definition;
     const wanted = { times: this.#times, missed, doneMs: this.#begunMs, nowMs };
     const { runs, nextMs } = await dueRuns(wanted, this.#deps.nextTurn);
@@ -80,6 +81,13 @@ export class ScheduledWork {
     const publishing = this.#publishAll(runs);
     this.#publishing.add(publishing);
     void publishing.then(() => this.#publishing.delete(publishing));
+  }
+
+  /** Runs are not handed to a client that is held for long, because it would publish all of them later, also the missed ones. */
+  #isHeld(): boolean {
+    const { hold } = this.#deps.client;
+    if (hold?.kind === 'alarm') this.trouble = hold.text;
+    return hold !== undefined && hold.kind !== 'backlog';
   }
 
   /** If the clocks were ahead, some runs were skipped but never published. They become due again. */
@@ -104,7 +112,7 @@ export class ScheduledWork {
 
   /** Repeats a refused run for a minute. If some queues may have stored it, it keeps its sequence, so they do not store it twice. */
   async #publish(dueMs: number): Promise<void> {
-    const { client, clock, isOver, isAllOrNothing } = this.#deps;
+    const { client, clock, wallMs, isOver, isAllOrNothing } = this.#deps;
     let mayHaveArrived = false;
     for (let [attempts, refusals] = [1, 0]; ; attempts++) {
       const message = this.#message(dueMs, refusals);
@@ -113,12 +121,12 @@ export class ScheduledWork {
       const published = await client.publish(message);
       if (client.isOver) return;
       const isRefused = typeof published === 'object' && published.code === 'unavailable';
-      if (!isRefused || attempts === ATTEMPTS_MAX) {
-        this.#decided(dueMs, published);
-        return;
-      }
-      await pause(clock, PAUSE_MS);
+      if (!isRefused || attempts === ATTEMPTS_MAX) return this.#decided(dueMs, published);
+      do await pause(clock, PAUSE_MS);
+      while (!isOver() && this.#isHeld());
       if (isOver()) return;
+      const isMissed = wallMs() - dueMs > LATE_MS;
+      if (isMissed && this.schedule.definition.missed === 'none') return this.#decided(dueMs, published);
     }
   }
 

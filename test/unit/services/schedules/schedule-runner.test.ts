@@ -131,6 +131,20 @@ it.each([
   expect(await dues()).toEqual(expected);
 });
 
+it.each([
+  ['none', []],
+  ['last', [30]],
+  ['all', [10, 20, 30]],
+])('makes up for %s of the runs that were due during an alarm', async (missed, expected) => {
+  set('job', { cron: '*/10 * * * *', key: 'jobs', missed });
+  service.hold({ kind: 'alarm', text: 'low on disk' });
+  await pass(35 * MINUTE_MS);
+  expect(runner.rows[0]!.trouble).toBe('low on disk');
+  service.hold(undefined);
+  await pass(10_000);
+  expect(await dues()).toEqual(expected);
+});
+
 it('explains why its messages reach no queue, and continues', async () => {
   set('lost', { every: '1m', key: 'nowhere' });
   set('stray', { every: '1m', exchange: 'gone', key: 'x' });
@@ -182,6 +196,22 @@ it('publishes a run whose queue was full for ten seconds, also by another node',
   runner = newRunner();
   await pass(20_000);
   expect(await client.get('small', 9, true)).toBeUndefined();
+});
+
+it.each([
+  ['none', []],
+  ['all', [10]],
+])('makes up for %s of the refused runs whose next attempt an alarm has delayed', async (missed, expected) => {
+  await client.declare('small', { arguments: SMALL });
+  await client.publish('small', 'in the way');
+  set('job', { cron: '10 * * * *', key: 'small', missed });
+  await pass(10 * MINUTE_MS + 10_000);
+  service.hold({ kind: 'alarm', text: 'low on disk' });
+  await client.get('small', 9, true);
+  await pass(5 * MINUTE_MS);
+  service.hold(undefined);
+  await pass(10_000);
+  expect(await dues('small')).toEqual(expected);
 });
 
 it('publishes a missed run whose queue is full when the cluster has started', async () => {
