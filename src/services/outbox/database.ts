@@ -14,6 +14,10 @@ export interface Dialect {
   readonly msOf: (column: string) => string;
   /** The place of `id` in a list of ids, from 1. */
   readonly placeIn: (ids: string) => string;
+  /** A list of rows for `IN`, such as `(1, 2), (3, 4)`, in a form that is fast with thousands of them. */
+  readonly listOf: (rows: string) => string;
+  /** A checksum of values of any type, from 0 to 2^32 - 1. It is stored in rows, so it must not change. */
+  readonly checksumOf: (values: readonly string[]) => string;
 }
 
 export interface DatabaseListener {
@@ -39,7 +43,13 @@ export interface Database {
   close(): Promise<void>;
 }
 
-/** The maximum time for one statement. After it, the connection counts as lost. */
-export const STATEMENT_MS_MAX = 30_000;
+/**
+ * The database ends a statement that waits for a lock, or runs, for longer than this. A limit in the client would not do: the session of a
+ * client that has given up continues to wait, beside that of the next attempt.
+ */
+export const LOCK_SECONDS_MAX = 10;
+export const STATEMENT_SECONDS_MAX = 25;
+/** The maximum time for an answer. After it, the connection counts as lost. */
+export const ANSWER_MS_MAX = 30_000;
 
 export const reasonOf = (error: unknown): string => (error instanceof Error && error.message) || String(error);

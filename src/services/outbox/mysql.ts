@@ -2,27 +2,34 @@ import type { Connection, ResultSetHeader } from 'mysql2/promise';
 import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
 import {
+  ANSWER_MS_MAX,
   type Database,
   type DatabaseListener,
   type Dialect,
+  LOCK_SECONDS_MAX,
   reasonOf,
   type SqlAnswer,
   type SqlRow,
-  STATEMENT_MS_MAX,
+  STATEMENT_SECONDS_MAX,
 } from './database.ts';
 
 const DIALECT: Dialect = {
   msOf: column => `CAST(UNIX_TIMESTAMP(${column}) * 1000 AS SIGNED)`,
   placeIn: ids => `FIELD(id, ${ids})`,
+  listOf: rows => rows,
+  checksumOf: values => `CRC32(CONCAT_WS(',', ${values.map(value => `IFNULL(CRC32(${value}), '')`).join(', ')}))`,
 };
 
 /**
  * READ COMMITTED, because the statements of other levels also lock gaps between rows, and inserts wait for them. With an empty mode, the
- * backslashes in quoted values have their usual meaning. The server forgets a lost reader after the timeout.
+ * backslashes in quoted values have their usual meaning. The server forgets a lost reader after `wait_timeout`. Only MariaDB runs
+ * the first comment, and only MySQL the second one.
  */
 const SESSION = [
   'SET SESSION TRANSACTION ISOLATION LEVEL READ COMMITTED',
-  "SET SESSION sql_mode = '', SESSION wait_timeout = 60, SESSION innodb_lock_wait_timeout = 10",
+  `SET SESSION sql_mode = '', wait_timeout = 60,
+     innodb_lock_wait_timeout = ${LOCK_SECONDS_MAX}, lock_wait_timeout = ${LOCK_SECONDS_MAX}
+     /*M! , max_statement_time = ${STATEMENT_SECONDS_MAX} */ /*!50708 , max_execution_time = ${STATEMENT_SECONDS_MAX * 1_000} */`,
 ];
 
 type MysqlResult = ResultSetHeader | readonly SqlRow[];
@@ -60,7 +67,7 @@ export async function openMysql(
     connection.on('end', () => lost('the connection to the database has ended'));
     const opened = connection;
     const query: Database['query'] = async (sql, values = []) => {
-      const [answer] = await opened.query({ sql, values: [...values], timeout: STATEMENT_MS_MAX });
+      const [answer] = await opened.query({ sql, values: [...values], timeout: ANSWER_MS_MAX });
       return answerOf(answer as MysqlResult);
     };
     for (const statement of SESSION) await query(statement);
@@ -69,7 +76,7 @@ export async function openMysql(
       query,
       transaction: async statements => {
         const sql = ['START TRANSACTION', ...statements, 'COMMIT'].join('; ');
-        const [answers] = await opened.query({ sql, timeout: STATEMENT_MS_MAX });
+        const [answers] = await opened.query({ sql, timeout: ANSWER_MS_MAX });
         return (answers as unknown as readonly MysqlResult[]).slice(1, -1).map(answerOf);
       },
       quote: text => opened.escape(text),

@@ -1,14 +1,16 @@
-import type { QueryConfig, QueryResult } from 'pg';
+import type { QueryResult } from 'pg';
 import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
 import { SLEEP_LOCK, WAKE_CHANNEL } from '../../service-definitions/shovel/outbox-schema.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
 import {
+  ANSWER_MS_MAX,
   type Database,
   type DatabaseListener,
   type Dialect,
+  LOCK_SECONDS_MAX,
   reasonOf,
   type SqlAnswer,
-  STATEMENT_MS_MAX,
+  STATEMENT_SECONDS_MAX,
 } from './database.ts';
 
 /** The type of binary columns. Values of other types stay texts. */
@@ -18,7 +20,17 @@ const DIALECT: Dialect = {
   msOf: column => `CASE WHEN isfinite(${column}) THEN CAST(EXTRACT(EPOCH FROM ${column}) * 1000 AS BIGINT)
     WHEN ${column} > now() THEN ${Number.MAX_SAFE_INTEGER} WHEN ${column} < now() THEN 0 END`,
   placeIn: ids => `array_position(ARRAY[${ids}]::bigint[], id::bigint)`,
+  listOf: rows => `VALUES ${rows}`,
+  // The binary form of values does not depend on settings, and servers in FIPS mode have no md5().
+  checksumOf: values =>
+    `('x' || left(encode(sha256(record_send(ROW(${values.join(', ')}))), 'hex'), 8))::bit(32)::bigint`,
 };
+
+/** For one transaction, because behind a pool the session also serves other clients. */
+const LIMITS = [
+  `SET LOCAL lock_timeout = '${LOCK_SECONDS_MAX}s'`,
+  `SET LOCAL statement_timeout = '${STATEMENT_SECONDS_MAX}s'`,
+];
 
 export async function openPostgresql(
   { host, port, database, login, connectTimeoutMs, tls }: DatabaseAddress,
@@ -36,7 +48,7 @@ export async function openPostgresql(
     password: login.password,
     ssl: options ?? false,
     connectionTimeoutMillis: connectTimeoutMs,
-    query_timeout: STATEMENT_MS_MAX,
+    query_timeout: ANSWER_MS_MAX,
     keepAlive: true,
     types: { getTypeParser: (type: number) => (type === BYTEA ? bytes : (text: string) => text) },
   });
@@ -49,17 +61,18 @@ export async function openPostgresql(
     return reasonOf(error);
   }
   let last: Promise<unknown> = Promise.resolve();
-  /** Future versions of `pg` refuse a statement while another one runs. */
-  const run = (text: string | QueryConfig): Promise<QueryResult> => {
-    const next = last.then(() => client.query(text));
+  /** The statements of one request are one transaction. Future versions of `pg` refuse a request while another one runs. */
+  const run = async (statements: readonly string[]): Promise<readonly SqlAnswer[]> => {
+    const next = last.then(() => client.query([...LIMITS, ...statements].join('; ')));
     last = next.catch(() => {});
-    return next;
+    const answers = (await next) as unknown as readonly QueryResult[];
+    return answers.slice(LIMITS.length).map(({ rows, rowCount }) => ({ rows, count: rowCount ?? 0 }));
   };
-  const answerOf = ({ rows, rowCount }: QueryResult): SqlAnswer => ({ rows, count: rowCount ?? 0 });
-  const query: Database['query'] = async (text, values = []): Promise<SqlAnswer> => {
-    let number = 0;
-    const numbered = text.replace(/\?/g, () => `$${++number}`);
-    return answerOf(await run(values.length === 0 ? text : { text: numbered, values: [...values] }));
+  /** A request with several statements cannot have parameters. */
+  const query: Database['query'] = async (text, values = []) => {
+    const quoted = values.map(value => (value === null ? 'NULL' : client.escapeLiteral(String(value))));
+    let at = 0;
+    return (await run([text.replace(/\?/g, mark => quoted[at++] ?? mark)]))[0]!;
   };
   /** Whether notifications reach this connection. Undefined: not known yet. */
   let isDirect: boolean | undefined;
@@ -88,9 +101,8 @@ export async function openPostgresql(
     dialect: DIALECT,
     query,
     transaction: async statements => {
-      const text = ['START TRANSACTION ISOLATION LEVEL READ COMMITTED', ...statements, 'COMMIT'].join('; ');
-      const answers = (await run(text)) as unknown as readonly QueryResult[];
-      return answers.slice(1, -1).map(answerOf);
+      const answers = await run(['START TRANSACTION ISOLATION LEVEL READ COMMITTED', ...statements, 'COMMIT']);
+      return answers.slice(1, -1);
     },
     quote: text => client.escapeLiteral(text),
     sleep: async table => {
