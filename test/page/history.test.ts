@@ -52,6 +52,27 @@ it('shows when messages came, finds some, and has one with its body', async () =
   expect(await page.locator('.messages summary code').allTextContents()).toEqual(['entry 47', 'entry 27', 'entry 7']);
 });
 
+it('names jobs, shows their results as text, and finds a job by its name', async () => {
+  const laravel = JSON.stringify({ uuid: 'x'.repeat(1_500), displayName: 'App\\Jobs\\Invoice', job: 'call' });
+  await test.asClient(async channel => {
+    await channel.assertQueue('named', { arguments: { 'x-history-max-age': '1h', 'x-track': '1h' } });
+    const headers = { task: 'shop.<b>charge', id: 'payment-1', argsrepr: '(263,)', kwargsrepr: "{'by': '<i>card'}" };
+    channel.sendToQueue('named', Buffer.from('[[263], {}, {}]'), { correlationId: 'payment-1', headers });
+    channel.sendToQueue('named', Buffer.from(laravel));
+    await channel.waitForConfirms();
+  });
+  const result = { exc_type: 'KeyError', exc_message: ['<u>iban'] };
+  const payload = JSON.stringify({ status: 'FAILURE', result, traceback: '', task_id: 'payment-1' });
+  await test.http.ask('PUT', '/api/warren/results/%2F/named/payment-1', { payload });
+  const page = await test.open('/queues/%2F/named?tab=history');
+  await page.getByText("shop.<b>charge(263, by='<i>card') → KeyError: <u>iban").waitFor();
+  expect(await page.locator('.messages .id').allTextContents()).toEqual(['', 'payment-1']);
+  await page.getByLabel('Value').fill('jobs\\invoice');
+  await page.getByLabel('Value').press('Enter');
+  await page.getByText('1 found among 2').waitFor();
+  expect(await page.locator('.messages .job').allTextContents()).toEqual(['App\\Jobs\\Invoice']);
+});
+
 it('gets the same messages in both orders, also in pages and from several ranges', async () => {
   const positions = async (search: object): Promise<unknown[]> => {
     const all: unknown[] = [];

@@ -2,6 +2,7 @@ import { delayQueueId } from '../../broker/topology/delay-queues.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ReplicatedShard } from '../../cluster/shard/replicated-shard.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
+import { jobNameOf } from '../../message/job-name.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import type { QueuedMessage } from '../../queue/views/browse.ts';
@@ -64,10 +65,13 @@ async function rowsOf(shard: ReplicatedShard, messages: readonly QueuedMessage[]
   return messages.flatMap(({ position, timeMs, length }, i) => {
     const block = blocks[i];
     if (block === undefined) return [];
-    const { routingKey, properties } = decodeMessageBlock(block);
-    const { messageId } = decodeProperties(properties) ?? {};
-    return [
-      { shard: shard.group, position, dueMs: timeMs, routingKey: utf8Decode(routingKey), messageId, bytes: length },
-    ];
+    const { routingKey, properties, body } = decodeMessageBlock(block);
+    const known = decodeProperties(properties) ?? {};
+    const names = {
+      routingKey: utf8Decode(routingKey),
+      messageId: known.messageId,
+      jobName: jobNameOf(known, body)?.name,
+    };
+    return [{ shard: shard.group, position, dueMs: timeMs, ...names, bytes: length }];
   });
 }

@@ -15,6 +15,7 @@ export interface DelayedRow {
   readonly dueMs: number;
   readonly routingKey: string;
   readonly messageId: string | undefined;
+  readonly jobName?: string | undefined;
   readonly bytes: number;
 }
 

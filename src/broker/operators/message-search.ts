@@ -3,6 +3,7 @@ import { queueId } from '../../lib/ids.ts';
 import { alikeReason } from '../../message/failure-reason.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { failureReasonIn, firstKeyOf, lastDeathMs, lastDeathReason, withoutDeaths } from '../../message/first-life.ts';
+import { jobNameOf } from '../../message/job-name.ts';
 import type { MessageView } from '../../message/message-block.ts';
 import { type BasicProperties, decodeProperties } from '../../message/properties.ts';
 import type { MessageState } from '../../queue/commands/message-status.ts';
@@ -140,11 +141,18 @@ const hasValue = (name: string, value: string): Condition => {
 const hasPart = (name: string, value: string): Condition => {
   const { isInText, isInBody } = textPart(value);
   if (name !== '') return hasHeader(name, isInText);
-  return ({ routingKey, properties: { headers, messageId = '', correlationId = '' }, body }) =>
-    [messageId, correlationId, routingKey, failureReasonIn(headers) ?? ''].some(isInText) ||
-    // Headers such as `x-death` contain names of queues and times, which are not part of the message.
-    isAmong(headers && withoutDeaths(headers), isInText) ||
-    isInBody(searched(body));
+  // JSON escapes these characters, so a name with them differs from its bytes in the body. Finding the name takes time.
+  const mayBeEscaped = /[\\/]/.test(value);
+  return ({ routingKey, properties, body }) => {
+    const { headers, messageId = '', correlationId = '', type = '' } = properties;
+    return (
+      [messageId, correlationId, routingKey, type, failureReasonIn(headers) ?? ''].some(isInText) ||
+      // Headers such as `x-death` contain names of queues and times, which are not part of the message.
+      isAmong(headers && withoutDeaths(headers), isInText) ||
+      isInBody(searched(body)) ||
+      (mayBeEscaped && isInText(jobNameOf(properties, searched(body))?.name ?? ''))
+    );
+  };
 };
 
 const hasHeader =

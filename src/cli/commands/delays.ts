@@ -10,6 +10,7 @@ interface Delayed {
   readonly due_at: number;
   readonly routing_key: string;
   readonly message_id?: string;
+  readonly job_name?: string;
   readonly payload_bytes: number;
 }
 
@@ -38,6 +39,7 @@ export const DELAY_COMMANDS: readonly Command[] = [
       { name: 'routingKey', value: message => message.routing_key },
       { name: 'messageId', value: message => message.message_id },
       { name: 'bytes', value: message => message.payload_bytes },
+      { name: 'job', value: message => message.job_name, isDetail: 'some' },
     ],
     order: ['due', 'id'],
     pages: async function* (client, { positionals, flags }) {

@@ -5,6 +5,7 @@ import { listCommand } from '../lib/list-command.ts';
 import { asText, type Flags, fieldsIn } from '../lib/request-fields.ts';
 import { CONTENT_FLAGS } from '../lib/search-flags.ts';
 import { CONTENT_COLUMNS, SHOWN_FLAGS, type ShownMessage, shownPages, timeCell } from '../lib/shown-messages.ts';
+import type { Cell } from '../lib/table.ts';
 import { numbered, reportTask, TASK_FLAGS, type Task } from '../lib/task-end.ts';
 import { TIME_HELP, timeMs } from '../lib/time-flag.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
@@ -53,6 +54,12 @@ const REPLAY_FLAGS: Flags = [
   ...TASK_FLAGS,
 ];
 
+/** JSON has the result as it is stored. */
+function resultCell({ job }: ShownMessage): Cell {
+  const { payload, summary } = job?.result ?? {};
+  return summary === undefined ? payload : { json: JSON.stringify(payload), shown: summary };
+}
+
 interface Counted {
   readonly messages: number;
   readonly undecided?: number;
@@ -92,7 +99,7 @@ export const HISTORY_COMMANDS: readonly Command[] = [
       { name: 'state', value: ({ job }) => job?.state, isDetail: 'some' },
       { name: 'seconds', value: ({ job }) => job?.took_ms && job.took_ms / 1_000, isDetail: 'some' },
       { name: 'worker', value: ({ job }) => job?.worker, isDetail: 'some' },
-      { name: 'result', value: ({ job }) => job?.result?.payload, isDetail: 'some' },
+      { name: 'result', value: resultCell, isDetail: 'some' },
       ...CONTENT_COLUMNS,
     ],
     order: [],

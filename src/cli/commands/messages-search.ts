@@ -46,7 +46,7 @@ export const SEARCH_COMMANDS: readonly Command[] = [
     positionals: [{ name: 'TEXT', count: 'one' }],
     help: 'Search all messages for a string: in dead-letter queues, other queues, delays, histories and streams',
     details:
-      'TEXT can be a substring of an id, a header, the routing key, the reason in a dead letter or the first 512 KiB of the body, in upper or lower case. Dead-letter queues are searched first, and histories last, beginning with the last hour.',
+      'TEXT can be a substring of the name of a job, an id, a header, the routing key, the reason in a dead letter or the first 512 KiB of the body, in upper or lower case. Dead-letter queues are searched first, and histories last, beginning with the last hour.',
     flags: [VHOST_FLAG, ...OTHER_FLAGS],
     columns: [
       { name: 'in', value: ({ in: place }) => place },

@@ -24,6 +24,10 @@ export interface ShownMessage {
   readonly position: string;
   readonly state: string;
   readonly delivery_count: number;
+  /** Set for a message with a name. */
+  readonly job_name?: string;
+  readonly job_arguments?: string;
+  readonly job_id?: string;
   readonly exchange: string;
   readonly routing_key: string;
   readonly properties: { readonly message_id?: string; readonly headers?: JsonObject };
@@ -40,7 +44,7 @@ export interface ShownMessage {
     readonly took_ms?: number;
     readonly worker?: string;
     readonly reason?: string;
-    readonly result?: { readonly payload: string };
+    readonly result?: { readonly payload: string; readonly summary?: string };
   };
 }
 
@@ -117,6 +121,9 @@ function failureOf({ properties, last_failure: last, job }: ShownMessage): strin
 
 /** Columns for the content of a message, wherever it is. */
 export const CONTENT_COLUMNS: readonly Column<ShownMessage>[] = [
+  { name: 'job', value: message => message.job_name, isDetail: 'some' },
+  { name: 'arguments', value: message => message.job_arguments, isDetail: 'some' },
+  { name: 'jobId', value: message => message.job_id, isDetail: 'some' },
   { name: 'exchange', value: ({ exchange }) => exchange },
   { name: 'routingKey', value: message => message.routing_key },
   { name: 'messageId', value: ({ properties }) => properties.message_id, isDetail: true },

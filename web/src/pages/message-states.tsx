@@ -1,12 +1,9 @@
 import { count, dateTime, runtime } from '../lib/format.ts';
 import { href } from '../lib/route.ts';
 import { Mark } from '../parts/small.tsx';
-import { progressText } from './queue/message.ts';
+import { progressText, RESULT_CHARS, resultText } from './queue/message.ts';
 import type { State } from './timeline/states.ts';
 import { Timeline, useStates } from './timeline.tsx';
-
-/** Longer results are cut. */
-const RESULT_CHARS = 300;
 
 function timeText({ at: endedMs, since, until, took_ms: tookMs }: State): string {
   if (endedMs !== undefined) return `${dateTime(endedMs)}${tookMs === undefined ? '' : `, after ${runtime(tookMs)}`}`;
@@ -17,10 +14,9 @@ function timeText({ at: endedMs, since, until, took_ms: tookMs }: State): string
 function detailText(state: State): string {
   const { reason, sent_to: to, result, progress } = state;
   const target = to && `sent to ${to.exchange || to.routing_key}`;
-  const given =
-    result && (result.payload_encoding === 'string' ? result.payload.slice(0, RESULT_CHARS) : 'binary result');
+  const given = result && resultText(result).slice(0, RESULT_CHARS);
   const saved = [progressText(state), progress?.slice(0, RESULT_CHARS)].filter(Boolean).join(': ');
-  return [reason, target, given ?? saved].filter(Boolean).join('; ');
+  return [...new Set([reason, target, given ?? saved])].filter(Boolean).join('; ');
 }
 
 /** The state and the timeline of the message with this id, in the queues of a virtual host that track their messages. Empty if no queue knows it. */

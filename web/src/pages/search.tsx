@@ -75,8 +75,8 @@ export function SearchPage() {
           <input
             ref={field}
             type="search"
-            aria-label="Part of an id, header, routing key or body"
-            placeholder="Part of an id, header, routing key or body"
+            aria-label="Part of a job name, id, header, routing key or body"
+            placeholder="Part of a job name, id, header, routing key or body"
             spellcheck={false}
             autocapitalize="off"
             value={typed}

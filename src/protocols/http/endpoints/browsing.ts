@@ -6,8 +6,9 @@ import type { QueuedMessageRow, QueuePlace } from '../../../broker/operators/que
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { lastDeathOf } from '../../../message/first-life.ts';
+import { jobNameOf, NAME_WITHIN_BYTES } from '../../../message/job-name.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
-import { decodeProperties } from '../../../message/properties.ts';
+import { decodeProperties, trackedIdOf } from '../../../message/properties.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
 import { action, type Call, type Endpoints, type HttpResponse, ok } from '../requests/endpoint.ts';
@@ -67,10 +68,11 @@ const browse = action('management', async (call: Call) => {
   const { vhost, name } = shownQueue(call);
   const from = query.after === undefined ? undefined : placeOf(query.after);
   const count = numberOf(query, 'count', COUNT, COUNT_MAX);
-  const bodyBytesMax = numberOf(query, 'truncate', BODY_BYTES, BROWSED_BODY_BYTES_MAX);
+  const truncate = numberOf(query, 'truncate', BODY_BYTES, BROWSED_BODY_BYTES_MAX);
+  const bodyBytesMax = bytesToRead(truncate);
   const page = orRefuse(await management.messages.browse({ vhost, queue: name, from, count, bodyBytesMax }));
   return ok({
-    messages: page.rows.map(messageJson),
+    messages: page.rows.map(row => messageJson(row, truncate)),
     next: page.next && placeText(page.next),
   });
 });
@@ -80,12 +82,18 @@ const find = action(
   'user',
   async (call: Call<Sought & Page>) => {
     const { vhost, name: queue } = shownQueue(call);
-    const { after, count, truncate: bodyBytesMax } = call.body;
+    const { after, count, truncate } = call.body;
     const from = after === undefined ? undefined : placeOf(after);
-    const request = { vhost, queue, from, count, bodyBytesMax };
+    const request = { vhost, queue, from, count, bodyBytesMax: bytesToRead(truncate) };
     const page = orRefuse(await call.management.messages.find(request, searchOrder(call.body)));
     const { rows, free, held, looked, next } = page;
-    return ok({ messages: rows.map(messageJson), free, held, looked, next: next && placeText(next) });
+    return ok({
+      messages: rows.map(row => messageJson(row, truncate)),
+      free,
+      held,
+      looked,
+      next: next && placeText(next),
+    });
   },
   fields({
     ...SEARCH_FIELDS,
@@ -165,12 +173,17 @@ export function numberOf(query: Call['query'], name: string, usual: number, max:
   return Math.min(Number(text), max);
 }
 
-export function messageJson(row: QueuedMessageRow): JsonObject {
+/** The name of a job may stand behind the part of its body that is shown. With `truncate` 0, no body is read. */
+export const bytesToRead = (truncate: number): number => (truncate === 0 ? 0 : Math.max(truncate, NAME_WITHIN_BYTES));
+
+export function messageJson(row: QueuedMessageRow, truncate: number): JsonObject {
   const { isReady, restsUntilMs, returns, failure, progress, expiresMs, cameMs, status, result, block } = row;
   const { exchange, routingKey, properties, body } = decodeMessageBlock(block);
   const bodyBytes = bodyBytesOf(row);
   const known = decodeProperties(properties) ?? {};
   const death = lastDeathOf(known.headers, cameMs);
+  const named = jobNameOf(known, body);
+  const shown = body.subarray(0, truncate);
   return {
     position: placeText(row),
     state: isReady ? 'ready' : restsUntilMs === undefined ? 'unacked' : 'resting',
@@ -179,15 +192,16 @@ export function messageJson(row: QueuedMessageRow): JsonObject {
     delivery_count: returns,
     last_failure: failure && { at: failure.timeMs, worker: failure.worker, reason: failure.reason },
     ...(progress && progressJson(progress)),
+    ...(named && { job_name: named.name, job_arguments: named.arguments, job_id: named.id ?? trackedIdOf(properties) }),
     exchange: utf8Decode(exchange),
     routing_key: utf8Decode(routingKey),
     properties: propertiesJson(known),
     died: death && deathJson(death),
     payload_bytes: bodyBytes,
-    ...payloadJson(Buffer.from(body), body.length < bodyBytes),
+    ...payloadJson(Buffer.from(shown), shown.length < bodyBytes),
     expires_at: expiresMs && Math.round(expiresMs),
     stored_at: cameMs && Math.round(cameMs),
-    job: status && stateJson({ ...status, result }),
+    job: status && stateJson({ ...status, result }, truncate),
   };
 }
 

@@ -30,6 +30,7 @@ const listDelayed = action('administrator', async (call: Call) => {
       due_at: Math.round(row.dueMs),
       routing_key: row.routingKey,
       message_id: row.messageId,
+      job_name: row.jobName,
       payload_bytes: row.bytes,
     })),
     silent_nodes: silentNodes,

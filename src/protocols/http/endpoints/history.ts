@@ -5,7 +5,7 @@ import { fields, flag, optional, text, usually, whole } from '../requests/fields
 import { KEPT_FIELDS, type KeptFields, keptOrder } from '../requests/kept-fields.ts';
 import { refusalOf } from '../requests/refusal.ts';
 import { time } from '../requests/search-fields.ts';
-import { bodyOf, messageJson, numberOf, readableQueue, shownQueue } from './browsing.ts';
+import { bodyOf, bytesToRead, messageJson, numberOf, readableQueue, shownQueue } from './browsing.ts';
 import { begun } from './tasks.ts';
 
 const COUNT = 50;
@@ -39,10 +39,10 @@ const find = action(
   'management',
   async (call: Call<FindFields>) => {
     const { vhost, name: queue } = shownQueue(call);
-    const { after: from, count, truncate: bodyBytesMax, newest_first: isNewestFirst } = call.body;
-    const request = { vhost, queue, from, count, bodyBytesMax, isNewestFirst };
+    const { after: from, count, truncate, newest_first: isNewestFirst } = call.body;
+    const request = { vhost, queue, from, count, bodyBytesMax: bytesToRead(truncate), isNewestFirst };
     const { rows, looked, next } = orRefuse(await call.management.kept.find(request, keptOrder(call.body)));
-    return ok({ messages: rows.map(messageJson), looked, next });
+    return ok({ messages: rows.map(row => messageJson(row, truncate)), looked, next });
   },
   fields({
     ...KEPT_FIELDS,

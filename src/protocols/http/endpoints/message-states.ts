@@ -56,7 +56,7 @@ async function statesFor(call: Call, isCancelled: boolean): Promise<MessageState
 }
 
 const statesJson = ({ found, knownSinceMs, silent }: MessageStates): JsonObject => ({
-  states: found.map(stateJson),
+  states: found.map(status => stateJson(status)),
   ...(silent.length > 0 && { silent_queues: silent }),
   tracked_since: knownSinceMs && Math.round(knownSinceMs),
 });

@@ -11,7 +11,7 @@ import type { JsonObject } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, type Sought, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
-import { messageJson, refusalToSee } from './browsing.ts';
+import { bytesToRead, messageJson, refusalToSee } from './browsing.ts';
 
 const COUNT = 50;
 /** The default number of bytes of each body in the answer. */
@@ -29,16 +29,16 @@ const { where, key, text: part, match } = SEARCH_FIELDS;
 const search = action(
   'management',
   async (call: Call<Pick<Sought, 'where' | 'key' | 'text' | 'match'> & Page>) => {
-    const { after, count, truncate: bodyBytesMax, ...sought } = call.body;
+    const { after, count, truncate, ...sought } = call.body;
     const from = after === undefined ? undefined : parseSearchPlace(after);
     if (after !== undefined && from === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
     const vhost = call.path.vhost === undefined ? undefined : vhostOf(call);
-    const request = { from, vhost, count, bodyBytesMax, maySee: sightOf(call) };
+    const request = { from, vhost, count, bodyBytesMax: bytesToRead(truncate), maySee: sightOf(call) };
     const page = orRefuse(await call.management.everywhere.find(request, searchOrder(sought)));
     const { found, looked, silent, next } = page;
     const ahead = next && stageAt(next);
     return ok({
-      messages: found.map(foundJson),
+      messages: found.map(one => foundJson(one, truncate)),
       looked,
       silent_queues: silent,
       searching: ahead?.stage,
@@ -67,9 +67,9 @@ function sightOf({ caller, management }: Call): MaySee {
   };
 }
 
-function foundJson({ stage, queue, row }: FoundMessage): JsonObject {
+function foundJson({ stage, queue, row }: FoundMessage, truncate: number): JsonObject {
   const { vhost, name } = queue;
-  const message = messageJson(row);
+  const message = messageJson(row, truncate);
   if (stage !== 'delayed') return { in: stage, vhost, queue: name, ...message };
   const { expires_at: dueAt, ...others } = message;
   const position = delayedId({ shard: delayingGroup(queue.id), position: row.position });

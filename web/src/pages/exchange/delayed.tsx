@@ -12,6 +12,7 @@ interface Delayed {
     readonly due_at: number;
     readonly routing_key: string;
     readonly message_id?: string;
+    readonly job_name?: string;
     readonly payload_bytes: number;
   }[];
   readonly next?: string;
@@ -28,6 +29,7 @@ export function DelayedMessages({ vhost, path }: { readonly vhost: string; reado
     reload();
   };
   const rows = data && [...data.messages].sort((a, b) => a.due_at - b.due_at);
+  const hasNames = rows?.some(message => message.job_name !== undefined);
   return (
     <section class="panel">
       <h2>Delayed messages</h2>
@@ -40,6 +42,7 @@ export function DelayedMessages({ vhost, path }: { readonly vhost: string; reado
               <th>Due</th>
               <th>Routing key</th>
               <th>Message id</th>
+              {hasNames && <th>Job</th>}
               <th class="number">Size</th>
               <ActionsTitle />
             </tr>
@@ -50,6 +53,7 @@ export function DelayedMessages({ vhost, path }: { readonly vhost: string; reado
                 <td>{dateTime(message.due_at)}</td>
                 <td class="value">{message.routing_key}</td>
                 <td class="value">{message.message_id}</td>
+                {hasNames && <td class="value">{message.job_name}</td>}
                 <td class="number">{bytes(message.payload_bytes)}</td>
                 <td class="number">
                   <button type="button" class="quiet" onClick={() => setCancelled(message)}>

@@ -20,6 +20,8 @@ import {
   MADE_BY_DEATHS,
   type Message,
   progressText,
+  RESULT_CHARS,
+  resultText,
   traceAddress,
 } from './message.ts';
 import { type Original, Resend } from './resend.tsx';
@@ -45,24 +47,18 @@ const vhostOfPlace = (place: string): string => decodeURIComponent(place.split('
 
 export function MessageRow({ place, message, isKept = false, mayEdit, onGone, children }: MessageProps) {
   const [isOpen, setOpen] = useState(false);
-  const {
-    position,
-    died,
-    stored_at: storedAt,
-    state,
-    redelivered,
-    exchange,
-    routing_key: key,
-    payload,
-    payload_encoding: encoding,
-  } = message;
+  const { position, died, stored_at: storedAt, state, redelivered, exchange, routing_key: key } = message;
+  const id = message.job_id ?? idOf(message);
   return (
     <details onToggle={event => setOpen(event.currentTarget.open)}>
       <summary>
         <span class="number" title="Position in the queue">
           {position}
         </span>
-        <span class="way" title={`${died ? `${diedText(died)}; ` : ''}${exchange || '(default)'} → ${key}`}>
+        <span
+          class={died === undefined ? 'way' : 'way died'}
+          title={`${died ? `${diedText(died)}; ` : ''}${exchange || '(default)'} → ${key}`}
+        >
           {died === undefined ? (
             <>
               {exchange !== '' && <small>{exchange} → </small>}
@@ -72,7 +68,10 @@ export function MessageRow({ place, message, isKept = false, mayEdit, onGone, ch
             failureOf(message)
           )}
         </span>
-        <code>{encoding === 'string' ? payload.slice(0, 300) : 'binary'}</code>
+        <Content of={message} />
+        <small class="id" title={id}>
+          {id}
+        </small>
         <span class="marks">
           {message.job !== undefined && (
             <Mark kind={message.job.state === 'failed' ? 'warning' : ''}>{jobText(message.job)}</Mark>
@@ -93,6 +92,26 @@ export function MessageRow({ place, message, isKept = false, mayEdit, onGone, ch
         </MessageBody>
       )}
     </details>
+  );
+}
+
+/** What the job is, and its result. `bdi` keeps a text from changing the direction of its neighbours. */
+function Content({ of: message }: { readonly of: Message }) {
+  const { job_name: name, job_arguments: given, job, payload, payload_encoding: encoding } = message;
+  const body = encoding === 'string' ? payload.slice(0, 300) : 'binary';
+  if (name === undefined) return <code>{body}</code>;
+  const result = job?.result && resultText(job.result).slice(0, RESULT_CHARS);
+  return (
+    <code>
+      <bdi class="job">{name}</bdi>
+      <bdi>{given === undefined ? ` ${body}` : `(${given})`}</bdi>
+      {result !== undefined && (
+        <span class="result">
+          {' → '}
+          <bdi>{result}</bdi>
+        </span>
+      )}
+    </code>
   );
 }
 

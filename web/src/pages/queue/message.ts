@@ -8,6 +8,10 @@ export interface Message {
   readonly position: number | string;
   readonly state: 'ready' | 'unacked' | 'resting' | 'delayed';
   readonly redelivered: boolean;
+  /** What the job is, if its message says so. Only Celery's tasks have arguments. */
+  readonly job_name?: string;
+  readonly job_arguments?: string;
+  readonly job_id?: string;
   readonly exchange: string;
   readonly routing_key: string;
   readonly properties: Readonly<Record<string, unknown>>;
@@ -43,8 +47,21 @@ interface Job {
   readonly took_ms?: number;
   readonly worker?: string;
   readonly reason?: string;
-  readonly result?: { readonly payload: string; readonly payload_encoding: string };
+  readonly result?: JobResult;
 }
+
+export interface JobResult {
+  readonly payload: string;
+  readonly payload_encoding: string;
+  /** The value or the exception of a Celery task. */
+  readonly summary?: string;
+}
+
+/** Longer results are cut in lists. */
+export const RESULT_CHARS = 300;
+
+export const resultText = ({ payload, payload_encoding: encoding, summary }: JobResult): string =>
+  summary ?? (encoding === 'string' ? payload : 'binary');
 
 export const jobText = ({ state, took_ms: tookMs }: Job): string =>
   tookMs === undefined ? state : `${state} in ${runtime(tookMs)}`;
@@ -144,9 +161,7 @@ function endOf({ job }: Partial<Message>): string[] {
   if (job?.at === undefined) return [];
   const { result } = job;
   const end = `${jobText(job)}, on ${dateTime(job.at)}${at(job.worker)}${said(job.reason)}`;
-  return result === undefined
-    ? [end]
-    : [`Result: ${result.payload_encoding === 'string' ? result.payload : 'binary'}`, end];
+  return result === undefined ? [end] : [`Result: ${resultText(result)}`, end];
 }
 
 /** The events in the current queue. */

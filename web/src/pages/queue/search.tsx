@@ -66,7 +66,7 @@ export function SearchForm({ draft: { typed, type, submit }, hasFocus = false, i
   };
   return (
     <form ref={form} class={isWhole ? 'search' : 'search short'} aria-label="Find messages" onSubmit={find}>
-      <TextField label="Id or other value" {...field('value')} placeholder="4711" />
+      <TextField label="Id, name or value" {...field('value')} placeholder="4711" />
       {isWhole && (
         <>
           <TextField label="In the header" {...field('header')} placeholder="any, or an id" />

@@ -1,5 +1,14 @@
 import { dateTime, runtime } from '../../lib/format.ts';
-import { headersOf, type Message, progressText, REASONS, type SentBack, sentBacksOf } from '../queue/message.ts';
+import {
+  headersOf,
+  type Message,
+  progressText,
+  REASONS,
+  RESULT_CHARS,
+  resultText,
+  type SentBack,
+  sentBacksOf,
+} from '../queue/message.ts';
 import type { Attempt, State, Status } from './states.ts';
 
 /**
@@ -30,8 +39,6 @@ export interface JobEvent {
 }
 
 const SECOND_MS = 1_000;
-/** Longer results are cut. */
-const RESULT_CHARS = 300;
 
 const ENDS: Readonly<Record<string, string>> = {
   delivered: 'Delivered, without acknowledgement',
@@ -80,9 +87,17 @@ function eventsOfStatus(queue: string, number: number, status: Status): JobEvent
       return [{ at: status.since, kind: 'now', title, queue, worker, text: progressText(status) }];
     }
     case 'done': {
-      const payload = result?.payload_encoding === 'string' ? result.payload.slice(0, RESULT_CHARS) : 'binary';
       const title = `Done: attempt ${number} succeeded${after(tookMs)}`;
-      return [{ at, kind: 'good', title, queue, worker, text: result && `Result: ${payload}` }];
+      return [
+        {
+          at,
+          kind: 'good',
+          title,
+          queue,
+          worker,
+          text: result && `Result: ${resultText(result).slice(0, RESULT_CHARS)}`,
+        },
+      ];
     }
     case 'failed': {
       const dropped: JobEvent = { at, kind: 'bad', title: 'Discarded', queue, text: 'no dead-letter exchange' };

@@ -1,3 +1,5 @@
+import type { JobResult } from '../queue/message.ts';
+
 /** A failed attempt after which the message stayed in its queue. */
 export interface Attempt {
   /** The time of its end. */
@@ -20,7 +22,7 @@ export interface Status extends Partial<Attempt> {
   readonly progress?: string;
   readonly progress_percent?: number;
   readonly progress_at?: number;
-  readonly result?: { readonly payload: string; readonly payload_encoding: string };
+  readonly result?: JobResult;
 }
 
 /** The records of one queue about an id. */
