@@ -1,6 +1,6 @@
 import { delay, nowMs } from '../waiting.ts';
 import { kindsOfDifferences } from './compare.ts';
-import { type Difference, isHarmless, rowOf } from './named-differences.ts';
+import { type Difference, isHarmless, rowOf, type Turn } from './named-differences.ts';
 import { type Broker, type Program, Session } from './session.ts';
 
 /**
@@ -46,12 +46,14 @@ async function runOnce(brokers: Brokers, program: Program, pauseMs: number): Pro
     new Session(brokers.warren, SHORT * pauseMs),
   ];
   const found: Difference[] = [];
+  const earlier: Turn[] = [];
   for (const [index, step] of program.entries()) {
     await Promise.all([atRabbit.take(step), atWarren.take(step)]);
     await settle(atRabbit, atWarren, step.op === 'wait' ? WAIT * pauseMs : pauseMs, LAG * pauseMs);
     const [rabbit, warren] = [atRabbit.takeEvents(), atWarren.takeEvents()];
     for (const kind of kindsOfDifferences(step, rabbit, warren))
-      found.push({ kind, steps: program.slice(0, index + 1), rabbit, warren });
+      found.push({ kind, steps: program.slice(0, index + 1), rabbit, warren, earlier: [...earlier] });
+    earlier.push({ step, rabbit, warren });
     if (!found.every(isHarmless)) break;
   }
   await Promise.all([atRabbit.end(), atWarren.end()]);

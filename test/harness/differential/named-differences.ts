@@ -1,4 +1,12 @@
 import type { Program, Step } from './session.ts';
+import type { Table } from './wire.ts';
+
+/** A step, and the events that it has caused at each broker. */
+export interface Turn {
+  readonly step: Step;
+  readonly rabbit: readonly Step[];
+  readonly warren: readonly Step[];
+}
 
 export interface Difference {
   /** See `kindsOfDifferences`. */
@@ -7,6 +15,7 @@ export interface Difference {
   readonly steps: Program;
   readonly rabbit: readonly Step[];
   readonly warren: readonly Step[];
+  readonly earlier: readonly Turn[];
 }
 
 interface NamedDifference {
@@ -45,6 +54,56 @@ function hasOtherRedeliveries({ rabbit, warren }: Difference): boolean {
       .join();
   return rest(rabbit) === rest(warren) && rabbit.some(({ redelivered }) => redelivered);
 }
+
+const turnsOf = ({ earlier, steps, rabbit, warren }: Difference): Turn[] => [
+  ...earlier,
+  { step: steps.at(-1)!, rabbit, warren },
+];
+const messagesIn = (events: readonly Step[]): Step[] => events.filter(({ op }) => /^basic\.(deliver|get-ok)$/.test(op));
+const deathQueueOf = ({ props }: Step): unknown => (props?.headers as Table | undefined)?.['x-last-death-queue']?.[1];
+
+/** Whether the first message that differs is a dead letter at both brokers, but of different queues. */
+function hasOtherDeadLetterFirst({ rabbit, warren }: Difference): boolean {
+  const [a, b] = [messagesIn(rabbit), messagesIn(warren)];
+  const at = a.findIndex((one, index) => one.body !== b[index]?.body || deathQueueOf(one) !== deathQueueOf(b[index]!));
+  if (at < 0 || a.length !== b.length) return false;
+  const queues = [deathQueueOf(a[at]!), deathQueueOf(b[at]!)];
+  return !queues.includes(undefined) && queues[0] !== queues[1];
+}
+
+/** Whether a channel has settled a message after the brokers had given its delivery tags to different consumers. */
+function settlesOtherTag(difference: Difference): boolean {
+  const turns = turnsOf(difference);
+  return turns.some(({ rabbit, warren }, index) =>
+    messagesIn(rabbit).some(
+      ({ on, tag, consumer }) =>
+        messagesIn(warren).some(other => other.on === on && other.tag === tag && other.consumer !== consumer) &&
+        turns.slice(index + 1).some(({ step }) => step.tag !== undefined && (step.on ?? 0) === on),
+    ),
+  );
+}
+
+/** Whether the connection with two channels has ended while one held messages and the other had a consumer. */
+function hasEndedTwoChannels(difference: Difference): boolean {
+  let events: Step[] = [];
+  for (const { step, rabbit } of turnsOf(difference)) {
+    const isEnd =
+      (step.on ?? 0) <= 1 && (step.op === 'disconnect' || rabbit.some(({ op }) => op === 'connection.close'));
+    const isShared = (holder: number): boolean =>
+      messagesIn(events).some(({ on }) => on === holder) &&
+      events.some(({ on, op }) => on === 1 - holder && op === 'basic.consume-ok');
+    if (isEnd && (isShared(0) || isShared(1))) return true;
+    events = isEnd ? [] : [...events, ...rabbit];
+    if (step.op === 'basic.consume' && step.noWait) events.push({ on: step.on ?? 0, op: 'basic.consume-ok' });
+  }
+  return false;
+}
+
+const redeliveredBodies = (events: readonly Step[]): string =>
+  events
+    .flatMap(({ redelivered, body }) => (redelivered ? [body] : []))
+    .sort()
+    .join();
 
 /** The differences that are allowed. Each is as narrow as its row, so that it hides no other. */
 export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
@@ -140,7 +199,8 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     row: 'a message that was lost with its consumer, in a queue with a delivery limit',
     kind: /^events/,
     when: difference =>
-      inProgram(/"x-delivery-limit":\["I",[1-9]/)(difference) && shows(difference.rabbit, /"redelivered":true/),
+      inProgram(/"x-delivery-limit":\["I",[1-9]/)(difference) &&
+      turnsOf(difference).some(({ rabbit }) => redeliveries(rabbit) > 0),
   },
   {
     row: 'requeued messages exceed the length limit',
@@ -172,6 +232,10 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     divides: true,
   },
   {
+    row: 'transactions',
+    kind: /^lenient: tx\.commit: connection\.close 506 \/ ok: failed to deliver message: \{not_found/,
+  },
+  {
     row: '`x-stream-offset` beyond the end of the stream',
     kind: /^events/,
     when: difference =>
@@ -185,7 +249,7 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
     row: 'a graceful shutdown of a consumer',
     kind: OTHER_MESSAGES,
-    when: inProgram(/"x-delivery-limit":\["I",[1-9]/, SHUTDOWN),
+    when: inProgram(/"x-delivery-limit"/, SHUTDOWN),
     divides: true,
   },
   {
@@ -212,6 +276,59 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     row: 'a graceful shutdown of a consumer',
     kind: DELIVERY_COUNT,
     when: difference => !difference.kind.endsWith('only in Warren') && inProgram(QUORUM, SHUTDOWN)(difference),
+  },
+  {
+    row: 'the order of messages from different queues',
+    kind: /^events|^field: message/,
+    when: hasOtherDeadLetterFirst,
+    divides: true,
+  },
+  {
+    row: 'the order of messages from different queues',
+    kind: /^(events|field)|unknown delivery tag/,
+    when: settlesOtherTag,
+    divides: true,
+  },
+  {
+    row: 'messages that are requeued together, in a queue with several consumers',
+    kind: /^events/,
+    when: difference =>
+      hasOtherRedeliveries(difference) &&
+      redeliveredBodies(difference.rabbit) === redeliveredBodies(difference.warren) &&
+      new Set(messagesIn(difference.rabbit).map(({ on, consumer }) => `${on} ${consumer}`)).size > 1,
+  },
+  {
+    row: 'a connection ends while several of its channels use one queue',
+    kind: /^events|^field: .*(\.messages|x-delivery-count) differs/,
+    when: difference =>
+      hasEndedTwoChannels(difference) &&
+      (redeliveries(difference.rabbit) > 0 ||
+        inProgram(/"autoDelete":true|x-delivery-limit/, /dead-letter|x-delivery-limit/)(difference)),
+    divides: true,
+  },
+  {
+    row: 'a message that exceeds its delivery limit is dead-lettered to its own queue',
+    kind: OTHER_MESSAGES,
+    when: ({ steps }) =>
+      steps.some(({ queue, args }) => args?.['x-delivery-limit'] && args['x-dead-letter-routing-key']?.[1] === queue),
+    divides: true,
+  },
+  {
+    row: 'a channel sets its prefetch (`global`) while it holds messages of `basic.get`',
+    kind: OTHER_MESSAGES,
+    when: difference =>
+      shows(turnsOf(difference), /"op":"basic\.get-ok".*"count":[1-9],"global":true/) &&
+      inProgram(/basic\.consume/)(difference),
+    divides: true,
+  },
+  {
+    row: 'a new consumer has the tag of a cancelled one that still holds messages',
+    kind: OTHER_MESSAGES,
+    when: inProgram(
+      /"basic\.qos","count":[1-9]/,
+      /"basic\.cancel","consumer":"(\w+)".*"basic\.consume","queue":"[^"]*","consumer":"\1".*"basic\.(ack|nack|reject|recover)"/,
+    ),
+    divides: true,
   },
 ];
 
