@@ -4,15 +4,15 @@ import type { Random } from '../lib/random.ts';
 import { reached } from '../lib/reached.ts';
 import { epochOf, firstTermOf } from './epochs.ts';
 import { decodeMembership, MembershipHistory } from './membership.ts';
-import { type Entry, type EntryId, EntryKind, type Membership, type RaftMessage } from './messages.ts';
+import { type Entry, EntryKind, type RaftMessage, type SnapshotMeta } from './messages.ts';
 import type { Progress } from './progress.ts';
-import { RaftLog } from './raft-log.ts';
+import { type LogOptions, RaftLog } from './raft-log.ts';
 import type { Fetch, ReadState, RecoveredState, SnapshotInstall, SoftState } from './ready.ts';
 
 export type Role = SoftState['role'];
 
 /** Times are in ticks of the driver, sizes in bytes of payload unless a field says otherwise. */
-export interface RaftOptions {
+export interface RaftOptions extends LogOptions {
   readonly id: NodeId;
   /** A follower campaigns when its leader is silent for a random time between this and twice this. */
   readonly electionTimeoutTicks: number;
@@ -22,8 +22,6 @@ export interface RaftOptions {
   readonly inflightBytesMax: number;
   /** The maximum size of an append, including the heads of its entries. A larger entry is sent alone. */
   readonly appendBytesMax: number;
-  /** Payload kept in memory for slow peers and the machine. Entries that are not durable or not applied are kept in addition. */
-  readonly cachedBytesMax: number;
   /**
    * Saves messages: new commit indexes, and entries for peers that no commit waits for, are sent with the next append, heartbeat or
    * tick. Absent: they are sent at once.
@@ -35,8 +33,6 @@ export interface RaftOptions {
   readonly electsSoon?: boolean;
   /** The replica that should lead, and campaigns first. Absent: `turn` selects one. */
   readonly preferredLeader?: NodeId | undefined;
-  /** Whether this replica only learns, and never leads, although others may need its log. */
-  readonly isStandby?: boolean;
 }
 
 /** A round of heartbeats that confirms the leadership for the reads that wait for it (Raft 8, thesis 6.4). */
@@ -285,8 +281,8 @@ export class Core {
   }
 
   /** Called when the driver has switched to the snapshot's state. */
-  restore(last: EntryId, membership: Membership): void {
-    const kept = this.log.restore(last);
+  restore({ last, membership, history }: SnapshotMeta): void {
+    const kept = this.log.restore(last, history);
     if (!kept) {
       reached('raft.log-replaced-by-snapshot');
       this.memberships.truncateFrom(last.index + 1);

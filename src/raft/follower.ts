@@ -13,6 +13,7 @@ import {
   type SnapshotOffer,
   type TimeoutNow,
 } from './messages.ts';
+import { excludes, type TermHistory } from './term-history.ts';
 
 /**
  * A follower copies the leader's log. It accepts entries only after one that both logs share, replaces its own from the
@@ -47,15 +48,10 @@ export function stepFromLeader(core: Core, message: FromLeader): void {
   if (core.role === 'leader') return;
   core.leader ??= message.from;
   if (core.leader !== message.from) return;
-  const contradiction = namedEntry(core, message);
-  if (contradiction !== undefined && contradicts(core, contradiction)) {
-    core.contradictedAt = contradiction.index;
-    core.abandonInstallation();
-    core.becomeFollower(core.term, undefined);
-    // The commit index is stored, so that the replica sees the same after a restart.
-    core.hardStateChanged = true;
-    return;
-  }
+  const named = namedEntry(core, message);
+  if (named !== undefined && contradicts(core, named)) markContradicted(core, named.index);
+  else if (message.type === 'snapshot-offer') compareWith(core, message.snapshot.history ?? []);
+  if (core.contradictedAt !== undefined) return;
   if (countsMore(core, message)) {
     if (!core.damaged) reached('raft.loss-noticed-late');
     core.damagedTerm = core.term;
@@ -82,6 +78,20 @@ export function markDamaged(core: Core): void {
   core.healedAt = undefined;
   // These votes and acknowledgements would leave after the mark is durable.
   core.afterSync = [];
+}
+
+/** Compares the last committed entry with the history of a leader whose log no longer has that index. */
+export function compareWith(core: Core, history: TermHistory): void {
+  const { log } = core;
+  if (excludes(history, { term: log.termAt(log.commit)!, index: log.commit })) markContradicted(core, log.commit);
+}
+
+function markContradicted(core: Core, index: LogIndex): void {
+  core.contradictedAt = index;
+  core.abandonInstallation();
+  core.becomeFollower(core.term, undefined);
+  // The commit index is stored, so that the replica sees the same after a restart.
+  core.hardStateChanged = true;
 }
 
 /** The last entry of the leader's log that the message names, among those that are committed here. Equal entries have equal logs before them. */

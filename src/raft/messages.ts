@@ -119,4 +119,6 @@ export type RaftMessage =
 export interface SnapshotMeta {
   readonly last: EntryId;
   readonly membership: Membership;
+  /** The terms of the entries up to `last` (`term-history.ts`). Absent below version 72. */
+  readonly history?: readonly { readonly term: Term; readonly first: LogIndex; readonly last: LogIndex }[];
 }

@@ -2,11 +2,21 @@ import { assert } from '../lib/assert.ts';
 import type { LogIndex, Term } from '../lib/ids.ts';
 import type { Entry, EntryId } from './messages.ts';
 import type { TermRun } from './ready.ts';
+import { historyBefore, historyTo, type TermHistory } from './term-history.ts';
 
 interface OpenRun {
   readonly term: Term;
   readonly first: LogIndex;
   last: LogIndex;
+}
+
+export interface LogOptions {
+  /** Payload kept in memory for slow peers and the machine. Entries that are not durable or not applied are kept in addition. */
+  readonly cachedBytesMax: number;
+  /** Whether this replica only learns, and never leads, although others may need its log. */
+  readonly isStandby?: boolean;
+  /** The history that this replica had before its start. */
+  readonly history?: TermHistory | undefined;
 }
 
 /** The number of evicted slots at the front of the array of cached entries that causes their removal. */
@@ -26,6 +36,8 @@ export class RaftLog {
   readonly #cachedBytesMax: number;
   readonly #isStandby: boolean;
   #base: EntryId;
+  /** The terms of the entries up to the base. */
+  #past: TermHistory;
   #runs: OpenRun[] = [];
   /** The entries in memory: `#cached[#head]` has index `#cachedFirst`, the last element has index `last`. */
   #cached: (Entry | undefined)[] = [];
@@ -45,11 +57,12 @@ export class RaftLog {
     runs: readonly TermRun[],
     commit: LogIndex,
     applied: LogIndex,
-    { cachedBytesMax, isStandby = false }: { readonly cachedBytesMax: number; readonly isStandby?: boolean },
+    { cachedBytesMax, isStandby = false, history = [] }: LogOptions,
   ) {
     this.#cachedBytesMax = cachedBytesMax;
     this.#isStandby = isStandby;
     this.#base = base;
+    this.#past = historyBefore(base, history);
     this.#last = base.index;
     for (const run of runs) {
       assert(run.first === this.#last + 1 && run.last >= run.first, () => `gap in the log before ${run.first}`);
@@ -112,6 +125,11 @@ export class RaftLog {
     if (index > this.#last || index < this.#base.index) return undefined;
     if (index === this.#base.index) return this.#base.term;
     return this.#runs[this.#runAt(index)]!.term;
+  }
+
+  /** `index` must be committed. */
+  historyTo(index: LogIndex): TermHistory {
+    return historyTo(index, [...this.#past, ...this.#runs]);
   }
 
   holds(id: EntryId): boolean {
@@ -219,6 +237,7 @@ export class RaftLog {
     assert(base.index <= this.#applied, () => `compacted to ${base.index}, applied ${this.#applied}`);
     assert(base.index <= this.#durable, () => `compacted to ${base.index}, durable ${this.#durable}`);
     assert(this.holds(base), () => `compacted to ${base.index} of term ${base.term}, which is not in the log`);
+    this.#past = this.historyTo(base.index);
     this.#dropRunsTo(base.index);
     this.#base = base;
     while (this.#cachedFirst <= base.index && this.#cachedFirst <= this.#last) this.#evicted.push(this.#evictFirst());
@@ -232,7 +251,7 @@ export class RaftLog {
   }
 
   /** Begins the log after an installed snapshot. Later entries stay if the log has `last` (Raft figure 13). Returns whether they stay. */
-  restore(last: EntryId): boolean {
+  restore(last: EntryId, history: TermHistory = []): boolean {
     assert(last.index > this.#commit, () => `snapshot at ${last.index}, committed up to ${this.#commit}`);
     const held = this.holds(last);
     if (held) {
@@ -248,6 +267,7 @@ export class RaftLog {
       this.#durable = last.index;
     }
     this.#base = last;
+    this.#past = historyBefore(last, history);
     this.#cachedFirst = Math.max(this.#cachedFirst, last.index + 1);
     if (!held) this.#cachedFirst = last.index + 1;
     this.#commit = last.index;

@@ -13,7 +13,7 @@ import {
 } from './candidate.ts';
 import { Core, type RaftOptions, type Role } from './core.ts';
 import { beginEpoch, fence, isOfOwnEpoch } from './epochs.ts';
-import { answerOffer, markDamaged, stepFromLeader } from './follower.ts';
+import { answerOffer, compareWith, markDamaged, stepFromLeader } from './follower.ts';
 import {
   flushLeader,
   maybeCommit,
@@ -40,6 +40,7 @@ import type {
 import type { ProposeResult, Ready, RecoveredState, SnapshotInstall, SoftState, Write } from './ready.ts';
 import { sendFetched } from './replication.ts';
 import { type RaftStatus, statusOf } from './status.ts';
+import type { TermHistory } from './term-history.ts';
 import { stepVoteRequest } from './voting.ts';
 
 /**
@@ -159,6 +160,16 @@ export class Raft {
 
   termAt(index: LogIndex): Term | undefined {
     return this.#core.log.termAt(index);
+  }
+
+  /** The terms of the entries up to a committed one. */
+  historyTo(index: LogIndex): TermHistory {
+    return this.#core.log.historyTo(index);
+  }
+
+  /** Called with the history of a leader of this epoch, before this replica is deleted. It may set `contradictedAt`. */
+  compareWith(history: TermHistory): void {
+    compareWith(this.#core, history);
   }
 
   /** The entries from `first` to `last`, at least one, at most `bytesMax` bytes. Undefined: `first` is only in the journal. */
@@ -334,12 +345,12 @@ export class Raft {
    */
   snapshotInstalled(snapshot: SnapshotMeta): void {
     const core = this.#core;
-    const { last, membership } = snapshot;
+    const { last } = snapshot;
     assert(core.installing?.snapshot.last.index === last.index, () => `snapshot ${last.index} was not to be installed`);
     core.abandonInstallation();
     // Answers to the current campaign refer to the old log and the old members.
     if (core.role === 'pre-candidate') core.becomeFollower(core.term, undefined);
-    core.restore(last, membership);
+    core.restore(snapshot);
     core.hardStateChanged = true;
     answerOffer(core, true);
   }

@@ -3,6 +3,7 @@ import type { ShardEffects } from '../../queue/commands/effects.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import { membersOf, NO_MEMBERS } from '../../raft/membership.ts';
 import type { Membership } from '../../raft/messages.ts';
+import type { TermHistory } from '../../raft/term-history.ts';
 import { emptyReplica, isGivenUp, isInUse, markMissing } from '../../replication/replica/given-up.ts';
 import type { GroupDriver } from '../../replication/replica/group-driver.ts';
 import type { GroupHost } from '../../replication/replica/group-host.ts';
@@ -62,6 +63,7 @@ export interface ReplicasDependencies extends Omit<ReplicaDependencies, 'wake' |
   /** Undefined unless this node is a standby. */
   readonly followed?: FollowedGroups | undefined;
   readonly host: GroupHost;
+  readonly storedHistory: (group: GroupId) => TermHistory | undefined;
   /** Returns the current wall clock times of these voters, as far as they are known. */
   readonly wallClocksMs: (voters: readonly NodeId[]) => number[];
   readonly metadata: Pick<MetadataGroupDependencies, 'reply' | 'grant' | 'applied'>;
@@ -369,9 +371,9 @@ export class Replicas {
     members: Membership,
     options: ReplicaOptions,
   ): Replicate<Effects> {
-    const { host, followed } = this.#deps;
+    const { host, followed, storedHistory } = this.#deps;
     const beginning = { id: this.#options.self, start, members, heldAt: followed?.heldAt(group) };
-    const raft = { ...options.raft, isStandby: followed !== undefined };
+    const raft = { ...options.raft, isStandby: followed !== undefined, history: storedHistory(group) };
     return replicated =>
       new Replica({ ...options, raft }, beginning, replicated, {
         ...this.#deps,

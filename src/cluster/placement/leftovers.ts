@@ -1,18 +1,24 @@
 import type { GroupId, NodeId } from '../../lib/ids.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { epochOf } from '../../raft/epochs.ts';
+import type { TermHistory } from '../../raft/term-history.ts';
 import type { MemberOverview } from '../membership/member-overview.ts';
 import type { Replicas } from '../node-session/replicas.ts';
+import type { NodeCalls } from '../peers/node-calls.ts';
 
 const CHECK_MS = 5_000;
+const HISTORY = 'term-history';
 
 export interface LeftoversDependencies {
   readonly self: NodeId;
   readonly replicas: Replicas;
   readonly overview: Pick<MemberOverview, 'reports'>;
+  readonly calls: Pick<NodeCalls, 'answer' | 'call' | 'isTooEarly'>;
 }
 
 /**
  * Replicas of shards that other nodes have taken over. Such a replica is kept until the shard's leader reports that the change which
- * removes it from the members is committed; then it is deleted.
+ * removes it from the members is committed; then it is deleted, unless it has committed entries that the leader lacks (R38).
  */
 export class Leftovers {
   readonly #deps: LeftoversDependencies;
@@ -21,6 +27,11 @@ export class Leftovers {
 
   constructor(deps: LeftoversDependencies) {
     this.#deps = deps;
+    const historyOf = (group: GroupId): TermHistory | undefined => {
+      const raft = deps.replicas.driver(group)?.raft;
+      return raft?.historyTo(raft.commit);
+    };
+    deps.calls.answer(HISTORY, historyOf, VERSIONS.v0_5_0);
   }
 
   tick(nowMs: number): void {
@@ -30,15 +41,20 @@ export class Leftovers {
   }
 
   async #check(): Promise<void> {
-    const { self, replicas, overview } = this.#deps;
+    const { self, replicas, overview, calls } = this.#deps;
     this.#isChecking = true;
     const reports = await overview.reports();
-    // The shard map may have assigned a shard to this node again in the meantime.
     for (const group of this.#leftOver()) {
       const report = reports.get(group);
       const term = replicas.driver(group)?.raft.term ?? Number.POSITIVE_INFINITY;
       if (report === undefined || !report.isSettled || report.term < term) continue;
-      if (![...report.voters, ...(report.others ?? [self])].includes(self)) await replicas.giveUp(group);
+      if ([...report.voters, ...(report.others ?? [self])].includes(self)) continue;
+      const isCompared = epochOf(term) === epochOf(report.term) && !calls.isTooEarly(report.leader, HISTORY);
+      const history = isCompared ? ((await calls.call(report.leader, HISTORY, group)) as TermHistory | undefined) : [];
+      if (history === undefined) continue;
+      replicas.driver(group)?.raft.compareWith(history);
+      // The shard map may have assigned the shard to this node again in the meantime.
+      if (this.#leftOver().includes(group)) await replicas.giveUp(group);
     }
     this.#isChecking = false;
   }

@@ -141,14 +141,21 @@ export class LostShards {
     // Before the incarnation, the shard map may be replayed: the shard may have other replicas by now.
     if (nodeSession() === undefined) return;
     const { shards } = replicas.metadata.machine;
-    for (const [group, { epoch, survivor, lastIndex }] of shards.recoveries) {
+    for (const [group, { epoch }] of shards.recoveries) {
       const driver = replicas.shard(group)?.driver;
-      if (driver === undefined || survivor !== self || shards.get(group)!.replicas.join() !== `${self}`) continue;
-      const { term, lastId } = driver.raft;
-      const hasBegun = term > firstTermOf(epoch) || lastId.term === firstTermOf(epoch);
-      // The operator has not accepted the loss of entries that this replica had at the time of the command.
-      if (!hasBegun && lastId.index >= lastIndex) driver.beginEpoch(epoch);
+      if (driver && this.#mustBegin(group, { node: self, term: driver.raft.term, last: driver.raft.lastId }))
+        driver.beginEpoch(epoch);
     }
+  }
+
+  /** Whether this replica is the survivor of the shard's last recovery, and has yet to begin the epoch. */
+  #mustBegin(group: GroupId, { node, term, last }: Pick<ReplicaFacts, 'node' | 'term' | 'last'>): boolean {
+    const { shards } = this.#deps.replicas.metadata.machine;
+    const recovery = shards.recoveries.get(group);
+    if (recovery?.survivor !== node || shards.get(group)!.replicas.join() !== `${node}`) return false;
+    const hasBegun = term > firstTermOf(recovery.epoch) || last.term === firstTermOf(recovery.epoch);
+    // The operator has not accepted the loss of entries that this replica had at the time of the command.
+    return !hasBegun && last.index >= recovery.lastIndex;
   }
 
   /** Returns what each running node has of a shard without a majority. */
@@ -164,6 +171,12 @@ export class LostShards {
     const found = answers.flatMap(({ answer }) => answer ?? []);
     if (hasMajority(found, machine.shards.epochOf(group)))
       return refused(`shard ${group} has a majority of its replicas, and needs no recovery`);
+    // Another choice now would lose what the survivor confirms until it hears of that.
+    const next = found.find(one => isUsable(one) && this.#mustBegin(group, one));
+    if (next !== undefined)
+      return refused(
+        `${machine.members.get(next.node)!.name} is about to lead shard ${group}, after an earlier recovery`,
+      );
     const isRunning = (id: NodeId): boolean =>
       machine.members.currentIncarnation(id) !== undefined || answers.some(({ node }) => node === id);
     const silent = machine.members.list().find(({ id }) => isRunning(id) && found.every(({ node }) => node !== id));

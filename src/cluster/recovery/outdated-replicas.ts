@@ -1,4 +1,4 @@
-import { type GroupId, METADATA_GROUP } from '../../lib/ids.ts';
+import { type GroupId, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import { membersOf } from '../../raft/membership.ts';
 import type { Membership } from '../../raft/messages.ts';
@@ -16,6 +16,16 @@ export const driversOf = (replicas: Replicas): Driver[] => [
 /** The latest membership on the disk when the node started. */
 export const storedMembership = ({ configurations, base }: RecoveredGroup): Membership =>
   (configurations.at(-1) ?? base).membership;
+
+/** Returns the groups, open or not, in which this node's replica elects itself without another vote. */
+export function ledAlone(self: NodeId, replicas: Replicas, store: NodeStore): GroupId[] {
+  const groups = new Set([...driversOf(replicas).map(({ group }) => group), ...store.recovered.keys()]);
+  return [...groups].filter(group => {
+    const found = store.recovered.get(group);
+    const { membership, damaged } = replicas.driver(group)?.raft ?? { ...found!, membership: storedMembership(found!) };
+    return !damaged && membership.voters.join() === `${self}`;
+  });
+}
 
 /** Whether the replica has gone on with a leader since the start. A mark would gain nothing then, and might stop the group. */
 export function goesOn({ group, raft, hearsLeader }: Driver, store: NodeStore): boolean {

@@ -11,9 +11,10 @@ import type { PeerLink } from '../../replication/transport/transport.ts';
 import type { Formation } from '../metadata/formation.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { Peers } from '../peers/peers.ts';
-import { driversOf, goesOn, markOutdated, storedMembership } from './outdated-replicas.ts';
+import { driversOf, goesOn, ledAlone, markOutdated, storedMembership } from './outdated-replicas.ts';
 import { type Stamp, StampBook, stampLayout } from './stamp-book.ts';
 import { StartSilence } from './start-silence.ts';
+import { StoredHistories } from './stored-histories.ts';
 
 /**
  * Nodes tell each other their stamps (`stamp-book.ts`), and at which stamp they have seen the other one last (R38). The
@@ -40,6 +41,8 @@ const frameLayout = record({
   seen: optional(stampLayout),
   /** Whether the sender's replica of group 0 is damaged. */
   isDamaged: flag,
+  /** The number of voters in the sender's group 0. */
+  voters: number('u8'),
   /** The shard time of the sender's newest entry. */
   newestMs: number('u48'),
 });
@@ -49,6 +52,7 @@ export interface StampsOptions {
   readonly self: NodeId;
   readonly formation: Formation;
   readonly tickMs: number;
+  readonly metadata: { readonly replicasPerShard: number };
 }
 
 export interface StampsDependencies {
@@ -67,6 +71,7 @@ export interface StampsDependencies {
 export class Stamps {
   readonly #options: StampsOptions;
   readonly #deps: StampsDependencies;
+  readonly histories: StoredHistories;
   #book!: StampBook;
   /** Whether an earlier start has stored stamps. A copy from before an upgrade has no other sign of the version while it is damaged. */
   #wereUsed = false;
@@ -88,6 +93,7 @@ export class Stamps {
   constructor(options: StampsOptions, deps: StampsDependencies) {
     this.#options = options;
     this.#deps = deps;
+    this.histories = new StoredHistories(deps.store);
     const found = deps.store.recovered.get(METADATA_GROUP);
     const { isStandby, version } = options.formation;
     this.membership = found && storedMembership(found);
@@ -97,7 +103,7 @@ export class Stamps {
   async load(): Promise<void> {
     const { store, random } = this.#deps;
     const start = random.fork('start').integer(0, 2 ** 32 - 1);
-    const stored = await store.stamps.load();
+    const [stored] = await Promise.all([store.stamps.load(), this.histories.load()]);
     this.#wereUsed = stored !== undefined;
     this.#book = new StampBook(stored, { start, batch: store.recoveredBatch });
   }
@@ -108,7 +114,10 @@ export class Stamps {
   }
 
   /** All Raft messages of the node pass through here. */
-  sendRaft(message: RaftMessage, group: GroupId): void {
+  sendRaft(made: RaftMessage, group: GroupId): void {
+    // An earlier release would drop an offer with a history.
+    const isEarly = made.type === 'snapshot-offer' && !this.#areUsed;
+    const message = isEarly ? { ...made, snapshot: { ...made.snapshot, history: [] } } : made;
     if (this.#silence === undefined) this.#deps.peers.sendRaft(message, group);
     else this.#silence.hold(message, group);
   }
@@ -136,25 +145,28 @@ export class Stamps {
   /** Called with the regular gossip. Stamps of others are written at once, but synced only here, because syncs delay those of the journal. */
   renew(): void {
     this.#tellAll();
+    if (this.#areUsed) this.histories.save(this.#deps.replicas);
     if (this.#isUnsynced && this.#writes < WRITES_MAX) this.#save({ sync: true });
   }
 
   tell(node: NodeId): void {
-    const { peers, store } = this.#deps;
+    const { peers, store, replicas } = this.#deps;
     const link = peers.link(node);
     if (link === undefined || link.peer.isStandby || !this.#areUsed) return;
     const mayTell = this.#isStored && this.#marks === 0 && this.#silence === undefined && this.#told.has(link);
     const state = this.ownState();
     const own = mayTell && !state.isDamaged ? this.#book.own(store.syncedBatch) : undefined;
-    const frame = { own, seen: this.#book.seenOf(link.peer.directoryId), ...state };
+    const voters = replicas.metadata.driver.raft.membership.voters.length;
+    const frame = { own, seen: this.#book.seenOf(link.peer.directoryId), voters, ...state };
     link.send('control', FrameKind.stamps, 0, encoded(frameLayout, frame));
   }
 
   received(node: NodeId, link: PeerLink, payload: Uint8Array): void {
-    const { own, seen, ...state } = decoded(frameLayout, payload);
+    const { own, seen, voters, ...state } = decoded(frameLayout, payload);
     const isFirst = !this.#told.has(link);
     this.#told.set(link, state);
-    if (seen !== undefined && this.#book.lacks(seen, this.#deps.store.syncedBatch)) this.#outdated(node, link, seen);
+    if (seen !== undefined && this.#book.lacks(seen, this.#deps.store.syncedBatch))
+      this.#outdated(node, link, seen, voters);
     if (own !== undefined && this.#areUsed && this.#book.see(link.peer.directoryId, own)) {
       this.#isUnsynced = true;
       if (this.#writes < WRITES_MAX) this.#save({ sync: false });
@@ -175,13 +187,18 @@ export class Stamps {
     for (const node of this.#deps.peers.nodes()) this.tell(node);
   }
 
-  #outdated(witness: NodeId, { peer }: PeerLink, seen: Stamp): void {
+  #outdated(witness: NodeId, { peer }: PeerLink, seen: Stamp, voters: number): void {
     const { store, replicas, logger, superseded } = this.#deps;
-    const { membership, damaged } = replicas.metadata.driver.raft;
+    const { membership } = replicas.metadata.driver.raft;
+    const hasGrown = voters > 1 || !membersOf(membership).includes(witness);
+    const isReplicated = (group: GroupId): boolean =>
+      group === METADATA_GROUP ? hasGrown : voters > 1 && this.#options.metadata.replicasPerShard > 1;
     // The only voter elects itself at once, perhaps in a term that has another leader. No replica could tell the two logs apart.
-    if (!damaged && membership.voters.length === 1 && !membersOf(membership).includes(witness)) {
+    const alone = ledAlone(this.#options.self, replicas, store).find(isReplicated);
+    if (alone !== undefined) {
+      const group = alone === METADATA_GROUP ? 'the cluster' : `shard ${alone}`;
       superseded(
-        `it is an older copy, from before node ${peer.nodeName} joined the cluster: start this node with an empty data directory, and keep the old one if clients have published to this node since its start`,
+        `it is an older copy, from a time when this node was the only voter of ${group}: keep it in another place, start this node with an empty data directory, and see "Older copies of a data directory" in docs/operate/recovery.md`,
       );
       return;
     }

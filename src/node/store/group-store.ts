@@ -22,8 +22,9 @@ import type {
 } from '../../replication/replica/node-store.ts';
 import { CheckpointStore } from '../../storage/checkpoints/checkpoint-store.ts';
 import type { KeyValueStore } from '../../storage/checkpoints/key-value-store.ts';
+import { STAMPS_KEY, TERM_HISTORIES_KEY } from '../../storage/checkpoints/keyspace.ts';
 import { MomentStore } from '../../storage/checkpoints/moment-store.ts';
-import { StampStore } from '../../storage/checkpoints/stamp-store.ts';
+import { StoredValue } from '../../storage/checkpoints/stored-value.ts';
 import type { Location } from '../../storage/journal/group-log.ts';
 import type { JournalDriver, RecordPiece } from '../../storage/journal/journal-driver.ts';
 import { RECORD_HEADER_BYTES } from '../../storage/journal/record-codec.ts';
@@ -52,7 +53,8 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
   readonly #checkpoints: CheckpointStore;
   readonly #mender: RecordMender;
   readonly moments: MomentStore;
-  readonly stamps: StampStore;
+  readonly stamps: StoredValue;
+  readonly termHistories: StoredValue;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
   readonly #arenas = new Map<GroupId, Arena>();
   /** For records that are needed only briefly. */
@@ -70,7 +72,8 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
     this.#journal = deps.journal;
     this.#checkpoints = new CheckpointStore(deps.level);
     this.moments = new MomentStore(deps.level);
-    this.stamps = new StampStore(deps.level);
+    this.stamps = new StoredValue(deps.level, STAMPS_KEY);
+    this.termHistories = new StoredValue(deps.level, TERM_HISTORIES_KEY);
     this.recovered = new Map(deps.groups.map(group => [group.group, group]));
     for (const { group } of deps.groups) deps.journal.core.space.stragglers.reset(group);
     this.#mender = new RecordMender(deps.journal);

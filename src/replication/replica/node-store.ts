@@ -151,6 +151,7 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
     load(): Promise<Uint8Array | undefined>;
     save(bytes: Uint8Array, options: { readonly sync: boolean }): Promise<void>;
   };
+  readonly termHistories: NodeStore['stamps'];
   /** The numbers of the journal's last batch at the start, and of its last synced one. */
   readonly recoveredBatch: number;
   readonly syncedBatch: number;

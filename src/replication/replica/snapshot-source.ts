@@ -155,10 +155,11 @@ export class SnapshotSource {
     const { raft, applied } = driver;
     // A snapshot must not include entries that are not durable in this node's own journal (R14); the core repeats the call.
     if (raft.durable < applied.index || applied.index < raft.base.index || applied.index === 0) return;
-    const snapshot = { last: applied, membership: raft.membershipAt(applied.index) };
+    const { index } = applied;
+    const snapshot = { last: applied, membership: raft.membershipAt(index), history: raft.historyTo(index) };
     this.#transfer = new OutgoingSnapshot(peer, snapshot, this.#options, this.#deps, reason => this.#end(reason));
     raft.snapshotStarted(peer, snapshot);
-    logger.info({ group: this.#options.group, peer, index: applied.index }, 'offering a snapshot to a follower');
+    logger.info({ group: this.#options.group, peer, index }, 'offering a snapshot to a follower');
   }
 
   /** `reason` is undefined if the snapshot has arrived. */

@@ -83,6 +83,8 @@ export function encodeRaftMessage(writer: ByteWriter, message: RaftMessage): rea
       writer.u48(message.snapshot.last.term);
       writer.u48(message.snapshot.last.index);
       writer.block(encodeMembership(message.snapshot.membership));
+      for (const { term, first, last } of message.snapshot.history ?? [])
+        for (const value of [term, first, last]) writer.u48(value);
       return NO_PARTS;
     case 'snapshot-response':
       writer.u8(message.installed ? 1 : 0);
@@ -157,7 +159,10 @@ function readMessage(reader: ByteReader): RaftMessage | undefined {
     case 'snapshot-offer': {
       const last = readEntryId(reader);
       const membership = decodeMembership(reader.block());
-      return membership && { type, from, to, term, snapshot: { last, membership } };
+      const history = [];
+      while (reader.remaining > 0) history.push({ term: reader.u48(), first: reader.u48(), last: reader.u48() });
+      const snapshot = history.length > 0 ? { last, history } : { last };
+      return membership && { type, from, to, term, snapshot: { ...snapshot, membership } };
     }
     case 'snapshot-response':
       return { type, from, to, term, installed: reader.u8() === 1, match: reader.u48() };

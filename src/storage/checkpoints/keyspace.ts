@@ -22,6 +22,8 @@ export const Prefix = {
   decision: 5,
   /** One key -> the stamps of this node's starts and of other nodes (R38). */
   stamps: 6,
+  /** One key -> the term histories of this node's replicas (R38). */
+  termHistories: 7,
 } as const;
 
 export const manifestKey = (group: GroupId, generation: number): Uint8Array => edge(Prefix.manifest, group, generation);
@@ -100,6 +102,8 @@ export const momentKey = (atMs: number): Uint8Array => {
 export const DECISION_KEY = Uint8Array.of(Prefix.decision);
 
 export const STAMPS_KEY = Uint8Array.of(Prefix.stamps);
+
+export const TERM_HISTORIES_KEY = Uint8Array.of(Prefix.termHistories);
 
 export const ALL_MOMENTS: KeyRange = { from: Uint8Array.of(Prefix.moment), to: Uint8Array.of(Prefix.moment + 1) };
 

@@ -26,4 +26,12 @@ export const REVERT_MUTANTS: readonly Mutant[] = [
     replace: 'if (index >= 0) return false;',
     runsMax: 60,
   },
+  {
+    name: 'history-not-compared',
+    breaks: 'a snapshot replaces committed entries that the leader lacks (R38)',
+    file: 'src/raft/follower.ts',
+    find: 'compareWith(core, message.snapshot.history ?? [])',
+    replace: 'compareWith(core, [])',
+    runsMax: 120,
+  },
 ];

@@ -1,5 +1,7 @@
 import { expect, it } from 'vitest';
+import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import type { GroupId } from '../../../src/lib/ids.ts';
+import { SeededRandom } from '../../../src/lib/random.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
 import { epochOf } from '../../../src/raft/epochs.ts';
 import { table, text } from '../../harness/broker/metadata.ts';
@@ -7,8 +9,9 @@ import { runLostShards, withShortTimes } from './lost-shards.ts';
 import { type Received, ShellCluster } from './shell-cluster.ts';
 
 /** Five nodes, with the queue `hit` in one shard. The client and most replicas of the queue `healthy` are on the other nodes. */
-async function fiveNodes(version?: number) {
-  const cluster = await ShellCluster.formed({ nodes: 5, change: withShortTimes, version });
+async function fiveNodes({ version, tickMs }: { readonly version?: number; readonly tickMs?: number } = {}) {
+  const change = (options: ClusterOptions) => ({ ...withShortTimes(options), ...(tickMs && { tickMs }) });
+  const cluster = await ShellCluster.formed({ nodes: 5, change, version });
   const letters = table({ 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('healthy') });
   await (await cluster.client('node-0')).declare('hit', { arguments: letters });
   const shard = cluster.homeOf('hit');
@@ -116,7 +119,8 @@ it('continues from the survivor, and the old majority does not count when it ret
 });
 
 it('starts empty without a survivor, and takes no old number for a new message', async () => {
-  const { cluster, world, shard, holders, client, ask, confirmed, move } = await fiveNodes();
+  // With long ticks, an election in group 0 can outlast the lease of the client's node.
+  const { cluster, world, shard, holders, client, ask, confirmed, move } = await fiveNodes({ tickMs: 50 });
   await client.declare('moved');
   expect(await move('moved', shard)).toBeUndefined();
   await confirmed('hit', 'held');
@@ -163,8 +167,41 @@ it('lets the whole cluster continue from a disk whose replica is from before a r
   expect(await (await cluster.client(old[0])).get('hit')).toMatchObject({ body: 'kept' });
 });
 
+it('lets a node exit whose disk is a copy from the time when the recovered shard had no other replica', async () => {
+  const { cluster, world, shard, holders, client, confirmed } = await fiveNodes();
+  const [survivor, ...old] = holders;
+  for (const name of old) cluster.kill(name);
+  await world.run(6_000);
+  void client.node.cluster!.members.lostShards.recover({ shard, acceptsLoss: true });
+  await world.until('the survivor leads', () => cluster.leaderOf(shard) !== undefined);
+  const older = Object.assign(cluster.diskOf(survivor).copy(new SeededRandom(7)), { isOutdated: false });
+  for (const name of old) cluster.start(name);
+  await world.until('any disk may be lost again', () => cluster.isRedundant);
+  await confirmed('hit', 'later');
+  await world.run(1_200);
+  cluster.kill(survivor);
+  cluster.useDisk(survivor, older);
+  const node = cluster.start(survivor);
+  await world.until('it exits', () => node.life.isOver, 3_000);
+  expect(older.superseded).toContain(`only voter of shard ${shard}`);
+});
+
+it('is refused while the survivor of an earlier command is about to lead', async () => {
+  const { cluster, world, shard, holders, client, ask } = await fiveNodes();
+  const [survivor, ...old] = holders;
+  for (const name of old) cluster.kill(name);
+  await world.run(6_000);
+  const { replicas, members } = client.node.cluster!;
+  void members.lostShards.recover({ shard, acceptsLoss: true });
+  await world.until('the first command is decided', () => replicas.metadata.machine.shards.epochOf(shard) === 1);
+  const again = await ask(false);
+  expect(epochOf(raftOf(cluster, survivor, shard)!.term)).toBe(0);
+  expect(again).toMatchObject({ error: { text: expect.stringContaining(`${survivor} is about to lead`) } });
+  await world.until('it leads', () => cluster.leaderOf(shard)?.name === survivor);
+});
+
 it('is refused until the upgrade is finished', async () => {
-  const { ask } = await fiveNodes(VERSIONS.v0_4_0);
+  const { ask } = await fiveNodes({ version: VERSIONS.v0_4_0 });
   expect(await ask(true)).toMatchObject({ error: { text: expect.stringContaining('finish-upgrade') } });
 });
 

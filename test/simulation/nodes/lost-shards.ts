@@ -2,7 +2,7 @@ import type { ShardRecovery } from '../../../src/broker/operators/shard-recovery
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { type GroupId, METADATA_GROUP } from '../../../src/lib/ids.ts';
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
-import { epochOf, firstTermOf } from '../../../src/raft/epochs.ts';
+import { epochOf } from '../../../src/raft/epochs.ts';
 import type { EntryId } from '../../../src/raft/messages.ts';
 import type { Raft } from '../../../src/raft/raft.ts';
 import { NOTHING } from '../../../src/replication/replica/raft-start.ts';
@@ -354,8 +354,6 @@ class Run {
       const last = cluster?.replicas.driver(shard)?.raft.lastId;
       if (
         last !== undefined &&
-        // The survivor of an interrupted recovery may have begun its epoch since it answered.
-        last.term !== firstTermOf(epochOf(last.term)) &&
         !this.#away.includes(name) &&
         cluster!.nodeSession &&
         isAfter(last, recovery.lastEntry ?? NOTHING)

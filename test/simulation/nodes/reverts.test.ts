@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
+import { withFewEntries } from './disasters.ts';
+import { withShortTimes } from './lost-shards.ts';
 import { runReverts } from './reverts.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
@@ -65,6 +67,66 @@ it('a node exits whose disk is from the time when it was the only node', async (
   await world.until('it exits', () => node.life.isOver, 3_000);
   expect(older.superseded).toContain('older copy');
   await cluster.allReady();
+});
+
+async function confirmed(cluster: ShellCluster, via: string, count: number): Promise<void> {
+  const client = await cluster.client(via);
+  await cluster.world.until('the client may publish', () => client.connection.mayPublish);
+  for (let i = 0; i < count; i++) {
+    const number = client.publish('q', `${i} via ${via}`) as number;
+    await cluster.world.until('it is confirmed', () => client.confirmedNumbers.has(number));
+  }
+  await cluster.world.run(1_200);
+}
+
+it('no snapshot replaces messages that the other nodes have lost, also after restarts of all nodes', async () => {
+  const cluster = await ShellCluster.formed({ change: options => withShortTimes(withFewEntries(options)) });
+  const { world, names } = cluster;
+  await (await cluster.client('node-0')).declare('q');
+  await world.run(500);
+  cluster.kill('node-1');
+  const older = snapshot(cluster, 'node-2');
+  await confirmed(cluster, 'node-0', 10);
+  for (const name of ['node-0', 'node-2']) cluster.kill(name);
+  cluster.useDisk('node-2', older);
+  for (const name of ['node-1', 'node-2']) cluster.start(name);
+  await cluster.allReady();
+  await confirmed(cluster, 'node-1', 40);
+  for (let starts = 0; starts < 2; starts++) {
+    for (const name of ['node-1', 'node-2']) cluster.kill(name);
+    for (const name of ['node-1', 'node-2']) cluster.start(name);
+    await cluster.allReady();
+    const node = cluster.start('node-0');
+    await world.run(2_000);
+    expect(node.cluster!.replicas.driver(cluster.homeOf('q'))!.raft.contradictedAt).toBeDefined();
+    cluster.kill('node-0');
+  }
+  for (const name of names.slice(1)) cluster.kill(name);
+  await cluster.recover('node-0');
+  cluster.start('node-0');
+  await cluster.allReady();
+  expect(await (await cluster.client('node-0')).count('q')).toBe(10);
+});
+
+it('a node exits whose disk is from the time when it was the only voter, and the witness its learner', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 1 });
+  const { world } = cluster;
+  const { replicas } = cluster.node('node-0').cluster!;
+  for (const name of ['node-1', 'node-2']) cluster.grow(name);
+  await world.until('group 0 has the others', () => replicas.metadata.driver.raft.membership.learners.length > 0);
+  await world.run(20);
+  expect([...replicas.shards()].some(({ driver }) => driver.raft.membership.voters.length === 1)).toBe(true);
+  const older = snapshot(cluster, 'node-0');
+  await world.until('all nodes vote', () => cluster.isRedundant);
+  await world.run(1_200);
+  cluster.kill('node-0');
+  cluster.useDisk('node-0', older);
+  cluster.isolate('node-0', 0);
+  const node = cluster.start('node-0');
+  await world.run(500);
+  cluster.network.heal('node-0', 'node-1');
+  await world.until('it exits', () => node.life.isOver, 3_000);
+  expect(older.superseded).toContain('only voter');
 });
 
 it('a restart waits for no timer while all members run, and five seconds for one that is away', async () => {

@@ -66,8 +66,7 @@ class RevertRun {
     for (let i = 0; i < ROUNDS; i++) this.rounds.push(pick(random, kinds));
     if (this.nodes === 3 && random.next() < 0.2) this.rounds[ROUNDS - 1] = 'unseen';
     if (only !== undefined) this.rounds = [only];
-    // A replica that gets a snapshot cannot compare logs.
-    const isShort = random.next() < 0.5 && !this.rounds.includes('unseen');
+    const isShort = random.next() < 0.5;
     this.#isUpgraded = random.next() < 0.2;
     this.cluster = new ShellCluster({
       seed,
@@ -242,6 +241,12 @@ class RevertRun {
     await this.#start([witness]);
     // A witness with a higher term wins an election, and contradicts the others. That shard then confirms nothing.
     await this.#work(2 * WITNESSED_MS);
+    if (this.#random.next() < 0.5) {
+      this.#kill([witness]);
+      await this.#work(500);
+      await this.#start([witness]);
+      await this.#work(2 * WITNESSED_MS);
+    }
     const troubles = cluster.running().flatMap(node => node.cluster!.diskTroubles.list());
     if (!troubles.some(({ text }) => text.includes(CONTRADICTED))) throw new Error('no node sees a contradiction');
     this.#kill(this.#names);

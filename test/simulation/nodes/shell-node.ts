@@ -135,7 +135,10 @@ export class ShellNode {
       },
       {
         logger: this.#logger(),
-        formed: found => void this.#formed({ ...found, version: this.#options.version ?? found.version }, links),
+        formed: found => {
+          const version = found.hasJoined ? found.version : (this.#options.version ?? found.version);
+          void this.#formed({ ...found, version }, links);
+        },
         clock: this.clock,
         impossible: reason => this.#end(reason),
         superseded: reason => this.#supersede(reason, 0),

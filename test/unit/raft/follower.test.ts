@@ -2,12 +2,16 @@ import { describe, expect, it } from 'vitest';
 import type { RaftMessage } from '../../../src/raft/messages.ts';
 import { append, entry, newLeader, newRaft, ONE, THREE_VOTERS, TWO } from '../../harness/cluster/raft-replica.ts';
 
-const offer = (index: number, term: number): RaftMessage => ({
+const offer = (index: number, term: number, ...runs: [term: number, first: number, last: number][]): RaftMessage => ({
   type: 'snapshot-offer',
   from: TWO,
   to: ONE,
   term: 3,
-  snapshot: { last: { index, term }, membership: THREE_VOTERS },
+  snapshot: {
+    last: { index, term },
+    membership: THREE_VOTERS,
+    history: runs.map(([term, first, last]) => ({ term, first, last })),
+  },
 });
 
 describe('a replica with the entries 11 to 20 of term 2, committed up to 15', () => {
@@ -25,6 +29,8 @@ describe('a replica with the entries 11 to 20 of term 2, committed up to 15', ()
     ['entries across the commit index', append(3, [14, 2], [entry(15, 3), entry(16, 3)]), 15],
     ['an entry below the base', append(3, [5, 1], [entry(6, 3)]), 6],
     ['a snapshot', offer(14, 3), 14],
+    ['a later snapshot whose last term began too early', offer(50, 3, [2, 5, 14], [3, 15, 50]), 15],
+    ['a later snapshot in which an earlier term lasted too long', offer(50, 3, [1, 1, 15], [3, 16, 50]), 15],
   ])('keeps its log, and is silent from then on, if a leader contradicts it with %s', (_, message, index) => {
     const raft = replica();
     raft.step(message);
@@ -40,6 +46,7 @@ describe('a replica with the entries 11 to 20 of term 2, committed up to 15', ()
     ['repeats entries below the base', append(3, [5, 1], [entry(6, 1)])],
     ['replaces entries that are not committed', append(3, [14, 2], [entry(15, 2), entry(16, 3)])],
     ['offers a later snapshot', offer(18, 3)],
+    ['offers a later snapshot with the committed entries', offer(50, 3, [1, 1, 4], [2, 5, 15], [3, 16, 50])],
   ])('follows a leader that %s', (_, message) => {
     const raft = replica();
     raft.step(message);

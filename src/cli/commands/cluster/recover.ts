@@ -87,6 +87,7 @@ function warning(recovery: DiskRecovery): string[] {
           `  - all messages of ${absentShards} of ${shards} shards that only other nodes store: ${emptyQueues.length} queues will be empty.`,
           ...named,
           ...(more > 0 ? [`    and ${more} more`] : []),
+          '    Keep the disks that have these shards: docs/operate/recovery.md says how to get their messages.',
         ]),
     ...(damagedShards === 0
       ? []
