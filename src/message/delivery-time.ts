@@ -1,10 +1,15 @@
+import { VERSIONS } from '../lib/versions.ts';
 import { DELAY_MAX_MS, numberIn } from './delay-header.ts';
 import type { FieldTable } from './field-table.ts';
 import { encodedName, seemsToHave } from './header-scan.ts';
+import type { MessageFields } from './message-block.ts';
 import { decodeProperties } from './properties.ts';
 
 export const DELIVERY_TIME = 'x-opt-delivery-time';
-const NAME = encodedName(DELIVERY_TIME);
+/** Like `DELIVERY_TIME`, but the message counts as arriving only at this time, and a header that its queue names has no effect. */
+export const DEFERRED_TIME = 'x-opt-deferred-time';
+/** The encoded names of both headers begin with these bytes, so one search finds both. */
+const NAME_START = encodedName(DELIVERY_TIME).slice(0, 1 + 'x-opt-de'.length);
 
 /** Numbers between these are times in seconds: 2001 to 5138. In milliseconds they are times before 1974. */
 const SECONDS_MIN = 1e9;
@@ -22,14 +27,36 @@ export const boundedTime = (timeMs: number, nowMs: () => number): number | undef
  * The earliest time for the delivery of a message, in ms since 1970. The header is a number of any type, or a text with one.
  * 0: there is no header. Undefined: the time is more than a year from now or in seconds, or no number.
  */
-export function deliveryTimeIn(headers: FieldTable | undefined, nowMs = FOR_EVER): number | undefined {
-  const field = headers?.get(DELIVERY_TIME);
+export function deliveryTimeIn(
+  headers: FieldTable | undefined,
+  nowMs = FOR_EVER,
+  name = DELIVERY_TIME,
+): number | undefined {
+  const field = headers?.get(name);
   if (field === undefined) return 0;
   // Timestamps of AMQP are seconds.
   const timeMs = field.type === 'timestamp' ? Number(field.value) * 1_000 : numberIn(field);
   return isInSeconds(timeMs) ? undefined : boundedTime(timeMs, nowMs);
 }
 
-/** The delivery time in valid properties. Called for each publish, so it decodes them only if they seem to have the header. */
-export const deliveryTimeOf = (properties: Uint8Array, nowMs: () => number): number | undefined =>
-  seemsToHave(properties, NAME) ? deliveryTimeIn(decodeProperties(properties)?.headers, nowMs) : 0;
+/** When a message is due by its own headers. */
+export type OwnTime = Pick<MessageFields, 'notBeforeMs' | 'isDeferred'>;
+export const AT_ONCE: OwnTime = { notBeforeMs: undefined, isDeferred: false };
+
+/** Reads the headers that a cluster of this version knows. A string is the name of one that is invalid. */
+export function ownTimeIn(headers: FieldTable | undefined, version: number, nowMs = FOR_EVER): OwnTime | string {
+  if (version < VERSIONS.delayedMessages) return AT_ONCE;
+  const isDeferred = version >= VERSIONS.v0_5_0 && headers?.has(DEFERRED_TIME) === true;
+  const timeMs = deliveryTimeIn(headers, nowMs);
+  if (timeMs === undefined) return DELIVERY_TIME;
+  const deferredMs = isDeferred ? deliveryTimeIn(headers, nowMs, DEFERRED_TIME) : 0;
+  if (deferredMs === undefined) return DEFERRED_TIME;
+  return { notBeforeMs: Math.max(timeMs, deferredMs) || undefined, isDeferred };
+}
+
+/** The same for valid properties. Called for each publish, so it decodes them only if they seem to have such a header. */
+export const ownTimeOf = (properties: Uint8Array, version: number, nowMs: () => number): OwnTime | string =>
+  seemsToHave(properties, NAME_START) ? ownTimeIn(decodeProperties(properties)?.headers, version, nowMs) : AT_ONCE;
+
+/** For a message that cannot be refused: an invalid header has no effect. */
+export const validTime = (time: OwnTime | string): OwnTime => (typeof time === 'string' ? AT_ONCE : time);

@@ -26,6 +26,8 @@ export interface MessageFields {
   readonly notBeforeMs?: number | undefined;
   /** The same for each of its queues, if they read different headers. It replaces `notBeforeMs`. */
   readonly notBeforeEachMs?: readonly number[] | undefined;
+  /** Set for a delayed message that counts as arriving only when its delay is over. */
+  readonly isDeferred?: boolean | undefined;
   /** The ids by which queues recognise a message that was published twice. */
   readonly ids?: readonly PublishId[] | undefined;
   /** Set for a message that was in a queue before. Its new queues accept it even if they know its id, and remember the id. */

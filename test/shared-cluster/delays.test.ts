@@ -23,6 +23,26 @@ async function open(ended: (error: { code: number; message: string }) => void = 
 const nextOf = (channel: ConfirmChannel, queue: string): Promise<ConsumeMessage> =>
   new Promise(resolve => void channel.consume(queue, message => resolve(message!), { noAck: true }));
 
+describe('the header x-opt-deferred-time', () => {
+  it('wins over the header that the queue names, and lets the group go on', async () => {
+    const channel = await open();
+    await channel.assertQueue('deferring', { arguments: { 'x-delivery-time-header': 'eta', 'x-group-header': 'of' } });
+    const dueMs = Date.now() + 500;
+    const times = { reminder: dueMs + 86_400_000, retry: dueMs, payment: 0 };
+    for (const [name, timeMs] of Object.entries(times)) {
+      const headers = { of: 'acme', eta: '2999-01-01', 'x-opt-deferred-time': `${timeMs}` };
+      channel.sendToQueue('deferring', Buffer.from(name), { headers });
+    }
+    const bodies: string[] = [];
+    await channel.consume('deferring', message => {
+      bodies.push(`${message!.content}`);
+      channel.ack(message!);
+    });
+    await expect.poll(() => bodies.toSorted()).toEqual(['payment', 'retry']);
+    expect(Date.now()).toBeGreaterThan(dueMs - 10);
+  });
+});
+
 describe('an exchange of type x-delayed-message', () => {
   it('delivers after the delay, with the delay negated', async () => {
     const channel = await open();

@@ -40,6 +40,20 @@ const rowOf = (queue: string) =>
 
 const problems = async (): Promise<string> => (await runWarren(cluster, 'status')).out;
 
+it('neutral acknowledgements between failures do not keep the circuit closed', async () => {
+  await declare('polled', 10);
+  const channel = await (await cluster.connect('guest', { name: 'poller' })).createChannel();
+  await channel.prefetch(1);
+  await channel.consume('polled', message => {
+    const key = `amq.reason.${message!.fields.deliveryTag}`;
+    if (Number(message!.content) % 2 === 0) channel.publish('', key, Buffer.alloc(0), { type: 'neutral' });
+    else channel.publish('', key, Buffer.from('bank is closed'));
+    channel.ack(message!);
+  });
+  await expect.poll(() => rowOf('polled')).toHaveProperty('circuit_open_since', expect.anything());
+  await publisher.deleteQueue('polled');
+});
+
 it('a worker that fails each job gets few, and is named', async () => {
   await declare('orders', 0);
   const failing = await work('orders', 'broken-worker', () => false);

@@ -287,9 +287,19 @@ export type ResultOfDelivery = HeldDelivery & Pick<ResultOf, 'note' | 'percent'>
  * `return`: back to the queue, which decides whether this counts as a failure. `release`: back without a failure. `fail`: back, because the
  * processing failed. `spare`: back without a failure or delay, because the client has not begun with it. `end`: the client stops consuming
  * while it has this message and perhaps later ones. `move`: an operator has moved the message from `get` to another queue. `take`: like
- * `settle`, but the client does not acknowledge its messages.
+ * `settle`, but the client does not acknowledge its messages. `neutral`: like `settle`, but neither a success nor a failure.
  */
-export type SettleHow = 'settle' | 'take' | 'return' | 'release' | 'fail' | 'spare' | 'end' | 'discard' | 'move';
+export type SettleHow =
+  | 'settle'
+  | 'neutral'
+  | 'take'
+  | 'return'
+  | 'release'
+  | 'fail'
+  | 'spare'
+  | 'end'
+  | 'discard'
+  | 'move';
 
 /**
  * `orderly`: the client has ended without an error, perhaps because it is restarted. At most one of its messages counts as failed.

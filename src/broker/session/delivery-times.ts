@@ -52,7 +52,7 @@ export function withTimes(
   { timeHeaders }: Timed,
   { headers }: Pick<Routable, 'headers'>,
 ): MessageFields {
-  if (timeHeaders === undefined) return message;
+  if (timeHeaders === undefined || message.isDeferred) return message;
   const { notBeforeMs = 0 } = message;
   const ownMs = (name: string | undefined): number =>
     name === undefined ? 0 : (namedTimeIn(headers()?.get(name)) ?? 0);

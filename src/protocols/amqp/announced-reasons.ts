@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import { failureReason, REASON_BYTES_MAX } from '../../message/failure-reason.ts';
+import { decodeProperties } from '../../message/properties.ts';
 import { decodeText } from '../../message/text.ts';
 import type { Frame } from './frame-parser.ts';
 
@@ -42,14 +43,21 @@ export function announcesReason({ bytes, end }: Frame, targetAt: number): boolea
   return reasonTag('', key) > 0 || resultTag('', key) !== undefined;
 }
 
+/**
+ * Stands for the reason of an acknowledgement that is neither a success nor a failure. A client announces it as an empty reason with the
+ * type `neutral`, which earlier releases ignore.
+ */
+export const NEUTRAL = '';
+
 /** Reasons of failures. AMQP 0-9-1 has no field for them, so clients publish a reason right before they settle the delivery. */
 export class AnnouncedReasons {
   #byTag: Map<number, string> | undefined;
 
-  add(tag: number, body: readonly Uint8Array[]): void {
+  add(tag: number, properties: Uint8Array, body: readonly Uint8Array[]): void {
     const bytes = new ByteWriter();
     for (const piece of body) bytes.bytes(piece.subarray(0, READ_BYTES_MAX - bytes.length));
-    const reason = failureReason(decodeText(bytes.view(), 0, bytes.length));
+    const isNeutral = bytes.length === 0 && decodeProperties(properties)?.type === 'neutral';
+    const reason = isNeutral ? NEUTRAL : failureReason(decodeText(bytes.view(), 0, bytes.length));
     if (reason === undefined) return;
     this.#byTag ??= new Map();
     this.#byTag.set(tag, reason);

@@ -2,6 +2,7 @@ import type { ConsumerHandle, Delivery, GetResult, HeldDelivery, Result, SettleH
 import { REPLY_QUEUE } from '../../broker/port/names.ts';
 import { assert } from '../../lib/assert.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
+import { NEUTRAL } from './announced-reasons.ts';
 import type { ChannelContext } from './channel-context.ts';
 import type { ChannelTransaction } from './channel-transaction.ts';
 import { DeliveryLedger, GONE_CONSUMER, type Settled } from './delivery-ledger.ts';
@@ -248,9 +249,11 @@ export class ChannelConsumers {
     this.#settled(consumer, number, tag, this.#isOfStream(consumer) ? 'settle' : how);
   }
 
-  #settled(consumer: ConsumerHandle, number: number, tag: number, how: SettleHow): void {
+  #settled(consumer: ConsumerHandle, number: number, tag: number, asked: SettleHow): void {
     const { transaction } = this.#context;
-    const reason = how === 'settle' ? this.#context.reasons.take(tag) : this.#reason;
+    const told = asked === 'settle' ? this.#context.reasons.take(tag) : this.#reason;
+    const how = asked === 'settle' && told === NEUTRAL ? 'neutral' : asked;
+    const reason = told === NEUTRAL ? undefined : told;
     if (transaction === undefined) this.#ranges.add(consumer, number, how, reason);
     else transaction.holdSettlement({ tag, consumer, number, how, reason });
   }

@@ -165,7 +165,7 @@ export class ChannelPublisher {
   }
 
   #takeReason(): undefined {
-    this.#context.reasons.add(this.#reasonTag, this.#assembler.pieces);
+    this.#context.reasons.add(this.#reasonTag, this.#assembler.properties, this.#assembler.pieces);
     if (this.#confirms !== undefined) this.#confirmNow(this.#confirms.take());
   }
 

@@ -7,7 +7,7 @@ export const InPlaceKind = { enqueue: 2, piece: 3, settle: 7 } as const;
  * failed attempt, with the consumer's delay. `lost`: back because its consumer is gone; no command contains it. `released`: back without a
  * failure, with the consumer's delay if there is one. `spared`: back without a failure or delay, as its consumer had not begun with it.
  * `ended`: the same, because its consumer has ended, but the first message of the command may have caused the end. `taken`: like `settle`,
- * but the consumer does not acknowledge its messages.
+ * but the consumer does not acknowledge its messages. `neutral`: like `settle`, but neither a success nor a failure.
  */
 export const Settlement = {
   settle: 0,
@@ -22,8 +22,13 @@ export const Settlement = {
   spared: 9,
   ended: 10,
   taken: 11,
+  neutral: 12,
 } as const;
 export type Settlement = (typeof Settlement)[keyof typeof Settlement];
+
+/** Whether a message that is settled in this way leaves its queue, and is not given up. */
+export const isDone = (how: Settlement): boolean =>
+  how === Settlement.settle || how === Settlement.taken || how === Settlement.moved || how === Settlement.neutral;
 
 /** How a dead letter ended: delivered to all of its targets, dropped as the settings of its queue allow, or stopped in a cycle. */
 export const LetterEnd = { delivered: 0, dropped: 1, cycle: 2 } as const;

@@ -51,7 +51,7 @@ export const MoreEnqueueFlag = {
  * before, and makes no other message leave: a full queue refuses it even if it drops its oldest messages for new ones. `attempts`: the
  * number of its earlier deliveries follows. `replaces`: the queue and the log entry of the message follow from which it was made.
  * `aboveLimit`: queues store it although they are full. `needs`: the release follows that its worker must have. `published`: the time follows
- * at which it was published.
+ * at which it was published. `deferred`: it counts as arriving only when its delay is over.
  */
 export const EnqueueTerm = {
   whole: 1,
@@ -61,6 +61,7 @@ export const EnqueueTerm = {
   aboveLimit: 16,
   needs: 32,
   published: 64,
+  deferred: 128,
 } as const;
 /** A CRC-32 of the message block, which directly follows it. */
 export const BLOCK_CHECKSUM_BYTES = 4;
@@ -146,8 +147,11 @@ function writeStoredAgain(out: ByteWriter, { deliveryCount, replaces }: StoredAg
   out.u48(replaces.entry);
 }
 
-function termsOf({ isWhole, again, needs, publishedMs }: MessageFields): number {
-  const known = (needs === undefined ? 0 : EnqueueTerm.needs) | (publishedMs === undefined ? 0 : EnqueueTerm.published);
+function termsOf({ isWhole, again, needs, publishedMs, isDeferred }: MessageFields): number {
+  const known =
+    (needs === undefined ? 0 : EnqueueTerm.needs) |
+    (publishedMs === undefined ? 0 : EnqueueTerm.published) |
+    (isDeferred ? EnqueueTerm.deferred : 0);
   if (again === undefined) return known | (isWhole ? EnqueueTerm.whole : 0);
   const { deliveryCount, replaces, isAboveLimit } = again;
   return (

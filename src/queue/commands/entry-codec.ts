@@ -159,7 +159,7 @@ function isSound(reader: ByteReader, bytes: Uint8Array, kind: number, end: numbe
 function isSettleSound(reader: ByteReader, end: number): boolean {
   const flagged = reader.u8();
   const how = settlementOf(flagged);
-  if (how === Settlement.lost || how > Settlement.taken || reader.u32() === 0) return false;
+  if (how === Settlement.lost || how > Settlement.neutral || reader.u32() === 0) return false;
   if (!areTermsSound(reader, flagged)) return false;
   while (reader.position < end) {
     const first = reader.u48();

@@ -27,6 +27,8 @@ export class ArrivingMessage {
   notBeforeMs = 0;
   /** Replaces `notBeforeMs` in some queues. */
   notBeforeIn: ReadonlyMap<QueueId, number> | undefined = undefined;
+  /** The message counts as arriving only when it is due: see `rules/deferred-messages.ts`. */
+  isDeferred = false;
   /** The ids by which queues deduplicate. */
   ids: readonly PublishId[] | undefined = undefined;
   /** The message was in a queue before, and is stored even if its ids are known. */
@@ -59,6 +61,7 @@ export class ArrivingMessage {
     this.ttlMs = NEVER;
     this.priority = NO_PRIORITY;
     this.notBeforeMs = 0;
+    this.isDeferred = false;
     this.notBeforeIn = this.ids = this.messageGroups = this.needs = undefined;
     this.neededRelease = '';
   }

@@ -29,6 +29,11 @@ export const isAside = (state: number): boolean => state >= ReferenceState.delay
 export const isDated = (state: number): boolean =>
   isAside(state) && state !== ReferenceState.behind && state !== ReferenceState.reserved;
 
+/** In `ChunkStorage.deferrals`: the deferred message has no group. */
+export const NO_GROUP = -1;
+/** In `ChunkStorage.deferrals`: the message was deferred, and is due. */
+export const WAS_DEFERRED = -2;
+
 /** The columns with ids: for deduplication, and for the state of messages. */
 export type IdColumn = 'ids' | 'tracked';
 
@@ -83,6 +88,8 @@ export class ChunkStorage {
   cancelled: Uint8Array | undefined = undefined;
   /** Shard time after which newer messages with the same id do not delay this one any longer; 0: none. Absent while there is none. */
   delayEnds: Float64Array | undefined = undefined;
+  /** The group that a deferred message joins when it is due, `NO_GROUP` or `WAS_DEFERRED`; 0: it never was. Absent while there is none. */
+  deferrals: Float64Array | undefined = undefined;
   /** Absent while no message has a group. */
   messageGroups: MessageGroupColumns | undefined = undefined;
   /**
@@ -124,6 +131,7 @@ export class ChunkStorage {
     this.tracked = original.tracked?.slice();
     this.cancelled = original.cancelled?.slice();
     this.delayEnds = original.delayEnds?.slice();
+    this.deferrals = original.deferrals?.slice();
     if (original.failures !== undefined) this.failureColumns().copyFrom(original.failures);
     if (original.notes !== undefined) this.notes = new Map(original.notes);
     original.isShared = true;
@@ -149,6 +157,7 @@ export class ChunkStorage {
     if (this.pardons !== undefined) this.pardons[slot] = 0;
     if (this.losses !== undefined) this.losses[slot] = 0;
     if (this.needs !== undefined) this.needs[slot] = '';
+    if (this.deferrals !== undefined) this.deferrals[slot] = 0;
     this.tracked?.fill(0, slot * 3, slot * 3 + 3);
   }
 
@@ -168,6 +177,7 @@ export class ChunkStorage {
     if (other.tracked !== undefined) this.idColumn('tracked').set(other.tracked);
     if (other.cancelled !== undefined) this.cancelledColumn().set(other.cancelled);
     if (other.delayEnds !== undefined) this.delayEndColumn().set(other.delayEnds);
+    if (other.deferrals !== undefined) this.deferralColumn().set(other.deferrals);
     if (other.messageGroups !== undefined) this.messageGroupColumns().copyFrom(other.messageGroups);
     if (other.turns !== undefined) this.turnColumn().set(other.turns);
     if (other.barriers !== undefined) this.barrierColumn().set(other.barriers);
@@ -193,6 +203,7 @@ export class ChunkStorage {
       this.idColumn('tracked').set(other.tracked.subarray(from * 3, from * 3 + 3), to * 3);
     if (other.cancelled !== undefined) this.cancelledColumn()[to] = other.cancelled[from]!;
     if (other.delayEnds !== undefined) this.delayEndColumn()[to] = other.delayEnds[from]!;
+    if (other.deferrals !== undefined) this.deferralColumn()[to] = other.deferrals[from]!;
     if (other.messageGroups !== undefined) this.messageGroupColumns().copySlot(to, other.messageGroups, from);
     if (other.turns !== undefined) this.turnColumn()[to] = other.turns[from]!;
     if (other.barriers !== undefined) this.barrierColumn()[to] = other.barriers[from]!;
@@ -337,6 +348,15 @@ export class ChunkStorage {
     return this.delayEnds;
   }
 
+  deferralColumn(): Float64Array {
+    this.deferrals ??= new Float64Array(this.capacity);
+    return this.deferrals;
+  }
+
+  isDeferred(slot: number): boolean {
+    return this.deferrals !== undefined && this.deferrals[slot] !== 0 && this.deferrals[slot] !== WAS_DEFERRED;
+  }
+
   /** Shard time since which a message of a group is ready; 0: since it arrived. */
   readySinceMs(slot: number): number {
     return this.states[slot] === ReferenceState.ready && this.messageGroupOf(slot) !== 0
@@ -430,6 +450,7 @@ export class ChunkPool {
     storage.tracked = undefined;
     storage.cancelled = undefined;
     storage.delayEnds = undefined;
+    storage.deferrals = undefined;
     storage.messageGroups = undefined;
     storage.turns = undefined;
     storage.barriers = undefined;

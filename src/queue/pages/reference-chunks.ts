@@ -59,6 +59,9 @@ const NEEDING = 0x4000;
 /** Flag in the number of references on a chunk's page: each is followed by the bytes that its queue does not count. */
 const UNCOUNTED = 0x2000;
 
+/** Flag in the number of passed positions on a chunk's page: each reference is followed by its value in `deferrals`. */
+const DEFERRING = 0x8000;
+
 /** `shares` of a reference to a large message. Its `positions` contain the id in `LargeMessages`. */
 export const LARGE = 0;
 
@@ -87,7 +90,7 @@ export class ReferenceChunk extends StatePage {
   count = 0;
   /** The number of references that are not gone. */
   alive = 0;
-  /** A message in the chunk has replaced an earlier one, so entries do not ascend. */
+  /** A message in the chunk has replaced an earlier one, or had another position before, so entries do not ascend. */
   isMixed = false;
   storage: ChunkStorage | undefined = undefined;
   /** The distances from `origin` of the references in a packed chunk, ascending. The other references are gone. */
@@ -201,10 +204,11 @@ export class ReferenceChunk extends StatePage {
     out.u48(this.queue);
     out.u48(this.number);
     out.u32(this.generation);
-    out.u16(this.origin - this.number * CHUNK_REFERENCES);
     const storage = this.storage;
-    const isNeeding = storage?.needs !== undefined && this.#hasNeeds(storage);
-    const hasUncounted = storage?.uncounted !== undefined && this.#hasUncounted(storage);
+    const isDeferring = storage?.deferrals !== undefined && this.#hasSome(storage, storage.deferrals, 0);
+    out.u16((this.origin - this.number * CHUNK_REFERENCES) | (isDeferring ? DEFERRING : 0));
+    const isNeeding = storage?.needs !== undefined && this.#hasSome(storage, storage.needs, '');
+    const hasUncounted = storage?.uncounted !== undefined && this.#hasSome(storage, storage.uncounted, 0);
     out.u16(
       this.count | (hasUncounted ? UNCOUNTED : 0) | (this.priority === 0 ? 0 : PRIORITIZED) | (isNeeding ? NEEDING : 0),
     );
@@ -248,17 +252,14 @@ export class ReferenceChunk extends StatePage {
       out.u16(storage.counts[i]!);
       out.u16(storage.shares[i]!);
       if (hasUncounted) out.u32(storage.uncounted![i]!);
+      if (isDeferring) out.f64(storage.deferrals![i]!);
       if (isNeeding) out.string(storage.needs![i]!);
     }
   }
 
-  #hasNeeds({ needs, states }: ChunkStorage): boolean {
-    for (let i = 0; i < this.slots; i++) if (needs![i] !== '' && states[i] !== ReferenceState.gone) return true;
-    return false;
-  }
-
-  #hasUncounted({ uncounted, states }: ChunkStorage): boolean {
-    for (let i = 0; i < this.slots; i++) if (uncounted![i] !== 0 && states[i] !== ReferenceState.gone) return true;
+  /** Whether a message has another value than `none` in this column. */
+  #hasSome<Value>({ states }: ChunkStorage, column: ArrayLike<Value>, none: Value): boolean {
+    for (let i = 0; i < this.slots; i++) if (column[i] !== none && states[i] !== ReferenceState.gone) return true;
     return false;
   }
 
@@ -268,7 +269,7 @@ export class ReferenceChunk extends StatePage {
     const flagged = from.u16();
     const priority = (flagged & PRIORITIZED) === 0 ? 0 : from.u8();
     const chunk = new ReferenceChunk(queue, number, generation, priority);
-    chunk.origin += passed;
+    chunk.origin += passed & ~DEFERRING;
     chunk.count = flagged & ~(UNCOUNTED | PRIORITIZED | NEEDING);
     const isNeeding = (flagged & NEEDING) !== 0;
     const hasUncounted = (flagged & UNCOUNTED) !== 0;
@@ -301,6 +302,7 @@ export class ReferenceChunk extends StatePage {
       storage.counts[i] = from.u16();
       storage.shares[i] = from.u16();
       if (hasUncounted) storage.uncountedColumn()[i] = from.u32();
+      if ((passed & DEFERRING) !== 0) storage.deferralColumn()[i] = from.f64();
       if (isNeeding) storage.setNeed(i, from.string());
       // An operator has let all consumers have the message.
       else if (state === ReferenceState.reserved) storage.needColumn();

@@ -4,7 +4,7 @@ import { Settlement } from '../commands/commands.ts';
 import { narrowGroup } from '../commands/group-number.ts';
 import { CIRCUIT_OPEN_MAX_MS, CIRCUIT_PAUSE_MAX_MS, CIRCUIT_PAUSE_MS, CIRCUIT_ROW_MAX } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
-import { type ChunkStorage, ReferenceState } from '../pages/chunk-storage.ts';
+import { type ChunkStorage, ReferenceState, WAS_DEFERRED } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { Circuit } from '../state/circuit.ts';
 import { consumersInOrder } from '../state/consumer-rings.ts';
@@ -70,6 +70,8 @@ export function judge(
   const queue = consumer.queue!;
   const circuit = queue.circuit!;
   if (how === Settlement.settle) succeeded(state, queue, consumer);
+  // A trial without a result tells nothing, so the next one follows at once.
+  if (how === Settlement.neutral && chunk.positionAt(i) === circuit.lastTried) circuit.nextTrialMs = 0;
   if (!hasFailed(how)) {
     if (state.version >= VERSIONS.longJobs && circuit.window > 1 && ENDS.has(how)) circuit.window--;
     return how;
@@ -127,10 +129,11 @@ function isOnlyGroup({ turns, messages, config }: QueueState, chunk: ReferenceCh
 
 /**
  * Called before a message joins its group. The failures of the only group may be its own, so the message of a second one is tried at once.
+ * If the last trial has left the queue, the only group may never have failed.
  */
 export function noteArrival({ version }: ShardState, { circuit, grouped }: QueueState, messageGroup: number): void {
   const isSecond = grouped!.groupCount === 1 && grouped!.frontOf(messageGroup) === undefined;
-  if (!circuit!.isOpen || !isSecond || version < VERSIONS.v0_5_0) return;
+  if (!circuit!.isOpen || !isSecond || !grouped!.has(circuit!.lastTried) || version < VERSIONS.v0_5_0) return;
   circuit!.nextTrialMs = 0;
   // A trial with an even number takes the newest message.
   circuit!.trials += circuit!.trials % 2;
@@ -208,7 +211,8 @@ export function standLastForTrials(queue: QueueState, taker: QueueConsumer): voi
 
 /**
  * The oldest new message or, while the circuit is open, in turns the newest and the oldest one, because invalid messages often stand together.
- * If there is none: the next one after the last trial, or else the first one.
+ * If there is none: the next one after the last trial, or else the first one. A deferred message is not new here: it may be a retry that
+ * a worker has published, and trials would use up the attempts of its job.
  */
 export function nextToTry({ timeMs, version }: ShardState, queue: QueueState): number {
   const { messages, circuit, grouped } = queue;
@@ -220,15 +224,17 @@ export function nextToTry({ timeMs, version }: ShardState, queue: QueueState): n
   const mayTry = (position: number, isNew: boolean): boolean => {
     if (!messages.isReady(position) && !(isGrouped && isOpen && isNew && followsFailed(queue, position))) return false;
     const chunk = messages.chunkOfHeld(position);
-    const { times, counts } = chunk.storage!;
+    const { times, counts, deferrals } = chunk.storage!;
     const i = chunk.slotOf(position);
     // Expired messages are still there if there is no room for dead letters.
-    return (times?.[i] ?? NEVER) > timeMs && !(isNew && counts[i]! > 0);
+    return (times?.[i] ?? NEVER) > timeMs && !(isNew && (counts[i]! > 0 || deferrals?.[i] === WAS_DEFERRED));
   };
   for (let i = 0; i < Math.min(tail - head, SEARCH_MAX); i++) {
     const position = isNewest ? tail - 1 - i : head + i;
     if (mayTry(position, true)) return position;
   }
+  // The message after one that has left may be its retry.
+  if (version >= VERSIONS.v0_5_0 && !messages.has(lastTried)) return messages.firstReady;
   const end = Math.min(tail, lastTried + SEARCH_MAX);
   for (let position = lastTried + 1; position < end; position++) if (mayTry(position, false)) return position;
   return messages.firstReady;

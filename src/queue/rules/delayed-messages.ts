@@ -7,6 +7,7 @@ import { ReferenceState } from '../pages/chunk-storage.ts';
 import { Deadline } from '../state/deadlines.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { endDeferral } from './deferred-messages.ts';
 import { noteReturn } from './expiry-tracking.ts';
 import { takeOut } from './give-up.ts';
 import { isolate, mayIsolate, releaseHolders } from './isolation.ts';
@@ -97,12 +98,12 @@ export function wake(state: ShardState, queue: QueueState, position: number): vo
   if (queue.turns !== undefined && (wasSuspect || wasDelayed)) rejoin(queue.turns, chunk, slot, wasSuspect);
 }
 
-/** Makes the message ready whose wait ends first. There must be one. Returns its position. */
+/** Makes the message ready whose wait ends first, other than a deferred one. There must be one. Returns its position. */
 export function wakeFirst(state: ShardState, queue: QueueState): number {
-  const { firstDueMs, dueOrder } = queue.messages;
-  assert(firstDueMs !== NEVER, () => `nothing rests in queue ${queue.id}`);
-  const position = dueOrder!.firstPosition;
-  dueOrder!.pop();
+  const { messages } = queue;
+  assert(messages.firstMsIn('dueOrder') !== NEVER, () => `nothing rests in queue ${queue.id}`);
+  const position = messages.dueOrder!.firstPosition;
+  messages.dueOrder!.pop();
   wake(state, queue, position);
   return position;
 }
@@ -121,6 +122,10 @@ export function wakeDue(state: ShardState, queue: QueueState): boolean {
       return false;
     }
     state.expiriesLeft--;
+    if (messages.firstMsIn('deferredOrder') <= state.timeMs) {
+      endDeferral(state, queue);
+      continue;
+    }
     if (waitsOn(state, queue)) continue;
     const position = wakeFirst(state, queue);
     lineUpAgain(state, queue, position);

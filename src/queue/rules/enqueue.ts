@@ -37,13 +37,14 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { handOut } from './checkout.ts';
 import { countDouble, isDouble, isKnown, rememberId } from './deduplication.ts';
+import { defer, ttlAfterMs } from './deferred-messages.ts';
 import { delayNew, waitForTurn } from './delayed-messages.ts';
 import { freshenTail } from './drop-reference.ts';
 import { noteExpiry } from './expiry-tracking.ts';
 import { isStuffed, takeOut } from './give-up.ts';
 import { delayedUntilMs, findReplaced, replace } from './last-messages.ts';
 import { isOver, keepForPermit, shrinkSurplus } from './length-limit.ts';
-import { joinMessageGroup } from './message-groups.ts';
+import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { addNote } from './notes.ts';
 import { type RepeatId, recognise, rememberRepeat, useRepeat } from './repeats.ts';
@@ -208,6 +209,7 @@ function readRare(state: ShardState, session: ClientSession, from: ByteReader, e
   message.messageGroups = (more & MoreEnqueueFlag.grouped) === 0 ? undefined : readMessageGroups(from);
   message.isBarrier = (more & MoreEnqueueFlag.barrier) !== 0;
   const resultOf = (more & MoreEnqueueFlag.result) === 0 ? undefined : readResultOf(from);
+  message.isDeferred = (terms & EnqueueTerm.deferred) !== 0;
   message.again = readStoredAgain(from, terms);
   message.needs = readNeeds(from, terms);
   message.publishedMs = readPublishedMs(from, terms);
@@ -399,7 +401,10 @@ function appendWithTerms(state: ShardState, queue: QueueState): number {
   if (messages.hasPriorities) freshenTail(state, queue, message.priority);
   // A message of a backup brings its expiry along. It may be older than the TTL of its queue.
   const isRestored = message.again?.isAboveLimit === true && state.version >= VERSIONS.v0_4_0;
-  const ttlMs = lifetimeMs(state, queue, isRestored ? message.ttlMs : Math.min(message.ttlMs, queue.messageTtlMs));
+  const askedMs = message.notBeforeIn?.get(queue.id) ?? message.notBeforeMs;
+  const isDeferred = message.isDeferred && askedMs > state.timeMs && !queue.isStream;
+  const queueTtlMs = isDeferred ? ttlAfterMs(state, queue, askedMs) : queue.messageTtlMs;
+  const ttlMs = lifetimeMs(state, queue, isRestored ? message.ttlMs : Math.min(message.ttlMs, queueTtlMs));
   const timeMs = messages.timeOf(state.timeMs, ttlMs);
   message.timeMs = timeMs;
   const { needs } = message;
@@ -408,12 +413,15 @@ function appendWithTerms(state: ShardState, queue: QueueState): number {
   const place = message.ids === undefined ? appendNew(state, queue) : appendWithIds(state, queue);
   message.uncountedBytes = 0;
   if (message.again !== undefined) continuePast(state, queue, place);
-  if (queue.grouped !== undefined) joinMessageGroup(state, queue, place);
+  const notBeforeMs = message.ids === undefined ? askedMs : delayedUntilMs(state, queue, place, askedMs);
+  if (isDeferred && notBeforeMs > state.timeMs) defer(state, queue, place);
+  else if (queue.grouped !== undefined)
+    joinMessageGroup(state, queue, place, arrivingGroup(state, queue), message.isBarrier);
   watchExpiry(state, queue, place, timeMs);
   // Consumers on trial are not in the service order.
   const isWanted = queue.ringFront !== undefined || queue.circuit !== undefined;
   if (isWanted || queue.config.length !== undefined) state.pending.touch(queue);
-  holdBack(state, queue, place, timeMs);
+  holdBack(state, queue, place, timeMs, notBeforeMs);
   return place;
 }
 
@@ -446,11 +454,9 @@ function watchExpiry(state: ShardState, queue: QueueState, place: number, timeMs
 }
 
 /** Lets the arriving message wait for its delivery time, for the turn of its group or id, for its release, or for a permit. */
-function holdBack(state: ShardState, queue: QueueState, place: number, timeMs: number): void {
+function holdBack(state: ShardState, queue: QueueState, place: number, timeMs: number, notBeforeMs: number): void {
   const { messages } = queue;
   const message = state.arriving;
-  const askedMs = message.notBeforeIn?.get(queue.id) ?? message.notBeforeMs;
-  const notBeforeMs = message.ids === undefined ? askedMs : delayedUntilMs(state, queue, place, askedMs);
   if (notBeforeMs > state.timeMs && !queue.isStream) delayNew(state, queue, place, notBeforeMs, timeMs);
   else if (queue.grouped !== undefined || queue.queuedIds !== undefined) waitForTurn(state, queue, place, timeMs);
   if (message.neededRelease !== '' && messages.isReady(place)) {

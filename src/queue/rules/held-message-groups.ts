@@ -1,5 +1,6 @@
 import type { QueueId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { hasGroup } from '../commands/group-number.ts';
 import { HELD_GROUPS_MAX } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
@@ -38,11 +39,14 @@ export function holdMessageGroups(state: ShardState, queue: QueueState): void {
   if (now === undefined) return;
   reached(before === undefined ? 'shard.groups-held' : 'shard.held-groups-told');
   // Until now, nothing was delivered, and the first message of each group was ready.
-  for (const messageGroup of [...(before ?? now)].flatMap(held => grouped!.groupsOf(held))) {
-    if (before !== undefined && hasGroup(now, messageGroup)) continue;
+  // The list of another part grows when a deferred message joins its group there.
+  const told = state.version >= VERSIONS.v0_5_0 ? new Set([...(before ?? []), ...now]) : (before ?? now);
+  for (const messageGroup of [...told].flatMap(held => grouped!.groupsOf(held))) {
+    const isHeld = hasGroup(now, messageGroup);
+    if (isHeld && hasGroup(before, messageGroup)) continue;
     const front = grouped!.frontOf(messageGroup)!;
     if (queue.turns !== undefined) lineUpAgain(state, queue, front);
-    else if (before === undefined) pauseOffered(state, queue, messageGroup, NEVER);
+    else if (isHeld) pauseOffered(state, queue, messageGroup, NEVER);
     else takeTurnOf(state, queue, front);
   }
   state.pending.touch(queue);

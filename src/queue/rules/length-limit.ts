@@ -7,14 +7,20 @@ import type { ShardState } from '../state/shard-state.ts';
 import { wake, wakeFirst } from './delayed-messages.ts';
 import { isStuffed, takeOut } from './give-up.ts';
 
-/** Whether the waiting and delayed messages exceed the length limit when these further ones are added. */
+/** The waiting and delayed messages that count towards the length limit. `drop-head` ignores deferred ones. */
+const countIn = ({ messages: { waiting, delayed, deferred } }: QueueState, { overflow }: LengthLimit): number =>
+  waiting + delayed - (overflow === 'drop-head' ? deferred : 0);
+
+const bytesIn = ({ messages }: QueueState, { overflow }: LengthLimit): number =>
+  messages.readyBytes + messages.delayedBytes - (overflow === 'drop-head' ? messages.deferredBytes : 0);
+
+/** Whether the queue exceeds the length limit when these further messages are added. */
 export function isOver(queue: QueueState, limit: LengthLimit, messages: number, bytes: number): boolean {
-  const { waiting, readyBytes, delayed, delayedBytes } = queue.messages;
   const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = limit;
   // Messages in another shard (R33) take up room, too. A queue that drops messages does not wait until they are gone.
   const left = limit.overflow === 'drop-head' ? undefined : queue.totals?.elsewhere;
-  const count = waiting + delayed + messages + (left === undefined ? 0 : left.ready + left.resting);
-  const size = readyBytes + delayedBytes + bytes + (left === undefined ? 0 : left.bytes - left.unackedBytes);
+  const count = countIn(queue, limit) + messages + (left === undefined ? 0 : left.ready + left.resting);
+  const size = bytesIn(queue, limit) + bytes + (left === undefined ? 0 : left.bytes - left.unackedBytes);
   const isMuch = count > maxMessages || size > maxBytes;
   if (!isMuch || queue.waitsUntilMs === 0) return isMuch;
   // A moved queue that waits for its consumers takes up to a maximum, except messages that an empty queue would refuse.
@@ -51,14 +57,14 @@ export function allowSurplus(state: ShardState, queue: QueueState): void {
 
 /** Called when a queue with a shared limit has stored a message. The permit comes later, so it keeps one for each consumer with room. */
 export function keepForPermit(state: ShardState, queue: QueueState): void {
-  const { config, consumers, messages } = queue;
+  const { config, consumers } = queue;
   if (config.length === undefined || queue.isStream || state.version < VERSIONS.v0_4_0) return;
   let [free, seen] = [0, 0];
   for (const { room } of consumers?.values() ?? []) {
     if (++seen > CREDIT_SEARCH_MAX) break;
     if (room > 0) free++;
   }
-  if (messages.waiting + messages.delayed <= free) allowSurplus(state, queue);
+  if (countIn(queue, config.length) <= free) allowSurplus(state, queue);
 }
 
 /** Called before a message is added. Others have left since the last one, so fewer are above the limit. */
@@ -70,11 +76,11 @@ export function shrinkSurplus(queue: QueueState): void {
   totals.surplusBytes = Math.min(totals.surplusBytes, bytes);
 }
 
-function aboveLimit({ messages: { waiting, delayed, readyBytes, delayedBytes } }: QueueState, limit: LengthLimit) {
+function aboveLimit(queue: QueueState, limit: LengthLimit) {
   const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = limit;
   return {
-    messages: Math.max(0, waiting + delayed - maxMessages),
-    bytes: Math.max(0, readyBytes + delayedBytes - maxBytes),
+    messages: Math.max(0, countIn(queue, limit) - maxMessages),
+    bytes: Math.max(0, bytesIn(queue, limit) - maxBytes),
   };
 }
 

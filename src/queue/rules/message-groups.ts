@@ -7,10 +7,18 @@ import { noteArrival } from './circuit-breaker.ts';
 import { joinTurn, leaveTurn } from './message-group-turns.ts';
 import { takeTurnOf } from './waiting.ts';
 
-/** Adds the arriving message, which is at `position`, to the end of its group. */
-export function joinMessageGroup(state: ShardState, queue: QueueState, position: number): void {
-  const { messageGroups, isBarrier } = state.arriving;
-  const told = messageGroups?.find(({ header }) => header === queue.config.groupHeader)?.number;
+/** The group of the arriving message in this queue. */
+export const arrivingGroup = ({ arriving }: ShardState, { config }: QueueState): number | undefined =>
+  arriving.messageGroups?.find(({ header }) => header === config.groupHeader)?.number;
+
+/** Adds the last message of the queue, which is at `position`, to the end of the group that its publisher has told. */
+export function joinMessageGroup(
+  state: ShardState,
+  queue: QueueState,
+  position: number,
+  told: number | undefined,
+  isBarrier: boolean,
+): void {
   const messageGroup = told && queue.grouped!.numberFor(told, state.version >= VERSIONS.v0_5_0);
   if (queue.circuit !== undefined && messageGroup !== undefined) noteArrival(state, queue, messageGroup);
   if (queue.turns !== undefined) joinTurn(queue.turns, position, messageGroup, isBarrier);

@@ -48,7 +48,7 @@ export const deadlineMsOf = (queue: QueueState): number => {
   const { messages, idWindow, waitsUntilMs } = queue;
   if (waitsUntilMs > 0) return waitsUntilMs === WAIT_OVER ? NEVER : waitsUntilMs;
   const endMs = mayExpire(queue) ? Math.min(firstExpiryMs(queue), unusedUntilMs(queue)) : NEVER;
-  const dueMs = messages.dueOrder === undefined ? NEVER : messages.firstDueMs;
+  const dueMs = messages.firstDueMs;
   const idsMs = idWindow === undefined ? NEVER : idsEndMs(queue);
   return Math.min(endMs, dueMs, heldUntilMs(queue), idsMs, endsOverMs(queue), queue.isolation?.untilMs ?? NEVER);
 };

@@ -4,7 +4,7 @@ import type { ConsumerId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { isShovelTag, isWebhookTag, SHARED_WEBHOOK_TAG } from '../../message/shovel-tags.ts';
-import { Settlement } from '../commands/commands.ts';
+import { isDone, Settlement } from '../commands/commands.ts';
 import { DELIVERY_COUNT_MAX, FREE_ENDS, SUSPECT_BYTES_MAX, SUSPECT_LOSSES } from '../commands/limits.ts';
 import { NO_TERMS, readTerms, type SettleTerms, settlementOf } from '../commands/settle-terms.ts';
 import { NEVER } from '../commands/shard-time.ts';
@@ -184,7 +184,7 @@ function settleOne(
   if (consumer.isAlone && consumer.unsettled.count === 0) endAlone(state, queue, consumer);
   state.settlementsLeft--;
   state.hash.mix(position ^ asked);
-  const isGone = asked === Settlement.settle || asked === Settlement.taken || asked === Settlement.moved;
+  const isGone = isDone(asked);
   if (consumer.isReader) {
     if (isGone || asked === Settlement.discard) state.totalsOf(queue).settled++;
     letGo(state, queue, position);
@@ -294,7 +294,7 @@ function comeBack(
   }
   const timeMs = storage.times?.[i] ?? NEVER;
   // An expired message is not delayed.
-  if (pauseMs > 0 && timeMs > state.timeMs) {
+  if ((pauseMs > 0 || storage.isDeferred(i)) && timeMs > state.timeMs) {
     reached('shard.returned-message-rests');
     delay(state, queue, position, state.timeMs + pauseMs);
     return;

@@ -49,6 +49,9 @@ export class MessageList {
   /** Messages that wait for a retry or their delivery time. */
   delayed = 0;
   delayedBytes = 0;
+  /** Those of them that are deferred. */
+  deferred = 0;
+  deferredBytes = 0;
   /** Messages that wait for a consumer that holds no other message. `readyBytes` includes them. */
   suspects = 0;
   /** Messages that wait for earlier ones of their group, for its rate limit, or for a release. `readyBytes` includes them. */
@@ -61,6 +64,8 @@ export class MessageList {
   kept: KeptMessages | undefined = undefined;
   /** When messages that wait aside must be checked: their delay ends, or they expire. */
   dueOrder: TimeOrder | undefined = undefined;
+  /** The same for deferred messages, which are not in `dueOrder`. */
+  deferredOrder: TimeOrder | undefined = undefined;
 
   #headChunk: ReferenceChunk | undefined = undefined;
   #lastChunk: ReferenceChunk | undefined = undefined;
@@ -161,18 +166,26 @@ export class MessageList {
 
   /** When the first message that waits aside must be checked. */
   get firstDueMs(): number {
-    const { dueOrder } = this;
-    if (dueOrder === undefined) return NEVER;
-    while (dueOrder.size > 0 && this.#dueMsOf(dueOrder.firstPosition) !== dueOrder.firstMs) dueOrder.pop();
-    if (dueOrder.size > 0) return dueOrder.firstMs;
-    this.dueOrder = undefined;
+    if (this.dueOrder === undefined && this.deferredOrder === undefined) return NEVER;
+    return Math.min(this.firstMsIn('dueOrder'), this.firstMsIn('deferredOrder'));
+  }
+
+  /** The first time in this order, after the entries of messages that no longer wait were removed. */
+  firstMsIn(name: 'dueOrder' | 'deferredOrder'): number {
+    const order = this[name];
+    if (order === undefined) return NEVER;
+    while (order.size > 0 && this.#dueMsOf(order.firstPosition, name === 'deferredOrder') !== order.firstMs)
+      order.pop();
+    if (order.size > 0) return order.firstMs;
+    this[name] = undefined;
     return NEVER;
   }
 
-  #dueMsOf(position: number): number {
+  #dueMsOf(position: number, isDeferred: boolean): number {
     if (!this.isAside(position)) return NEVER;
     const chunk = this.#chunkAt(position);
-    return chunk.storage!.waitEndMs(chunk.slotOf(position));
+    const slot = chunk.slotOf(position);
+    return chunk.storage!.isDeferred(slot) === isDeferred ? chunk.storage!.waitEndMs(slot) : NEVER;
   }
 
   /** Makes a message wait aside. The caller removes it from its earlier counts. `untilMs` does not apply to `behind`. */
@@ -200,8 +213,13 @@ export class MessageList {
     this.kept = withKept(this.kept, this, chunk, slot);
     const endMs = chunk.storage!.waitEndMs(slot);
     if (endMs === NEVER) return;
-    this.dueOrder ??= new TimeOrder();
-    this.dueOrder.push(endMs, position);
+    const isDeferred = chunk.storage!.isDeferred(slot);
+    const name = isDeferred ? 'deferredOrder' : 'dueOrder';
+    this[name] ??= new TimeOrder();
+    this[name].push(endMs, position);
+    if (!isDeferred) return;
+    this.deferred++;
+    this.deferredBytes += chunk.storage!.sizeAt(slot);
   }
 
   /** Whether the message at `position` is delivered before the other one if both can be. */
@@ -230,6 +248,9 @@ export class MessageList {
     if (state === ReferenceState.delayed) {
       this.delayed--;
       this.delayedBytes -= size;
+      if (!storage!.isDeferred(slot)) return;
+      this.deferred--;
+      this.deferredBytes -= size;
       return;
     }
     this.readyBytes -= size;
@@ -408,12 +429,15 @@ export class MessageList {
     this.readyBytes = 0;
     this.delayed = 0;
     this.delayedBytes = 0;
+    this.deferred = 0;
+    this.deferredBytes = 0;
     this.suspects = 0;
     this.behind = 0;
     this.reserved = 0;
     this.#behindOrder = undefined;
     this.kept = undefined;
     this.dueOrder = undefined;
+    this.deferredOrder = undefined;
   }
 
   /** A position after all messages that have arrived. */

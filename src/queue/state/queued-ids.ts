@@ -73,6 +73,12 @@ export class QueuedIds implements IdStore {
     this.add(id, to);
   }
 
+  /** Called when a message has been copied to the position `to`. It must neither follow another one nor have a follower. */
+  move(from: ReferenceChunk, slot: number, to: number): void {
+    const id = from.storage!.idOf(slot, this.#column);
+    if (id !== undefined) this.#table.set(id, to);
+  }
+
   /** Whether a consumer has an earlier message with the same id. */
   isFollower(position: number): boolean {
     return this.#followed.has(position);

@@ -5,6 +5,7 @@ import type { PageTracker } from '../pages/checkpoint-pages.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import { EndPage } from '../pages/end-page.ts';
 import { NOT_FOUND } from '../pages/id-table.ts';
+import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { IdWindow } from './id-window.ts';
 import type { MessageList } from './message-list.ts';
 import { QueuedIds } from './queued-ids.ts';
@@ -43,6 +44,13 @@ export class Tracking {
   clear(tracker: PageTracker): void {
     this.ends.clear(tracker);
     this.attempts?.clear(tracker);
+  }
+
+  /** Called when a message has been copied to the position `to`. */
+  move(from: ReferenceChunk, slot: number, to: number): void {
+    this.living.move(from, slot, to);
+    const key = this.earlier.get(from.positionAt(slot));
+    if (this.earlier.delete(from.positionAt(slot))) this.earlier.set(to, key!);
   }
 
   /** The positions of all messages with this id, in an order that does not depend on restarts. */

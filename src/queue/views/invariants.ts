@@ -114,6 +114,7 @@ function checkQueue(state: ShardState, queue: QueueState): void {
   const ready: Count = { messages: 0, bytes: 0 };
   const held: Count = { messages: 0, bytes: 0 };
   const delayed: Count = { messages: 0, bytes: 0 };
+  const deferred: Count = { messages: 0, bytes: 0 };
   let isStale = false;
   for (const chunk of messages.chunks?.values() ?? []) {
     const isCurrent = chunk.generation === messages.generation;
@@ -128,6 +129,9 @@ function checkQueue(state: ShardState, queue: QueueState): void {
       const count = slot === ReferenceState.checkedOut ? held : slot === ReferenceState.delayed ? delayed : ready;
       count.messages++;
       count.bytes += chunk.storage!.sizeAt(i);
+      if (count !== delayed || !chunk.storage!.isDeferred(i)) continue;
+      deferred.messages++;
+      deferred.bytes += chunk.storage!.sizeAt(i);
     }
     assert(alive === chunk.alive, () => `chunk ${chunk.number} of ${name} counts ${chunk.alive}, has ${alive}`);
     assert(alive > 0 || messages.tailChunks.includes(chunk), () => `chunk ${chunk.number} of ${name} is empty`);
@@ -135,6 +139,8 @@ function checkQueue(state: ShardState, queue: QueueState): void {
   const { readyBytes, unacked, unackedBytes, delayedBytes } = messages;
   assert(delayed.messages === messages.delayed, () => `${name} counts ${messages.delayed} resting messages wrongly`);
   assert(delayed.bytes === delayedBytes, () => `${name}: ${delayed.bytes} resting bytes, not ${delayedBytes}`);
+  const isCounted = deferred.messages === messages.deferred && deferred.bytes === messages.deferredBytes;
+  assert(isCounted, () => `${name} counts its deferred messages wrongly`);
   const { ready: inLine, waiting } = messages;
   assert(ready.messages === waiting, () => `${name} counts ${waiting} ready, has ${ready.messages}`);
   assert(held.messages === unacked, () => `${name} counts ${unacked} unacked, has ${held.messages}`);

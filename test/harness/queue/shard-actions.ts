@@ -73,6 +73,7 @@ export type Action =
       notBeforeMs: number | undefined;
       /** One time for each of the slots that there may be. */
       notBeforeEachMs: number[] | undefined;
+      isDeferred: boolean;
       ids: PublishId[] | undefined;
       isReplayed: boolean;
       isMoved: boolean;
@@ -130,6 +131,7 @@ export type Action =
       notBeforeMs: number | undefined;
       /** One time for each of the slots that there may be. */
       notBeforeEachMs: number[] | undefined;
+      isDeferred: boolean;
       ids: PublishId[] | undefined;
       isReplayed: boolean;
       isMoved: boolean;
@@ -257,6 +259,7 @@ export function writeOf(action: Action, slots: Slots, bodyNumber: number): Write
             producerSequence: action.letter === undefined ? action.producerSequence : undefined,
             notBeforeMs: action.notBeforeMs,
             notBeforeEachMs: action.notBeforeEachMs,
+            isDeferred: action.isDeferred,
             ids: action.ids,
             isReplayed: action.isReplayed,
             isMoved: action.isMoved,
@@ -318,6 +321,7 @@ export function writeOf(action: Action, slots: Slots, bodyNumber: number): Write
           producerSequence: action.letter === undefined ? action.producerSequence : undefined,
           notBeforeMs: action.notBeforeMs,
           notBeforeEachMs: action.notBeforeEachMs,
+          isDeferred: action.isDeferred,
           ids: action.ids,
           isReplayed: action.isReplayed,
           isMoved: action.isMoved,

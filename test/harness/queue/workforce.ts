@@ -1,6 +1,7 @@
+import { consumerId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { writeContinue } from '../../../src/queue/commands/command-table.ts';
-import { writeEnqueue } from '../../../src/queue/commands/command-writers.ts';
+import { writeEnqueue, writeSettle } from '../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../src/queue/commands/commands.ts';
 import type { ShardEffects } from '../../../src/queue/commands/effects.ts';
 import type { QueueConfig } from '../../../src/queue/commands/queue-config.ts';
@@ -20,6 +21,13 @@ export interface Call {
 export interface CallEnd {
   readonly ms: number;
   readonly isDone: boolean;
+  /** The worker acknowledges the job, as neutral or with a reason, and publishes this successor. */
+  readonly successor?: {
+    readonly job: string;
+    readonly afterMs: number;
+    readonly customer?: number | undefined;
+    readonly isNeutral?: boolean;
+  };
 }
 
 interface Begun extends CallEnd {
@@ -93,9 +101,21 @@ export class Workforce {
   }
 
   #end(index: number): void {
-    const [{ worker, number, job, isDone }] = this.#begun.splice(index, 1) as [Begun];
+    const [{ worker, number, job, isDone, successor }] = this.#begun.splice(index, 1) as [Begun];
     if (isDone) this.done.add(job);
-    this.#run(settle(isDone ? Settlement.settle : Settlement.failed, worker, number, number));
+    if (successor === undefined) {
+      this.#run(settle(isDone ? Settlement.settle : Settlement.failed, worker, number, number));
+      return;
+    }
+    const { afterMs, customer, isNeutral } = successor;
+    const messageGroups = customer === undefined ? undefined : [{ header: 'customer', number: customer }];
+    const next = { ...message(successor.job), notBeforeMs: this.nowMs + afterMs, isDeferred: true, messageGroups };
+    const terms = { pauseMs: 0, attempt: isNeutral ? undefined : { worker: 'shop', reason: 'the bank is down' } };
+    const how = isNeutral ? Settlement.neutral : Settlement.settle;
+    this.#run(
+      out => writeEnqueue(out, [QUEUE], next),
+      out => writeSettle(out, how, consumerId(worker), [number, number], terms),
+    );
   }
 
   #run(...writes: readonly Write[]): void {

@@ -150,11 +150,13 @@ export class Promises {
 
   /** queues.md: "The oldest message of the lowest priority is dropped or dead-lettered, also if it waits for its group or for a release." */
   #checkDropped(job: Job): void {
-    // queues.md: "Delayed messages go last."
+    // delays.md: `drop-head` "ignores the message until it is due".
+    if (this.#scenario.defers && this.#isEarly(job)) this.#broken(job, 'is dropped while it is deferred');
+    // queues.md: "Delayed messages go last".
     const first = this.#of(job.queue).find(
       one => one.state === 'waiting' && one.deliveries === 0 && !this.#isEarly(one),
     );
-    if (first !== undefined && (first.number < job.number || this.#isEarly(job)))
+    if (first !== undefined && (this.#byArrival(first, job) < 0 || this.#isEarly(job)))
       this.#broken(job, `is dropped before job ${first.number}`);
   }
 
@@ -286,8 +288,16 @@ export class Promises {
     if (job !== undefined) this.#broken(job, 'has not ended');
   }
 
+  /** delays.md: a deferred message "counts as arriving only when it is due". That is before the publishes of the same second. */
+  #byArrival(job: Job, other: Job): number {
+    const secondOf = ({ eta, second }: Job): number => (this.#scenario.defers && eta ? eta - 0.5 : second);
+    return secondOf(job) - secondOf(other) || job.number - other.number;
+  }
+
+  /** The jobs that have arrived in a queue, in their order. */
   #of(queue: string): Job[] {
-    return this.jobs.filter(job => job.queue === queue);
+    const jobs = this.jobs.filter(job => job.queue === queue);
+    return this.#scenario.defers ? jobs.filter(job => !this.#isEarly(job)).sort((a, b) => this.#byArrival(a, b)) : jobs;
   }
 
   #broken({ kind, number, customer, queue, failures }: Job, what: string): void {

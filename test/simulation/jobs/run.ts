@@ -1,6 +1,8 @@
 import type { BrokerSession } from '../../../src/broker/port/broker.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
+import { DEFERRED_TIME } from '../../../src/message/delivery-time.ts';
 import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts';
+import { encodeProperties } from '../../../src/message/properties.ts';
 import { plainPublish } from '../../harness/broker/plain-publish.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
 import { begin, clock, gateway, service } from '../../harness/broker/session-client.ts';
@@ -86,8 +88,13 @@ export async function runJobs(seed: number) {
     for (const arrival of scenario.arrivals.filter(({ second }) => second === now)) {
       const publish = plainPublish(arrival.queue, `${promises.published(arrival).number}`, { sequence: 0 });
       const { customer, eta } = arrival;
-      const time = eta === undefined ? {} : { eta: new Date(clock.wallMs() + (eta - now) * 1_000).toISOString() };
-      session.publish({ ...publish, headers: () => tableOf({ customer, ...time }) });
+      const dueMs = eta && clock.wallMs() + (eta - now) * 1_000;
+      const time = dueMs && {
+        eta: new Date(dueMs).toISOString(),
+        ...(scenario.defers && { [DEFERRED_TIME]: `${dueMs}` }),
+      };
+      const headers = tableOf({ customer, ...(time || {}) });
+      session.publish({ ...publish, properties: encodeProperties({ headers }), headers: () => headers });
     }
     gateway.reconcile();
     service.offerRefused();

@@ -58,6 +58,8 @@ export interface Scenario {
   /** From the outage on, the first process fails all jobs, and the others connect again every 20 seconds. */
   readonly hasBrokenWorker: boolean;
   readonly deploys: readonly number[];
+  /** Whether the jobs with an `eta` are deferred messages. */
+  readonly defers: boolean;
 }
 
 export function drawScenario(random: SeededRandom): Scenario {
@@ -108,7 +110,9 @@ export function drawScenario(random: SeededRandom): Scenario {
     waits.includes('celery-times') && random.next() < 0.2
       ? { ...arrival, eta: arrival.second + oneOf(10, 90) }
       : arrival;
-  return { ...scenario, recipes: [...recipes, ...waits], arrivals: arrivals.filter(isKept).map(withEta) };
+  const kept = arrivals.filter(isKept).map(withEta);
+  const defers = waits.includes('celery-times') && random.next() < 0.6;
+  return { ...scenario, recipes: [...recipes, ...waits], arrivals: kept, defers };
 }
 
 /** Every job of the first minute must have ended by then. */

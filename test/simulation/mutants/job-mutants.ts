@@ -31,6 +31,14 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     runsMax,
   },
   {
+    name: 'deferred-job-holds-up-group',
+    breaks: "a reminder for tomorrow holds up its customer's jobs of today",
+    file: 'src/queue/rules/enqueue.ts',
+    find: 'if (isDeferred && notBeforeMs > state.timeMs)',
+    replace: 'if (false)',
+    runsMax,
+  },
+  {
     name: 'circuit-ignores-only-group',
     breaks: 'the circuit stays closed in an outage while all jobs belong to one customer',
     file: CIRCUIT,

@@ -1,10 +1,16 @@
 import { expect, it } from 'vitest';
-import { deliveryTimeOf } from '../../../src/message/delivery-time.ts';
+import { VERSIONS } from '../../../src/lib/versions.ts';
+import { ownTimeOf } from '../../../src/message/delivery-time.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 
 const NOW = 1_800_000_000_000;
 const YEAR = 366 * 86_400_000;
+
+function deliveryTimeOf(properties: Uint8Array, nowMs: () => number): number | undefined {
+  const time = ownTimeOf(properties, VERSIONS.v0_5_0, nowMs);
+  return typeof time === 'string' ? undefined : (time.notBeforeMs ?? 0);
+}
 
 const timeOf = (value: FieldValue, name = 'x-opt-delivery-time') =>
   deliveryTimeOf(encodeProperties({ contentType: 'x', headers: [[name, value]] }), () => NOW);
@@ -21,6 +27,13 @@ it.each([
   ['a text without a number', { type: 'string', value: 'tomorrow' }, undefined],
 ] as [string, FieldValue, number | undefined][])('reads %s', (_, value, expected) => {
   expect(timeOf(value)).toBe(expected);
+  expect(timeOf(value, 'x-opt-deferred-time')).toBe(expected);
+});
+
+it('defers a message only when all nodes can', () => {
+  const properties = encodeProperties({ headers: [['x-opt-deferred-time', { type: 'int64', value: BigInt(NOW) }]] });
+  expect(ownTimeOf(properties, VERSIONS.v0_5_0, () => NOW)).toEqual({ notBeforeMs: NOW, isDeferred: true });
+  expect(ownTimeOf(properties, VERSIONS.v0_4_0, () => NOW)).toEqual({ notBeforeMs: undefined, isDeferred: false });
 });
 
 it('finds the header among others, and only there', () => {

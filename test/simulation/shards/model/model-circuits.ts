@@ -121,6 +121,7 @@ export function judge(
   if (how === Settlement.settle) succeeded(queue, circuit, consumer, timeMs, version);
   const hasEnded = how === Settlement.lost || how === Settlement.ended || how === Settlement.spared;
   if (hasEnded && circuit.window > 1 && version >= VERSIONS.longJobs) circuit.window--;
+  if (how === Settlement.neutral && circuit.lastTried === message) circuit.nextTrialMs = 0;
   if (!hasFailed(how)) return how;
   if (circuit.openSinceMs !== undefined) {
     if (circuit.trials >= 2 && circuit.lastTried === message) confirmOutage(circuit);

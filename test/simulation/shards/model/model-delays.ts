@@ -1,9 +1,17 @@
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { ISOLATED, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
-import { hasPlaceAlone } from './model-message-groups.ts';
+import { isFollower } from './model-ids.ts';
+import { drawTurn, hasPlaceAlone } from './model-message-groups.ts';
 import { suits } from './model-needs.ts';
-import { failuresOf, type ModelConsumer, type ModelMessage, type ModelQueue, makeReady } from './model-state.ts';
+import {
+  failuresOf,
+  type ModelConsumer,
+  type ModelMessage,
+  type ModelQueue,
+  makeReady,
+  newPlace,
+} from './model-state.ts';
 
 /** When it is ready, or its wait is over. */
 const endOf = ({ restsUntilMs, expiryMs }: ModelMessage): number => Math.min(restsUntilMs, expiryMs);
@@ -59,14 +67,23 @@ function endDelay(queue: ModelQueue, message: ModelMessage, counters: MessageCou
   counters.ready++;
 }
 
-/** Returns the next message that returns to the line. */
+/** Returns the next message that returns to the line, except for deferred ones. */
 export const nextOf = ({ resting, suspects }: ModelQueue): ModelMessage =>
-  [...resting, ...suspects].reduce((first, other) =>
+  [...resting.filter(({ deferral }) => deferral === undefined), ...suspects].reduce((first, other) =>
     endOf(other) < endOf(first) || (endOf(other) === endOf(first) && other.place < first.place) ? other : first,
   );
 
 /** Returns messages whose waiting time is over to the line. */
 export function wakeDue(queue: ModelQueue, timeMs: number, counters: MessageCounters, version: number): void {
+  const due = queue.resting.filter(one => one.deferral !== undefined && endOf(one) <= timeMs);
+  for (const message of due.sort((a, b) => endOf(a) - endOf(b) || a.place - b.place)) {
+    const deferral = message.deferral!;
+    message.deferral = undefined;
+    const mayBeDropped = queue.config.length?.overflow === 'drop-head' && !isFollower(queue, message);
+    if ((deferral.messageGroup === undefined && !mayBeDropped) || message.expiryMs <= timeMs) continue;
+    const turn = drawTurn(queue, deferral.messageGroup, version);
+    Object.assign(message, deferral, { place: newPlace(queue, message.priority), turn });
+  }
   for (const message of queue.suspects.filter(one => endOf(one) <= timeMs)) wake(queue, message, counters);
   for (const message of queue.resting.filter(one => endOf(one) <= timeMs)) {
     endDelay(queue, message, counters);

@@ -102,16 +102,23 @@ export class ModelLetters {
 
 /** Whether the queue would exceed its limits with this many more messages and bytes. */
 /** The number and size of the waiting messages above the limit. */
-export function surplusOf({ config, ready, resting, suspects }: ModelQueue): ModelQueue['surplus'] {
-  const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = config.length ?? {};
-  const waiting = [...ready, ...resting, ...suspects];
+export function surplusOf(queue: ModelQueue): ModelQueue['surplus'] {
+  const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = queue.config.length ?? {};
+  const waiting = countedIn(queue);
   const waitingBytes = waiting.reduce((sum, message) => sum + message.bytes - (message.uncounted ?? 0), 0);
   return { messages: Math.max(0, waiting.length - maxMessages), bytes: Math.max(0, waitingBytes - maxBytes) };
 }
 
-export function isOver({ config, ready, resting, suspects }: ModelQueue, messages: number, bytes: number): boolean {
-  const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = config.length ?? {};
-  const waiting = [...ready, ...resting, ...suspects];
+export function isOver(queue: ModelQueue, messages: number, bytes: number): boolean {
+  const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = queue.config.length ?? {};
+  const waiting = countedIn(queue);
   const waitingBytes = waiting.reduce((sum, message) => sum + message.bytes - (message.uncounted ?? 0), 0);
   return waiting.length + messages > maxMessages || waitingBytes + bytes > maxBytes;
 }
+
+/** A queue that drops its oldest messages ignores deferred ones. */
+const countedIn = ({ config, ready, resting, suspects }: ModelQueue): ModelMessage[] => [
+  ...ready,
+  ...resting.filter(({ deferral }) => deferral === undefined || config.length?.overflow !== 'drop-head'),
+  ...suspects,
+];

@@ -67,7 +67,9 @@ export function drawTurn(queue: ModelQueue, messageGroup: number | undefined, ve
   if (queue.circuit?.openSinceMs !== undefined && version >= VERSIONS.v0_5_0) {
     // The message of a second group is tried at once.
     const present = [...queue.turns.keys()].filter(other => membersOf(queue, other).length > 0);
-    if (present.length === 1 && present[0] !== messageGroup) {
+    const { ready, resting, suspects, consumers, circuit } = queue;
+    const all = [...ready, ...resting, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
+    if (present.length === 1 && present[0] !== messageGroup && all.some(one => one === circuit.lastTried)) {
       queue.circuit.nextTrialMs = 0;
       queue.circuit.trials += queue.circuit.trials % 2;
     }

@@ -63,6 +63,7 @@ export interface ModelPublish {
   readonly producerSequence: ProducerSequence | undefined;
   /** When each of the queues may hand the message out. */
   readonly notBeforeIn: ReadonlyMap<QueueId, number>;
+  readonly isDeferred: boolean;
   readonly ids: readonly PublishId[];
   readonly isReplayed: boolean;
   readonly isMoved: boolean;
@@ -193,8 +194,11 @@ export class ModelPublishes {
     const shares = takers.length + givers.length;
     for (const queue of [...takers, ...givers]) {
       const isRestored = again?.isAboveLimit === true && this.#queues.version >= VERSIONS.v0_4_0;
-      const queueTtlMs = isRestored ? undefined : queue.config.messageTtlMs;
-      const lifeMs = this.#lifeMs(queue, Math.min(ttlMs, queueTtlMs ?? Number.POSITIVE_INFINITY));
+      const askedMs = notBeforeIn.get(queue.id)!;
+      const waitMs = about.isDeferred && takers.includes(queue) && !isStream(queue) ? askedMs - this.#queues.timeMs : 0;
+      const queueTtlMs = (isRestored ? undefined : queue.config.messageTtlMs) ?? Number.POSITIVE_INFINITY;
+      const keptMs = waitMs > 0 ? waitMs + Math.max(queueTtlMs, CREDIT_WAIT_MS) : queueTtlMs;
+      const lifeMs = this.#lifeMs(queue, Math.min(ttlMs, keptMs));
       queue.surplus = least(queue.surplus, surplusOf(queue));
       const replaced = takers.includes(queue) ? findReplaced(queue, ids) : undefined;
       if (replaced !== undefined) this.#replace(queue, replaced);
@@ -211,17 +215,18 @@ export class ModelPublishes {
       const isNamed = !known.includes(queue) || keepsLast(queue.config);
       const id = takers.includes(queue) && isNamed ? idFor(queue, ids) : undefined;
       const messageGroup = takers.includes(queue) ? groupFor(queue, messageGroups) : undefined;
-      const inGroup = {
-        messageGroup,
-        isBarrier: isBarrier && messageGroup !== undefined,
-        turn: drawTurn(queue, messageGroup, this.#queues.version),
-      };
-      const askedMs = notBeforeIn.get(queue.id)!;
       const { delayMaxMs } = queue.config.deduplication ?? {};
       const isBounded = delayMaxMs !== undefined && keepsLast(queue.config) && id !== undefined;
       const { delayEndMs: firstEndMs = Number.POSITIVE_INFINITY } = replaced ?? {};
       const isFirst = isBounded && firstEndMs === Number.POSITIVE_INFINITY;
       const delayEndMs = isFirst ? Math.max(askedMs, cameMs + delayMaxMs) : firstEndMs;
+      const notBeforeMs = isBounded ? Math.min(askedMs, delayEndMs) : askedMs;
+      const own = { messageGroup, isBarrier: isBarrier && messageGroup !== undefined };
+      const isDeferred = waitMs > 0 && notBeforeMs > cameMs;
+      const inGroup = {
+        ...(isDeferred ? { messageGroup: undefined, isBarrier: false, deferral: own } : own),
+        turn: drawTurn(queue, isDeferred ? undefined : messageGroup, this.#queues.version),
+      };
       const message = {
         queue: queue.id,
         place,
@@ -254,7 +259,6 @@ export class ModelPublishes {
       this.#queues.listener.entered(message, session);
       if (again?.isAboveLimit && queue.config.length?.overflow === 'drop-head') queue.surplus = surplusOf(queue);
       if (replaced !== undefined) this.#queues.listener.departed(replaced, 'replaced', undefined, undefined);
-      const notBeforeMs = isBounded ? Math.min(askedMs, delayEndMs) : askedMs;
       const isForLater = takers.includes(queue) && notBeforeMs > this.#queues.timeMs && !isStream(queue);
       if (isForLater && expiryMs <= this.#queues.timeMs) {
         this.#queues.endings.giveUpReady(queue, message, 'expired', 'expired');
@@ -278,7 +282,8 @@ export class ModelPublishes {
   #keepForPermit(queue: ModelQueue): void {
     const { permits, config, ready, resting, suspects } = queue;
     if (permits === undefined || config.length?.overflow !== 'drop-head' || isStream(queue)) return;
-    const isWanted = ready.length + resting.length + suspects.length <= withRoom(queue).length;
+    const isWanted =
+      ready.length + resting.filter(({ deferral }) => !deferral).length + suspects.length <= withRoom(queue).length;
     if (isWanted && isOver(queue, 0, 0) && this.#queues.version >= VERSIONS.v0_4_0) queue.surplus = surplusOf(queue);
   }
 

@@ -216,7 +216,9 @@ export class ModelQueues {
     const { totals, config } = consumer.queue!;
     const { deliveryLimit = Number.POSITIVE_INFINITY } = config;
     const isLast = isAttempt(config, told) && message.attempts - message.pardons >= deliveryLimit;
-    const isGone = told === Settlement.settle || told === Settlement.taken || told === Settlement.moved;
+    const isGone = [Settlement.settle, Settlement.taken, Settlement.moved, Settlement.neutral].some(
+      one => one === told,
+    );
     const failure = isGone && this.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
     const judged = judge(
       consumer,
@@ -230,7 +232,7 @@ export class ModelQueues {
     if (message.hasProgressed) message.freeEnds = 0;
     message.hasProgressed = false;
     message.wasLost ||= how === Settlement.lost || how === Settlement.ended;
-    const isDone = how === Settlement.settle || how === Settlement.taken || how === Settlement.moved;
+    const isDone = isGone;
     const departure = isDone ? 'settled' : 'discarded';
     const isReturned = !isDone && how !== Settlement.discard;
     if (isStream(consumer.queue!)) {
@@ -300,7 +302,7 @@ export class ModelQueues {
     const ownMs = isAsked ? askedMs : pauseMsOf(queue.config, how, failures, message.place);
     const pauseMs = Math.max(how === Settlement.unseen ? 0 : ownMs, message.delayedAgainUntilMs - this.timeMs);
     message.delayedAgainUntilMs = 0;
-    if (pauseMs > 0 && message.expiryMs > this.timeMs) {
+    if ((pauseMs > 0 || message.deferral !== undefined) && message.expiryMs > this.timeMs) {
       rest(queue, message, this.timeMs + pauseMs, this.counters);
       return;
     }

@@ -39,7 +39,8 @@ export class ModelReturns {
   endOf(consumer: ModelConsumer, number: number): Departure | 'returned' | undefined {
     for (const work of this.#works) {
       if (work.kind !== 'settle' || work.consumer !== consumer || number < work.first || number > work.last) continue;
-      if (work.how === Settlement.settle || work.how === Settlement.moved) return 'settled';
+      if (work.how === Settlement.settle || work.how === Settlement.moved || work.how === Settlement.neutral)
+        return 'settled';
       return work.how === Settlement.discard ? 'discarded' : 'returned';
     }
     return undefined;

@@ -18,7 +18,7 @@ import type { ModelTracking } from './model-tracking.ts';
 export interface ModelMessage {
   readonly queue: QueueId;
   /** Counts the messages of one priority in the order in which they came; see `newPlace`. */
-  readonly place: number;
+  place: number;
   /** Where its body is; a message in several pieces lists them. */
   readonly pieces: readonly BodyPiece[];
   readonly bytes: number;
@@ -54,6 +54,8 @@ export interface ModelMessage {
   restsUntilMs: number;
   /** The shard time until which it is delayed again if the operator who has it returns it; 0: it was not delayed. */
   delayedAgainUntilMs: number;
+  /** It counts as arriving when its delay is over, and joins its group only then. */
+  deferral: Pick<ModelMessage, 'messageGroup' | 'isBarrier'> | undefined;
   /** An operator took it out of the line. */
   wasChosen: boolean;
   /** Shard time of its last delivery. */
@@ -71,9 +73,9 @@ export interface ModelMessage {
   /** Newer messages with its id do not delay it any longer than until then. */
   readonly delayEndMs: number;
   /** Messages of a group are handed out in the order of their places. */
-  readonly messageGroup: number | undefined;
+  messageGroup: number | undefined;
   /** No other message of its group is there when it is handed out, and none is before it is gone. */
-  readonly isBarrier: boolean;
+  isBarrier: boolean;
   /** The release that its worker must have; empty: any. */
   readonly needs: string;
   /** The turn of a message without a group: see `turns`. */
@@ -92,6 +94,7 @@ export const NO_PAST = {
   failure: undefined,
   restsUntilMs: 0,
   delayedAgainUntilMs: 0,
+  deferral: undefined,
   wasChosen: false,
   handedOutMs: 0,
   isCancelled: false,

@@ -464,6 +464,7 @@ export class ShardModel {
       priority,
       producerSequence,
       notBeforeIn,
+      isDeferred: (terms & EnqueueTerm.deferred) !== 0,
       ids,
       messageGroups,
       isBarrier,

@@ -128,6 +128,40 @@ it.each([1, 20])(
   },
 );
 
+describe.each([
+  ['three minutes', () => 3 * MINUTE],
+  ['1, 2 and 4 seconds', (retries: number) => 2 ** retries * SECOND],
+])('workers that publish three retries, after %s', (_, pauseMs) => {
+  it.each([
+    ['at once, without customers', 0, 0],
+    ['at once, of 5 customers', 0, 5],
+    ['at once, of 100 customers', 0, 100],
+    ['one each second, without customers', SECOND, 0],
+    ['one each second, of 100 customers', SECOND, 100],
+  ])('lose none of 100 payments in an outage of ten minutes, while a chord polls: %s', (_, everyMs, customers) => {
+    const customerOf = (payment: number) => (customers === 0 ? undefined : 1 + (payment % customers));
+    const all = new Workforce(4, { ...CONFIG, groupHeader: 'customer' }, ({ job, atMs }) => {
+      if (job === 'poll') return { ...done(5), successor: { job, afterMs: SECOND, isNeutral: true } };
+      if (atMs >= 10 * MINUTE) return done(100);
+      const [payment, retries] = job.split(' ').map(Number) as [number, number];
+      expect(retries).toBeLessThan(3);
+      const successor = { job: `${payment} ${retries + 1}`, afterMs: pauseMs(retries), customer: customerOf(payment) };
+      return { ...failed(100), successor };
+    });
+    all.publish('poll');
+    for (let payment = 0; payment < 100; payment++) {
+      all.workUntil(payment * everyMs);
+      const customer = customerOf(payment);
+      if (customer === undefined) all.publish(`${payment} 0`);
+      else all.publishOf(customer, `${payment} 0`);
+    }
+    all.workUntil(14 * MINUTE);
+    const calls = callsBetween(all, 0, 10 * MINUTE).filter(({ job }) => job !== 'poll');
+    expect(calls.length).toBeLessThan(30);
+    expect(all.done.size).toBe(101);
+  });
+});
+
 const TURNS = { ...CONFIG, groupHeader: 'customer', fairTurns: true, groupConcurrency: 5 };
 
 it('opens in an outage while only one customer has jobs that could run', () => {
