@@ -37,6 +37,9 @@ const PAGES = {
     publish: calling('publisher.js'),
   },
   celery: {
+    // The sample uses Celery's own retries.
+    attempts: 4,
+    prefix: 'raised ConnectionError: ',
     files: {
       ...CONNECTION,
       'shop.py': 'celery.md, Worker',
@@ -66,7 +69,7 @@ def charge(order):
     os.write(1, b"begin %d\\n" % order)
     time.sleep(3 if order == 41 else 0.1)
     if order == 13:
-        raise RuntimeError("the card has expired")
+        raise ConnectionError("the card has expired")
     os.write(1, b"end %d\\n" % order)
 `,
 };
@@ -143,7 +146,11 @@ await behaviour('a-job-that-fails-is-retried-and-keeps-its-reason', async () => 
   await publish(13);
   const letter = await until('failed job', () => channel.get('jobs.failed', { noAck: true }), LIMIT_MS);
   const reason = letter.properties.headers['x-failure-reason'];
-  check(times('begin 13') === 5 && reason === 'the card has expired', `${times('begin 13')} attempts: ${reason}`);
+  const { attempts = 5, prefix = '' } = page;
+  check(
+    times('begin 13') === attempts && reason === `${prefix}the card has expired`,
+    `${times('begin 13')} attempts: ${reason}`,
+  );
 });
 
 await behaviour('jobs-of-a-customer-keep-their-order', async () => {

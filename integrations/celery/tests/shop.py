@@ -44,6 +44,22 @@ def make_app(settings):
         raise ValueError(text * times)
 
     @task()
+    def broken_until(file):
+        return lines(file)[0]
+
+    @task(time_limit=0.3)
+    def hang():
+        time.sleep(60)
+
+    @task(autoretry_for=(OSError,), default_retry_delay=3600)
+    def unlucky():
+        raise OSError("the bank is down")
+
+    @task()
+    def now():
+        return time.time()
+
+    @task()
     def text(length):
         return "x" * length
 

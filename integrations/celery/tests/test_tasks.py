@@ -1,16 +1,18 @@
 """Tasks with real workers, in a queue that deduplicates and tracks them."""
 
 import tempfile
+import time
 import unittest
 import uuid
 from contextlib import ExitStack
+from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
 from celery import chord, group
-from celery.exceptions import ChordError, TaskRevokedError, TimeoutError
+from celery.exceptions import ChordError, TaskRevokedError, TimeLimitExceeded, TimeoutError
 from cluster import DEDUPLICATION, LIMIT_SECONDS, Vhost, administer, until, worker
 from kombu import Queue
-from shop import lines, make_app
+from shop import lines, make_app, note
 
 import warren_celery
 
@@ -24,7 +26,7 @@ class WithWorker:
     def setUpClass(cls):
         cls.vhost = Vhost()
         failed = {"x-delivery-limit": 1, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "failed"}
-        cls.vhost.declare("celery", {"x-track": "1D", **DEDUPLICATION, **failed})
+        cls.vhost.declare("celery", {"x-track": "1D", "x-group-header": "customer", **DEDUPLICATION, **failed})
         for queue in "failed", "idle":
             cls.vhost.declare(queue, {"x-track": "1D"})
         settings = {"broker_url": cls.vhost.urls, "task_acks_late": cls.acks_late}
@@ -88,6 +90,56 @@ class LateAcknowledgements(WithWorker, unittest.TestCase):
             last.get(timeout=LIMIT_SECONDS)
         with self.assertRaisesRegex(ChordError, "Dependency .*the card has expired"):
             self.app.AsyncResult(summed.id).get(timeout=LIMIT_SECONDS)
+
+    def end_of(self, message_id):
+        """The state and the reason with which a message has left the queue of tasks."""
+
+        def ended():
+            found = [one for one in self.vhost.states(message_id) if one["queue"] == "celery"]
+            return [one for one in found if one["state"] not in ("waiting", "delayed", "running")]
+
+        [end] = until("end", ended)
+        return end["state"], end.get("reason")
+
+    def test_a_task_that_raises_an_error_is_dead_lettered_and_runs_again_when_it_is_moved_back(self):
+        file = self.file()
+        result = self.s("broken_until", file).delay()
+        with self.assertRaises(IndexError):
+            result.get(timeout=LIMIT_SECONDS)
+        self.assertEqual(self.end_of(result.id), ("failed", "raised IndexError: list index out of range"))
+        until("dead letter", lambda: any(one["queue"] == "failed" for one in self.vhost.states(result.id)))
+        note(file, "repaired")
+        self.vhost.redrive("failed", result.id)
+        until("success", lambda: self.app.AsyncResult(result.id).state == "SUCCESS")
+
+    def test_a_task_that_exceeds_its_time_limit_has_failed(self):
+        result = self.s("hang").delay()
+        with self.assertRaises(TimeLimitExceeded):
+            result.get(timeout=LIMIT_SECONDS)
+        self.assertEqual(self.end_of(result.id), ("failed", "raised TimeLimitExceeded: TimeLimitExceeded(0.3,)"))
+        result.forget()
+        self.assertEqual(self.app.AsyncResult(result.id).state, "PENDING")
+
+    def test_a_retry_is_a_failure_and_waits_in_the_queue_without_holding_up_its_group(self):
+        options = {"headers": {"customer": "acme"}}
+        result = self.s("unlucky").apply_async(**options)
+        self.assertEqual(self.end_of(result.id), ("failed", "retried after OSError: the bank is down"))
+        self.assertEqual([one["state"] for one in self.vhost.states(f"{result.id}#retry-1")], ["delayed"])
+        self.assertEqual(result.state, "RETRY")
+        reminder = self.s("now").apply_async(countdown=86400, **options)
+        due = time.time() + 0.5
+        self.assertGreaterEqual(self.get(self.s("now").set(countdown=0.5, **options)), due)
+        self.assertEqual([one["state"] for one in self.vhost.states(reminder.id)], ["delayed"])
+
+    def test_a_task_expires_while_it_waits(self):
+        with self.assertRaises(TaskRevokedError):
+            self.get(self.s("now").set(countdown=3600, expires=0.2))
+
+    def test_a_time_beyond_a_year_is_left_to_the_worker_also_with_a_policy(self):
+        self.vhost.declare("timed", {"x-track": "1D", "x-delivery-time-header": "eta"})
+        eta = datetime.now(timezone.utc) + timedelta(days=400)
+        result = self.s("now").apply_async(eta=eta, queue=Queue("timed", no_declare=True))
+        self.assertEqual([one["state"] for one in self.vhost.states(result.id)], ["waiting"])
 
     def test_a_replacement_is_no_duplicate(self):
         results = [self.s("replaced", how).delay() for how in ("task", "chain", "chord", "twice")]

@@ -8,6 +8,7 @@ from celery import Celery
 from celery.exceptions import ImproperlyConfigured
 
 from .api import NoResults, Unavailable, WarrenError
+from .countdowns import defer_tasks
 from .ids import give_ids
 from .reasons import tell_reasons
 from .results import Results, ResultTooLarge
@@ -18,10 +19,10 @@ __all__ = ["NoResults", "ResultTooLarge", "Results", "Unavailable", "WarrenError
 
 
 def setup(app: Celery, *, results: bool = True) -> None:
-    """Enables late acknowledgements, confirms, message ids and failure reasons. Settings of the application win.
+    """Enables late acknowledgements, confirms, message ids, failure reasons and countdowns that wait in the queue.
 
-    An application without a result backend gets `Results`, unless `results` is false.
-    The call opens no connection, and does not load the configuration.
+    Settings of the application win. An application without a result backend gets `Results`, unless `results` is
+    false. The call opens no connection, and does not load the configuration.
     """
     if vars(app).get("_has_warren"):
         return
@@ -37,5 +38,6 @@ def setup(app: Celery, *, results: bool = True) -> None:
     else:
         app.on_after_configure.connect(configure, weak=False)
     give_ids(app)
+    defer_tasks(app)
     tell_reasons(app)
     cancel_revoked(app)

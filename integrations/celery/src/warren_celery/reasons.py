@@ -1,36 +1,86 @@
-"""Workers tell the queue why they reject a task."""
+"""Workers tell the queue how each task has ended. Celery itself acknowledges successes and failures alike.
+
+- A task that raises an error or exceeds its time limit is rejected with a reason, and so dead-lettered.
+- A task that is retried is acknowledged with a reason, which counts as a failure. The retry is another message.
+- A task that only coordinates others, or was revoked, is acknowledged as neutral.
+"""
 
 from __future__ import annotations
 
 from typing import Any
 
 from celery import Celery, signals
-from celery.exceptions import Reject
+from celery.exceptions import Ignore, Reject, Retry, TimeLimitExceeded
 from celery.utils.imports import symbol_by_name
 from celery.worker.request import Request
 
 # The queue keeps 1,024 bytes of a reason.
 REASON_LENGTH_MAX = 1024
+# Celery's own tasks, which tell nothing about the application.
+NEUTRAL_TASKS = frozenset({"celery.chord_unlock", "celery.accumulate", "celery.backend_cleanup"})
+# The reasons of the failures that Celery itself reports to the result backend begin with these words.
+RAISED = "raised "
+RETRIED = "retried after "
 
 
 class TellingRequest(Request):
-    """Publishes the reason of a failure if the worker rejects the message."""
+    """Publishes a reason before the worker settles the message."""
+
+    _warren_error: BaseException | None = None
+    _warren_is_revoked = False
 
     def on_failure(self, exc_info: Any, *args: Any, **kwargs: Any) -> Any:
-        message = self.message
-        reject = message.reject
-        reason = _reason(exc_info.exception)
-
-        # Celery calls this in the thread that owns the connection, and handles its errors.
-        def tell_and_reject(requeue: bool = False) -> None:
-            channel = message.channel
-            channel.basic_publish(channel.prepare_message(reason), "", f"amq.reason.{message.delivery_tag}")
-            reject(requeue=requeue)
-
-        # Other transports than AMQP have no numbers as tags.
-        if isinstance(message.delivery_tag, int):
-            message.reject = tell_and_reject
+        error = exc_info.exception
+        # Errors that come from another process are wrapped with their traceback.
+        self._warren_error = error.exc if type(error).__name__ == "ExceptionWithTraceback" else error
         return super().on_failure(exc_info, *args, **kwargs)
+
+    def on_timeout(self, soft: bool, timeout: float) -> Any:
+        if not soft:
+            self._warren_error = TimeLimitExceeded(timeout)
+        return super().on_timeout(soft, timeout)
+
+    def _announce_revoked(self, *args: Any, **kwargs: Any) -> Any:
+        self._warren_is_revoked = True
+        return super()._announce_revoked(*args, **kwargs)
+
+    def acknowledge(self) -> Any:
+        error = self._warren_error
+        if self._warren_is_revoked or (self.name in NEUTRAL_TASKS and (error is None or isinstance(error, Retry))):
+            self._tell_before("ack", "", {"type": "neutral"})
+        elif isinstance(error, Retry):
+            self._tell_before("ack", RETRIED + (_named(error.exc) if error.exc else "a call of retry()"))
+        elif error is not None and not isinstance(error, Ignore):
+            self._tell_before("ack", RAISED + _named(error), is_given_up=True)
+        return super().acknowledge()
+
+    def reject(self, requeue: bool = False) -> Any:
+        error = self._warren_error
+        cause = error.reason if isinstance(error, Reject) else error
+        if cause is not None:
+            self._tell_before("reject", str(cause) or type(cause).__name__)
+        return super().reject(requeue)
+
+    def _tell_before(
+        self, method: str, reason: str, properties: dict[str, str] | None = None, is_given_up: bool = False
+    ) -> None:
+        """Changes a method of the message. Celery calls it in the thread of the connection, and handles its errors."""
+        message = self.message
+        # Other transports than AMQP have no numbers as tags.
+        if self.acknowledged or not isinstance(message.delivery_tag, int):
+            return
+        settle = getattr(message, method)
+
+        def tell_and_settle(**options: Any) -> None:
+            channel = message.channel
+            told = channel.prepare_message(reason[:REASON_LENGTH_MAX].encode(errors="replace"), properties=properties)
+            channel.basic_publish(told, "", f"amq.reason.{message.delivery_tag}")
+            if is_given_up:
+                message.reject(requeue=False)
+            else:
+                settle(**options)
+
+        setattr(message, method, tell_and_settle)
 
 
 def tell_reasons(app: Celery) -> None:
@@ -45,9 +95,5 @@ def tell_reasons(app: Celery) -> None:
     signals.worker_init.connect(before_worker, weak=False)
 
 
-def _reason(error: Any) -> bytes:
-    # Errors that come from another process are wrapped with their traceback.
-    error = error if type(error).__name__ != "ExceptionWithTraceback" else error.exc
-    cause = error.reason if isinstance(error, Reject) else error
-    text = "" if cause is None else str(cause) or type(cause).__name__
-    return text[:REASON_LENGTH_MAX].encode(errors="replace")
+def _named(error: object) -> str:
+    return f"{type(error).__name__}: {error}".removesuffix(": ")

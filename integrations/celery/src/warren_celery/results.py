@@ -20,6 +20,7 @@ from .api import Api, NoResults, Unavailable, WarrenError
 from .chords import unlock_options
 from .groups import current_members, read_together
 from .ids import attempt_id, replacement_id
+from .reasons import RAISED, RETRIED
 from .store import RESULT_BYTES_MAX, Store, Stored
 
 logger = logging.getLogger(__name__)
@@ -186,7 +187,7 @@ class Results(BaseBackend):
         found = [one for one in found if not one["queue"].startswith(DELAY_QUEUES) and one["state"] != "moved"]
         lost = [one for one in found if one["state"] in FAILED + REVOKED]
         # A dead letter that only waits in another queue has failed.
-        if not lost or any(one["state"] in ("running", "done") for one in found):
+        if not lost or any(one["state"] in ("running", "done") or _is_reported(one) for one in found):
             return meta
         # The worker may have stored a result meanwhile.
         meta = self._stored([task_id])[task_id]
@@ -348,6 +349,11 @@ class Results(BaseBackend):
     def _delete_group(self, group_id: str) -> None:
         for key in [_group_key(group_id), *self._pieces(group_id)]:
             self._forget(key)
+
+
+def _is_reported(state: dict[str, Any]) -> bool:
+    """Whether the worker has stored the result of this failed message, unless that was ignored or forgotten."""
+    return bool(state["state"] == "failed" and state.get("reason", "").startswith((RAISED, RETRIED)))
 
 
 def _group_key(group_id: str) -> str:
