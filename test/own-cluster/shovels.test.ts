@@ -149,7 +149,7 @@ describe('a shovel', () => {
       const value = { 'src-uri': 'amqp://', 'src-queue': name, 'src-prefetch-count': 3, ...destination };
       await shovel(name, value);
       const text = `shovel ${name} is blocked by unroutable messages with routing keys '${kind}.seen', '${kind}.left'`;
-      const problems = async () => (await http.ask('GET', '/api/warren/problems')).text;
+      const problems = async () => (await http.ask('GET', '/api/warren/attention')).text;
       await eventually('the warning', async () => (await problems()).includes(text));
       expect(await problems()).toContain('dest-unroutable');
       await put(name, { ...value, 'dest-unroutable': 'drop' });

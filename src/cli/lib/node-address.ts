@@ -11,7 +11,8 @@ import {
   secureCalls,
   tlsReason,
 } from '../../node/tls/node-links.ts';
-import { certificatesIn, type NamedFile, ownCertificate } from '../../node/tls/pem.ts';
+import { type NamedFile, ownCertificate } from '../../node/tls/pem.ts';
+import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
 import type { FlagSpec } from './arguments.ts';
 import { variable } from './variables.ts';
 

@@ -1,8 +1,9 @@
-import { connect, isIP, type Socket } from 'node:net';
-import { connect as connectSecurely, type TLSSocket, type ConnectionOptions as TlsOptions } from 'node:tls';
+import type { Socket } from 'node:net';
 import { Client, type Entry, ResultCodeError, type SearchOptions, SearchReference, SearchResponse } from 'ldapts';
 import type { DirectoryEntry } from '../../broker/access/directory/entry.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
+import { checkedWith, dial } from '../../services/dial/dial.ts';
 import { NoAnswer } from './no-answer.ts';
 
 /**
@@ -19,8 +20,8 @@ export interface ConnectionOptions {
   readonly timeoutMs: number;
   readonly useTls: boolean;
   readonly useStartTls: boolean;
-  /** The certificate authorities of the server. Undefined for the public ones. */
-  readonly authority: readonly string[] | undefined;
+  /** The file with the certificate authorities of the server. Empty for the public ones. */
+  readonly authorityFile: string;
   /** The login of the connection. Undefined for an anonymous one. */
   readonly account: { readonly userDn: string; readonly password: string } | undefined;
 }
@@ -66,7 +67,7 @@ export class DirectoryConnection {
   /** Requests that wait for an answer. */
   readonly #waiting = new Set<(error: NoAnswer) => void>();
   #socket: Socket | undefined;
-  #isSecured = false;
+  #isHandedOver = false;
   #isOpen = true;
   #answeredMs: number;
 
@@ -75,11 +76,7 @@ export class DirectoryConnection {
     this.#options = options;
     this.#clock = clock;
     this.#answeredMs = clock.monotonicMs();
-    this.#client = new Client({
-      url: `${options.useTls ? 'ldaps' : 'ldap'}://directory`,
-      createConnection: () => this.#connect(),
-      createSecureConnection: () => this.#secure(),
-    });
+    this.#client = new Client({ url: 'ldap://directory', createConnection: () => this.#handOver() });
     continueAfterEmptyPages(this.#client);
     this.opened = this.#open();
   }
@@ -130,9 +127,9 @@ export class DirectoryConnection {
   }
 
   async #open(): Promise<DirectoryConnection> {
-    const { account, useStartTls } = this.#options;
+    const { account } = this.#options;
     try {
-      if (useStartTls) await this.#answered(() => this.#client.startTLS());
+      await this.#answered(() => this.#connect());
       if (account !== undefined) await this.bind(account.userDn, account.password);
       return this;
     } catch (error) {
@@ -171,28 +168,21 @@ export class DirectoryConnection {
     });
   }
 
-  #connect(): Socket {
-    if (this.#socket !== undefined || !this.#isOpen) throw new Error('the connection is lost');
-    const { host, port } = this.#options;
-    return this.#opened(connect({ host, port }));
+  async #connect(): Promise<void> {
+    const { host, port, timeoutMs, useTls, useStartTls, authorityFile } = this.#options;
+    const tls = checkedWith(authorityFile);
+    this.#socket = await dial({ host, port, tls: useTls ? tls : undefined }, { timeoutMs });
+    this.#socket.once('close', () => this.close());
+    if (!this.#isOpen) this.#socket.destroy();
+    if (!useStartTls) return;
+    const options = await tlsOptions({ host, tls });
+    if (typeof options === 'string') throw new Error(options);
+    await this.#client.startTLS({ ...options, host });
   }
 
-  #secure(): TLSSocket {
-    if (this.#isSecured || !this.#isOpen) throw new Error('the connection is lost');
-    this.#isSecured = true;
-    const { host, port, authority } = this.#options;
-    const options: TlsOptions = { host, ...(this.#socket === undefined ? { port } : { socket: this.#socket }) };
-    // An address is not a valid server name in TLS, but the certificate must still contain it.
-    if (isIP(host) === 0) options.servername = host;
-    if (authority !== undefined) options.ca = [...authority];
-    return this.#opened(connectSecurely(options));
-  }
-
-  #opened<Opened extends Socket>(socket: Opened): Opened {
-    this.#socket = socket;
-    socket.setNoDelay(true);
-    socket.on('error', (error: Error) => this.close(error.message));
-    socket.once('close', () => this.close());
-    return socket;
+  #handOver(): Socket {
+    if (this.#socket === undefined || this.#isHandedOver || !this.#isOpen) throw new Error('the connection is lost');
+    this.#isHandedOver = true;
+    return this.#socket;
   }
 }

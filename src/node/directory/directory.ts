@@ -34,7 +34,6 @@ export interface DirectoryDependencies {
 export class Directory {
   readonly config: LdapConfig;
   readonly #deps: DirectoryDependencies;
-  readonly #authority: readonly string[] | undefined;
   readonly #checks = new Turns(CHECKS_MAX);
   readonly #searches = new Turns(SEARCHES_MAX);
   /** Idle connections for passwords. */
@@ -49,18 +48,16 @@ export class Directory {
   #isLate = false;
   #isProbing = false;
 
-  private constructor(config: LdapConfig, deps: DirectoryDependencies, authority: readonly string[] | undefined) {
+  private constructor(config: LdapConfig, deps: DirectoryDependencies) {
     this.config = config;
     this.#deps = deps;
-    this.#authority = authority;
   }
 
   /** Returns an error text if the configured file cannot be used. */
   static async open(config: LdapConfig, deps: DirectoryDependencies): Promise<Directory | string> {
     const { authorityFile } = config;
-    if (authorityFile === '') return new Directory(config, deps, undefined);
-    const authorities = await readAuthorities('ldap.authorityFile', authorityFile);
-    return 'fault' in authorities ? authorities.fault : new Directory(config, deps, authorities);
+    const authorities = authorityFile === '' ? [] : await readAuthorities('ldap.authorityFile', authorityFile);
+    return 'fault' in authorities ? authorities.fault : new Directory(config, deps);
   }
 
   /** Why the last request had no answer. */
@@ -236,8 +233,8 @@ export class Directory {
   }
 
   #connect(account?: { readonly userDn: string; readonly password: string }): DirectoryConnection {
-    const { servers, port, timeoutMs, useTls, useStartTls } = this.config;
-    const options = { port, timeoutMs, useTls, useStartTls, authority: this.#authority, account };
+    const { servers, port, timeoutMs, useTls, useStartTls, authorityFile } = this.config;
+    const options = { port, timeoutMs, useTls, useStartTls, authorityFile, account };
     return new DirectoryConnection({ host: servers[this.#changes % servers.length]!, ...options }, this.#deps.clock);
   }
 }

@@ -2,8 +2,9 @@ import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { attempt } from '../../lib/attempt.ts';
+import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
 import type { TlsFiles } from '../config/tls-options.ts';
-import { certificatesIn, ownCertificate } from './pem.ts';
+import { ownCertificate } from './pem.ts';
 
 export interface TlsContents {
   readonly certificate: Buffer;

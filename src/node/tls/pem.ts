@@ -1,6 +1,7 @@
-import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
+import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { attempt } from '../../lib/attempt.ts';
+import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
 import { decodeText } from '../config/text-input.ts';
 
 /** The content of a file, and its name in error texts, such as `"tls.keyFile" /etc/warren/key.pem`. */
@@ -10,15 +11,7 @@ export interface NamedFile {
   readonly bytes: Buffer;
 }
 
-const CERTIFICATES = /-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----.+?-----END \1-----/gs;
 const DER_KEYS = ['pkcs8', 'pkcs1', 'sec1'] as const;
-
-/** Returns the certificates in PEM or DER. Throws if there is none. */
-export function certificatesIn(bytes: Buffer): readonly X509Certificate[] {
-  const pem = utf8(bytes);
-  const texts = pem.toString('latin1').match(CERTIFICATES);
-  return (texts ?? [pem]).map(text => new X509Certificate(text));
-}
 
 /** Returns the certificates of a file as PEM, the only form that TLS accepts. Returns an error text if there are none. */
 export async function readAuthorities(

@@ -1,9 +1,9 @@
-import { get as getPlain } from 'node:http';
-import { get as getSecured } from 'node:https';
+import { type Agent, get } from 'node:http';
 import { isRecord, textOf } from '../../broker/access/tokens/claims.ts';
 import { isSameIssuer, shown } from '../../broker/access/tokens/token.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { agentFor } from '../../services/dial/dial.ts';
 import { mayBeAsked, type OAuthConfig } from '../config/login-options.ts';
 import { KeyRing } from './key-ring.ts';
 
@@ -23,12 +23,11 @@ export interface LoginPlaces {
   readonly logoutUrl: string | undefined;
 }
 
-export interface IssuerOptions extends Pick<OAuthConfig, 'issuer' | 'jwksUrl' | 'pageClientId'> {}
+export interface IssuerOptions extends Pick<OAuthConfig, 'issuer' | 'jwksUrl' | 'pageClientId' | 'authorityFile'> {}
 
 export interface IssuerDependencies {
   readonly clock: Clock;
   readonly logger: Logger;
-  readonly authority: readonly string[] | undefined;
 }
 
 /** The issuer of tokens. It is asked for its keys at the start, regularly, and when a token has an unknown key. */
@@ -74,10 +73,11 @@ export class Issuer {
   }
 
   async #ask(): Promise<void> {
-    const { clock, logger, authority } = this.#deps;
+    const { clock, logger } = this.#deps;
+    const { authorityFile } = this.#options;
     const endMs = clock.monotonicMs() + TIMEOUT_MS;
     const ask = (url: string): Promise<unknown> =>
-      askIssuer(url, { clock, authority, timeoutMs: Math.max(1, Math.ceil(endMs - clock.monotonicMs())) });
+      askIssuer(url, { clock, authorityFile, timeoutMs: Math.max(1, Math.ceil(endMs - clock.monotonicMs())) });
     try {
       const { issuer, jwksUrl, pageClientId } = this.#options;
       const isDiscovered = jwksUrl === '' || pageClientId !== '';
@@ -115,17 +115,16 @@ const ANSWER_BYTES_MAX = 512 * 1024;
 interface RequestOptions {
   readonly clock: Clock;
   readonly timeoutMs: number;
-  /** The certificate authorities of the issuer. Undefined for the public ones. */
-  readonly authority: readonly string[] | undefined;
+  readonly authorityFile: string;
 }
 
 /** Returns a JSON document of the issuer. Throws an error with the reason if that fails. Redirects are not followed. */
-async function askIssuer(url: string, { clock, timeoutMs, authority }: RequestOptions): Promise<unknown> {
+async function askIssuer(url: string, { clock, timeoutMs, authorityFile }: RequestOptions): Promise<unknown> {
   if (!mayBeAsked(url)) throw new Error(`${url} is not an https address`);
   const ended = new AbortController();
   const cancel = clock.after(timeoutMs, () => ended.abort());
   try {
-    return JSON.parse(await textAt(url, authority, ended.signal));
+    return JSON.parse(await textAt(url, agentFor(url, authorityFile, timeoutMs), ended.signal));
   } catch (error) {
     const reason = ended.signal.aborted ? `no answer within ${timeoutMs / 1_000} s` : (error as Error).message;
     throw new Error(`${url}: ${reason}`);
@@ -134,11 +133,9 @@ async function askIssuer(url: string, { clock, timeoutMs, authority }: RequestOp
   }
 }
 
-function textAt(url: string, authority: readonly string[] | undefined, signal: AbortSignal): Promise<string> {
-  const get = url.startsWith('http:') ? getPlain : getSecured;
+function textAt(url: string, agent: Agent, signal: AbortSignal): Promise<string> {
   return new Promise((resolve, reject) => {
-    const options = { signal, agent: false, headers: { accept: 'application/json' } };
-    const request = get(url, authority === undefined ? options : { ...options, ca: [...authority] }, response => {
+    const request = get(url, { signal, agent, headers: { accept: 'application/json' } }, response => {
       const chunks: Buffer[] = [];
       let bytes = 0;
       if (response.statusCode !== 200) request.destroy(new Error(`answers ${response.statusCode}`));

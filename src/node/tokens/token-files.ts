@@ -4,8 +4,6 @@ import { readAuthorities } from '../tls/pem.ts';
 import { KeyRing, readKeys } from './key-ring.ts';
 
 export interface TokenFiles {
-  /** The certificate authorities of the issuer. Undefined for the public ones. */
-  readonly authority: readonly string[] | undefined;
   /** Empty if the issuer publishes its keys. */
   readonly keys: KeyRing;
 }
@@ -22,7 +20,7 @@ export async function readTokenFiles({ authorityFile, signingKeys }: OAuthConfig
         return found;
       }),
     );
-    return { authority, keys: new KeyRing(keys.flat()) };
+    return { keys: new KeyRing(keys.flat()) };
   } catch (error) {
     return `a file of "oauth2" cannot be used: ${(error as Error).message}`;
   }

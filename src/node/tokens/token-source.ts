@@ -43,9 +43,9 @@ export class TokenSource implements IdentitySource {
   static async open(config: OAuthConfig, { clock, logger }: TokenSourceDependencies): Promise<TokenSource | string> {
     const files = await readTokenFiles(config);
     if (typeof files === 'string') return files;
-    const { authority, keys } = files;
+    const { keys } = files;
     const isAsked = config.signingKeys.size === 0 || config.pageClientId !== '';
-    const issuer = isAsked ? new Issuer(config, { clock, logger, authority }) : undefined;
+    const issuer = isAsked ? new Issuer(config, { clock, logger }) : undefined;
     // Only logins that need the keys wait for them.
     void issuer?.refresh();
     return new TokenSource(config, clock, issuer, keys);

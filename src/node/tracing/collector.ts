@@ -1,6 +1,6 @@
-import { Agent as PlainAgent, request as requestPlain } from 'node:http';
-import { request as requestSecured, Agent as SecuredAgent } from 'node:https';
+import { type Agent, request as send } from 'node:http';
 import type { Clock } from '../../lib/clock.ts';
+import { agentFor } from '../../services/dial/dial.ts';
 import type { Envelope } from './span-encoding.ts';
 
 /** Answers of collectors have only a few words. */
@@ -9,8 +9,8 @@ const ANSWER_BYTES_MAX = 64 * 1024;
 export interface CollectorOptions {
   readonly url: string;
   readonly headers: Readonly<Record<string, string>>;
-  /** Certificate authorities of the collector (PEM). Undefined for the public ones. */
-  readonly authority: readonly string[] | undefined;
+  /** The file with the certificate authorities of the collector. Empty for the public ones. */
+  readonly authorityFile: string;
   readonly timeoutMs: number;
   readonly envelope: Envelope;
 }
@@ -31,16 +31,13 @@ const RETRYABLE: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 export class Collector {
   readonly #options: CollectorOptions;
   readonly #clock: Clock;
-  readonly #agent: PlainAgent;
+  readonly #agent: Agent;
 
   constructor(options: CollectorOptions, clock: Clock) {
     this.#options = options;
     this.#clock = clock;
-    const { url, authority: ca } = options;
-    const kept = { keepAlive: true, maxSockets: 1 };
-    this.#agent = url.startsWith('http:')
-      ? new PlainAgent(kept)
-      : new SecuredAgent({ ...kept, ...(ca && { ca: [...ca] }) });
+    const { url, authorityFile, timeoutMs } = options;
+    this.#agent = agentFor(url, authorityFile, timeoutMs, { keepAlive: true, maxSockets: 1 });
   }
 
   /** `spans` must not change before the answer. */
@@ -66,7 +63,6 @@ export class Collector {
     const { url, headers, envelope } = this.#options;
     const [head, tail] = [Buffer.from(envelope.head), Buffer.from(envelope.tail)];
     const length = head.length + spans.length + tail.length;
-    const send = url.startsWith('http:') ? requestPlain : requestSecured;
     const all = { ...headers, 'content-type': 'application/json', 'content-length': length };
     return new Promise((resolve, reject) => {
       const request = send(url, { method: 'POST', agent: this.#agent, headers: all, signal }, response => {

@@ -23,11 +23,11 @@ export class Tracing {
   readonly #sender: SpanSender;
   readonly #collector: Collector;
 
-  private constructor(config: Config, authority: readonly string[] | undefined, clock: Clock, logger: Logger) {
-    const { endpoint: url, headers, perSecond } = config.tracing;
+  private constructor(config: Config, clock: Clock, logger: Logger) {
+    const { endpoint: url, headers, perSecond, authorityFile } = config.tracing;
     this.#config = config.tracing;
     const envelope = envelopeOf({ nodeName: config.nodeName, clusterName: config.clusterName, version: VERSION });
-    this.#collector = new Collector({ url, headers, authority, envelope, timeoutMs: TIMEOUT_MS }, clock);
+    this.#collector = new Collector({ url, headers, authorityFile, envelope, timeoutMs: TIMEOUT_MS }, clock);
     this.#sender = new SpanSender(
       { batchBytesMax: LIMITS.spanBatchBytesMax, batchesMax: LIMITS.spanBatchesMax },
       { clock, logger, send: spans => this.#collector.send(spans), chance: Math.random },
@@ -45,9 +45,8 @@ export class Tracing {
   /** Returns an error text if the file with the authority is invalid. */
   static async open(config: Config, clock: Clock, logger: Logger): Promise<Tracing | string> {
     const { authorityFile } = config.tracing;
-    if (authorityFile === '') return new Tracing(config, undefined, clock, logger);
-    const authorities = await readAuthorities('tracing.authorityFile', authorityFile);
-    return 'fault' in authorities ? authorities.fault : new Tracing(config, authorities, clock, logger);
+    const authorities = authorityFile === '' ? [] : await readAuthorities('tracing.authorityFile', authorityFile);
+    return 'fault' in authorities ? authorities.fault : new Tracing(config, clock, logger);
   }
 
   facts(): TracingFacts {

@@ -42,8 +42,10 @@ export function parseDatabaseAddress(uri: string): DatabaseAddress | WrongAddres
     const mode = parameters.text('sslmode') ?? 'disable';
     if (!TLS_MODES.includes(mode)) return { fault: `sslmode must be one of ${TLS_MODES.join(', ')}` };
     const tls = mode === 'disable' ? undefined : { ...parameters.tls(), isVerified: mode === 'verify-full' };
-    const connectTimeoutMs = parameters.number('connection_timeout') ?? CONNECT_TIMEOUT_MS;
+    const connectTimeoutMs = parameters.number('connection_timeout') || CONNECT_TIMEOUT_MS;
     const isUnchecked = mode === 'require' && tls?.authorityFile !== undefined;
+    const isOverruled =
+      tls !== undefined && parameters.text('verify') === (tls.isVerified ? 'verify_none' : 'verify_peer');
     return {
       kind,
       host: decodeURIComponent(host.replace(/^\[|\]$/g, '')),
@@ -53,7 +55,7 @@ export function parseDatabaseAddress(uri: string): DatabaseAddress | WrongAddres
       tls,
       connectTimeoutMs,
       shown: `${scheme}://${host}${port ? `:${port}` : ''}${path}`,
-      ignored: [...parameters.unread(), ...(isUnchecked ? ['cacertfile'] : [])],
+      ignored: [...parameters.unread(), ...(isUnchecked ? ['cacertfile'] : []), ...(isOverruled ? ['verify'] : [])],
     };
   } catch (error) {
     if (error instanceof WrongPart) return { fault: error.message };

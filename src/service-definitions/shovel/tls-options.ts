@@ -14,13 +14,17 @@ export interface TlsOptions {
   readonly key?: Buffer;
 }
 
-/** Returns certificates as PEM, and throws if there are none. TLS ignores other files, and then trusts no server. */
-function authority(bytes: Buffer): Buffer {
-  const first = new X509Certificate(bytes);
-  return bytes.includes('-----BEGIN ') ? bytes : Buffer.from(first.toString());
+const CERTIFICATES = /-----BEGIN ((?:TRUSTED |X509 )?CERTIFICATE)-----.+?-----END \1-----/gs;
+/** The encodings by the first byte of their byte order mark. PowerShell writes UTF-16. */
+const ENCODINGS: Readonly<Record<number, string>> = { 255: 'utf-16le', 254: 'utf-16be' };
+
+/** Returns the certificates in PEM or DER. Throws if there is none. */
+export function certificatesIn(bytes: Buffer): readonly X509Certificate[] {
+  const texts = new TextDecoder(ENCODINGS[bytes[0]!]).decode(bytes).match(CERTIFICATES);
+  return (texts ?? [bytes]).map(text => new X509Certificate(text));
 }
 
-/** Returns the TLS options for a broker, or an error text if a file in its URI cannot be read or used. */
+/** Returns the TLS options for a server, or an error text if one of its files cannot be read or used. */
 export async function tlsOptions({ host, tls }: Pick<RemoteAddress, 'host' | 'tls'>): Promise<TlsOptions | string> {
   if (tls === undefined) return { rejectUnauthorized: true };
   const files: { ca?: Buffer; cert?: Buffer; key?: Buffer } = {};
@@ -36,7 +40,7 @@ export async function tlsOptions({ host, tls }: Pick<RemoteAddress, 'host' | 'tl
   }
   const passphrase = tls.keyPassword;
   try {
-    if (files.ca !== undefined) files.ca = authority(files.ca);
+    if (files.ca !== undefined) files.ca = Buffer.from(certificatesIn(files.ca).join(''));
     // Otherwise each connection would throw.
     createSecureContext({ ...files, ...(passphrase !== undefined && { passphrase }) });
   } catch (error) {

@@ -81,7 +81,6 @@ export class AmqpConnection implements ClientProtocol, ChannelCarrier {
   constructor(socket: Socket, address: RemoteAddress, deps: AmqpConnectionDependencies) {
     this.#address = address;
     this.#deps = deps;
-    socket.setNoDelay(true);
     socket.on('error', ({ message }) => {
       this.#socketError ??= message;
     });

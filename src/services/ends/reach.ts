@@ -1,16 +1,8 @@
-import { connect, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
-import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
+import { dial } from '../dial/dial.ts';
 import type { AmqpChannel, AmqpChannelListener } from './amqp-channel.ts';
 import { AmqpConnection, type AmqpConnectionDependencies } from './amqp-connection.ts';
-
-/**
- * If a host has several addresses, Node.js gives up each but the last after 250 ms. That is less than a round trip to a distant host, whose
- * last address is often one of IPv6, which many networks cannot reach.
- */
-export const PATIENT_CONNECT = { autoSelectFamilyAttemptTimeout: 2_000 };
 
 /** Opens a channel to another broker, or returns the reason why that failed. */
 export type Reach = (address: RemoteAddress, listener: AmqpChannelListener) => Promise<AmqpChannel | string>;
@@ -40,20 +32,9 @@ export function reachTogether(deps: AmqpConnectionDependencies): Reach {
 }
 
 async function connectTo(deps: AmqpConnectionDependencies, address: RemoteAddress): Promise<AmqpConnection | string> {
-  const socket = await dial(address);
+  const socket = await dial(address, { timeoutMs: address.connectTimeoutMs }).catch((error: Error) => error.message);
   if (typeof socket === 'string') return socket;
+  if (address.needsProxyHeader === true) socket.write('PROXY UNKNOWN\r\n');
   const connection = new AmqpConnection(socket, address, deps);
   return (await connection.enter()) ?? connection;
-}
-
-/** A socket that is about to connect. Returns a sentence if a file that the URI names cannot be read. */
-async function dial(address: RemoteAddress): Promise<Socket | string> {
-  const { host, port } = address;
-  if (address.tls === undefined) {
-    const socket = connect({ host, port, ...PATIENT_CONNECT });
-    if (address.needsProxyHeader === true) socket.write('PROXY UNKNOWN\r\n');
-    return socket;
-  }
-  const options = await tlsOptions(address);
-  return typeof options === 'string' ? options : connectTls({ host, port, ...PATIENT_CONNECT, ...options });
 }

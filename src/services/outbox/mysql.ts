@@ -1,6 +1,7 @@
 import type { Connection, ResultSetHeader } from 'mysql2/promise';
 import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
+import { dial } from '../dial/dial.ts';
 import {
   ANSWER_MS_MAX,
   type Database,
@@ -47,17 +48,21 @@ export async function openMysql(
   const options = tls === undefined ? undefined : await tlsOptions({ host, tls });
   if (typeof options === 'string') return options;
   const { createConnection } = await import('mysql2/promise');
+  const socket = await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
+  if (typeof socket === 'string') return socket;
+  const name = options?.servername ?? host;
   let connection: Connection | undefined;
   try {
     connection = await createConnection({
-      host,
+      // The library gives TLS no name for an IP address. Node.js then checks the certificate against `_host`, or else against "localhost".
+      stream: Object.assign(socket, { _host: name }),
+      host: name,
       port,
       database,
       user: login.user,
       password: login.password,
       ...(options !== undefined && { ssl: { ...options, verifyIdentity: options.rejectUnauthorized } }),
       connectTimeout: connectTimeoutMs,
-      enableKeepAlive: true,
       charset: 'utf8mb4',
       multipleStatements: true,
       // Bodies may be binary. All other values are read as texts.
@@ -86,6 +91,7 @@ export async function openMysql(
     };
   } catch (error) {
     connection?.destroy();
+    socket.destroy();
     if ((error as NodeJS.ErrnoException).code === NEEDS_TLS)
       return 'this user needs TLS: add ?sslmode=require to the URI';
     return reasonOf(error);

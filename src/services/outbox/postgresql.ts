@@ -2,6 +2,7 @@ import type { QueryResult } from 'pg';
 import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
 import { SLEEP_LOCK, WAKE_CHANNEL } from '../../service-definitions/shovel/outbox-schema.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
+import { dial } from '../dial/dial.ts';
 import {
   ANSWER_MS_MAX,
   type Database,
@@ -40,8 +41,12 @@ export async function openPostgresql(
   if (typeof options === 'string') return options;
   const { Client, types } = await import('pg');
   const bytes = types.getTypeParser(BYTEA);
+  const socket = await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
+  if (typeof socket === 'string') return socket;
   const client = new Client({
-    host,
+    // The library expects to open the socket itself, and uses the host only for the certificate.
+    stream: () => Object.assign(socket, { connect: () => queueMicrotask(() => socket.emit('connect')) }),
+    host: options?.servername ?? host,
     port,
     database,
     user: login.user,
@@ -49,7 +54,6 @@ export async function openPostgresql(
     ssl: options ?? false,
     connectionTimeoutMillis: connectTimeoutMs,
     query_timeout: ANSWER_MS_MAX,
-    keepAlive: true,
     types: { getTypeParser: (type: number) => (type === BYTEA ? bytes : (text: string) => text) },
   });
   client.on('error', error => lost(reasonOf(error)));

@@ -1,20 +1,17 @@
 import {
+  type Agent,
   type AgentOptions,
   type ClientRequest,
   type IncomingMessage,
-  Agent as PlainAgent,
   type RequestOptions,
-  request as requestPlain,
+  request as send,
 } from 'node:http';
-import { request as requestSecured, Agent as SecuredAgent } from 'node:https';
-import { isIP, type LookupFunction, type Socket } from 'node:net';
-import { type ConnectionOptions, connect as connectSecured } from 'node:tls';
+import { isIP, type Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
-import type { TlsOptions } from '../../service-definitions/shovel/tls-options.ts';
-import { PATIENT_CONNECT } from '../ends/reach.ts';
+import { agentOf, checkedWith, type DialOptions, dial } from '../dial/dial.ts';
 import type { EndpointAnswer, NoAnswer } from './answers.ts';
-import type { Addresses, NameResolver } from './name-resolver.ts';
+import type { NameResolver } from './name-resolver.ts';
 import type { PushHosts } from './push-hosts.ts';
 import { type ProxySettings, proxyFor } from './push-proxy.ts';
 
@@ -29,8 +26,7 @@ const IDLE_HOSTS_MAX = 500;
 const PROXY_LOGIN_REQUIRED = 407;
 
 export interface Call {
-  readonly address: Pick<HttpAddress, 'origin' | 'isSecured' | 'host' | 'port' | 'target'>;
-  readonly tls: TlsOptions | undefined;
+  readonly address: Pick<HttpAddress, 'origin' | 'isSecured' | 'host' | 'port' | 'target' | 'tls'>;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: readonly Uint8Array[];
 }
@@ -41,8 +37,8 @@ export interface HttpCallerDependencies {
   readonly names: Pick<NameResolver, 'find'>;
   readonly proxy: ProxySettings | undefined;
   readonly timeoutMs: number;
-  /** Opens connections without a proxy. Undefined: Node.js does. */
-  readonly connect?: PlainAgent['createConnection'];
+  /** Opens connections without a proxy. Undefined: TCP is used. */
+  readonly open?: DialOptions['open'];
 }
 
 /** One request of a call. */
@@ -55,11 +51,8 @@ interface Attempt {
 /** `isStale`: the endpoint closed a connection of an earlier call before it had answered anything. */
 type Failed = NoAnswer & { readonly isStale: boolean };
 
-/** Node.js passes the options of a request on to `createConnection` of its agent. */
-type CallOptions = RequestOptions & {
-  readonly servername?: string;
-  readonly tunnel?: (() => Promise<Socket>) | undefined;
-};
+/** Node.js passes the options of a request on to its agent, which calls `connect` if it has no connection for it. */
+type CallOptions = RequestOptions & { readonly connect: () => Promise<Socket> };
 
 class Refused extends Error {}
 
@@ -67,17 +60,17 @@ class Refused extends Error {}
 export class HttpCaller {
   readonly #deps: HttpCallerDependencies;
   /** The agents for `http` and `https`: those that keep connections, and those that always open new ones. */
-  readonly #keeping: readonly [PlainAgent, PlainAgent];
-  readonly #fresh: readonly [PlainAgent, PlainAgent];
-  /** Each of them ends a call, or a request for a tunnel, with a reason. */
+  readonly #keeping: readonly Agent[];
+  readonly #fresh: readonly Agent[];
+  /** Each of them ends a call with a reason. */
   readonly #underWay = new Set<(why: string) => void>();
 
   constructor(deps: HttpCallerDependencies) {
     this.#deps = deps;
     const agents = (options: AgentOptions) =>
-      [this.#withTunnels(new PlainAgent(options)), this.#withTunnels(new SecuredAgent(options))] as const;
-    this.#keeping = agents({ ...PATIENT_CONNECT, keepAlive: true, timeout: IDLE_MS });
-    this.#fresh = agents({ ...PATIENT_CONNECT, keepAlive: false });
+      [false, true].map(isSecured => agentOf(isSecured, options, ({ connect }: CallOptions) => connect()));
+    this.#keeping = agents({ keepAlive: true, timeout: IDLE_MS });
+    this.#fresh = agents({ keepAlive: false });
   }
 
   call(call: Call): Promise<EndpointAnswer | NoAnswer> {
@@ -131,26 +124,20 @@ export class HttpCaller {
     return finish;
   }
 
-  #request(call: Call, agents: readonly [PlainAgent, PlainAgent], attempt: Attempt): Promise<EndpointAnswer | Failed> {
+  #request(call: Call, agents: readonly Agent[], attempt: Attempt): Promise<EndpointAnswer | Failed> {
     return new Promise(resolve => {
       const { isSecured, options, isForwarded } = this.#wayOf(call);
-      const agent = agents[isSecured ? 1 : 0];
+      const agent = agents[isSecured ? 1 : 0]!;
       const isLast = Object.keys(agent.freeSockets).length >= IDLE_HOSTS_MAX;
       const headers = isLast ? { ...options.headers, connection: 'close' } : options.headers;
-      const all = { ...options, method: 'POST', agent, maxHeaderSize: HEADER_BYTES_MAX, headers };
-      const request = isSecured ? requestSecured(all) : requestPlain(all);
+      const request = send({ ...options, method: 'POST', agent, maxHeaderSize: HEADER_BYTES_MAX, headers });
       attempt.request = request;
       attempt.isConnected = false;
-      let failure: NodeJS.ErrnoException | undefined;
       let isUnanswered = (): boolean => false;
       request.on('socket', socket => {
         const { bytesRead } = socket;
         isUnanswered = () => socket.bytesRead === bytesRead;
-        attempt.isConnected = request.reusedSocket || (!isSecured && !socket.connecting);
-        if (attempt.isConnected) return;
-        socket.once(isSecured ? 'secureConnect' : 'connect', () => {
-          attempt.isConnected = true;
-        });
+        attempt.isConnected = true;
       });
       request.on('response', response => {
         attempt.hasAnswer = true;
@@ -159,22 +146,20 @@ export class HttpCaller {
           resolve(isOfProxy ? { fault: proxyFault(response), stage: 'connection', isStale: false } : answer),
         );
       });
-      request.on('error', error => {
-        failure = error;
-      });
-      request.on('close', () => {
+      const failed = (failure?: Error): void => {
         if (attempt.hasAnswer) return;
-        const fault = failure?.message || failure?.code || 'the connection was closed without an answer';
+        const fault = failure?.message ?? 'the connection was closed without an answer';
         const stage = failure instanceof Refused ? 'refused' : attempt.isConnected ? 'call' : 'connection';
         resolve({ fault, stage, isStale: request.reusedSocket && isUnanswered() });
-      });
+      };
+      request.on('error', failed).on('close', failed);
       for (const piece of call.body.slice(0, -1)) request.write(piece);
       request.end(call.body.at(-1));
     });
   }
 
   /** The next hop of a call. `isForwarded`: it is a proxy that reads the request. */
-  #wayOf({ address, tls, headers }: Call): { isSecured: boolean; isForwarded: boolean; options: CallOptions } {
+  #wayOf({ address, headers }: Call): { isSecured: boolean; isForwarded: boolean; options: CallOptions } {
     const { origin, isSecured, host, port, target } = address;
     const proxy = proxyFor(this.#deps.proxy, address);
     const authority = origin.slice(origin.indexOf('//') + 2);
@@ -183,93 +168,79 @@ export class HttpCaller {
       const options = this.#toProxy(proxy, `${origin}${target}`, { ...headers, host: authority });
       return { isSecured: proxy.isSecured, isForwarded: true, options };
     }
-    const options = {
-      ...(isSecured && tls),
-      host,
-      port,
-      path: target,
-      headers,
-      lookup: lookupOf(() => this.#allowedAddresses(address)),
-      tunnel: proxy && (() => this.#tunnel(proxy, address)),
+    const connect = () => this.#dial(address, this.#allowedAddresses(address, proxy), proxy && this.#tunnels(proxy));
+    return {
+      isSecured,
+      isForwarded: false,
+      options: { ...schemeOf(address), host, port, path: target, headers, connect },
     };
-    return { isSecured, isForwarded: false, options };
   }
 
-  #toProxy({ host, port, login }: HttpAddress, path: string, headers: Call['headers']): CallOptions {
+  #toProxy(proxy: HttpAddress, path: string, headers: Call['headers']): CallOptions {
+    const { host, port, login } = proxy;
     return {
+      ...schemeOf(proxy),
       host,
       port,
       path,
       headers: login === undefined ? headers : { ...headers, 'proxy-authorization': basicAuthorization(login) },
-      lookup: lookupOf(() => this.#deps.names.find(host)),
-      // Otherwise the certificate of the proxy would be checked against the header `host`.
-      servername: isIP(host) === 0 ? host : '',
+      connect: () => this.#dial(proxy, this.#addressesOf(host)),
     };
   }
 
-  /** The addresses that a connection may use. A separate look-up for the check could find others. */
-  async #allowedAddresses(address: Call['address']): Promise<Addresses> {
-    const all = await this.#deps.names.find(address.host);
-    const allowed = all.filter(one => this.#deps.hosts.allows(address, one.address));
-    if (allowed.length > 0) return allowed;
-    const named = all.map(one => one.address).join(', ');
-    throw new Refused(`${address.host} has the address ${named}, which 'push.hosts' does not allow`);
+  #dial(server: Call['address'], addresses: AsyncIterable<readonly string[]>, open = this.#deps.open): Promise<Socket> {
+    const { host, port, isSecured, tls = checkedWith('') } = server;
+    return dial({ host, port, tls: isSecured ? tls : undefined }, { timeoutMs: this.#deps.timeoutMs, addresses, open });
   }
 
-  /** Opens a connection through the proxy. Unless `push.hosts` lists the host, the proxy gets a checked address instead of the name. */
-  async #tunnel(proxy: HttpAddress, address: Call['address']): Promise<Socket> {
-    const isListed = this.#deps.hosts.isListed(address);
-    const host = isListed ? address.host : (await this.#allowedAddresses(address))[0]!.address;
-    const authority = `${isIP(host) === 6 ? `[${host}]` : host}:${address.port}`;
+  async *#addressesOf(host: string): AsyncGenerator<readonly string[]> {
+    const { first, later = [] } = isIP(host) === 0 ? await this.#deps.names.find(host) : { first: [host] };
+    yield first;
+    yield await later;
+  }
+
+  /**
+   * The addresses that a connection may use. A separate look-up for the check could find others. A proxy gets the name instead if `push.hosts`
+   * lists it.
+   */
+  async *#allowedAddresses(server: Call['address'], proxy: HttpAddress | undefined): AsyncGenerator<readonly string[]> {
+    const { hosts } = this.#deps;
+    if (proxy !== undefined && hosts.isListed(server)) return yield [server.host];
+    const all: string[] = [];
+    for await (const found of this.#addressesOf(server.host)) {
+      all.push(...found);
+      yield found.filter(address => hosts.allows(server, address));
+    }
+    if (all.some(address => hosts.allows(server, address))) return;
+    throw new Refused(`${server.host} has the address ${all.join(', ')}, which 'push.hosts' does not allow`);
+  }
+
+  /** Returns a function that opens connections through the proxy. */
+  #tunnels(proxy: HttpAddress): DialOptions['open'] {
     const agent = this.#fresh[proxy.isSecured ? 1 : 0];
-    const options = { ...this.#toProxy(proxy, authority, { host: authority }), method: 'CONNECT', agent };
-    return new Promise((resolve, reject) => {
-      const request = proxy.isSecured ? requestSecured(options) : requestPlain(options);
-      request.removeHeader('connection');
-      const finish = this.#limited(why => request.destroy(new Error(`no answer ${why}`)));
-      request.on('connect', (response, socket) => {
-        finish();
-        if (Math.floor(response.statusCode! / 100) === 2) return resolve(socket);
-        socket.destroy();
-        reject(new Error(proxyFault(response)));
+    return (host, port, signal) =>
+      new Promise((resolve, reject) => {
+        const authority = `${isIP(host) === 6 ? `[${host}]` : host}:${port}`;
+        const request = send({ ...this.#toProxy(proxy, authority, { host: authority }), method: 'CONNECT', agent });
+        request.removeHeader('connection');
+        const abort = (): void => void request.destroy();
+        signal.addEventListener('abort', abort);
+        request.on('connect', (response, socket) => {
+          signal.removeEventListener('abort', abort);
+          if (Math.floor(response.statusCode! / 100) === 2) return resolve(socket);
+          socket.destroy();
+          reject(new Error(proxyFault(response)));
+        });
+        request.on('error', ({ message }) => reject(new Error(`proxy ${proxy.origin}: ${message}`)));
+        request.end();
       });
-      request.on('error', (error: NodeJS.ErrnoException) => {
-        finish();
-        reject(new Error(`proxy ${proxy.origin}: ${error.message || error.code}`));
-      });
-      request.end();
-    });
-  }
-
-  #withTunnels(agent: PlainAgent): PlainAgent {
-    const direct = this.#deps.connect ?? agent.createConnection.bind(agent);
-    agent.createConnection = (options: CallOptions, created) => {
-      if (options.tunnel === undefined) return direct(options, created);
-      const secured = (socket: Socket): Socket =>
-        agent instanceof SecuredAgent ? connectSecured({ ...(options as ConnectionOptions), socket }) : socket;
-      options
-        .tunnel()
-        .then(secured)
-        .then(
-          socket => created!(null, socket),
-          error => created!(error, undefined!),
-        );
-      return undefined;
-    };
-    return agent;
   }
 }
 
+const schemeOf = ({ isSecured }: Call['address']): RequestOptions => ({ protocol: isSecured ? 'https:' : 'http:' });
+
 const proxyFault = ({ statusCode, statusMessage }: IncomingMessage): string =>
   `the proxy has answered ${statusCode} ${statusMessage}`;
-
-const lookupOf =
-  (find: () => Promise<Addresses>): LookupFunction =>
-  (_, { all }, found) =>
-    void find().then(
-      addresses => (all ? found(null, [...addresses]) : found(null, addresses[0]!.address, addresses[0]!.family)),
-      error => found(error, ''),
-    );
 
 /** Resolves when the answer has ended, in whatever way: its status counts. */
 function answerOf(response: IncomingMessage): Promise<EndpointAnswer> {

@@ -1,12 +1,11 @@
-import type { LookupAddress } from 'node:dns';
 import { lookup, Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
-import type { Clock } from '../../lib/clock.ts';
+import { type Clock, pause } from '../../lib/clock.ts';
 import { type Lines, linesOf } from '../../service-definitions/shovel/name-files.ts';
 
 /** The defaults of the system's resolver (resolv.conf(5)). */
 const QUERIES = { timeout: 5_000, tries: 2 };
-/** The time for which addresses of one family wait for those of the other (RFC 8305, 3). */
+/** The time for which addresses of one family wait for those of the other (RFC 8305, 3). Later ones are tried when they come. */
 const OTHER_FAMILY_MS = 50;
 /** The files are read again after this time. */
 const FILES_MS = 5_000;
@@ -15,7 +14,13 @@ const SYSTEM_WAITING_MAX = 100;
 /** The name server has no address for the name. */
 const UNKNOWN: ReadonlySet<unknown> = new Set(['ENOTFOUND', 'ENODATA']);
 
-export type Addresses = readonly LookupAddress[];
+type Addresses = readonly string[];
+
+/** The addresses of a host. `first` has at least one; `later` has those of a family whose answer is still missing, and never rejects. */
+export interface FoundAddresses {
+  readonly first: Addresses;
+  readonly later?: Promise<Addresses>;
+}
 
 /** The sources of addresses. Without a field, the machine's own applies. */
 export interface NameSources {
@@ -32,7 +37,7 @@ export interface NameSources {
 export class NameResolver {
   readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
   readonly #sources: NameSources;
-  readonly #underWay = new Map<string, Promise<Addresses>>();
+  readonly #underWay = new Map<string, Promise<FoundAddresses>>();
   #files: { readonly atMs: number; readonly lines: Promise<readonly Lines[]> } | undefined;
   #system: Promise<unknown> = Promise.resolve();
   #systemWaiting = 0;
@@ -43,7 +48,7 @@ export class NameResolver {
   }
 
   /** Returns at least one address, or throws. */
-  find(host: string): Promise<Addresses> {
+  find(host: string): Promise<FoundAddresses> {
     let found = this.#underWay.get(host);
     if (found === undefined) {
       found = this.#find(host).finally(() => this.#underWay.delete(host));
@@ -52,20 +57,20 @@ export class NameResolver {
     return found;
   }
 
-  async #find(host: string): Promise<Addresses> {
+  async #find(host: string): Promise<FoundAddresses> {
     const [hosts = [], settings = []] = await this.#readFiles();
     const listed = hosts.flatMap(([address = '', ...names]) =>
-      isIP(address) !== 0 && names.includes(host) ? [{ address, family: isIP(address) }] : [],
+      isIP(address) !== 0 && names.includes(host) ? [address] : [],
     );
-    if (listed.length > 0) return listed;
+    if (listed.length > 0) return { first: listed };
     let code: unknown = 'ENOTFOUND';
     for (const name of searchedNames(host, settings)) {
       const answer = await this.#ask(name);
-      if (Array.isArray(answer)) return answer;
+      if (typeof answer !== 'string') return answer;
       code = answer;
       if (code === 'ETIMEOUT') break;
     }
-    if (code !== 'ETIMEOUT' && this.#systemWaiting < SYSTEM_WAITING_MAX) return this.#askSystem(host);
+    if (code !== 'ETIMEOUT' && this.#systemWaiting < SYSTEM_WAITING_MAX) return { first: await this.#askSystem(host) };
     throw new Error(`the name server has no address for ${host}: ${code}`);
   }
 
@@ -79,25 +84,28 @@ export class NameResolver {
   }
 
   /** Returns the addresses, or the code of an error. */
-  async #ask(name: string): Promise<LookupAddress[] | string> {
+  async #ask(name: string): Promise<FoundAddresses | string> {
     // A resolver that has had fast answers shortens its timeout, so each name has its own.
     const resolver = new Resolver(QUERIES);
     if (this.#sources.servers !== undefined) resolver.setServers(this.#sources.servers);
-    let cancel: (() => void) | undefined;
-    const ask = async (family: 4 | 6): Promise<LookupAddress[]> => {
-      const addresses = await (family === 4 ? resolver.resolve4(name) : resolver.resolve6(name));
-      if (addresses.length > 0) cancel ??= this.#clock.after(OTHER_FAMILY_MS, () => resolver.cancel());
-      return addresses.map(address => ({ address, family }));
-    };
-    const answers = await Promise.allSettled([ask(4), ask(6)]);
-    cancel?.();
-    const found = answers.flatMap(answer => (answer.status === 'fulfilled' ? answer.value : []));
-    const codes = answers.flatMap(answer => (answer.status === 'rejected' ? [String(answer.reason.code)] : []));
-    return found.length > 0 ? found : (codes.find(code => !UNKNOWN.has(code)) ?? 'ENOTFOUND');
+    const codes: string[] = [];
+    const known: Addresses[] = [[], []];
+    const answers = [resolver.resolve4(name), resolver.resolve6(name)].map(async (asked, i) => {
+      known[i] = await asked.catch(({ code }) => {
+        codes.push(String(code));
+        return [];
+      });
+    });
+    const both = Promise.all(answers);
+    await Promise.race(answers);
+    await (known.flat().length === 0 ? both : Promise.race([both, pause(this.#clock, OTHER_FAMILY_MS)]));
+    const first = known.flat();
+    if (first.length === 0) return codes.find(code => !UNKNOWN.has(code)) ?? 'ENOTFOUND';
+    return { first, later: both.then(() => known.flat().filter(address => !first.includes(address))) };
   }
 
   #askSystem(host: string): Promise<Addresses> {
-    const { system = name => lookup(name, { all: true }) } = this.#sources;
+    const { system = async name => (await lookup(name, { all: true })).map(({ address }) => address) } = this.#sources;
     this.#systemWaiting++;
     const found = this.#system.then(() => system(host));
     const done = (): void => void this.#systemWaiting--;

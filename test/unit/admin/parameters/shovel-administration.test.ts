@@ -180,6 +180,14 @@ describe('a shovel', () => {
     expect(await management.shovels.resume(PLACE, { isAdministrator: true })).toMatchObject({ ok: true });
   });
 
+  it('to an exchange is imported with a warning, unless it says what becomes of unroutable messages', async () => {
+    const toExchange = { 'src-uri': 'amqp://', 'src-queue': 'out', 'dest-uri': 'amqp://', 'dest-exchange': 'events' };
+    const imported = (value: object) => management.parameters.put({ ...PARAMETER, value: JSON.stringify(value) });
+    const paused = expect.stringContaining('paused');
+    expect(await imported(toExchange)).toMatchObject({ value: [paused, expect.stringContaining('dest-unroutable')] });
+    expect(await imported({ ...toExchange, 'dest-unroutable': 'keep' })).toMatchObject({ value: [paused] });
+  });
+
   it('that makes no sense is refused; one that was stored so says what is wrong', async () => {
     const value = JSON.stringify({ 'src-uri': 'amqp://' });
     const set = await management.parameters.setParameter({ ...PARAMETER, value }, { isAdministrator: true });

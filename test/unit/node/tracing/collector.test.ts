@@ -24,7 +24,7 @@ function collectorOf(to: SpanCollector, more: Partial<CollectorOptions> = {}): C
   const options = {
     url: `${to.url}/v1/traces`,
     headers: {},
-    authority: undefined,
+    authorityFile: '',
     timeoutMs: 60_000,
     envelope: ENVELOPE,
     ...more,
@@ -83,8 +83,7 @@ describe('a request to the collector', () => {
     const certificates = new Certificates();
     const { certificateFile, keyFile, authorityFile } = certificates.tls;
     const secured = await SpanCollector.start({ cert: readFileSync(certificateFile), key: readFileSync(keyFile) });
-    const authority = [readFileSync(authorityFile, 'utf8')];
-    expect(await collectorOf(secured, { authority }).send(BODY)).toMatchObject({ kind: 'accepted' });
+    expect(await collectorOf(secured, { authorityFile }).send(BODY)).toMatchObject({ kind: 'accepted' });
     expect(await collectorOf(secured).send(BODY)).toMatchObject({ kind: 'unavailable' });
     expect(secured.asked).toHaveLength(1);
     await secured.close();

@@ -1,12 +1,11 @@
 import { readFileSync } from 'node:fs';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createSecured } from 'node:https';
-import { type AddressInfo, connect as connectTo, isIP, type LookupFunction, type TcpSocketConnectOpts } from 'node:net';
-import { Duplex } from 'node:stream';
-import { type ConnectionOptions, connect as connectSecured } from 'node:tls';
+import { type AddressInfo, connect as connectTo } from 'node:net';
 import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
 import { type HttpAddress, parseEndpoint } from '../../../../src/service-definitions/shovel/http-address.ts';
+import { checkedWith } from '../../../../src/services/dial/dial.ts';
 import { HttpCaller, type HttpCallerDependencies } from '../../../../src/services/push/http-caller.ts';
 import { PushHosts } from '../../../../src/services/push/push-hosts.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
@@ -38,7 +37,6 @@ function callerOf(entries: readonly string[], more: Partial<HttpCallerDependenci
   return (url: string, headers = {}) =>
     caller.call({
       address: addressOf(url),
-      tls: { rejectUnauthorized: true, ca: readFileSync(certificates.tls.authorityFile) },
       headers: { 'content-length': '1', ...headers },
       body: [new Uint8Array([97])],
     });
@@ -47,7 +45,7 @@ function callerOf(entries: readonly string[], more: Partial<HttpCallerDependenci
 function addressOf(url: string): HttpAddress {
   const address = parseEndpoint(url);
   if ('fault' in address) throw new Error(address.fault);
-  return address;
+  return { ...address, tls: checkedWith(certificates.tls.authorityFile) };
 }
 
 async function serve(listener: RequestListener, isSecured = false): Promise<string> {
@@ -66,7 +64,7 @@ function answering(...addresses: readonly string[]): HttpCallerDependencies['nam
   return {
     find: async () => {
       const address = addresses[Math.min(lookups++, addresses.length - 1)]!;
-      return [{ address, family: isIP(address) }];
+      return { first: [address] };
     },
   };
 }
@@ -74,19 +72,11 @@ function answering(...addresses: readonly string[]): HttpCallerDependencies['nam
 /** Notes the addresses to which Node.js would connect, and connects to none. */
 function recorder() {
   const tried: string[] = [];
-  const connect: HttpCallerDependencies['connect'] = options => {
-    const socket = new Duplex({ read: () => {}, write: (_, __, written) => written() });
-    const { lookup, host } = options as { readonly lookup: LookupFunction; readonly host: string };
-    if (isIP(host) !== 0) tried.push(host);
-    else {
-      lookup(host, { all: true }, (error, found) => {
-        if (error === null) for (const { address } of found as { address: string }[]) tried.push(address);
-        socket.destroy(error ?? new Error('noted'));
-      });
-    }
-    return socket;
+  const open = (address: string): Promise<never> => {
+    tried.push(address);
+    return Promise.reject(new Error('noted'));
   };
-  return { tried, connect };
+  return { tried, open };
 }
 
 it('reports a call that Node.js refuses to send', async () => {
@@ -99,8 +89,8 @@ describe('a name that leads to a private address', () => {
   it.each(['127.0.0.1', '10.0.0.1', '192.168.0.1', '169.254.1.1', '::1', 'fe80::1', 'fd00::1'])(
     'gets no connection to %s',
     async address => {
-      const { tried, connect } = recorder();
-      const answer = await callerOf(['*'], { connect, names: answering(address) })('http://hooks.example.com/');
+      const { tried, open } = recorder();
+      const answer = await callerOf(['*'], { open, names: answering(address) })('http://hooks.example.com/');
       expect(answer).toEqual({
         fault: `hooks.example.com has the address ${address}, which 'push.hosts' does not allow`,
         stage: 'refused',
@@ -110,8 +100,8 @@ describe('a name that leads to a private address', () => {
   );
 
   it('gets no connection if it had another address before', async () => {
-    const { tried, connect } = recorder();
-    const call = callerOf(['*'], { connect, names: answering('8.8.8.8', '127.0.0.1') });
+    const { tried, open } = recorder();
+    const call = callerOf(['*'], { open, names: answering('8.8.8.8', '127.0.0.1') });
     expect(await call('https://hooks.example.com/')).toEqual({ fault: 'noted', stage: 'connection' });
     expect(await call('https://hooks.example.com/')).toMatchObject({ stage: 'refused' });
     expect(tried).toEqual(['8.8.8.8']);
@@ -127,8 +117,8 @@ describe('a name that leads to a private address', () => {
 it.each(['http://127.0.0.1/', 'http://2130706433/', 'http://0x7f.1/', 'http://[::1]/', 'http://[::ffff:7f00:1]/'])(
   'no spelling of an address is a way around the check: %s',
   async url => {
-    const { tried, connect } = recorder();
-    expect(await callerOf(['*'], { connect })(url)).toMatchObject({ stage: 'refused' });
+    const { tried, open } = recorder();
+    expect(await callerOf(['*'], { open })(url)).toMatchObject({ stage: 'refused' });
     expect(tried).toEqual([]);
   },
 );
@@ -189,15 +179,11 @@ it('tells a failed connection from a call without an answer', async () => {
   ]);
 });
 
-it('gives each address of a host the time for a round trip around the world', async () => {
-  const attemptsMs: unknown[] = [];
-  const connect: HttpCallerDependencies['connect'] = (options, created) => {
-    attemptsMs.push((options as TcpSocketConnectOpts).autoSelectFamilyAttemptTimeout);
-    created!(new Error('noted'), undefined!);
-    return undefined;
-  };
-  await callerOf(['far.test'], { connect })('https://far.test/');
-  expect(attemptsMs).toEqual([2_000]);
+it('uses an address that comes late, and checks it like the others', async () => {
+  const { tried, open } = recorder();
+  const names = { find: async () => ({ first: ['127.0.0.2'], later: Promise.resolve(['127.0.0.3', '127.0.0.1']) }) };
+  const answer = await callerOf(['*', '127.0.0.1'], { open, names })('http://hooks.test/');
+  expect([answer, tried]).toEqual([{ fault: 'noted', stage: 'connection' }, ['127.0.0.1']]);
 });
 
 it('sends the query as it was typed', async () => {
@@ -254,10 +240,7 @@ describe('a proxy', () => {
         isSecured,
       );
       const named = url.replace('127.0.0.1', 'localhost');
-      const call = callerOf(['127.0.0.1', '*'], {
-        proxy,
-        connect: options => connectSecured({ ...(options as ConnectionOptions), ca: certificates.authority }),
-      });
+      const call = callerOf(['127.0.0.1', '*'], { proxy });
       expect(await call(`${named}/breaks`)).toMatchObject({ stage: 'call' });
       expect(await call(named)).toMatchObject({ status: 200 });
     },

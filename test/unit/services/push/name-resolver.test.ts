@@ -17,7 +17,7 @@ let answerSlow = (): void => {};
 const slow = new Promise<string>(resolve => {
   answerSlow = () => resolve('127.0.0.7');
 });
-const server = await nameServer(name => (name.startsWith('slow') ? slow : NAMES[name]));
+const server = await nameServer(name => (name.includes('slow') ? slow : NAMES[name]));
 const folder = mkdtempSync(join(tmpdir(), 'warren-names-'));
 const [hostsFile, resolverFile] = [join(folder, 'hosts'), join(folder, 'resolv.conf')];
 writeFileSync(hostsFile, '# 127.0.0.8 listed.test\n127.0.0.1\tother Listed.test # a comment\n');
@@ -29,7 +29,7 @@ const names = new NameResolver(new SystemClock(), {
   servers: [server.address],
   system: async name => {
     if (name !== 'printer.local') throw new Error(`ENOTFOUND ${name}`);
-    return [{ address: '127.0.0.9', family: 4 }];
+    return ['127.0.0.9'];
   },
 });
 
@@ -45,17 +45,20 @@ it.each([
   ['api.shop.', '127.0.0.4'],
   ['printer.local', '127.0.0.9'],
 ])('finds %s where the system would: %s', async (host, address) => {
-  expect(await names.find(host)).toEqual([{ address, family: 4 }]);
+  expect((await names.find(host)).first).toEqual([address]);
 });
 
 it('fails for a name that no source knows', async () => {
   await expect(names.find('none.customer.test')).rejects.toThrow('ENOTFOUND none.customer.test');
 });
 
-it('slow names do not delay others', async () => {
+it('slow names do not delay others, and a slow answer for one family comes later', async () => {
+  const both = await names.find('both.slow.test');
+  expect(both.first).toEqual(['::1']);
   const waiting = Array.from({ length: 20 }, (_, i) => names.find(`slow-${i}.customer.test`));
-  expect(await names.find('good.customer.test')).toHaveLength(1);
-  expect(await names.find('printer.local')).toHaveLength(1);
+  expect((await names.find('good.customer.test')).first).toHaveLength(1);
+  expect((await names.find('printer.local')).first).toHaveLength(1);
   answerSlow();
-  expect((await Promise.all(waiting)).flat()).toHaveLength(20);
+  expect(await both.later).toEqual(['127.0.0.7']);
+  expect((await Promise.all(waiting)).flatMap(({ first }) => first)).toHaveLength(20);
 });
