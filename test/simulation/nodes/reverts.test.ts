@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
+import { membersOf } from '../../../src/raft/membership.ts';
 import { withFewEntries } from './disasters.ts';
 import { withShortTimes } from './lost-shards.ts';
 import { runReverts } from './reverts.ts';
@@ -108,6 +109,31 @@ it('no snapshot replaces messages that the other nodes have lost, also after res
   expect(await (await cluster.client('node-0')).count('q')).toBe(10);
 });
 
+it('a node keeps a replica with messages that the others have lost, although its shard has moved', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 5, change: options => ({ ...options, replaceAfterMs: 8_000 }) });
+  const { world, names } = cluster;
+  await (await cluster.client('node-0')).declare('q');
+  const shard = cluster.homeOf('q');
+  const holders = names.filter(name => cluster.node(name).cluster!.replicas.shard(shard) !== undefined);
+  const [witness, victim] = holders as [string, string];
+  await world.run(500);
+  for (const name of names) if (name !== witness && name !== victim) cluster.kill(name);
+  await world.run(500);
+  const older = snapshot(cluster, victim);
+  await confirmed(cluster, witness, 10);
+  for (const name of [witness, victim]) cluster.kill(name);
+  cluster.useDisk(victim, older);
+  const { self } = cluster.node(witness).cluster!;
+  for (const name of names) if (name !== witness) cluster.start(name);
+  await world.until('the shard has moved', () => {
+    const raft = cluster.leaderOf(shard)?.cluster!.replicas.driver(shard)!.raft;
+    return raft?.isMembershipSettled === true && !membersOf(raft.membership).includes(self);
+  });
+  const node = cluster.start(witness);
+  await world.run(7_000);
+  expect(node.cluster!.replicas.driver(shard)?.raft.contradictedAt).toBeDefined();
+});
+
 it('a node exits whose disk is from the time when it was the only voter, and the witness its learner', async () => {
   const cluster = await ShellCluster.formed({ nodes: 1 });
   const { world } = cluster;
@@ -143,15 +169,29 @@ it('a restart waits for no timer while all members run, and five seconds for one
   expect(Math.floor((await restartMs()) / 1_000)).toBe(5);
 });
 
-it('no stamp is stored until the upgrade is finished', async () => {
+it('no stamp and no history is stored until the upgrade is finished', async () => {
   const cluster = await ShellCluster.formed({ version: VERSIONS.v0_4_0 });
   const { world } = cluster;
   const stored = async () => {
     await world.run(1_200);
-    const books = cluster.running().map(({ store }) => store.stamps.load());
+    const books = cluster.running().flatMap(({ store }) => [store.stamps.load(), store.termHistories.load()]);
     return (await world.answer('the stamps', Promise.all(books))).filter(book => book !== undefined).length;
   };
   expect(await stored()).toBe(0);
   await world.answer('the upgrade', cluster.leaderOf()!.cluster!.upgrade.finish());
-  expect(await stored()).toBe(3);
+  expect(await stored()).toBe(6);
+});
+
+it.each([
+  [VERSIONS.v0_4_0, false],
+  [VERSIONS.v0_5_0, true],
+])('at version %i, a snapshot offer has a history: %s', async (version, hasHistory) => {
+  const cluster = await ShellCluster.formed({ version, change: withFewEntries });
+  await (await cluster.client('node-0')).declare('q');
+  cluster.kill('node-2');
+  await confirmed(cluster, 'node-0', 20);
+  const node = cluster.start('node-2');
+  const offered = () => node.cluster?.replicas.shard(cluster.homeOf('q'))?.driver.raft.installing?.snapshot;
+  await cluster.world.until('a snapshot is offered', () => offered() !== undefined);
+  expect('history' in offered()!).toBe(hasHistory);
 });
