@@ -60,6 +60,7 @@ function moveToEnd(state: ShardState, queue: QueueState, from: ReferenceChunk, i
   reached('shard.deferred-message-moves');
   const { messages, queuedIds, tracking } = queue;
   const { priority } = from;
+  state.totalsOf(queue).repositioned++;
   freshenTail(state, queue, priority);
   const position = messages.append(state.tracker, state.pool, Object.assign(new ArrivingMessage(), { priority }));
   const chunk = messages.chunkOfHeld(position);

@@ -33,6 +33,7 @@ const TOTALS = [
   'cancelled',
   'timed',
   'workedMs',
+  'repositioned',
 ] as const satisfies readonly (keyof QueueTotals)[];
 
 /** Follow the bits of `TOTALS`. */
@@ -88,6 +89,8 @@ export class QueueTotals {
   /** In a queue that tracks its messages: those whose last attempt was measured, and the sum of the times from their delivery to their end. */
   timed = 0;
   workedMs = 0;
+  /** Deferred messages that have taken a second position. */
+  repositioned = 0;
 
   /** Dead letters that all of their targets have stored. */
   deadLettered = 0;

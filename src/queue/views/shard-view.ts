@@ -106,11 +106,11 @@ export function lastConsumers({ consumers }: QueueState): number {
 }
 
 export function queueTraffic(queue: QueueState): QueueTraffic {
-  const { messages, totals = NO_TOTALS, repeats, isSealed, isStream } = queue;
+  const { messages, totals = NO_TOTALS, repeats, isSealed } = queue;
   const { delivered, got, returned, settled, timed, workedMs } = totals;
-  // A queue from another shard has left its last chunk there, so its positions do not tell the number of messages. A deferred
-  // message may take two positions.
-  const published = repeats === undefined && !isSealed && isStream ? messages.published : publishedBySum(queue);
+  // A queue from another shard has left its last chunk there, so its positions do not tell the number of messages.
+  const published =
+    repeats === undefined && !isSealed ? messages.published - totals.repositioned : publishedBySum(queue);
   return { published, delivered, got, returned, settled, timed, workedMs };
 }
 

@@ -5,6 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CHUNK_REFERENCES } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { divide, move } from '../../../harness/queue/moves-driver.ts';
 import {
   ALICE,
   consume,
@@ -64,6 +65,14 @@ describe.each([{}, { fairTurns: true }])('a deferred message of a group (%o)', t
     expect(bodies(driver, send('a', ACME), consume(1))).toEqual(['a']);
     expect(bodiesAfter(driver, HOUR)).toEqual([]);
     expect(bodies(driver, settle(Settlement.settle, 1, 1, 1))).toEqual(['reminder']);
+  });
+
+  it('holds up no other after its queue has moved, and is delivered by the old shard', () => {
+    const [from, to] = [driverWith(config, send('reminder', { ...ACME, ...LATER })), new ShardDriver()];
+    move(from, to, divide);
+    expect(bodies(to, send('a', ACME), consume(1))).toEqual(['a']);
+    bodiesAfter(from, HOUR);
+    expect(bodies(from, consume(1))).toEqual(['reminder']);
   });
 
   it('moves to another chunk, and keeps its body', () => {

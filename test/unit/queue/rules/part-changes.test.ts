@@ -172,3 +172,13 @@ describe('a part that takes over messages from another one', () => {
     expect(outcomes(shard.run(ALICE, told({})))).toEqual([{ kind: 'no-such-queue' }]);
   });
 });
+
+it.each([{}, { groupConcurrency: 2 }])('holds a group that a deferred message joins in the other part (%o)', config => {
+  const shard = new ShardDriver();
+  shard.run(ALICE, declare(QUEUE, { ...PART, ...config }), told({ groups: [1] }), grouped('b', 2));
+  shard.run(ALICE, told({ groups: [1, 2], entry: 6 }));
+  shard.restore();
+  expect(shard.bodies(shard.run(ALICE, consume(1)))).toEqual([]);
+  shard.machine.checkInvariants();
+  expect(shard.bodies(shard.run(ALICE, told({ groups: [1], entry: 7 })))).toEqual(['b']);
+});
