@@ -126,7 +126,7 @@ it('a node keeps a replica with messages that the others have lost, although its
   const { self } = cluster.node(witness).cluster!;
   for (const name of names) if (name !== witness) cluster.start(name);
   await world.until('the shard has moved', () => {
-    const raft = cluster.leaderOf(shard)?.cluster!.replicas.driver(shard)!.raft;
+    const raft = cluster.leaderOf(shard)?.cluster?.replicas.driver(shard)?.raft;
     return raft?.isMembershipSettled === true && !membersOf(raft.membership).includes(self);
   });
   const node = cluster.start(witness);
