@@ -88,6 +88,9 @@ export function* stories(): Generator<Program> {
   );
   yield [exchange('topic'), ...topics, ...copied];
   yield [exchange('direct'), http('GET', 'bindings/%2F/e/e1~/q/q1~'), http('GET', 'bindings/%2F/e/e2~/e/e1~')];
+  yield ['queues/%2F/q1~/bindings', 'exchanges/%2F/e1~/bindings/source', 'exchanges/%2F/e1~/bindings/destination'].map(
+    path => http('GET', path),
+  );
 }
 
 const each = <T>(table: Choices<T>, more: readonly T[] = []): Record<string, T>[] =>

@@ -100,10 +100,13 @@ const deleteExchange = action('management', async (call: Call) => {
   return NO_CONTENT;
 });
 
+/** As in RabbitMQ, a missing exchange is no error. */
 const listBindingsOf = (end: 'source' | 'destination') =>
-  action('management', (call: Call) =>
-    answerBindings(call, bindingRowsOfExchange(call.management.topology, findExchange(call), end)),
-  );
+  action('management', (call: Call) => {
+    const { topology } = call.management;
+    const exchange = topology.exchange(vhostOf(call), exchangeNamed(call.path.exchange!));
+    return answerBindings(call, exchange === undefined ? [] : bindingRowsOfExchange(topology, exchange.record, end));
+  });
 
 const allExchanges = { about: 'All exchanges, or those of a virtual host', GET: listExchanges };
 

@@ -276,9 +276,12 @@ const actOnQueue = action(
   fields({ action: oneOf('sync', 'cancel_sync') }),
 );
 
-const listBindingsOfQueue = action('management', async (call: Call) =>
-  answerBindings(call, bindingRowsOfQueue(call.management.topology, findQueue(call))),
-);
+/** As in RabbitMQ, a missing queue is no error. */
+const listBindingsOfQueue = action('management', async (call: Call) => {
+  const { topology } = call.management;
+  const queue = topology.queue(vhostOf(call), call.path.queue!);
+  return answerBindings(call, queue === undefined ? [] : bindingRowsOfQueue(topology, queue));
+});
 
 const allQueues = { about: 'All queues, or those of a virtual host', GET: listQueues };
 
