@@ -105,6 +105,20 @@ const redeliveredBodies = (events: readonly Step[]): string =>
     .sort()
     .join();
 
+/** Whether a direct reply-to consumer has been cancelled, or a channel has ended since there was one. */
+const hasEndedReplyConsumer = (difference: Difference): boolean =>
+  shows(
+    turnsOf(difference),
+    /"amq\.rabbitmq\.reply-to".*"(basic\.cancel|channel\.close|connection\.close|disconnect)"/,
+  );
+
+/** Whether Warren delivers or counts more messages than RabbitMQ. */
+function hasMoreMessages({ rabbit, warren }: Difference): boolean {
+  const count = (events: readonly Step[]): number =>
+    events.reduce((sum, { messages }) => sum + Number(messages ?? 0), messagesIn(events).length);
+  return count(warren) > count(rabbit);
+}
+
 /** The differences that are allowed. Each is as narrow as its row, so that it hides no other. */
 export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
@@ -253,6 +267,12 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     divides: true,
   },
   {
+    row: 'a graceful shutdown of a consumer',
+    kind: /^field: .*reason differs/,
+    when: difference => inProgram(SHUTDOWN)(difference) && shows(difference.rabbit, /"delivery_limit"/),
+    divides: true,
+  },
+  {
     row: '`x-death` of a message that a client publishes again',
     kind: /^field: message\.props\.headers\.x-first-death-\w+ missing in Warren/,
     when: inProgram(/"x-death"/),
@@ -314,11 +334,23 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     divides: true,
   },
   {
-    row: 'a channel sets its prefetch (`global`) while it holds messages of `basic.get`',
+    row: 'a channel sets its prefetch (`global`) while it holds messages of `basic.get` or of a deleted queue',
     kind: OTHER_MESSAGES,
     when: difference =>
-      shows(turnsOf(difference), /"op":"basic\.get-ok".*"count":[1-9],"global":true/) &&
+      shows(turnsOf(difference), /("basic\.get-ok"|"basic\.deliver".*"queue\.delete").*"count":[1-9],"global":true/) &&
       inProgram(/basic\.consume/)(difference),
+    divides: true,
+  },
+  {
+    row: 'a `mandatory` reply to a direct reply-to consumer that has ended',
+    kind: /^events: basic\.publish: (nothing \/ |basic\.ack \/ basic\.ack\+)basic\.return$/,
+    when: difference => inStep(/"@reply"/)(difference) && hasEndedReplyConsumer(difference),
+  },
+  {
+    // A full queue refuses the dead letter, and Warren sends it again when there is room.
+    row: 'dead-lettering',
+    kind: OTHER_MESSAGES,
+    when: difference => inProgram(/dead-letter-exchange/, /reject-publish/)(difference) && hasMoreMessages(difference),
     divides: true,
   },
   {
