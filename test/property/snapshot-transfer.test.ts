@@ -98,6 +98,7 @@ class Transfer {
             commit: 500,
             base: { term: 2, index: 400 },
             membershipAt: () => membership,
+            historyTo: () => [],
             status: () => ({ peers: [{ peer: FOLLOWER, match: self.installed ? 500 : 0, recentlyActive: true }] }),
             snapshotStarted: (_: unknown, snapshot: SnapshotMeta) => {
               if (self.#installing !== undefined) return;
