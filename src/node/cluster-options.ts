@@ -71,6 +71,7 @@ export function clusterOptions(config: Config): ClusterOptions {
         catchUpBytesMax: LIMITS.catchUpBytesMax,
         pageBytes: LIMITS.checkpointSliceBytes,
       },
+      behindStandbyBytesMax: LIMITS.standbyPinnedBytesMax,
       snapshots: {
         chunkBytes: LIMITS.snapshotChunkBytes,
         chunksAhead: LIMITS.snapshotChunksAhead,

@@ -1,7 +1,7 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { alarmsIn } from '../../broker/operators/node-facts.ts';
 import { commandIn, failureIn, grouped, lengthText, type Problem, timeText } from '../../broker/operators/problem.ts';
-import { BEHIND_TOLD_MS, standbyState } from '../../broker/operators/standby-row.ts';
+import { BEHIND_TOLD_MS, standbyAlarmText, standbyState } from '../../broker/operators/standby-row.ts';
 import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { getOrCreate } from '../../lib/maps.ts';
@@ -120,7 +120,7 @@ function* ofZones({ nodes, zoneLosses }: Facts): Generator<Problem> {
 
 function* ofStandbys({ standbys }: Facts): Generator<Problem> {
   for (const standby of standbys) {
-    const { name, behindMs, upToMs, momentTrouble } = standby;
+    const { name, behindMs, upToMs, sinceMs, delayMs, momentTrouble, alarm } = standby;
     const state = standbyState(standby);
     if (standby.isHandedOver) {
       yield {
@@ -134,6 +134,18 @@ function* ofStandbys({ standbys }: Facts): Generator<Problem> {
         level: 'warning',
         text: `standby ${name} falls behind, because the cluster cannot set a recovery point for it: ${momentTrouble}`,
         next: 'check the CPU load of the nodes, and the leaders of the shards',
+        command: 'warren cluster standby',
+      };
+    }
+    if (alarm !== undefined && standby.isUp) {
+      const next = 'give it more resources: a switchover is refused, and after a failover it would block publishers';
+      yield { level: 'warning', text: standbyAlarmText(name, alarm), next };
+    }
+    if (standby.hasLostPast) {
+      yield {
+        level: 'warning',
+        text: `standby ${name} can only return to ${timeText(sinceMs!)} and later, although it should keep ${lengthText(delayMs)}`,
+        next: 'check the free disk space in both sites, and the link; the standby collects new recovery points by itself',
         command: 'warren cluster standby',
       };
     }

@@ -135,7 +135,7 @@ export const AUDIT_EVENTS = {
   },
   'job.stopped': { about: 'a bulk operation was stopped', fields: ['vhost', 'object'] },
   'connection.closed': { about: 'an operator closed the connection of a client', fields: ['object', 'reason'] },
-  'member.joined': { about: 'a node joined the cluster', fields: ['object'] },
+  'member.joined': { about: 'a node or a standby joined the cluster', fields: ['object', 'after'] },
   'member.changed': { about: 'a node was drained, removed, or kept after all', fields: SETTINGS },
   'shard.recovered': { about: 'a shard without a majority was recovered on a node', fields: ['object', 'after'] },
   'cluster.handed-over': { about: 'a switchover to a standby was decided', fields: ['object'] },

@@ -19,6 +19,10 @@ export interface StandbyRow {
   readonly momentTrouble?: string | undefined;
   /** Whether the cluster is handed over to it, and serves no clients. */
   readonly isHandedOver?: boolean;
+  /** Whether it has given up recovery points that are younger than `delayMs`. */
+  readonly hasLostPast?: boolean | undefined;
+  /** The resource that it is short of. */
+  readonly alarm?: 'disk' | 'memory' | undefined;
 }
 
 /** The request for a planned take-over. */
@@ -45,6 +49,9 @@ export interface HandedOver {
   /** The messages that clients still had. They are delivered again after the take-over. */
   readonly unacked: number;
 }
+
+export const standbyAlarmText = (name: string, alarm: NonNullable<StandbyRow['alarm']>): string =>
+  `standby ${name} has little ${alarm === 'disk' ? 'disk space' : 'memory'} left`;
 
 /** A standby is usually about a second behind. */
 export const BEHIND_TOLD_MS = 30_000;

@@ -2,6 +2,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { type GroupId, type LogIndex, METADATA_GROUP } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
+import type { Shortages } from '../metadata/lease-frames.ts';
 import type { FollowedGroups, Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import { decodeMoment, encodeMoment, type Moment, type MomentEnd } from './moment.ts';
@@ -17,6 +18,7 @@ const ANSWER_MS_MAX = 800;
 export interface MomentFollowerDependencies {
   readonly replicas: () => Replicas;
   readonly store: Pick<NodeStore, 'moments' | 'isShortOfRoom'>;
+  readonly shortages: () => Shortages;
   readonly calls: Pick<NodeCalls, 'answer'>;
   readonly clock: Pick<Clock, 'after'>;
   readonly logger: Pick<Logger, 'warn'>;
@@ -64,9 +66,17 @@ export class MomentFollower implements FollowedGroups {
   }
 
   state(): StandbyState {
+    const { replicas, shortages } = this.#deps;
+    const positions = [replicas().metadata, ...replicas().shards()].map(
+      ({ driver: { group, raft } }) => [group, Math.min(raft.commit, raft.durable)] as const,
+    );
+    const alarm = (['disk', 'memory'] as const).find(resource => shortages()[resource]);
+    const state = { behindMs: this.#behindMs, positions, alarm };
     const last = this.#kept.at(-1);
-    if (last?.ends.every(end => this.#canReturnTo(end)) !== true) return { behindMs: this.#behindMs };
-    return { behindMs: this.#behindMs, sinceMs: this.#returnable()[0]!.atMs, upToMs: last.atMs, moment: last.number };
+    if (last?.ends.every(end => this.#canReturnTo(end)) !== true) return state;
+    const sinceMs = this.#returnable()[0]!.atMs;
+    const hasLostPast = sinceMs > Math.max(last.firstMs ?? sinceMs, last.atMs - this.#behindMs);
+    return { ...state, sinceMs, upToMs: last.atMs, moment: last.number, hasLostPast };
   }
 
   /** Whether this node can take over with this entry of group 0, and so with everything that was answered before it. */
@@ -92,7 +102,8 @@ export class MomentFollower implements FollowedGroups {
     if (at === -1) return;
     const moment = this.#awaited[at]!;
     this.#awaited = this.#awaited.slice(at + 1);
-    void this.#keep(moment);
+    const [first = moment] = this.#kept;
+    void this.#keep({ ...moment, firstMs: first.firstMs ?? first.atMs });
   }
 
   async #received(moment: Moment): Promise<StandbyState> {

@@ -1,6 +1,7 @@
 import type { Clock } from '../../lib/clock.ts';
-import { METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
+import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { Shortages } from '../metadata/lease-frames.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import type { Peers } from '../peers/peers.ts';
@@ -55,12 +56,15 @@ export interface StandbyState {
   readonly moment?: number;
   /** The delay with which it applies entries. */
   readonly behindMs: number;
+  /** Whether it has given up moments within that delay. This field and the next ones are missing in 0.4.0. */
+  readonly hasLostPast?: boolean;
+  /** The last committed entry of each group on its disk. */
+  readonly positions?: readonly (readonly [GroupId, LogIndex])[];
+  readonly alarm?: keyof Shortages | undefined;
 }
 
 /** What the leader of group 0 knows about the standbys. */
 export interface KnownStandbys {
-  /** Their last answers, with the monotonic time of each. */
-  readonly states: ReadonlyMap<NodeId, StandbyState & { readonly heardMs: number }>;
   /** The time of day since which this node has asked them. */
   readonly sinceMs: number;
   /** The number of attempts since the last moment. */
@@ -80,8 +84,8 @@ export interface MomentMakerDependencies {
 }
 
 /**
- * As the leader of group 0, finds a moment once a second and sends it to the standbys. Without a standby, it does
- * nothing.
+ * As the leader of group 0, finds a moment once a second and sends it to the standbys. On other nodes, it only asks
+ * the standbys for their state. Without a standby, it does nothing.
  */
 export class MomentMaker {
   readonly #deps: MomentMakerDependencies;
@@ -104,19 +108,23 @@ export class MomentMaker {
   /** Undefined unless this node leads group 0. */
   get known(): KnownStandbys | undefined {
     if (this.#leadsSinceMs === undefined) return undefined;
-    return { states: this.#states, sinceMs: this.#leadsSinceMs, failures: this.#failures, trouble: this.#trouble };
+    return { sinceMs: this.#leadsSinceMs, failures: this.#failures, trouble: this.#trouble };
+  }
+
+  /** Returns the last answer of a standby, with its monotonic time. */
+  stateOf(standby: NodeId): (StandbyState & { readonly heardMs: number }) | undefined {
+    return this.#states.get(standby);
   }
 
   tick(nowMs: number): void {
     const { replicas, peers, wallMs } = this.#deps;
-    if (!replicas().metadata.driver.isServing) {
+    const { isServing } = replicas().metadata.driver;
+    if (isServing) this.#leadsSinceMs ??= wallMs();
+    else {
       this.#leadsSinceMs = undefined;
-      this.#states.clear();
       this.#failures = 0;
       this.#trouble = undefined;
-      return;
     }
-    this.#leadsSinceMs ??= wallMs();
     if (nowMs - this.#beganMs < PERIOD_MS) return;
     this.#beganMs = nowMs;
     const standbys = [...peers.standbys()];
@@ -124,7 +132,7 @@ export class MomentMaker {
       const { heardMs = Number.NEGATIVE_INFINITY } = this.#states.get(standby) ?? {};
       if (nowMs - heardMs > ASK_AFTER_MS) void this.#ask(standby, 'standby-state', null);
     }
-    if (standbys.length > 0 && !this.#isBusy && nowMs >= this.#pausedUntilMs) void this.#check(standbys);
+    if (isServing && standbys.length > 0 && !this.#isBusy && nowMs >= this.#pausedUntilMs) void this.#check(standbys);
   }
 
   async #check(standbys: readonly NodeId[]): Promise<void> {
@@ -151,8 +159,7 @@ export class MomentMaker {
   async #ask(standby: NodeId, call: 'moment' | 'standby-state', moment: Moment | null): Promise<void> {
     const { calls, clock } = this.#deps;
     const state = (await calls.call(standby, call, moment, STANDBY_ANSWER_MS)) as StandbyState | undefined;
-    if (state !== undefined && this.#leadsSinceMs !== undefined)
-      this.#states.set(standby, { ...state, heardMs: clock.monotonicMs() });
+    if (state !== undefined) this.#states.set(standby, { ...state, heardMs: clock.monotonicMs() });
   }
 
   /** Returns the reason if a group has no leader, or a leader has changed or did not wait. */

@@ -14,6 +14,8 @@ export interface Moment {
   /** By the median of the cluster's clocks. */
   readonly atMs: number;
   readonly ends: readonly MomentEnd[];
+  /** Added by the standby that keeps the moment: the time of the first one that it ever kept. Missing in 0.4.0. */
+  readonly firstMs?: number;
 }
 
 export const encodeMoment = (moment: Moment): Uint8Array => utf8Encode(JSON.stringify(moment));

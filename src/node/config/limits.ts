@@ -56,7 +56,10 @@ export const LIMITS = {
    * Bytes that a snapshot transfer keeps in the journal, including dead ones and the log after it. Beyond this, the transfer starts again.
    */
   snapshotPinnedBytesMax: 1024 * 1024 * 1024,
-  /** `snapshotPinnedBytesMax` for a standby, whose line may be slow. When the disk fills, the transfer ends, and waits for room. */
+  /**
+   * `snapshotPinnedBytesMax` for a standby, whose line may be slow. When the disk fills, the transfer ends, and waits for room. Also the dead
+   * bytes that a node keeps in its journal for a standby that is behind. Beyond this, or when the disk fills, the standby needs a snapshot.
+   */
   standbyPinnedBytesMax: 8 * 1024 * 1024 * 1024,
   /** Messages that are moved out of a mostly dead segment with one sync (R13). */
   stragglerBatchBytes: 128 * 1024,

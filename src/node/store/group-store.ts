@@ -408,6 +408,11 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
 
   // ---- Stragglers ----
 
+  get deadBytes(): number {
+    const { bytesUsed, liveBytes } = this.#journal.core.space;
+    return bytesUsed - liveBytes;
+  }
+
   spaceWanted(): SpaceWanted | undefined {
     return this.#journal.core.space.wanted(this.isShortOfRoom);
   }

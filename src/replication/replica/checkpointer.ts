@@ -17,7 +17,8 @@ import { baseOf, type TrailingWindow } from './trailing-window.ts';
  * 1. The journal is durable up to the entry of the checkpoint.
  * 2. The pages are written, with pauses, because confirms wait for the same disk.
  * 3. The checkpoint is finished and synced. Until then, a restart finds the previous one.
- * 4. The base of the log advances. Some entries stay for followers that are a little behind (`trailing-window.ts`).
+ * 4. The base of the log advances. Some entries stay for followers that are a little behind (`trailing-window.ts`),
+ *    and for standbys, because a snapshot would replace their recovery points (R35).
  *
  * A checkpoint has no bodies. They stay in their entries below the base, until `journal-cleaner.ts` moves them.
  */
@@ -62,6 +63,8 @@ export interface CheckpointerDependencies {
   readonly store: NodeStore;
   /** Returns the part of the log that is kept because a snapshot is being sent to a follower. */
   readonly offered: () => Offered | undefined;
+  /** Returns the entry after which the log is kept for standbys; infinity if nothing is kept. */
+  readonly keptForStandbys: () => LogIndex;
   readonly monotonicMs: () => number;
   readonly pause: (delayMs: number) => Promise<void>;
 }
@@ -170,11 +173,13 @@ export class Checkpointer {
   }
 
   #advanceBase(checkpointed: LogIndex): void {
-    const { driver, store, offered } = this.#deps;
+    const { driver, store, offered, keptForStandbys } = this.#deps;
     const { raft, group } = driver;
+    const kept = keptForStandbys();
+    if (kept <= raft.base.index) return;
     const { trailingEntries, trailingBytesMax, catchUpBytesMax } = this.#options;
     const awaited = offered();
-    const index = baseOf({
+    const unneeded = baseOf({
       checkpointed,
       wanted: this.#wanted,
       entries: trailingEntries,
@@ -183,6 +188,7 @@ export class Checkpointer {
       followers: raft.status().peers,
       offered: awaited?.index,
     });
+    const index = Math.min(unneeded, kept);
     if (this.#wanted.through <= index) this.#wanted = NO_ROOM_WANTED;
     const term = raft.termAt(index);
     if (index <= raft.base.index || term === undefined) return;

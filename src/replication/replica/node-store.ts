@@ -183,6 +183,8 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
   readonly isShortOfSpace: boolean;
   /** Whether the free space is close to its limit: unneeded data should be deleted. */
   readonly isShortOfRoom: boolean;
+  /** The size of the journal without its live messages. */
+  readonly deadBytes: number;
   close(): Promise<void>;
 }
 

@@ -31,6 +31,8 @@ export interface ReplicaOptions {
   /** The minimum time between the beginnings of two entries (R6). */
   readonly gatherMs: number;
   readonly checkpoints: CheckpointerOptions;
+  /** The dead bytes in the journal up to which the log is kept for a standby that is behind. */
+  readonly behindStandbyBytesMax: number;
   readonly snapshots: Omit<SnapshotSourceOptions & SnapshotSinkOptions, 'group'> & {
     /** The maximum size of the journal that is kept only because a follower, or a standby, gets a snapshot. */
     readonly keptBytesMax: number;
@@ -55,6 +57,8 @@ export interface ReplicaDependencies {
     more?: readonly Uint8Array[],
   ) => void;
   readonly isStandby: (node: NodeId) => boolean;
+  /** Returns, for each standby, the last entry of the group that it has; undefined if it has not said that. */
+  readonly standbyPositions: (group: GroupId) => readonly (LogIndex | undefined)[];
   /** Shared by all groups of the node. */
   readonly refillPace: Pick<RefillPace, 'taken'>;
   /** Resolves after this time; with 0, like `nextTurn`. */
@@ -120,6 +124,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
       monotonicMs: deps.monotonicMs,
       pause: deps.pause,
       offered: () => this.#source.offered,
+      keptForStandbys: () => this.#keptForStandbys(options.behindStandbyBytesMax),
     });
     this.#sink = this.#createSink(options);
     this.#isDamaged = this.driver.raft.damaged;
@@ -200,6 +205,18 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
     if (this.#isDamaged === damaged) return;
     this.#isDamaged = damaged;
     void this.#deps.store.setDamaged(this.group, damaged);
+  }
+
+  /** Followers keep the log, too, because any of them may lead when a standby returns. The limit applies to the journal of all groups. */
+  #keptForStandbys(bytesMax: number): LogIndex {
+    const { store, standbyPositions } = this.#deps;
+    const { index: base } = this.driver.raft.base;
+    // A standby that is before the base needs a snapshot anyway.
+    const positions = standbyPositions(this.group)
+      .map(index => index ?? base)
+      .filter(index => index >= base);
+    if (positions.length === 0 || store.isShortOfRoom || store.deadBytes >= bytesMax) return Number.POSITIVE_INFINITY;
+    return Math.min(...positions);
   }
 
   #createProposals({ entryBytesMax, proposalBytesMax }: ReplicaOptions): ProposalBuffer {

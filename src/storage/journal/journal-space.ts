@@ -62,6 +62,12 @@ export class JournalSpace {
     return bytes;
   }
 
+  get liveBytes(): number {
+    let bytes = 0;
+    for (const segment of this.#segments.values()) bytes += segment.liveBytes;
+    return bytes;
+  }
+
   /**
    * Adds a live message of entry `index`, which takes `bytes` in it. False: the journal has no such entry. If the message is not a
    * straggler either, its body is lost.
@@ -155,10 +161,8 @@ export class JournalSpace {
 
   /** Undefined while the journal is well within its bound. If the disk is short, no dead data is kept. */
   wanted(isDiskShort = false): SpaceWanted | undefined {
-    let liveBytes = 0;
-    for (const segment of this.#segments.values()) liveBytes += segment.liveBytes;
     const { deadBytesReserve, segmentBytesMax } = this.#options;
-    const bound = 2 * liveBytes + (isDiskShort ? segmentBytesMax : deadBytesReserve);
+    const bound = 2 * this.liveBytes + (isDiskShort ? segmentBytesMax : deadBytesReserve);
     const { bytesUsed } = this;
     const pressure = bytesUsed / bound;
     if (pressure < PRESSURE_MIN) {

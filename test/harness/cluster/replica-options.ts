@@ -22,6 +22,7 @@ export const REPLICA_OPTIONS: ReplicaOptions = {
     trailingBytesMax: 10_000,
     catchUpBytesMax: 10_000,
   },
+  behindStandbyBytesMax: 0,
   snapshots: {
     chunkBytes: 1_000,
     pageBytes: 1_000,

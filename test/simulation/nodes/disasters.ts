@@ -14,11 +14,17 @@ const SLOW_MS = 30;
 /** What was confirmed earlier before the disaster must be there. */
 const LOST_MS_MAX = 3_000;
 
-/** Nodes often write checkpoints, and a standby that was away for a moment gets snapshots. */
-export function withFewEntries(options: ClusterOptions): ClusterOptions {
+/** Nodes often write checkpoints, and keep no other entries than those that a standby lacks. */
+export function withShortLogs(options: ClusterOptions): ClusterOptions {
   const few = { entries: 5, idleMs: 200, trailingEntries: 1, trailingBytesMax: 0 };
   const checkpoints = { ...options.replica.checkpoints, ...few };
   return { ...options, replica: { ...options.replica, checkpoints } };
+}
+
+/** Like `withShortLogs`, but a standby that was away for a moment gets snapshots. */
+export function withFewEntries(options: ClusterOptions): ClusterOptions {
+  const { replica } = withShortLogs(options);
+  return { ...options, replica: { ...replica, behindStandbyBytesMax: 0 } };
 }
 
 export interface DisasterReport {

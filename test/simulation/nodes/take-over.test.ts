@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { standbyState } from '../../../src/broker/operators/standby-row.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
-import { withFewEntries } from './disasters.ts';
+import { withFewEntries, withShortLogs } from './disasters.ts';
 import { keyOf } from './network.ts';
 import { Operator, SITE, untilFollowed } from './operator.ts';
 import { ShellCluster, type ShellClusterOptions } from './shell-cluster.ts';
@@ -185,10 +185,73 @@ describe('the state of a standby', () => {
     await untilFollowed(cluster);
     await world.run(3_000);
     expect(row().sinceMs).toBeGreaterThan(healedMs);
+    expect(row().hasLostPast).toBe(true);
     expect(row().sinceMs).toBeLessThan(row().upToMs!);
     cluster.node(SITE).store.isShortOfRoom = true;
     await world.run(2_000);
     expect(row().sinceMs).toBe(row().upToMs);
+  });
+
+  const keeping = (options: ClusterOptions) => ({ ...withShortLogs(options), standbyBehindMs: 3_600_000 });
+
+  it.each([
+    ['keeps its past through a stop, while all nodes restart and leaders change', false],
+    ['loses its past through a stop if the disks of the primary are short of room, also after a restart', true],
+  ])('%s', async (_, isShortOfRoom) => {
+    const { cluster, world, operator, row } = await followed({ change: keeping });
+    await world.run(3_000);
+    const { sinceMs, hasLostPast } = row();
+    expect(hasLostPast).toBe(false);
+    cluster.kill(SITE);
+    for (const name of operator.primary) {
+      for (const other of operator.primary) cluster.node(other).store.isShortOfRoom = isShortOfRoom;
+      const client = await cluster.client(name);
+      for (let i = 0; i < 20; i++) {
+        client.publish('q', String(i));
+        await world.run(50);
+      }
+      cluster.kill(name);
+      await world.run(3_000);
+      cluster.start(name);
+      await world.until('the node serves', () => cluster.node(name).isReady);
+    }
+    for (const name of operator.primary) cluster.node(name).store.isShortOfRoom = false;
+    for (let starts = 0; starts < 2; starts++) {
+      if (starts > 0) cluster.kill(SITE);
+      cluster.start(SITE);
+      await untilFollowed(cluster);
+      await world.run(4_000);
+      expect([row().sinceMs === sinceMs, row().hasLostPast]).toEqual([!isShortOfRoom, isShortOfRoom]);
+    }
+    const client = await cluster.client('node-0');
+    const logs = () =>
+      operator.primary.map(name => cluster.node(name).cluster!.replicas.driver(cluster.homeOf('q'))!.raft);
+    const { commit } = logs()[0]!;
+    client.publish('q', 'last');
+    await world.until('the kept entries are dropped', () => logs().every(({ base }) => base.index >= commit - 1));
+  });
+
+  it('is reported as joined by one node, and not again after restarts', async () => {
+    const cluster = await ShellCluster.formed({ seed: 1 });
+    const { names, world } = cluster;
+    const joined = () => names.flatMap(name => cluster.node(name).cluster?.standbys.takeJoined() ?? []);
+    expect(joined()).toEqual([]);
+    cluster.follow(SITE);
+    await untilFollowed(cluster);
+    expect([joined(), joined()]).toEqual([[SITE], []]);
+    for (const name of names) cluster.kill(name);
+    for (const name of names) cluster.start(name);
+    await world.until('the nodes serve', () => names.every(name => cluster.node(name).isReady));
+    expect(joined()).toEqual([]);
+  });
+
+  it('has its alarm, which prevents a switchover', async () => {
+    const { cluster, world, operator, row } = await followed();
+    cluster.node(SITE).store.isShortOfSpace = true;
+    await world.until('it is reported', () => row().alarm === 'disk');
+    expect(await world.answer('the command', operator.planned('node-0'))).toMatchObject(
+      refusedWith('standby madrid has little disk space left'),
+    );
   });
 
   it('is down without a link, and unknown to a leader that has not heard it', async () => {

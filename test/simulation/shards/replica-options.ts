@@ -37,6 +37,7 @@ export function replicaOptions({ limits, electionTicks, commitsRide, gatherMs }:
       catchUpBytesMax: CATCH_UP_SEGMENTS * segmentBytes,
       pageBytes,
     },
+    behindStandbyBytesMax: 0,
     snapshots: {
       chunkBytes: limits.snapshotChunkBytes,
       chunksAhead: SNAPSHOT_CHUNKS_AHEAD,

@@ -297,6 +297,7 @@ export class SimReplica implements HostedGroup {
         pause: delayMs => node.pauseFor(delayMs),
         nextTurn: () => node.pauseFor(0),
         isStandby: () => false,
+        standbyPositions: () => [],
         refillPace: new RefillPace(REFILL_BYTES_PER_SECOND, {
           monotonicMs: () => node.monotonicMs,
           pause: delayMs => node.pauseFor(delayMs),

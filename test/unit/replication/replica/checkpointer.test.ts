@@ -55,6 +55,7 @@ function checkpointed(
     machine,
     store,
     offered: () => undefined,
+    keptForStandbys: () => Number.POSITIVE_INFINITY,
     monotonicMs: () => 0,
     pause: async () => {},
   } as unknown as CheckpointerDependencies;

@@ -59,6 +59,7 @@ function begin(recovered: RecoveredGroup | undefined, members: Membership = VOTE
       send: () => {},
       sendOnLog: () => {},
       isStandby: () => false,
+      standbyPositions: () => [],
       wake: () => {},
       refillPace: { taken: () => undefined },
     },

@@ -44,6 +44,7 @@ describe('a follower that hears of its peers', () => {
         pause: () => Promise.resolve(),
         nextTurn: () => Promise.resolve(),
         isStandby: () => false,
+        standbyPositions: () => [],
         refillPace: { taken: () => undefined },
       },
     );
