@@ -56,7 +56,8 @@ async function reader(channel: Channel, exchange: string, key: string): Promise<
   const { queue } = await channel.assertQueue('', { exclusive: true });
   await channel.bindQueue(queue, exchange, key);
   const got: string[] = [];
-  await channel.consume(queue, message => got.push(message!.content.toString()), { noAck: true });
+  // amqplib passes null when the queue is deleted, and closes the channel if the callback throws.
+  await channel.consume(queue, message => message && got.push(message.content.toString()), { noAck: true });
   return { queue, got };
 }
 
