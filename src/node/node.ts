@@ -184,6 +184,7 @@ export class RunningNode {
       logger: logger.child({ component: 'shovels' }),
       pushHosts: config.pushHosts,
       pushProxy: config.pushProxy,
+      messageBytesMax: config.messageBytesMax,
       followers: () => this.#membership!.cluster.standbys.answers,
       recoveries: () => this.#membership!.cluster.formation.recoveries ?? [],
     });

@@ -1,5 +1,5 @@
 import type { Channel } from 'amqplib';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import type { DatabaseKind } from '../../src/service-definitions/shovel/database-address.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
 import { BODIES, FullQueue, groupOf } from '../harness/broker/full-queue.ts';
@@ -119,12 +119,52 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
     await expect.poll(state).toBe('running');
   });
 
+  it('publishes a corrected row to its new queues, although their shards have stored it for others', async () => {
+    const declare = async (key: string, name: string, more = {}) => {
+      const { queue } = await channel.assertQueue(`${kind}-${name}`, more);
+      onTestFinished(async () => void (await channel.deleteQueue(queue)));
+      await channel.bindQueue(queue, 'amq.direct', key);
+      return queue;
+    };
+    await declare('order', 'full', { maxLength: 0, arguments: { 'x-overflow': 'reject-publish' } });
+    // Queues that are declared in turn lie in different shards.
+    for (const i of [1, 2, 3, 4]) await declare('order', `audit-${i}`);
+    const spares: string[] = [];
+    for (const i of [1, 2, 3, 4]) spares.push(await declare('spare', `spare-${i}`));
+    for (const body of ['1', '2']) await insert({ exchange: 'amq.direct', routing_key: 'order', body, group_id: 'g' });
+    const shovel = `/api/shovels/vhost/%2F/${kind}`;
+    await expect.poll(async () => (await http.get<{ exact_state: string }>(shovel)).exact_state).toBe('blocked');
+    await http.ask('PUT', `${shovel}/pause`);
+    await expect
+      .poll(async () => (await shop.query('SELECT token FROM warren_outbox_reader')).rows)
+      .toEqual([{ token: null }]);
+    await shop.query("UPDATE warren_outbox SET routing_key = 'spare'");
+    await http.ask('PUT', `${shovel}/resume`);
+    await expect.poll(left).toEqual([]);
+    for (const queue of spares) {
+      expect([await nextText(queue), await nextText(queue), await nextText(queue)]).toEqual(['1', '2', undefined]);
+    }
+  });
+
   it('sets a row aside that can never be published, until it is corrected', async () => {
     await insert({ routing_key: 'jobs', body: 'wrong', headers: '[1]' });
     await expect.poll(left).toEqual([{ routing_key: 'jobs', error: 'headers: must be an object' }]);
     await shop.query('UPDATE warren_outbox SET headers = NULL, error = NULL');
     await expect.poll(() => nextText()).toBe('wrong');
   });
+
+  if (kind === 'postgresql') {
+    // PostgreSQL sends it as 600 million hexadecimal digits, which no string of V8 can hold.
+    it('sets a binary body of 300 MiB aside without reading it', async () => {
+      await shop.query("ALTER TABLE warren_outbox ALTER body TYPE BYTEA USING convert_to(body, 'UTF8')");
+      const huge = "convert_to(repeat(repeat('x', 1024), 300 * 1024), 'UTF8')";
+      await shop.query(`INSERT INTO warren_outbox (routing_key, body) VALUES ('jobs', ${huge}), ('jobs', 'small')`);
+      await expect.poll(() => nextText()).toBe('small');
+      const error = expect.stringMatching(/^the body has 314572800 bytes; at most \d+$/);
+      await expect.poll(left).toEqual([{ routing_key: 'jobs', error }]);
+      await shop.query('DELETE FROM warren_outbox');
+    });
+  }
 
   it('has one reader', async () => {
     await define('second');

@@ -14,6 +14,8 @@ export interface Dialect {
   readonly msOf: (column: string) => string;
   /** The place of `id` in a list of ids, from 1. */
   readonly placeIn: (ids: string) => string;
+  /** The beginning of a statement that deletes rows by their ids, and waits for no other rows. */
+  readonly deleteFrom: (table: string) => string;
   /** A list of rows for `IN`, such as `(1, 2), (3, 4)`, in a form that is fast with thousands of them. */
   readonly listOf: (rows: string) => string;
   /** A checksum of values of any type, from 0 to 2^32 - 1. It is stored in rows, so it must not change. */

@@ -3,10 +3,16 @@ import type { ClaimedRow, OutboxRow } from './row.ts';
 
 /** The maximum number of claimed rows of one group. Its other rows stay in the table, and do not hold up those of other groups. */
 const GROUP_ROWS_MAX = 16;
+/**
+ * Above this number of claimed rows, many rows wait for something. A lane then gets one row until it has published one, and after that at
+ * most `CROWDED_ROWS_MAX`, because its queue may be the next to fill up.
+ */
+const CROWDED = 5_000;
+const CROWDED_ROWS_MAX = 100;
+/** Above this number, each lane gets one row, so that 5,000 more lanes can be blocked before the others stop. */
+const JAMMED = 14_000;
 /** The maximum number of claimed rows. Above it, none are claimed until some are published. */
-const CLAIMED_MAX = 10_000;
-/** Above this number of claimed rows, many groups wait for something, and new ones get one row each. */
-const CROWDED = CLAIMED_MAX / 2;
+const CLAIMED_MAX = 20_000;
 
 /** The rows of a group, or those without a group that have the same exchange and routing key. */
 interface Lane extends Pick<OutboxRow, 'group' | 'exchange' | 'routingKey'> {
@@ -44,6 +50,8 @@ export class Lanes {
   readonly #ways = new Map<string, Way>();
   /** The lanes that may have rows to publish, those that have published last at the end. */
   readonly #ready = new Set<Lane>();
+  /** The keys of the lanes that have published a row since there are more than `CROWDED`. */
+  readonly #flowing = new Set<string>();
   #claimed = 0;
   #underWay = 0;
 
@@ -138,6 +146,8 @@ export class Lanes {
     const way = this.#wayFor(row);
     way.allowed = Math.min(way.allowed * 2, this.#windowMax);
     this.#claimed--;
+    if (this.#claimed >= CROWDED && this.#flowing.size < CLAIMED_MAX) this.#flowing.add(keyOf(row));
+    else if (this.#flowing.size > 0) this.#flowing.clear();
     this.#leave(row, way);
   }
 
@@ -145,6 +155,7 @@ export class Lanes {
   refused(row: ClaimedRow): boolean {
     const way = this.#wayFor(row);
     way.allowed = 1;
+    this.#flowing.delete(keyOf(row));
     if (way.probe === row) return false;
     if (way.underWay === 1) {
       way.probe = row;
@@ -190,9 +201,12 @@ export class Lanes {
   }
 
   #laneMaxOf(lane: FullLane): number {
-    if (lane.group !== undefined) return this.#claimed < CROWDED ? GROUP_ROWS_MAX : 1;
+    const isCrowded = this.#claimed >= CROWDED;
+    if (isCrowded && (this.#claimed >= JAMMED || !this.#flowing.has(keyOf(lane)))) return 1;
+    if (lane.group !== undefined) return GROUP_ROWS_MAX;
     // The next row of a destination that refuses rows shows whether it accepts them again; more would only fill memory.
-    return this.#ways.get(wayOf(lane))?.allowed ?? this.#windowMax;
+    const allowed = this.#ways.get(wayOf(lane))?.allowed ?? this.#windowMax;
+    return isCrowded ? Math.min(allowed, CROWDED_ROWS_MAX) : allowed;
   }
 
   #roomIn(lane: Lane): number {

@@ -17,6 +17,8 @@ import {
 const DIALECT: Dialect = {
   msOf: column => `CAST(UNIX_TIMESTAMP(${column}) * 1000 AS SIGNED)`,
   placeIn: ids => `FIELD(id, ${ids})`,
+  // Without the hint, the server scans a small table, and waits for each row that is not committed.
+  deleteFrom: table => `DELETE ${table} FROM ${table} FORCE INDEX (PRIMARY)`,
   listOf: rows => rows,
   checksumOf: values => `CRC32(CONCAT_WS(',', ${values.map(value => `IFNULL(CRC32(${value}), '')`).join(', ')}))`,
 };

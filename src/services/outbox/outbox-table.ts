@@ -7,7 +7,6 @@ import type { FullLane } from './lanes.ts';
 import { PUBLISHER_BITS } from './published-mark.ts';
 import type { PublishedRow } from './published-rows.ts';
 import type { ClaimedRow, OutboxRow } from './row.ts';
-import type { SearchRange } from './row-search.ts';
 
 /** Another reader may take the table when the present one was silent for this time. */
 export const SILENCE_SECONDS_MAX = 30;
@@ -17,9 +16,16 @@ const SHORT_BODY_BYTES = 4_096;
 /** The maximum number of rows that are counted. */
 export const COUNT_MAX = 100_000;
 
-/** The two parts of the column `publisher`. */
-const PUBLISHER = `(publisher & ${2 ** PUBLISHER_BITS - 1})`;
+/** The checksum of a row covers the length of its body, and this number of characters, so that no statement reads gigabytes. */
+const CHECKED_BODY_LENGTH = 65_536;
+
+const ID_MASK = 2 ** PUBLISHER_BITS - 1;
+/** The mark in the column `publisher`. A negative column has no cluster's mark. */
 const MARK = `(publisher >> ${PUBLISHER_BITS})`;
+
+/** The reasons for which a reader ends. The next one publishes the rows as they are then. */
+export const REPLACED = 'another reader has taken over the table';
+export const CHANGED = 'rows that waited were changed';
 
 /** A row that can be claimed. Behind a proxy, it may come from a replica that is late, so it may be gone. */
 export interface Candidate extends FullLane {
@@ -40,13 +46,23 @@ export interface OutboxStep {
   readonly aside: readonly (readonly [row: ClaimedRow, reason: string])[];
 }
 
-/** The statements of the only reader of an outbox. */
+/**
+ * The statements of the only reader of an outbox.
+ *
+ * A changed row must be a new publish, because shards would take it for a repeat of the old one. It may be changed while no reader runs.
+ * So a claim stores the publisher's id minus a checksum of the row, as a negative number, and each read adds the present checksum. A
+ * changed row then has another publisher, and keeps its number, which is its place in its group.
+ */
 export class OutboxTable {
   readonly #database: Database;
   readonly #table: string;
   readonly #readers: string;
   readonly #token: string;
+  readonly #checksum: string;
+  /** The id of the publisher of a claimed row. */
+  readonly #publisher: string;
   readonly #columns: string;
+  #hasChecksums = false;
 
   /** `token` distinguishes this connection from all others. */
   constructor(database: Database, table: string, token: string) {
@@ -54,10 +70,15 @@ export class OutboxTable {
     this.#table = table;
     this.#readers = readerTableOf(table);
     this.#token = token;
-    const { msOf } = database.dialect;
+    const { msOf, checksumOf } = database.dialect;
+    const body = ['OCTET_LENGTH(body)', `SUBSTR(body, 1, ${CHECKED_BODY_LENGTH})`];
+    const content = checksumOf(['content_type', 'headers', 'message_id', 'group_id', msOf('deliver_at'), ...body]);
+    // With a sum, rows whose destination is corrected alike keep a common publisher. Shards remember only 1,000 publishers.
+    this.#checksum = `(${checksumOf(['exchange', 'routing_key'])} + ${content})`;
+    this.#publisher = `((ABS(publisher) + CASE WHEN publisher < 0 THEN ${this.#checksum} ELSE 0 END) & ${ID_MASK})`;
     this.#columns = `id, exchange, routing_key, content_type, headers, message_id, group_id,
       ${msOf('deliver_at')} AS deliver_ms, ${msOf('created_at')} AS created_ms,
-      ${PUBLISHER} AS publisher, ${MARK} AS mark, publish_no,
+      ${this.#publisher} AS publisher, ${MARK} AS mark, publish_no,
       OCTET_LENGTH(body) AS body_bytes, CASE WHEN OCTET_LENGTH(body) <= ${SHORT_BODY_BYTES} THEN body END AS body`;
   }
 
@@ -94,6 +115,19 @@ export class OutboxTable {
     ]);
   }
 
+  /** From now on, claims have checksums. So do earlier claims, unless their rows have this mark and are not published again. */
+  async useChecksums(mark: number): Promise<void> {
+    if (this.#hasChecksums) return;
+    this.#hasChecksums = true;
+    const set = `SET publisher = ${this.#stored(`(publisher & ${ID_MASK})`)}`;
+    await this.#read(`UPDATE ${this.#table} ${set} WHERE publisher > 0 AND ${MARK} <> ${mark} AND ${this.#isReader()}`);
+  }
+
+  /** The column `publisher` of a row that a publisher claims. */
+  #stored(id: string | number): string {
+    return this.#hasChecksums ? `-((${id} + ${ID_MASK + 1} - ${this.#checksum}) & ${ID_MASK})` : `${id}`;
+  }
+
   /** Returns rows that were claimed with a higher number than `after`, in the order of their numbers. */
   claimed(after: number, countMax: number): Promise<readonly ClaimedRow[]> {
     return this.#claimed(` AND publish_no > ${after}`, ` LIMIT ${countMax}`);
@@ -126,65 +160,73 @@ export class OutboxTable {
     return `UPDATE ${this.#readers} SET seen_at = CURRENT_TIMESTAMP WHERE token = '${this.#token}'`;
   }
 
+  #isReader(): string {
+    return `EXISTS (SELECT 1 FROM ${this.#readers} WHERE token = '${this.#token}')`;
+  }
+
+  /**
+   * The condition for these rows, if they are unchanged. An id alone is not enough: after a table was truncated or restored, new rows get the
+   * ids of rows that this reader still remembers.
+   */
+  #isOneOf(rows: readonly PublishedRow[]): string {
+    const numbers = rows.map(({ number }) => number).join(', ');
+    const publishers = [...new Set(rows.map(({ publisher }) => publisher))].join(', ');
+    return `id IN (${idsOf(rows)}) AND publish_no IN (${numbers}) AND ${this.#publisher} IN (${publishers})`;
+  }
+
   /** Returns new rows in the order of their ids, without the rows of the given lanes. */
-  async next(
-    countMax: number,
-    without: readonly FullLane[],
-    range: SearchRange | undefined,
-  ): Promise<readonly Candidate[]> {
+  async next(countMax: number, without: readonly FullLane[]): Promise<readonly Candidate[]> {
+    const { listOf } = this.#database.dialect;
     const values: SqlValue[] = [];
     const groups = without.flatMap(({ group }) => group ?? []);
     const others = without.filter(({ group }) => group === undefined);
     let condition = 'publish_no IS NULL AND error IS NULL';
     if (groups.length > 0) {
-      condition += ` AND (group_id IS NULL OR group_id NOT IN (${marks(groups.length)}))`;
+      condition += ` AND (group_id IS NULL OR group_id NOT IN (${listOf(marks(groups.length, '(?)'))}))`;
       values.push(...groups);
     }
     if (others.length > 0) {
-      condition += ` AND (group_id IS NOT NULL OR (exchange, routing_key) NOT IN (${marks(others.length, '(?, ?)')}))`;
+      condition += ` AND (group_id IS NOT NULL OR (exchange, routing_key) NOT IN (${listOf(marks(others.length, '(?, ?)'))}))`;
       values.push(...others.flatMap(({ exchange, routingKey }) => [exchange, routingKey]));
     }
-    const search = (ids: string): string =>
-      `SELECT id, exchange, routing_key, group_id FROM ${this.#table} WHERE ${ids}${condition} ORDER BY id LIMIT ${countMax}`;
-    const { rows } = await this.#database.query(search(range === undefined ? '' : `id > ${range.after} AND `), values);
-    if (range === undefined || range.missing.length === 0) return rows.map(candidateOf);
-    const earlier = await this.#database.query(search(`id IN (${range.missing.join(', ')}) AND `), values);
-    return [...earlier.rows, ...rows].slice(0, countMax).map(candidateOf);
+    const search = `SELECT id, exchange, routing_key, group_id FROM ${this.#table} WHERE ${condition} ORDER BY id LIMIT ${countMax}`;
+    return (await this.#database.query(search, values)).rows.map(candidateOf);
   }
 
-  /** Returns the rows that it has claimed, or undefined, and changes nothing, if this connection is no longer the reader. */
-  async step({ wanted, after, published, kept, mark, aside }: OutboxStep): Promise<readonly ClaimedRow[] | undefined> {
+  /** Returns the rows that it has claimed, or the reason why this connection must not continue. */
+  async step({ wanted, after, published, kept, mark, aside }: OutboxStep): Promise<readonly ClaimedRow[] | string> {
     const database = this.#database;
     const statements = [this.#presence()];
     const change = (what: string, condition: string): void => {
-      const isReader = `EXISTS (SELECT 1 FROM ${this.#readers} WHERE token = '${this.#token}')`;
-      statements.push(`${what} WHERE ${condition} AND ${isReader}`);
+      statements.push(`${what} WHERE ${condition} AND ${this.#isReader()}`);
     };
-    if (published.length > 0) change(`DELETE FROM ${this.#table}`, isOneOf(published));
-    if (kept.length > 0) {
-      const marked = `${PUBLISHER} + ${BigInt(mark) << BigInt(PUBLISHER_BITS)}`;
-      change(`UPDATE ${this.#table} SET publisher = ${marked}`, `${isOneOf(kept)} AND ${MARK} <> ${mark}`);
-    }
+    if (published.length > 0) change(database.dialect.deleteFrom(this.#table), this.#isOneOf(published));
     for (const [row, reason] of aside) {
-      const error = database.quote(reason);
-      change(`UPDATE ${this.#table} SET error = ${error}, publisher = NULL, publish_no = NULL`, isOneOf([row]));
+      const set = `SET error = ${database.quote(reason)}, publisher = NULL, publish_no = NULL`;
+      change(`UPDATE ${this.#table} ${set}`, this.#isOneOf([row]));
+    }
+    const removalsEnd = statements.length;
+    if (kept.length > 0) {
+      const marked = `${this.#publisher} + ${BigInt(mark) << BigInt(PUBLISHER_BITS)}`;
+      change(`UPDATE ${this.#table} SET publisher = ${marked}`, `${this.#isOneOf(kept)} AND ${MARK} <> ${mark}`);
     }
     if (wanted.length > 0) {
       const ids = idsOf(wanted);
       const number = `${after.number} + ${database.dialect.placeIn(ids)}`;
-      const set = `SET publisher = ${after.publisher}, publish_no = ${number}`;
+      const set = `SET publisher = ${this.#stored(after.publisher)}, publish_no = ${number}`;
       change(`UPDATE ${this.#table} ${set}`, `id IN (${ids}) AND publish_no IS NULL AND error IS NULL`);
-      const isClaimed = `publisher = ${after.publisher} AND publish_no > ${after.number} AND error IS NULL`;
-      statements.push(this.#claimsWhere(`id IN (${ids}) AND ${isClaimed}`));
+      statements.push(this.#claimsWhere(`id IN (${ids}) AND publish_no > ${after.number} AND error IS NULL`));
     }
     const answers = await database.transaction(statements);
-    if (answers[0]!.count === 0) return undefined;
+    if (answers[0]!.count === 0) return REPLACED;
+    const removed = answers.slice(1, removalsEnd).reduce((sum, { count }) => sum + count, 0);
+    if (removed < published.length + aside.length) return CHANGED;
     return wanted.length === 0 ? [] : answers.at(-1)!.rows.map(claimedRowOf);
   }
 
-  /** Returns undefined if the row was deleted in the meantime. */
-  async body({ id, number }: ClaimedRow): Promise<Uint8Array | undefined> {
-    const statement = `SELECT body FROM ${this.#table} WHERE id = ${id} AND publish_no = ${number}`;
+  /** Returns undefined if the row was changed or deleted in the meantime. */
+  async body(row: ClaimedRow): Promise<Uint8Array | undefined> {
+    const statement = `SELECT body FROM ${this.#table} WHERE ${this.#isOneOf([row])} AND OCTET_LENGTH(body) = ${row.bodyBytes}`;
     const { rows } = await this.#database.query(statement);
     return bytesOf((rows[0] ?? (await this.#read(statement))[0])?.body);
   }
@@ -217,10 +259,6 @@ const marks = (count: number, mark = '?'): string => Array.from({ length: count 
 
 /** Ids are digits, as databases send them, so they can stand in statements. */
 const idsOf = (rows: readonly Pick<OutboxRow, 'id'>[]): string => rows.map(({ id }) => id).join(', ');
-
-/** An id alone is not enough: after a table was truncated or restored, new rows get the ids of rows that this reader still remembers. */
-const isOneOf = (rows: readonly PublishedRow[]): string =>
-  `id IN (${idsOf(rows)}) AND publish_no IN (${rows.map(({ number }) => number).join(', ')})`;
 
 type Value = SqlRow[string] | undefined;
 

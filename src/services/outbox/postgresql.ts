@@ -21,6 +21,7 @@ const DIALECT: Dialect = {
   msOf: column => `CASE WHEN isfinite(${column}) THEN CAST(EXTRACT(EPOCH FROM ${column}) * 1000 AS BIGINT)
     WHEN ${column} > now() THEN ${Number.MAX_SAFE_INTEGER} WHEN ${column} < now() THEN 0 END`,
   placeIn: ids => `array_position(ARRAY[${ids}]::bigint[], id::bigint)`,
+  deleteFrom: table => `DELETE FROM ${table}`,
   listOf: rows => `VALUES ${rows}`,
   // The binary form of values does not depend on settings, and servers in FIPS mode have no md5().
   checksumOf: values =>

@@ -38,6 +38,7 @@ export function startServices(shell: ShellCluster, name: string) {
       logger: { info: write, warn: write, error: write },
       level: async () => undefined,
       pushHosts: [],
+      messageBytesMax: 1024 * 1024,
       followers: () => node.cluster!.standbys.answers,
       recoveries: () => [],
     }),

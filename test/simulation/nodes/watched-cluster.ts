@@ -66,6 +66,7 @@ function equip({ world }: ShellCluster, node: ShellNode, reported: Rows, logged:
     ...kept,
     logger: SILENT,
     level: async () => undefined,
+    messageBytesMax: 1024 * 1024,
     followers: () => cluster.standbys.answers,
     recoveries: () => [],
     pushHosts: ['127.0.0.1'],

@@ -105,6 +105,7 @@ describe('refused rows of more groups than the window has places', () => {
   let published: ClaimedRow[];
   /** The refused rows that are sent again. */
   let probes: ClaimedRow[];
+  let steps: number;
 
   const done = (row: ClaimedRow): void => {
     lanes.over(row);
@@ -114,8 +115,9 @@ describe('refused rows of more groups than the window has places', () => {
   /** Claims and publishes rows until no more are found. */
   const work = (accepts: (row: ClaimedRow) => boolean): void => {
     for (let hasFound = true; hasFound; ) {
-      const full = new Set(lanes.full.map(({ group }) => group));
-      const found = table.filter(({ group }) => group === undefined || !full.has(group));
+      const full = new Set(lanes.full.map(({ group, routingKey }) => group ?? routingKey));
+      const found = table.filter(({ group, routingKey }) => !full.has(group ?? routingKey));
+      steps++;
       const chosen = new Set(lanes.choose(found.slice(0, Math.min(500, lanes.room))));
       hasFound = chosen.size > 0;
       table = table.filter(row => !chosen.has(row));
@@ -132,6 +134,32 @@ describe('refused rows of more groups than the window has places', () => {
   beforeEach(() => {
     published = [];
     probes = [];
+    steps = 0;
+  });
+
+  const rowsOf = (count: number, key: string): ClaimedRow[] => Array.from({ length: count }, () => rowOf(key));
+
+  it.each([
+    ['missing', 0],
+    ['full after some rows', 10],
+  ])('neither stop nor slow down others if 25 queues with 500 rows each are %s', (_, room) => {
+    lanes = new Lanes(1_000);
+    table = Array.from({ length: 25 }, (__, i) => rowsOf(500, `tenant ${i}`)).flat();
+    work(({ number }) => (number - 1) % 500 < room);
+    [published, steps] = [[], 0];
+    table.push(...rowsOf(1_000, 'good'));
+    work(({ routingKey }) => routingKey === 'good');
+    expect(published).toHaveLength(1_000);
+    expect(steps).toBeLessThan(20);
+  });
+
+  it('leave room for others if 5,000 destinations are blocked, however many rows they have claimed', () => {
+    lanes = new Lanes(1_000);
+    lanes.add(Array.from({ length: 14 }, (_, i) => rowsOf(1_000, `full ${i}`)).flat());
+    table = Array.from({ length: 4_986 }, (_, i) => rowsOf(2, `missing ${i}`)).flat();
+    table.push(...rowsOf(3, 'good'));
+    work(({ routingKey }) => routingKey === 'good');
+    expect([probes.length, published.length]).toEqual([5_000, 3]);
   });
 
   it.each<[destinations: string, keyOf: (group: number) => string, count: number]>([
