@@ -4,24 +4,33 @@ import type { OwnDatabase } from '../nodes/own-database.ts';
 import { delay } from '../waiting.ts';
 
 const ROWS_MAX = 20;
-const SLOW_MS_MAX = 3_000;
 
-/** A program that notes orders in a table and in the outbox, in the same transactions. It commits, rolls back, or dies in between. */
+export interface ShopOptions {
+  readonly name: string;
+  /** The number of its groups. 0: its rows have none. */
+  readonly groups: number;
+  /** The longest time for which a transaction stays open. */
+  readonly slowMsMax: number;
+  /** Returns the routing key of the next row, for `amq.topic`. */
+  readonly keyOf: (random: Random) => string;
+}
+
+/**
+ * A program that notes orders in a table and in the outbox, in the same transactions. It commits, rolls back, or dies in between. The label
+ * of an order is its group, or `free`, and a number that ascends in the group.
+ */
 export class OutboxShop {
   readonly #database: OwnDatabase;
-  /** Undefined: its rows have no group. */
-  readonly #group: string | undefined;
-  readonly #name: string;
+  readonly #options: ShopOptions;
   readonly #random: Random;
   #connection: Database | undefined;
   #isOver = false;
   #last = 0;
   readonly ended: Promise<void>;
 
-  constructor(database: OwnDatabase, name: string, hasGroup: boolean, random: Random) {
+  constructor(database: OwnDatabase, options: ShopOptions, random: Random) {
     this.#database = database;
-    this.#name = name;
-    this.#group = hasGroup ? name : undefined;
+    this.#options = options;
     this.#random = random;
     this.ended = this.#run();
   }
@@ -47,22 +56,25 @@ export class OutboxShop {
   }
 
   async #order(connection: Database): Promise<void> {
+    const { name, groups, slowMsMax, keyOf } = this.#options;
     await connection.query('START TRANSACTION');
     const count = 1 + this.#random.integer(0, ROWS_MAX - 1);
     for (let i = 0; i < count; i++) {
-      const label = `${this.#name} ${++this.#last}`;
-      await connection.query('INSERT INTO orders (label) VALUES (?)', [label]);
+      const group = groups === 0 ? null : `${name}-${this.#random.integer(1, groups)}`;
+      const label = `${group ?? `free-${name}`} ${++this.#last}`;
+      const key = keyOf(this.#random);
+      await connection.query('INSERT INTO orders (label, first_key) VALUES (?, ?)', [label, key]);
       await connection.query(
         "INSERT INTO warren_outbox (exchange, routing_key, body, group_id) VALUES ('amq.topic', ?, ?, ?)",
-        [`order.${this.#name}`, label, this.#group ?? null],
+        [key, label, group],
       );
     }
     const fate = this.#random.integer(0, 10 - 1);
-    if (fate === 0) await delay(this.#random.integer(0, SLOW_MS_MAX - 1));
+    if (fate === 0) await delay(this.#random.integer(0, slowMsMax));
     if (fate === 1) {
       await connection.close();
       this.#connection = undefined;
     } else await connection.query(fate < 4 ? 'ROLLBACK' : 'COMMIT');
-    await delay(this.#random.integer(0, 50 - 1));
+    await delay(this.#random.integer(0, 200));
   }
 }
