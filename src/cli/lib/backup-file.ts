@@ -1,4 +1,7 @@
-import { type FileHandle, open, rename, rm } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { SystemClock } from '../../lib/clock.ts';
 import { crc32 } from '../../lib/crc32.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
 
@@ -16,6 +19,8 @@ const HEAD_BYTES = 9;
 const RECORD_BYTES_MAX = 64 * 1024 * 1024;
 /** The file is synced after this many bytes, because a node on the same disk would wait for the sync of a whole backup. */
 const SYNCED_BYTES = 1024 * 1024;
+/** An unfinished file that has not grown for this time belongs to a backup that was killed. */
+const ABANDONED_MS = 3_600_000;
 
 /** `definitions`: a piece of the JSON document. `messages`: a `StoreMessagesRequest`. */
 export type RecordKind = 'definitions' | 'messages';
@@ -37,10 +42,24 @@ function headOf(kind: keyof typeof LETTERS, bytes: Uint8Array): Buffer {
   return head;
 }
 
-/** Writes a backup. The file gets its name only when it is complete. Only its owner can read it, because it contains password hashes. */
+/** Deletes what killed backups to this file have left. A backup does not need that, nor the permission to list its directory. */
+async function removeAbandoned(path: string): Promise<void> {
+  const [directory, start] = [dirname(path), basename(path)];
+  for (const name of await readdir(directory)) {
+    if (!name.startsWith(start) || !/^(\.[0-9a-f]{8})?\.part$/.test(name.slice(start.length))) continue;
+    const file = join(directory, name);
+    if (new SystemClock().wallMs() - (await stat(file)).mtimeMs > ABANDONED_MS) await rm(file);
+  }
+}
+
+/**
+ * Writes a backup. The file gets its name only when it is complete; until then, each backup has a name of its own. Only its owner can read
+ * it, because it contains password hashes.
+ */
 export async function writeBackup(path: string, fill: (add: AddRecord) => Promise<void>): Promise<void> {
-  const unfinished = `${path}.part`;
-  const file = await open(unfinished, 'w', 0o600);
+  await removeAbandoned(path).catch(() => {});
+  const unfinished = `${path}.${randomBytes(4).toString('hex')}.part`;
+  const file = await open(unfinished, 'wx', 0o600);
   let count = 0;
   let unsyncedBytes = 0;
   const write = async (kind: keyof typeof LETTERS, bytes: Uint8Array): Promise<void> => {

@@ -1,0 +1,48 @@
+import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { readBackup, writeBackup } from '../../../../src/cli/lib/backup-file.ts';
+
+let directory: string;
+let path: string;
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'warren-backup-'));
+  path = join(directory, 'nightly.backup');
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+async function records(): Promise<string[]> {
+  const found: string[] = [];
+  for await (const { bytes } of readBackup(path)) found.push(Buffer.from(bytes).toString());
+  return found;
+}
+
+it('leaves a whole file after each of two backups that run together', async () => {
+  await writeBackup(path, async add => {
+    await add('messages', Buffer.from('first 1'));
+    await writeBackup(path, other => other('messages', Buffer.from('the second backup')));
+    expect(await records()).toEqual(['the second backup']);
+    await add('messages', Buffer.from('first 2'));
+  });
+  expect(await records()).toEqual(['first 1', 'first 2']);
+  expect(readdirSync(directory)).toEqual(['nightly.backup']);
+});
+
+it('is not harmed by another backup that fails', async () => {
+  await writeBackup(path, async add => {
+    await expect(writeBackup(path, () => Promise.reject(new Error('no node')))).rejects.toThrow('no node');
+    await add('messages', Buffer.from('first'));
+  });
+  expect(await records()).toEqual(['first']);
+});
+
+it('deletes what killed backups to the same file have left', async () => {
+  const others = ['nightly.backup.1', 'nightly.backup.1.0123abcd.part', 'weekly.backup.part'];
+  for (const name of [...others, 'nightly.backup.part', 'nightly.backup.0123abcd.part']) {
+    writeFileSync(join(directory, name), '');
+    utimesSync(join(directory, name), 0, 0);
+  }
+  await writeBackup(path, async () => {});
+  expect(readdirSync(directory).sort()).toEqual(['nightly.backup', ...others]);
+});
