@@ -41,9 +41,13 @@ export const CONFIG_FLAGS: readonly FlagSpec[] = [
   },
 ];
 
-/** Returns the configuration from the options of a command line. */
-export function givenConfig(flags: ReadonlyMap<string, string>): ConfigResult {
-  const read = readConfig(flags.get('config'), process.env);
+/** Returns the configuration from the options of a command line. `only`: see `parseConfig`. */
+export function givenConfig(
+  flags: ReadonlyMap<string, string>,
+  environment: Environment = process.env,
+  only?: readonly string[],
+): ConfigResult {
+  const read = readConfig(flags.get('config'), environment, only);
   const instance = flags.get('instance');
   if (!read.ok || instance === undefined) return read;
   if (!/^\d{1,2}$/.test(instance) || Number(instance) < 1 || Number(instance) > INSTANCES_MAX)
@@ -70,10 +74,16 @@ export function configRemarks(
 }
 
 /** Returns the configuration of a node from its file, the environment, and the files that these name. */
-export function readConfig(path: string | undefined, environment: Environment): ConfigResult {
-  const { result } = readFiles(path, environment);
+export function readConfig(path: string | undefined, environment: Environment, only?: readonly string[]): ConfigResult {
+  const { result } = readFiles(path, environment, only);
   const placed = result.ok ? withZone(result.config) : result;
   return placed.ok ? withPassword(placed.config) : placed;
+}
+
+/** Returns a setting without a dot as the YAML file has it, whatever the environment says. */
+export function settingInFile(path: string | undefined, setting: string): unknown {
+  const own = readDocument(path);
+  return (own.ok && isRecord(own.value) ? own.value[setting] : undefined) ?? undefined;
 }
 
 /**
@@ -106,7 +116,7 @@ interface ReadFiles {
  * Reads the file of the command line, those in `RABBITMQ_CONFIG_FILE` and `RABBITMQ_CONFIG_FILES`, and those that are mounted where
  * RabbitMQ's image finds them. Warren's own settings have the highest priority, and mounted files the lowest.
  */
-function readFiles(path: string | undefined, environment: Environment): ReadFiles {
+function readFiles(path: string | undefined, environment: Environment, only?: readonly string[]): ReadFiles {
   try {
     const own = readDocument(path);
     if (!own.ok) throw new WrongInput(own.error);
@@ -119,8 +129,8 @@ function readFiles(path: string | undefined, environment: Environment): ReadFile
     const files = [...found, ...named];
     const { result, remarks } =
       files.length === 0
-        ? { result: parseConfig(own.value, environment), remarks: [] }
-        : readTogether(own.value, files, environment);
+        ? { result: parseConfig(own.value, environment, only), remarks: [] }
+        : readTogether(own.value, files, environment, only);
     if (!result.ok) return { result, remarks: [] };
     const { config } = result;
     const isEmpty = path !== undefined && files.length === 0 && (own.value ?? undefined) === undefined;
@@ -140,7 +150,12 @@ function mountedDirectory(own: unknown, environment: Environment): string {
 }
 
 /** Merges files of RabbitMQ with Warren's own settings. It begins again without each unusable line that the node can do without. */
-function readTogether(own: unknown, files: readonly ConfText[], environment: Environment): ReadFiles {
+function readTogether(
+  own: unknown,
+  files: readonly ConfText[],
+  environment: Environment,
+  only?: readonly string[],
+): ReadFiles {
   const given = givenKeys(own, [...OPTIONS.map(option => option.path), 'peers']);
   if (typeof given === 'string') throw new WrongInput(given);
   const isGiven = (option: string): boolean =>
@@ -158,6 +173,7 @@ function readTogether(own: unknown, files: readonly ConfText[], environment: Env
       const result = parseConfig(
         { ...document, ...(isRecord(own) ? own : {}) },
         withoutOverridden(environment, document),
+        only,
       );
       if (!result.ok) throw inWordsOf(converted, result.error, environment);
       const remarks = [...skipped.values(), ...converted.remarks];

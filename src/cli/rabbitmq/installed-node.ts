@@ -5,12 +5,12 @@ import { readTextFile } from '../../node/config/text-input.ts';
 import { readConfig } from '../lib/configuration.ts';
 
 /** The directory of a node's configuration in images and in `deploy/systemd`. */
-const DIRECTORY = '/etc/warren';
+export const INSTALLED_DIRECTORY = '/etc/warren';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Returns the configuration of the node on this machine or in this container. The environment overrides the files. */
-export function readInstalledConfig(environment: Environment, directory = DIRECTORY): ConfigResult {
+export function readInstalledConfig(environment: Environment, directory = INSTALLED_DIRECTORY): ConfigResult {
   const [file, variables] = [join(directory, 'warren.yaml'), join(directory, 'environment')];
   const more = existsSync(variables) ? readTextFile(variables) : { text: '' };
   if ('fault' in more) {

@@ -329,9 +329,9 @@ const CLIENT_VARIABLES: ReadonlySet<string> = new Set(
 
 /**
  * Merges a parsed YAML document with the environment, which has priority. For an unknown key or an invalid value, returns an error text
- * with the key and the correct form.
+ * with the key and the correct form. With `only`, options with other paths have their defaults, and no relations are checked.
  */
-export function parseConfig(document: unknown, environment: Environment): ConfigResult {
+export function parseConfig(document: unknown, environment: Environment, only?: readonly string[]): ConfigResult {
   const fail = (error: string): ConfigResult => ({ ok: false, error });
   const known = [...OPTIONS.map(option => option.path), 'peers'];
   const given = givenKeys(document, known);
@@ -344,8 +344,12 @@ export function parseConfig(document: unknown, environment: Environment): Config
       unknownKey(`environment variable ${name}`, variables, { name, ending: `_${name.slice(PREFIX.length)}` }),
     );
   }
-  const values = givenValues(OPTIONS, given, environment);
-  if (typeof values === 'string') return fail(values);
+  const wanted = OPTIONS.filter(({ path }) => only?.includes(path) ?? true);
+  const found = givenValues(wanted, given, environment);
+  if (typeof found === 'string') return fail(found);
+  const values = new Map(
+    OPTIONS.map(({ path, fallback }) => [path, found.get(path) ?? { value: fallback, origin: 'default' }]),
+  );
   const variable = environment[PEERS_VARIABLE];
   const read = variable === undefined ? { text: given.get('peers') } : variableText(PEERS_VARIABLE, variable);
   if ('fault' in read) return fail(read.fault);
@@ -354,6 +358,7 @@ export function parseConfig(document: unknown, environment: Environment): Config
   const settings = [...givenSettings(OPTIONS, values), ...peersSetting(peers, variable && PEERS_VARIABLE)];
   const set = new Set(Array.from(values).flatMap(([path, { origin }]) => (origin === 'default' ? [] : path)));
   const config = build(new Map(Array.from(values, ([path, { value }]) => [path, value])), set, peers);
+  if (only !== undefined) return { ok: true, config: { ...config, settings } };
   const pushProxy = proxyOf(values.get('push.proxy')!.value as string, environment);
   return typeof pushProxy === 'string' ? fail(pushProxy) : checkRelations({ ...config, pushProxy, settings });
 }

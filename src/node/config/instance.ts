@@ -29,7 +29,7 @@ export function configOfInstance(config: Config, instance: number, machine: stri
   const clusterPort = moved(listen.clusterPort);
   const highest = Math.max(clusterPort, ...ports.map(([, port]) => port));
   if (highest > 65_535) return fail(`instance ${instance} would listen on port ${highest}; choose lower ports`);
-  const addressOfFirst = listen.clusterAddress || peers.find(({ name }) => name === first)!.address;
+  const addressOfFirst = listen.clusterAddress || (peers.find(({ name }) => name === first)?.address ?? '');
   const clusterAddress = addressOfFirst.replace(/\d+$/, port => String(moved(Number(port))));
   return {
     ok: true,

@@ -24,6 +24,8 @@ export interface DiskRecovery {
   readonly lastEntries: readonly LastEntry[];
   /** Nodes that were running when this node last heard of them. They may have stored more. */
   readonly othersRunning: readonly string[];
+  /** The other standbys of the cluster. A failover to one of them may lose less. */
+  readonly standbys: readonly string[];
   readonly shards: number;
   /** Shards that are marked as damaged, but can be read. Group 0 counts. */
   readonly doubtfulShards: number;
@@ -143,6 +145,7 @@ function described(
       .list()
       .filter(isRunning)
       .map(({ name }) => name),
+    standbys: members.standbys().flatMap(id => (id === self ? [] : members.get(id)!.name)),
     shards: shards.count,
     doubtfulShards: doubtful.length,
     lostMessages: [...rests.values()].reduce((sum, rest) => sum + rest.lostMessages, 0),

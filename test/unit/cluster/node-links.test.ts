@@ -79,6 +79,19 @@ describe('a node whose peers turn it away', () => {
   });
 });
 
+it('a standby refuses a node that was recovered from its disk, and does not end', () => {
+  const members = [{ id: nodeId(1), name: 'a', directoryId: 'of a', address: 'a:1' }];
+  const formation = { clusterId: 'old', members, hasJoined: true, version: 1 };
+  const recoveries = [{ of: 'old', atMs: 1_000, newestMs: 1_000 }];
+  const recovered = linksOf('a', { ...formation, clusterId: 'new', recoveries }).identity();
+  const standby = linksOf('madrid-1', { ...formation, isStandby: true });
+  expect(standby.decide(recovered)).toEqual({
+    accept: false,
+    reason: expect.stringContaining('standby madrid-1 keeps the data of the former cluster'),
+  });
+  expect(sentences).toEqual([]);
+});
+
 describe('an empty node without other peers', () => {
   function begin(hasSecret: boolean) {
     const clock = new ManualClock();

@@ -1,12 +1,12 @@
 import { METADATA_GROUP } from '../../../lib/ids.ts';
-import { createLogger } from '../../../node/log/logging.ts';
 import { type DiskRecovery, recoverCluster } from '../../../node/store/recover.ts';
 import { CONNECTION_FLAGS } from '../../lib/admin-client.ts';
 import type { FlagSpec } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../../lib/command.ts';
-import { CONFIG_FLAGS, givenConfig } from '../../lib/configuration.ts';
+import { CONFIG_FLAGS } from '../../lib/configuration.ts';
 import { JSON_FLAG } from '../../lib/list-command.ts';
 import { type Column, textTable } from '../../lib/table.ts';
+import { beginOffline } from './offline.ts';
 import { recoverShard } from './recover-shard.ts';
 
 const ACCEPT_LOSS = 'accept-loss';
@@ -38,10 +38,8 @@ export const RECOVER_COMMAND: Command = {
     const remote = CONNECTION_FLAGS.find(({ name, storedAs }) => flags.has(storedAs ?? name));
     if (remote !== undefined)
       return complain(`--${remote.name} needs --shard; without it, the command works on a disk`);
-    const read = givenConfig(flags);
-    if (!read.ok) return complain(read.error);
-    const logger = createLogger({ ...read.config, log: { ...read.config.log, level: 'error' } });
-    const recovered = await recoverCluster(read.config, { isForReal }, logger);
+    const { config, logger } = beginOffline(flags);
+    const recovered = await recoverCluster(config, { isForReal }, logger);
     if (!recovered.ok) {
       return complain(recovered.error);
     }
@@ -68,6 +66,10 @@ function warning(recovery: DiskRecovery): string[] {
       : [
           `When ${node} stopped, ${othersRunning.join(', ')} ran: run this command on ${othersRunning.length === 1 ? 'that node' : 'these nodes'} before you decide.`,
         ]),
+    ...recovery.standbys.map(
+      name =>
+        `Standby ${name} has all shards, and may have more than this disk: before you decide, stop it and run warren cluster failover there, which shows the time of its data.`,
+    ),
     'Confirmed data that may be lost:',
     '  - everything that only other nodes have stored: messages, queues, users, settings.',
     '  - acknowledgements of that time: their messages are delivered again.',

@@ -1,0 +1,62 @@
+import { statSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import type { Config } from '../../../node/config/config.ts';
+import { type Environment, environmentName, withoutLineBreak } from '../../../node/config/environment.ts';
+import { readTextFile, WrongInput } from '../../../node/config/text-input.ts';
+import { createLogger, type RootLogger } from '../../../node/log/logging.ts';
+import { givenConfig, settingInFile } from '../../lib/configuration.ts';
+import { INSTALLED_DIRECTORY, parseEnvironmentFile } from '../../rabbitmq/installed-node.ts';
+
+type Flags = ReadonlyMap<string, string>;
+
+/** The settings for work on the data directory of a stopped node. All others have their defaults, and are not checked. */
+const SETTINGS = ['nodeName', 'dataDir', 'listen.clusterAddress', 'standby', 'diskFreeBytesMin', 'log.format'];
+
+/** The variables of the installed service; none if this user may not read them. */
+function serviceVariables(): Environment {
+  const input = readTextFile(join(INSTALLED_DIRECTORY, 'environment'));
+  return 'fault' in input ? {} : parseEnvironmentFile(input.text);
+}
+
+/** With the configuration file of the installed service, a command has its variables, too. */
+function environmentOf(flags: Flags): Environment {
+  const isOfService = resolve(flags.get('config') ?? '') === join(INSTALLED_DIRECTORY, 'warren.yaml');
+  return { ...(isOfService && serviceVariables()), ...process.env };
+}
+
+/** Whether a variable has another value for the setting than the configuration file. */
+function isOverridden(flags: Flags, setting: string, environment: Environment): boolean {
+  const [inFile, variable] = [settingInFile(flags.get('config'), setting), environment[environmentName(setting)]];
+  if (inFile === undefined || variable === undefined) return false;
+  return withoutLineBreak(String(inFile)) !== withoutLineBreak(variable);
+}
+
+export const isDataDirOverridden = (flags: Flags): boolean => isOverridden(flags, 'dataDir', environmentOf(flags));
+
+/** The node may be started by this shell, or with the variables of the service. */
+export const isSecretOverridden = (flags: Flags): boolean =>
+  [process.env, serviceVariables()].some(environment => isOverridden(flags, 'secret', environment));
+
+/** Reads the settings, and continues as the owner of the data directory, so that the node can open the files that the command writes. */
+export function beginOffline(flags: Flags): { readonly config: Config; readonly logger: RootLogger } {
+  const read = givenConfig(flags, environmentOf(flags), SETTINGS);
+  if (!read.ok) throw new WrongInput(read.error);
+  const { config } = read;
+  if (process.geteuid?.() === 0) becomeOwner(config.dataDir);
+  return { config, logger: createLogger({ ...config, log: { ...config.log, level: 'error' } }) };
+}
+
+function becomeOwner(dataDir: string): void {
+  try {
+    // A mounted volume may belong to root, although the node has written its files as another user.
+    const owner = [dataDir, join(dataDir, 'journal')]
+      .map(path => statSync(path, { throwIfNoEntry: false }))
+      .find(found => found !== undefined && found.uid !== 0);
+    if (owner === undefined) return;
+    process.setgroups!([]);
+    process.setgid!(owner.gid);
+    process.setuid!(owner.uid);
+  } catch (error) {
+    throw new WrongInput(`cannot work as the owner of the data directory ${dataDir}: ${(error as Error).message}`);
+  }
+}
