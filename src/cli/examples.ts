@@ -75,7 +75,11 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
     '--config /etc/warren/warren.yaml --accept-loss',
   ],
   'cluster standby': [''],
-  'cluster failover': ['--config /etc/warren/warren.yaml', '--config /etc/warren/warren.yaml --accept-loss'],
+  'cluster failover': [
+    '--config /etc/warren/warren.yaml',
+    '--config /etc/warren/warren.yaml --accept-loss',
+    '--config /etc/warren/copy.yaml --as-copy --accept-loss',
+  ],
   'cluster switchover': ['madrid-1 --wait 2m', '--cancel'],
   'cluster take-over': ['--planned madrid-1'],
   'cluster finish-upgrade': [''],

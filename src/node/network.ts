@@ -1,6 +1,6 @@
 import { isIP } from 'node:net';
 import type { ListenerFacts } from '../broker/operators/node-facts.ts';
-import type { Formation } from '../cluster/metadata/formation.ts';
+import { type Formation, isCopy } from '../cluster/metadata/formation.ts';
 import { NodeLinks } from '../cluster/node-links.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Random } from '../lib/random.ts';
@@ -33,6 +33,8 @@ export class NodeNetwork {
   readonly #logger: RootLogger;
   readonly #hosts: readonly string[];
   readonly #isTls: boolean;
+  /** A copy of a standby has the name and perhaps the secret of the standby, so the nodes of the primary must never meet it. */
+  readonly #isCopy: boolean;
   /** The listeners for other nodes, as shown to operators. */
   listeners: readonly ListenerFacts[] = [];
 
@@ -42,6 +44,7 @@ export class NodeNetwork {
     const logger = deps.logger.child({ component: 'links' });
     this.#logger = deps.logger;
     this.#hosts = addresses.cluster;
+    this.#isCopy = isCopy(formation);
     this.supersede = (reason, endsInMs) => {
       store.supersede(reason);
       const end = () => deps.impossible(`the data directory ${config.dataDir} must not be used again: ${reason}`);
@@ -94,6 +97,10 @@ export class NodeNetwork {
 
   /** Opens the port for other nodes. */
   async listen(): Promise<OpenedPort> {
+    if (this.#isCopy) {
+      this.#logger.info({}, 'this node is a copy of a standby, and has no links to other nodes');
+      return { ok: true, port: 0 };
+    }
     const started = await this.#transport.start();
     if (!started.ok) {
       const advice = remedy(started.text, 'listen.clusterPort');
@@ -112,7 +119,7 @@ export class NodeNetwork {
 
   /** Connects to the other nodes. */
   dial(): void {
-    this.links.begin(this.#transport);
+    if (!this.#isCopy) this.links.begin(this.#transport);
   }
 
   /** Keeps the links open until the process ends, which the other nodes notice at once. */

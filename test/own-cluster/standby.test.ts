@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { connect, type GetMessage } from 'amqplib';
@@ -46,7 +46,7 @@ it('takes over with everything when the site is lost, and the nodes of that site
   await Promise.all([site, standby].map(name => cluster.stopNode(name)));
   expect(await takeOver(standby)).toContain('Nothing was changed.');
   expect(await takeOver(standby, '--accept-loss')).toContain(`${standby} continues the cluster`);
-  await expect(takeOver(standby, '--accept-loss')).rejects.toThrow('it is not a standby');
+  expect(await takeOver(standby, '--accept-loss')).toContain(`${standby} is already promoted`);
   cluster.startNode(standby);
   await cluster.serving(standby);
   const other = await connect(cluster.url(standby));
@@ -79,7 +79,7 @@ it('takes over as planned with one command, and the first site follows and takes
   await eventually('the former node to end', () => !cluster.node(standby).running);
 });
 
-it('returns to the time before a wrong purge, and pauses the schedules', async () => {
+it('leaves the primary running beside a copy, returns to the time before a wrong purge, and pauses the schedules', async () => {
   const site = cluster.nodes.at(-1)!.name;
   const value = { cron: '0 3 * * *', key: 'jobs' };
   await cluster.ask(client => client.api('PUT', 'parameters/schedule/%2F/nightly', { value }), site);
@@ -93,6 +93,22 @@ it('returns to the time before a wrong purge, and pauses the schedules', async (
   client.on('error', () => {});
   await (await client.createChannel()).purgeQueue('jobs');
   await followed(site, standby);
+  await cluster.stopNode(standby, 'SIGTERM');
+
+  // The copy has the name, the secret, the peers and the ports of the standby.
+  const [file, copy] = [join(cluster.directory, `${standby}.yaml`), join(cluster.directory, 'copy')];
+  const settings = readFileSync(file, 'utf8');
+  cpSync(cluster.dataDirectory(standby), copy, { recursive: true });
+  writeFileSync(file, settings.replace(/^dataDir: .*/m, `dataDir: ${copy}`));
+  expect(await takeOver(standby, '--as-copy', '--accept-loss')).toContain(`${standby} is a copy of the cluster`);
+  await expect(takeOver(standby, '--accept-loss')).rejects.toThrow('cannot become the primary');
+  cluster.startNode(standby);
+  await cluster.serving(standby);
+  expect(await state(standby)).toBe('paused');
+  expect(await state(site)).not.toBe('paused');
+  expect(readFileSync(cluster.logFile(standby), 'utf8')).toContain('has no links to other nodes');
+  writeFileSync(file, settings);
+
   await Promise.all([site, standby].map(name => cluster.stopNode(name)));
   const lateClock = {
     NODE_OPTIONS: `--require ${join(import.meta.dirname, '../harness/process/shifted-clock.cjs')}`,

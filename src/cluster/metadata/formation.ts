@@ -33,7 +33,7 @@ export interface Formation {
 
 /** A recovery of a cluster from the disk of one node, which gave it another id. */
 export interface Recovery {
-  /** The id of the cluster before. */
+  /** The id of the cluster before. Empty for a copy of a standby, which succeeds no cluster. */
   readonly of: string;
   /** By the clock of the recovered node. */
   readonly atMs: number;
@@ -42,6 +42,10 @@ export interface Recovery {
   /** The standby that took over. The nodes of the former cluster then end, also if they were alive. Undefined after another recovery. */
   readonly by?: string | undefined;
 }
+
+/** Whether the cluster was made from a copy of a standby, while the primary continues. Its node has no links to other nodes (R35). */
+export const isCopy = (formation: Formation | undefined): boolean =>
+  formation?.recoveries?.some(({ of }) => of === '') === true;
 
 /** The maximum number of voters of group 0. Their number is odd; the other members learn. */
 const METADATA_VOTERS_MAX = 5;

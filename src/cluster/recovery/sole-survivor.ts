@@ -113,21 +113,25 @@ const unmarked = (found: RecoveredGroup): RecoveredGroup => ({ ...found, damaged
  * Makes this node the only voter of every group. All entries in its logs count as committed, because no other node can tell whether they
  * were. The change is a normal entry, in a term that no other node can have. Resolves when it is durable. A standby keeps the version of
  * the cluster, so that nodes of the same release can join. `isEarlier`: it returns to an earlier time, so schedules, shovels and upstreams
- * are paused, because they would repeat what they have done since then.
+ * are paused, because they would repeat what they have done since then. `asCopy`: the former cluster continues, too, so the same work is
+ * paused, and the formation names neither that cluster nor its nodes.
  */
 export async function goOnAlone(
   { clusterId, ...recovery }: { readonly clusterId: string } & Omit<Recovery, 'of'>,
   { self, formation, metadata, whole, absent, rests, checkpoints, recovered }: Survivor,
   store: NodeStore,
-  { isEarlier = false } = {},
+  { isEarlier = false, asCopy = false } = {},
 ): Promise<void> {
   // A new cluster id prevents links to nodes that still have their former disks. They end when they hear of the recovery.
-  const recoveries = [...(formation.recoveries ?? []), { of: formation.clusterId, ...recovery }];
+  const recoveries = [...(formation.recoveries ?? []), { of: asCopy ? '' : formation.clusterId, ...recovery }];
+  const members = formation.members.filter(({ id }) => !asCopy || id === self);
   const isStandby = metadata.members.get(self)?.standing === 'standby';
   const version = isStandby ? metadata.version : NEWEST_VERSION;
   // An interrupted take-over is repeated with the same id.
   if (formation.clusterId !== clusterId)
-    await store.saveFormation(encodeFormation({ ...formation, clusterId, recoveries, version, isStandby: false }));
+    await store.saveFormation(
+      encodeFormation({ ...formation, clusterId, members, recoveries, version, isStandby: false }),
+    );
   const named = [METADATA_GROUP, ...metadata.shards.groups];
   for (const group of [...store.recovered.keys()]) if (!named.includes(group)) await discard(group, store);
   // A replica from before a recovery of its shard would be fenced.
@@ -142,7 +146,7 @@ export async function goOnAlone(
     .map(({ group }) => setShardReplicas({ group, replicas: [self], preferredLeader: self }));
   // Group 0 comes last: while it has its former members, the whole procedure can be repeated.
   const commands = isStandby ? [takeOver({ node: self })] : [raiseVersion(NEWEST_VERSION), ...map];
-  const command = payloadOf([...commands, ...(isEarlier ? pauses(metadata) : [])]);
+  const command = payloadOf([...commands, ...(isEarlier || asCopy ? pauses(metadata) : [])]);
   await continueAlone(recovered.get(METADATA_GROUP)!, self, store, { command, at: checkpoints.get(METADATA_GROUP) });
   // A later take-over must not return to them.
   await store.moments.clear();

@@ -9,6 +9,8 @@ export interface BegunTakeOver {
   readonly atMs: number;
   /** The earlier time to which the cluster returns; undefined for the newest moment. */
   readonly untilMs?: number | undefined;
+  /** Whether the result is a copy, beside which the primary continues. */
+  readonly asCopy?: boolean | undefined;
 }
 
 /** The decision of a standby. It is durable before another node hears of it, and before the take-over changes the disk (R35). */

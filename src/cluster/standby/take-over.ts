@@ -1,6 +1,7 @@
 import type { GroupId } from '../../lib/ids.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
+import { decodeFormation, isCopy } from '../metadata/formation.ts';
 import { lastEntries, newestMs } from '../recovery/last-entries.ts';
 import { cutAt, goOnAlone, inspectSurvivor, type Survivor } from '../recovery/sole-survivor.ts';
 import { type BegunTakeOver, loadDecision, saveDecision } from './decision.ts';
@@ -28,7 +29,9 @@ export async function takeOverStore(
 ): Promise<Successor | string> {
   const decision = await loadDecision(store);
   if (typeof decision === 'string') return decision;
-  const { clusterId, atMs, untilMs } = decision.takeOver ?? wanted;
+  const { clusterId, atMs, untilMs, asCopy = false } = decision.takeOver ?? wanted;
+  if (asCopy !== (wanted.asCopy ?? false))
+    return `its failover ${asCopy ? 'with' : 'without'} --as-copy was interrupted, and cannot be changed: repeat that command`;
   if (wanted.untilMs !== undefined && wanted.untilMs !== untilMs) {
     const state = untilMs === undefined ? 'the newest state' : `the state of ${timeText(untilMs)}`;
     return `its failover to ${state} was interrupted, and cannot change its time: start the node to finish it`;
@@ -36,10 +39,10 @@ export async function takeOverStore(
   const found = await inspectStandby(store, untilMs);
   if (typeof found === 'string' || !isForReal) return found;
   const { survivor } = found;
-  await saveDecision(store, { takeOver: { clusterId, atMs, untilMs } });
+  await saveDecision(store, { takeOver: { clusterId, atMs, untilMs, asCopy } });
   const by = survivor.formation.members.find(({ id }) => id === survivor.self)!.name;
   const recovery = { clusterId, atMs, newestMs: newestMs(await lastEntries(store)), by };
-  await goOnAlone(recovery, survivor, store, { isEarlier: untilMs !== undefined });
+  await goOnAlone(recovery, survivor, store, { isEarlier: untilMs !== undefined, asCopy });
   return found;
 }
 
@@ -53,6 +56,20 @@ export async function finishTakeOver(store: NodeStore): Promise<boolean | string
   if (decision.takeOver === undefined) return false;
   const done = await takeOverStore(store, decision.takeOver, { isForReal: true });
   return typeof done === 'string' ? done : true;
+}
+
+/** A take-over that is finished. */
+export interface Promotion {
+  readonly promotedAtMs: number;
+  readonly asCopy: boolean;
+}
+
+/** Returns the take-over that has made this node the primary or a copy, if there is a finished one. */
+export async function promotionOf(store: NodeStore, nodeName: string): Promise<Promotion | undefined> {
+  const formation = decodeFormation(store.formation!)!;
+  const last = formation.recoveries?.at(-1);
+  if (formation.isStandby || last?.by !== nodeName || (await store.moments.load()).length > 0) return undefined;
+  return { promotedAtMs: last.atMs, asCopy: isCopy(formation) };
 }
 
 /** Finds the newest moment until `untilMs` to which a standby can return, without changing its disk. */

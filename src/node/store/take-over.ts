@@ -1,7 +1,9 @@
-import { takeOverStore } from '../../cluster/standby/take-over.ts';
+import { type Promotion, promotionOf, takeOverStore } from '../../cluster/standby/take-over.ts';
 import type { Config } from '../config/config.ts';
 import type { RootLogger } from '../log/logging.ts';
 import { newClusterId, workOnDisk } from './recover.ts';
+
+export type { Promotion };
 
 /** The result of a take-over by a standby. */
 export interface TakeOverReport {
@@ -17,15 +19,17 @@ export interface TakeOverReport {
 
 /**
  * Makes a standby the only node of its cluster, as it was at the newest moment until `untilMs`; or only returns what would happen, without a
- * change to the disk. The standby must not be running.
+ * change to the disk. The standby must not be running. Only returns the promotion of a node that has taken over before.
  */
 export function takeOver(
   config: Config,
-  mode: { readonly isForReal: boolean; readonly untilMs?: number | undefined },
+  mode: { readonly isForReal: boolean; readonly untilMs?: number | undefined; readonly asCopy: boolean },
   logger: RootLogger,
 ) {
-  return workOnDisk<TakeOverReport>(config, mode, logger, async (store, clock) => {
-    const wanted = { clusterId: newClusterId(), atMs: clock.wallMs(), untilMs: mode.untilMs };
+  return workOnDisk<TakeOverReport | Promotion>(config, mode, logger, async (store, clock) => {
+    const promotion = await promotionOf(store, config.nodeName);
+    if (promotion !== undefined) return promotion;
+    const wanted = { clusterId: newClusterId(), atMs: clock.wallMs(), untilMs: mode.untilMs, asCopy: mode.asCopy };
     const found = await takeOverStore(store, wanted, mode);
     if (typeof found === 'string') return found;
     const { survivor, moment, firstMs, lastMs } = found;

@@ -1,18 +1,19 @@
 import { lengthText, messagesText } from '../../../broker/operators/problem.ts';
 import { SystemClock } from '../../../lib/clock.ts';
-import { createLogger } from '../../../node/log/logging.ts';
-import { type TakeOverReport, takeOver } from '../../../node/store/take-over.ts';
+import { type Promotion, type TakeOverReport, takeOver } from '../../../node/store/take-over.ts';
 import { at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
 import type { Given } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../../lib/command.ts';
-import { CONFIG_FLAGS, givenConfig } from '../../lib/configuration.ts';
+import { CONFIG_FLAGS } from '../../lib/configuration.ts';
 import { durationMs } from '../../lib/duration.ts';
 import { OBJECT_FLAG } from '../../lib/list-command.ts';
 import { isReachable } from '../../lib/reachable.ts';
 import { TIME_HELP, timeMs } from '../../lib/time-flag.ts';
+import { beginOffline, isDataDirOverridden, isSecretOverridden } from './offline.ts';
 
 const ACCEPT_LOSS = 'accept-loss';
 const CUT_OFF = 'old-site-is-cut-off';
+const AS_COPY = 'as-copy';
 const PLANNED = 'planned';
 const CANCEL = 'cancel';
 const FORCE = 'force';
@@ -30,6 +31,7 @@ export const FAILOVER_COMMAND: Command = {
     { name: ACCEPT_LOSS, help: 'fail over; without this option, nothing is changed' },
     { name: 'at', value: 'TIME', help: 'continue with the state of this time (default: the newest)' },
     { name: CUT_OFF, help: 'fail over although nodes of the primary answer, because no client can reach them' },
+    { name: AS_COPY, help: 'promote a copy of the data directory to a separate node, while the primary continues' },
     OBJECT_FLAG,
   ],
   run: ({ flags }) => failOver(flags),
@@ -73,6 +75,7 @@ export const TAKE_OVER_COMMAND: Command = {
     if (flags.has(CANCEL)) return cancelSwitchover(flags);
     const standby = flags.get(PLANNED);
     if (standby === undefined) return flags.has(FORCE) ? complain(`--${FORCE} needs --${PLANNED}`) : failOver(flags);
+    if (flags.has(AS_COPY)) return complain(`--${PLANNED} and --${AS_COPY} exclude each other`);
     if (!flags.has('at')) return switchOver(standby, flags);
     return complain(
       `--${PLANNED} continues with the newest state: to use --at, stop the standby, and run warren cluster failover on its machine`,
@@ -99,7 +102,7 @@ interface Cancelled {
 }
 
 async function cancelSwitchover(flags: Flags): Promise<number> {
-  const other = ['at', ACCEPT_LOSS, FORCE].find(name => flags.has(name));
+  const other = ['at', ACCEPT_LOSS, AS_COPY, FORCE].find(name => flags.has(name));
   if (other !== undefined) return complain(`--${CANCEL} and --${other} exclude each other`);
   return withAdmin(flags, async client => {
     const { standby, may_have_taken_over } = await client.api<Cancelled>('DELETE', 'warren/standbys/take-over');
@@ -115,30 +118,52 @@ async function cancelSwitchover(flags: Flags): Promise<number> {
 
 /** Works on the data directory of the standby. */
 async function failOver(flags: Flags): Promise<number> {
-  const at = flags.get('at');
-  const read = givenConfig(flags);
-  if (!read.ok) return complain(read.error);
+  const [at, asCopy, isForReal] = [flags.get('at'), flags.has(AS_COPY), flags.has(ACCEPT_LOSS)];
+  if (asCopy && isDataDirOverridden(flags))
+    return complain('WARREN_DATA_DIR overrides the "dataDir" of the copy, and may be that of the standby: unset it');
+  if (!asCopy && at !== undefined && flags.has(CUT_OFF) && isSecretOverridden(flags))
+    return complain(
+      `WARREN_SECRET overrides the different "secret" in ${flags.get('config')}, so this node would make the primary exit: for a copy, add --${AS_COPY}; for a real failover, remove "secret" from the file`,
+    );
+  const { config, logger } = beginOffline(flags);
   const untilMs = at === undefined ? undefined : timeMs('at', at);
-  const logger = createLogger({ ...read.config, log: { ...read.config.log, level: 'error' } });
-  const looked = await takeOver(read.config, { isForReal: false, untilMs }, logger);
+  const looked = await takeOver(config, { isForReal: false, untilMs, asCopy }, logger);
   if (!looked.ok) return complain(looked.error);
+  if ('promotedAtMs' in looked.result) return repeated(config.nodeName, looked.result, flags);
   const { others, lastMs } = looked.result;
   // Recovery points have the time of the primary, and the clock of this machine may be behind.
   if (untilMs !== undefined && untilMs > Math.max(lastMs, new SystemClock().wallMs()))
     return complain(`--at is ${new Date(untilMs).toISOString()}, which is in the future; name the date, too`);
-  const areThere = await Promise.all(others.map(({ address }) => isReachable(address)));
+  const areThere = await Promise.all(others.map(({ address }) => !asCopy && isReachable(address)));
   const alive = others.filter((_, i) => areThere[i]).map(({ name }) => name);
-  const isForReal = flags.has(ACCEPT_LOSS);
   if (isForReal && alive.length * 2 > others.length && !flags.has(CUT_OFF))
     return complain(`${alive.join(', ')} of the primary still answer: stop them first, or add --${CUT_OFF}`);
-  const done = isForReal ? await takeOver(read.config, { isForReal, untilMs }, logger) : looked;
+  const done = isForReal ? await takeOver(config, { isForReal, untilMs, asCopy }, logger) : looked;
   if (!done.ok) return complain(done.error);
-  if (flags.has('json')) print(`${JSON.stringify({ ...done.result, alive, isDone: isForReal })}\n`);
-  else print(`${(isForReal ? doneText(done.result) : warning(done.result, alive)).join('\n')}\n`);
+  const report = done.result;
+  if ('promotedAtMs' in report) return repeated(config.nodeName, report, flags);
+  const lines = isForReal
+    ? (asCopy ? copiedText : doneText)(report)
+    : [...warning(report), ...(asCopy ? copyWarning(config.dataDir) : primaryWarning(alive))];
+  print(`${flags.has('json') ? JSON.stringify({ ...report, alive, isDone: isForReal }) : lines.join('\n')}\n`);
   return EXIT_OK;
 }
 
-function warning({ node, atMs, firstMs, lastMs }: TakeOverReport, alive: readonly string[]): string[] {
+/** A repeated command succeeds, unless it asks for something that the first one may not have done. */
+function repeated(node: string, { promotedAtMs, asCopy }: Promotion, flags: Flags): number {
+  const state = `${node} is already promoted${asCopy ? ' as a copy' : ''}, since ${new Date(promotedAtMs).toISOString()}`;
+  if (asCopy !== flags.has(AS_COPY))
+    return complain(`${state}, and cannot become ${asCopy ? 'the primary' : 'a copy'}: use the data of a standby`);
+  if (flags.has('at'))
+    return complain(
+      `${state}, and has no recovery points any more: start it, or use --at on a copy of its data directory from before the failover`,
+    );
+  const text = `${state}: start it. Nothing was changed.`;
+  print(`${flags.has('json') ? JSON.stringify({ node, promotedAtMs, isDone: true }) : text}\n`);
+  return EXIT_OK;
+}
+
+function warning({ node, atMs, firstMs, lastMs }: TakeOverReport): string[] {
   const canReturn = lastMs - firstMs > 60_000;
   const ageMs = new SystemClock().wallMs() - atMs;
   const age = ageMs < 0 ? 'which the clock of this machine has not reached' : `${lengthText(ageMs)} ago`;
@@ -148,12 +173,25 @@ function warning({ node, atMs, firstMs, lastMs }: TakeOverReport, alive: readonl
     'Later changes are lost: messages, acknowledgements, queues, users, settings.',
     'Jobs that were acknowledged later are delivered again; each job that was being processed counts one failure.',
     'Exclusive and non-durable queues are lost.',
-    alive.length === 0
-      ? 'No node of the primary answers.'
-      : `${alive.join(', ')} of the primary still answer: what clients publish there is lost, until these nodes learn of the failover and exit.`,
-    `Nothing was changed. To fail over, add --${ACCEPT_LOSS}.`,
   ];
 }
+
+const copyWarning = (dataDir: string): string[] => [
+  `The primary is not affected. ${dataDir} can no longer be used by a standby.`,
+  `Nothing was changed. To promote the copy, add --${ACCEPT_LOSS}.`,
+];
+
+const primaryWarning = (alive: readonly string[]): string[] => [
+  alive.length === 0
+    ? 'No node of the primary answers.'
+    : `${alive.join(', ')} of the primary still answer: what clients publish there is lost, until these nodes learn of the failover and exit.`,
+  `Nothing was changed. To fail over, add --${ACCEPT_LOSS}.`,
+];
+
+const copiedText = ({ node, atMs }: TakeOverReport): string[] => [
+  `${node} is a copy of the cluster as it was at ${new Date(atMs).toISOString()}: start it.`,
+  'It has no links to other nodes, and its schedules, shovels and federation upstreams are paused.',
+];
 
 const doneText = ({ node, atMs }: TakeOverReport): string[] => [
   `${node} continues the cluster as it was at ${new Date(atMs).toISOString()}: start it, and point clients to it.`,
