@@ -62,11 +62,20 @@ export function problemsOf(
   return LEVELS.flatMap(wanted => found.filter(({ level }) => level === wanted));
 }
 
-function* ofNodes({ nodes, brokenLinks, upgrade }: Facts): Generator<Problem> {
+function* ofLostMajority({ lostMajority }: Facts): Generator<Problem> {
+  if (lostMajority === undefined) return;
+  yield {
+    level: 'error',
+    text: `the cluster has lost its majority, because these nodes run with empty data directories: ${lostMajority.join(', ')}`,
+    next: 'put their former data directories back; otherwise stop all nodes, and run warren cluster recover on a node with data, or fail over to a standby; see docs/operate/recovery.md',
+  };
+}
+
+function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generator<Problem> {
   const down = nodes.filter(({ up }) => !up);
   for (const { name, up, diskAlarm, memoryAlarm } of nodes) {
     const about = { kind: 'node', name } as const;
-    if (!up) {
+    if (!up && !lostMajority?.includes(name)) {
       const isLast = (down.length + 1) * 2 > nodes.length;
       const risk = isLast ? 'if another node fails, queues become unavailable' : 'the cluster continues without it';
       const next = `start it again, or look in its log for the reason why it does not start; ${risk}`;
@@ -226,7 +235,9 @@ function* ofSchedules({ waitingSchedules }: Facts): Generator<Problem> {
 const LOST_TOLD_MAX = 20;
 
 /** Each virtual host has its own problem, because users may see the queues of some virtual hosts only. */
-function* ofLostShards({ lostShards = [], shards }: Facts): Generator<Problem> {
+function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Generator<Problem> {
+  // The recovery of a single shard needs group 0.
+  if (lostMajority !== undefined) return;
   for (const { shard, queues } of lostShards) {
     const remedy = {
       next: 'start the nodes that hold it; if their data is lost, see what a recovery of the shard would cost',
@@ -245,7 +256,8 @@ function* ofLostShards({ lostShards = [], shards }: Facts): Generator<Problem> {
   }
 }
 
-function* ofShards({ shards, nodes, lostShards = [] }: Facts): Generator<Problem> {
+function* ofShards({ shards, nodes, lostShards = [], lostMajority }: Facts): Generator<Problem> {
+  if (lostMajority !== undefined) return;
   const doAllAnswer = nodes.every(({ up }) => up);
   for (const { id, leader, lag, problem } of shards) {
     if (lostShards.some(({ shard }) => shard === id)) continue;
@@ -394,6 +406,7 @@ function* ofTopology({ findings }: Facts): Generator<Problem> {
 /** Causes come before their effects, but lost work matters more than its causes. */
 const PROBLEMS: readonly ((facts: Facts) => Iterable<Problem>)[] = [
   ofFailedJobs,
+  ofLostMajority,
   ofNodes,
   ofZones,
   ofStandbys,

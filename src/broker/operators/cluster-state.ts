@@ -17,6 +17,8 @@ export interface ClusterState {
   };
   /** The shards that cannot elect a leader with the running nodes, and their queues. Missing if there are none. */
   readonly lostShards?: readonly Pick<ShardRecovery, 'shard' | 'queues'>[];
+  /** The members whose nodes run with empty data directories, if the other voters of group 0 are too few to add them again. */
+  readonly lostMajority?: readonly string[] | undefined;
   readonly queueCount: number;
   /** The messages of all queues. Undefined while a shard has no leader that answers. Excludes volatile queues of silent nodes. */
   readonly messages: MessageCounts | undefined;

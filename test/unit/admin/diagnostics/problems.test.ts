@@ -59,6 +59,18 @@ it('advises to start nodes for a shard without a leader only if one does not ans
   expect(nextOf(false)).toContain('start the nodes that hold it; a majority of them is needed');
 });
 
+it('names the empty disks of a lost majority, and does not advise to start nodes that run', () => {
+  const nodes = ['n1', 'n2', 'n3'].map(name => ({ name, zone: '', up: name === 'n1' }));
+  const state = { ...WELL, nodes, shards: [{ id: 3 }], lostMajority: ['n2', 'n3'] } as unknown as ClusterState;
+  expect(problemsOf(state, [])).toEqual([
+    {
+      level: 'error',
+      text: 'the cluster has lost its majority, because these nodes run with empty data directories: n2, n3',
+      next: expect.stringContaining('warren cluster recover'),
+    },
+  ]);
+});
+
 it('says how far histories reach, and when they fill a disk', () => {
   const hourMs = 3_600_000;
   const short = { vhost: '/', queue: 'orders', reachMs: 50.5 * hourMs, wantedMs: 168 * hourMs };
