@@ -42,13 +42,13 @@ const CLUSTER_WORK = {
     event: ({ shard, acceptsLoss }, { node: after }) =>
       acceptsLoss ? { event: 'shard.recovered', object: `${shard}`, after } : undefined,
   }),
-  /** Lets clients finish their messages, and then holds them until a standby has taken over or declined. */
+  /** Lets clients finish their messages, and then refuses them until a standby has taken over or declined. */
   handOver: work<HandOverRequest, HandedOver>({
     event: ({ name: object }) => ({ event: 'cluster.handed-over', object }),
   }),
   /** Asks the standby with this name to take over. The new primary records that itself. */
   finishHandOver: work<string>({ event: () => undefined }),
-  /** Lets the cluster serve clients again after `handOver`. */
+  /** Lets the cluster serve clients again, during or after `handOver`. */
   cancelHandOver: work<void, CancelledHandOver>({
     event: (_, { standby: object }) =>
       object === undefined ? undefined : { event: 'cluster.hand-over.cancelled', object },

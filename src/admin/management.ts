@@ -97,6 +97,8 @@ export interface ManagementDependencies {
   /** Counters and lengths of the cluster in the last day. */
   readonly past: Pick<Past, 'samples'>;
   readonly work: ClusterWork;
+  /** Returns the reason why the cluster accepts no changes, because it is handed over to a standby (R35). */
+  readonly refusal?: () => string | undefined;
   /** Opens a session without permission checks, which callers must have made. */
   readonly openSession: (vhost: string, by?: Actor) => BrokerSession;
   /** Lets other work of the event loop run. */
@@ -148,6 +150,11 @@ export class Management {
   readonly past: ManagementDependencies['past'];
   readonly administration: AccessAdministration;
   readonly suspendWorker: ClusterLists['suspendWorker'];
+
+  /** See `ManagementDependencies`. Protocols must check it before each change. */
+  get refusal(): string | undefined {
+    return this.#deps.refusal?.();
+  }
 
   /** `base`: the node's management, whose caches the one for an operator uses. */
   constructor(deps: ManagementDependencies, base?: Management) {

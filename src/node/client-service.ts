@@ -56,6 +56,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
   const { cluster, endedLogins, namedClients, past, questions } = deps.membership;
   const passwords = new SystemPasswordHasher();
   const { access } = nodeSession;
+  const refusal = () => cluster.standbys.refusal;
   const sources: Readonly<Record<AuthSource, () => IdentitySource>> = {
     internal: () => new StoredUsers(access, passwords),
     ldap: () => new DirectoryUsers({ directory: deps.directory!, access, clock, logger }),
@@ -78,6 +79,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
     {
       audit,
       gateway: nodeSession,
+      refusal,
       randomBytes: () => randomBytes(16),
       isLoopback,
       sources: [new SecretLogin(secret, clock), ...config.authOrder.map(name => sources[name]())],
@@ -105,6 +107,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
     clock,
     agreedMs: () => cluster.members.wallMs(),
     past: past.past,
+    refusal,
     work: {
       relocateQueue: queue => relocateQueue(cluster.members.queueMoves, queue),
       changeParts: ({ queue, count }) => changeParts(cluster.members.partChanges, nodeSession, queue, count),

@@ -12,7 +12,6 @@ import type { HoldReason } from '../broker/port/broker.ts';
 import { BrokerFacade } from '../broker/service/broker-facade.ts';
 import type { ClusterNode } from '../cluster/cluster-node.ts';
 import { encodeFormation, type Formation } from '../cluster/metadata/formation.ts';
-import { handedOverText } from '../cluster/metadata/hand-overs.ts';
 import type { NodeSession } from '../cluster/node-session/node-session.ts';
 import { type Clock, until } from '../lib/clock.ts';
 import { type Random, SeededRandom } from '../lib/random.ts';
@@ -445,8 +444,8 @@ export class RunningNode {
     if (this.#network.links.unformed !== undefined) return `the node waits for ${this.#network.links.unformed}`;
     if (this.#membership?.cluster.standbys.follower !== undefined) return 'the node is a standby';
     if (this.#broker.service === undefined) return 'the node has no place in the cluster';
-    const handedTo = this.#membership?.cluster.standbys.handedTo;
-    if (handedTo !== undefined) return handedOverText(handedTo);
+    const refusal = this.#membership?.cluster.standbys.refusal;
+    if (refusal !== undefined) return refusal;
     if (this.#hold()?.kind === 'no-routing-lease') return 'the node has no contact with the leader of the cluster';
     if (this.#isReady) return undefined;
     return this.#definitions.areAwaited
@@ -456,7 +455,7 @@ export class RunningNode {
 
   #reconcile(): void {
     this.#broker.service?.hold(this.#hold());
-    this.#broker.service?.setSuspended(this.#membership?.cluster.standbys.clients.areSuspended === true);
+    this.#followStandbys();
     this.#broker.service?.roomMade();
     this.#broker.service?.offerRefused();
     this.#broker.service?.checkTimeouts();
@@ -477,6 +476,17 @@ export class RunningNode {
     this.#readyWaiters = [];
   }
 
+  #followStandbys(): void {
+    const standbys = this.#membership?.cluster.standbys;
+    const { service } = this.#broker;
+    if (standbys === undefined || service === undefined) return;
+    service.setSuspended(standbys.clients.areSuspended);
+    if (standbys.clients.areDismissed) service.dismissAll();
+    if (this.#isReady && !this.#isStopping) this.#listeners.setServing(standbys.refusal === undefined);
+    for (const object of standbys.takeJoined())
+      this.#audit.actor(undefined)?.did({ event: 'member.joined', object, after: 'standby' });
+  }
+
   /** If a container uses an existing volume, the stored users apply, not those in its environment. */
   #checkDefaultUser(): void {
     const { defaultUser } = this.#config;
@@ -489,8 +499,8 @@ export class RunningNode {
   #hold(): HoldReason | undefined {
     const cluster = this.#membership?.cluster;
     const mayRoute = cluster?.nodeSession?.mayRoute() === true;
-    if (cluster === undefined || !mayRoute || this.#takesNothing || cluster.standbys.clients.areHeld)
-      return { kind: 'no-routing-lease' };
+    if (cluster === undefined || !mayRoute || this.#takesNothing) return { kind: 'no-routing-lease' };
+    if (cluster.standbys.clients.areHeld) return { kind: 'alarm', text: 'a switchover is in progress' };
     const alarms = { nodesShortOfSpace: cluster.nodesShortOfSpace(), isShortOfMemory: this.#memory.isShort };
     this.#alarms.reconcile(alarms);
     const text = alarmText(alarms);

@@ -11,6 +11,7 @@ import type {
   SequencedOutcome,
 } from './commands/effects.ts';
 import type { PartNumbers } from './commands/part-numbers.ts';
+import type { QueueConfig } from './commands/queue-config.ts';
 import { NEVER } from './commands/shard-time.ts';
 import type { Notes } from './pages/notes.ts';
 import { LARGE } from './pages/reference-chunks.ts';
@@ -294,6 +295,13 @@ export class ShardReader {
 
   get messageCounts(): MessageCounts {
     return messageCounts(this.state);
+  }
+
+  /** The number of unacknowledged messages in some of the queues. */
+  unackedIn(isMeant: (config: QueueConfig) => boolean): number {
+    let count = 0;
+    for (const { config, messages } of this.state.queues.values()) if (isMeant(config)) count += messages.unacked;
+    return count;
   }
 
   /** The active consumer of a queue with a single active consumer. */

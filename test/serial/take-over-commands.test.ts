@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -7,6 +8,7 @@ import { afterEach, beforeEach, expect, it } from 'vitest';
 import { parse, stringify } from 'yaml';
 import { listedMembers } from '../../src/cli/commands/cluster/members.ts';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
+import type { AdminClient } from '../../src/cli/lib/admin-client.ts';
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
@@ -58,6 +60,8 @@ const takeOver = (words: string, at = PRIMARY) =>
     PROGRAM,
     ...`cluster take-over ${words} --address 127.0.0.1:${cluster.node(at).grpc}`.split(' '),
   ]);
+const api = (...request: Parameters<AdminClient['api']>): Promise<unknown> =>
+  cluster.ask(client => client.api(...request), PRIMARY);
 const configOf = (name: string): string => join(cluster.directory, `${name}.yaml`);
 const logOf = (name: string): string => readFileSync(cluster.logFile(name), 'utf8');
 const ended = (name: string) => eventually(`${name} to end`, () => !cluster.node(name).running);
@@ -106,6 +110,15 @@ it('switches nothing after --wait or Ctrl C while a worker has a job, and delive
   interrupted.child.kill('SIGINT');
   await expect(interrupted).rejects.toMatchObject({ signal: 'SIGINT' });
   await eventually('deliveries to continue', delivers);
+
+  const cancelled = takeOver(`--planned ${STANDBY} --wait 10m`);
+  const [step] = await once(cancelled.child.stderr!, 'data');
+  expect(step).toContain('Waiting for consumers to finish 1 message');
+  expect(JSON.stringify(await api('GET', 'warren/attention'))).toContain('waits for consumers to finish 1 message');
+  const refused = expect(cancelled).rejects.toThrow('the switchover was cancelled');
+  expect((await takeOver('--cancel')).stdout).toContain(`The switchover to ${STANDBY} is cancelled`);
+  await refused;
+  expect(await delivers()).toBe(true);
   channel.ack(job);
   await publish(channel, 'jobs');
   await followed(STANDBY, PRIMARY);
@@ -118,9 +131,14 @@ it('switches nothing after --wait or Ctrl C while a worker has a job, and delive
   await eventually('the job to return', async () => (await jobsAt(STANDBY)) === 1);
 }, 300_000);
 
-it('holds clients when the line breaks at the offer, also after a restart, until --cancel', async () => {
+it('has no clients when the line breaks at the offer, also after a restart, until --cancel', async () => {
+  const client = await connect(cluster.url(PRIMARY));
+  const closed = once(client, 'close');
   for (const port of line.values()) port.onBytes = bytes => OFFER.test(bytes.toString('latin1')) && cutLine();
   await expect(takeOver(`--planned ${STANDBY}`)).rejects.toThrow('may have been promoted');
+  expect((await closed)[0]).toMatchObject({ code: 320, message: expect.stringContaining('is handed over') });
+  await expect(api('DELETE', 'queues/%2F/jobs/contents')).rejects.toThrow('is handed over');
+  expect(await api('GET', 'queues/%2F/jobs')).toMatchObject({ name: 'jobs' });
   await cluster.stopNode(PRIMARY);
   cluster.startNode(PRIMARY);
   await eventually('the node to know of the hand-over', () =>
@@ -129,7 +147,7 @@ it('holds clients when the line breaks at the offer, also after a restart, until
       (error: Error) => error.message.includes(`is handed over to standby ${STANDBY}`),
     ),
   );
-  await expect(connect(cluster.url(PRIMARY))).rejects.toThrow('ECONNREFUSED');
+  await expect(connect(cluster.url(PRIMARY))).rejects.toThrow();
 
   await cluster.stopNode(STANDBY);
   const { stdout } = await takeOver('--cancel');

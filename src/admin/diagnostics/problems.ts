@@ -1,6 +1,14 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { alarmsIn } from '../../broker/operators/node-facts.ts';
-import { commandIn, failureIn, grouped, lengthText, type Problem, timeText } from '../../broker/operators/problem.ts';
+import {
+  commandIn,
+  failureIn,
+  grouped,
+  lengthText,
+  messagesText,
+  type Problem,
+  timeText,
+} from '../../broker/operators/problem.ts';
 import { BEHIND_TOLD_MS, standbyAlarmText, standbyState } from '../../broker/operators/standby-row.ts';
 import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
@@ -127,7 +135,7 @@ function* ofZones({ nodes, zoneLosses }: Facts): Generator<Problem> {
   }
 }
 
-function* ofStandbys({ standbys }: Facts): Generator<Problem> {
+function* ofStandbys({ standbys, awaitedMessages }: Facts): Generator<Problem> {
   for (const standby of standbys) {
     const { name, behindMs, upToMs, sinceMs, delayMs, momentTrouble, alarm } = standby;
     const state = standbyState(standby);
@@ -137,6 +145,13 @@ function* ofStandbys({ standbys }: Facts): Generator<Problem> {
         text: `the cluster is handed over to standby ${name}, and serves no clients`,
         next: 'repeat the switchover; or, if the standby serves no clients, stop it and cancel the switchover with --cancel',
         command: `warren cluster switchover ${name}`,
+      };
+    } else if (standby.isPrepared) {
+      yield {
+        level: 'warning',
+        text: `a switchover to standby ${name} has stopped deliveries, and waits for consumers to finish ${awaitedMessages ? messagesText(awaitedMessages) : 'their messages'}`,
+        next: 'wait, or cancel it',
+        command: 'warren cluster switchover --cancel',
       };
     } else if (momentTrouble !== undefined && standby.isUp) {
       yield {

@@ -35,6 +35,8 @@ export interface ClusterState {
   readonly fillingDisks: readonly FillingDisk[];
   readonly zoneLosses: readonly ZoneLoss[];
   readonly standbys: readonly StandbyRow[];
+  /** During a switchover, the unacknowledged messages for which it waits. Undefined like `messages`. */
+  readonly awaitedMessages?: number | undefined;
   readonly brokenLinks: readonly { readonly node: string; readonly other: string; readonly over: string | undefined }[];
   /** The reason why the answering node cannot serve clients yet. */
   readonly waiting: string | undefined;

@@ -17,6 +17,8 @@ export interface StandbyRow {
   readonly failedMoments?: number;
   /** Why the cluster finds no moment; undefined unless that has lasted for a while. */
   readonly momentTrouble?: string | undefined;
+  /** Whether a switchover to it waits for consumers. */
+  readonly isPrepared?: boolean;
   /** Whether the cluster is handed over to it, and serves no clients. */
   readonly isHandedOver?: boolean;
   /** Whether it has given up recovery points that are younger than `delayMs`. */
@@ -38,7 +40,7 @@ export interface HandOverRequest {
 
 /** The result of cancelling a planned take-over. */
 export interface CancelledHandOver {
-  /** Undefined if the cluster was not handed over. */
+  /** Undefined if no switchover was in progress. */
   readonly standby: string | undefined;
   /** Whether the standby may have taken over, because it was asked and has not answered. */
   readonly isInDoubt: boolean;

@@ -121,8 +121,11 @@ export interface ConnectionListener {
   permissionsChanged?(): void;
 }
 
-/** `displaced`: a new connection with the same `clientId` continues the session. `superseded`: it begins a new session. */
-export type Dismissal = 'administration' | 'expired' | Successor;
+/**
+ * `handed-over`: clients should connect again, as when the node stops. `displaced`: a new connection with the same `clientId` continues
+ * the session. `superseded`: it begins a new session.
+ */
+export type Dismissal = 'administration' | 'expired' | 'handed-over' | Successor;
 export type Successor = 'displaced' | 'superseded';
 
 export const isSucceeded = (why: Dismissal): why is Successor => why === 'displaced' || why === 'superseded';

@@ -46,7 +46,7 @@ import { ParkedDeliveries } from '../session/read-ahead.ts';
 import { RefusedDeliveries } from '../session/refused-deliveries.ts';
 import { Session } from '../session/session.ts';
 import type { SilentClient } from '../session/silence.ts';
-import type { SuspendedWorkers } from '../session/suspended-workers.ts';
+import { isLasting, type SuspendedWorkers } from '../session/suspended-workers.ts';
 import { Traffic } from '../session/traffic.ts';
 import { type UnconfirmedPublisher, UnconfirmedPublishers } from '../session/unconfirmed-publishers.ts';
 import type { Tracer } from '../spans/tracer.ts';
@@ -68,6 +68,8 @@ export interface BrokerServiceOptions {
 export interface BrokerServiceDependencies extends LoginDependencies {
   readonly audit: AuditTrail;
   readonly gateway: ClusterGateway;
+  /** Returns the reason why the node has no connections, not even its own: the cluster is handed over to a standby (R35). */
+  readonly refusal?: () => string | undefined;
   /** 16 random bytes. */
   readonly randomBytes: () => Uint8Array;
   /** Ends the client's connection to another node. */
@@ -193,7 +195,8 @@ export class BrokerService implements InternalBroker {
     const isInternal = request.isInternal === true;
     // The messages of the earlier connection must return to their queues before the new one can consume.
     while (client !== undefined && !isInternal && this.#named.has(keyOf(client))) await this.displace(client);
-    const refused = check();
+    const text = this.#deps.refusal?.();
+    const refused: BrokerError | undefined = text === undefined ? check() : { code: 'unavailable', text };
     if (refused !== undefined) return { ok: false, error: refused };
     const owner = { ...gateway.self, connection: gateway.nextConnectionNumber() };
     const { bodyBytesMax } = this.#options;
@@ -291,14 +294,22 @@ export class BrokerService implements InternalBroker {
     return this.#deps.gateway.backlogBytes();
   }
 
-  /** While this is set, clients get no more messages. Must be called regularly, because queues move. */
+  /** While this is set, clients get no more messages from lasting queues. Must be called regularly, because queues move. */
   setSuspended(isSuspended: boolean): void {
     const { suspendedWorkers } = this.#refused;
     if (!isSuspended && !suspendedWorkers.areAll) return;
     suspendedWorkers.areAll = isSuspended;
     for (const connection of this.#connections)
       for (const session of connection.sessions())
-        for (const taker of session.takers()) taker.setSuspended?.(isSuspended);
+        for (const consumer of session.consumers())
+          if (isLasting(consumer.queue)) for (const taker of consumer.takers()) taker.setSuspended?.(isSuspended);
+  }
+
+  /** Closes all connections, also those of services, with the text of `refusal`. Their messages do not count as failed. */
+  dismissAll(): void {
+    const text = this.#deps.refusal!()!;
+    for (const connection of [...this.#connections])
+      void connection.dismiss(text, 'handed-over').then(() => connection.close());
   }
 
   /** Called when streams have room again, so that waiting connections can continue. */

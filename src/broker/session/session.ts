@@ -196,7 +196,7 @@ export class Session extends SessionTopology implements BrokerSession, ListedSes
     const refusal = checkNotStream(queue, 'basic.get');
     if (refusal) return failed(refusal);
     const { refused, client } = this.#options;
-    if (refused.suspendedWorkers.isSuspended(client) && !request.isForOperator) {
+    if (refused.suspendedWorkers.isSuspended(client, queue) && !request.isForOperator) {
       // The count is a use of the queue, which must not expire while a client polls it.
       if (this.#deps.gateway.settings.endsUnused(queue)) await this.queues.count(queue);
       return { ok: true, value: { empty: true } };

@@ -1,4 +1,6 @@
 import { BriefMemory } from '../../lib/brief-memory.ts';
+import { WILLS_PREFIX } from '../internal/mqtt-queues.ts';
+import type { QueueRecord } from '../records/topology-records.ts';
 import type { ClientConsumer } from './client-consumer.ts';
 import { type ConnectionRow, hostOf, workerName } from './client-listing.ts';
 
@@ -25,6 +27,13 @@ export const nameOfWorker = (
   host: hostOf(client.peerAddress),
 });
 
+/** Auto-delete queues have replies and events, which jobs may need to finish. The will of an MQTT client is unacknowledged until it leaves. */
+export const hasJobs = ({ name, autoDelete }: Pick<QueueRecord, 'name' | 'autoDelete'>): boolean =>
+  !autoDelete && !name.startsWith(WILLS_PREFIX);
+
+/** Whether a switchover stops the deliveries of the queue, and waits for its consumers. */
+export const isLasting = (queue: QueueRecord): boolean => queue.home.kind === 'shard' && hasJobs(queue);
+
 /** The maximum number of names. Beyond it, the oldest are forgotten, and get messages again. */
 const NAMES_MAX = 1_000;
 
@@ -38,7 +47,7 @@ export const keyOfWorker = ({ vhost, worker, user, host }: WorkerName): string =
 export class SuspendedWorkers {
   readonly #monotonicMs: () => number;
   readonly #suspensions = new BriefMemory<{ readonly name: WorkerName; readonly untilMs: number }>(0, NAMES_MAX);
-  /** Whether no client gets messages, because a standby takes over. */
+  /** Whether no client gets messages from lasting queues, because a standby takes over. */
   areAll = false;
   /** Consumers that get nothing, with the names of their clients. */
   readonly #consumers = new Map<ClientConsumer, WorkerName>();
@@ -57,7 +66,7 @@ export class SuspendedWorkers {
 
   /** Called before the consumer asks for messages. */
   began(consumer: ClientConsumer, name: WorkerName): void {
-    if (!this.isSuspended(name)) return;
+    if (!this.isSuspended(name, consumer.queue)) return;
     this.#consumers.set(consumer, name);
     consumer.isSuspended = true;
   }
@@ -78,7 +87,7 @@ export class SuspendedWorkers {
   /** Must be called regularly. */
   reconcile(): void {
     for (const [consumer, name] of this.#consumers) {
-      if (this.isSuspended(name)) continue;
+      if (this.isSuspended(name, consumer.queue)) continue;
       consumer.isSuspended = false;
       // The shard may not have accepted the consumer yet.
       if (!consumer.isConsuming && !consumer.isFinished) continue;
@@ -88,8 +97,8 @@ export class SuspendedWorkers {
     }
   }
 
-  isSuspended(name: WorkerName): boolean {
-    return this.areAll || this.#leftMs(name) !== undefined;
+  isSuspended(name: WorkerName, queue: QueueRecord): boolean {
+    return (this.areAll && isLasting(queue)) || this.#leftMs(name) !== undefined;
   }
 
   #leftMs(name: WorkerName): number | undefined {

@@ -9,10 +9,10 @@ import type { CommandOf } from './metadata-commands.ts';
  *
  * 1. Prepared: the nodes stop deliveries and then publishes, in memory and for 10 s at a time
  *    (`cluster/standby/handed-clients.ts`). If the command ends here, clients continue.
- * 2. Begun: group 0 commits the hand-over. Every node that has applied it holds its clients, and a node applies it
- *    before it gets an incarnation.
- * 3. Sealed: all nodes with an incarnation have answered their clients, and a second entry says so. A moment with that
- *    entry has every confirmed message.
+ * 2. Begun: group 0 commits the hand-over. Every node that has applied it answers and disconnects its clients, and
+ *    refuses new ones. A node applies it before it gets an incarnation.
+ * 3. Sealed: no node with an incarnation has clients, and a second entry says so. A moment with that entry has every
+ *    confirmed message.
  * 4. Answered: the standby says yes when it has such a moment, or no when the offer is withdrawn
  *    (`cluster/standby/succession.ts`). It stores the answer first, and never changes it.
  * 5. Ended: a no ends the hand-over, and a yes ends the nodes. Without an answer, only an operator can end it.

@@ -65,7 +65,7 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
     const answer = async (call: IncomingCall & { readonly request: never }): Promise<Ended> => {
       const entered = await enterManagement(deps, call, tags);
       if (isCallError(entered)) return { ok: false, error: entered };
-      return run(entered.management, call.request, entered.identity.name);
+      return refusalOf(name, entered.management) ?? run(entered.management, call.request, entered.identity.name);
     };
     const handle: handleUnaryCall<never, object> = (call, callback) => {
       answer(call).then(
@@ -97,7 +97,8 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
     streaming(name, async (call: Conversation) => {
       const entered = await enterManagement(deps, call, []);
       if (isCallError(entered)) throw new RefusedCall(entered);
-      await converse(call, begin(entered.management));
+      const answer = begin(entered.management);
+      await converse(call, async request => refusalOf(name, entered.management) ?? answer(request));
     });
   }
   streaming('callApi', async (call: ServerWritableStream<CallApiRequest, object>) => {
@@ -109,6 +110,14 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
     );
   });
   return implementation;
+}
+
+/** The names of the methods that only read. */
+const READING = /^(browse|check|count|explain|find|get|list|trace)[A-Z]/;
+
+function refusalOf(name: string, { refusal }: Management): Ended | undefined {
+  if (refusal === undefined || READING.test(name)) return undefined;
+  return { ok: false, error: callError(status.UNAVAILABLE, 'UNAVAILABLE', refusal) };
 }
 
 async function enterManagement(

@@ -7,6 +7,7 @@ import type {
   ClientEnd,
   ConnectionListener,
   Delivery,
+  Dismissal,
   SessionListener,
   SettleHow,
 } from '../../broker/port/broker.ts';
@@ -144,8 +145,9 @@ export class ConsumeStream implements SessionListener, ConnectionListener, Reque
     this.fail(callError(status.UNAVAILABLE, 'CONNECTION_CLOSED', reason));
   }
 
-  dismissed(text: string): void {
-    this.fail(callError(status.ABORTED, 'DISMISSED', text));
+  dismissed(text: string, why: Dismissal): void {
+    if (why === 'handed-over') this.stopped(text);
+    else this.fail(callError(status.ABORTED, 'DISMISSED', text));
   }
 
   deliver(delivery: Delivery): void {

@@ -1,6 +1,12 @@
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import { status } from '@grpc/grpc-js';
-import type { BrokerConnection, BrokerSession, ConnectionListener, SessionListener } from '../../broker/port/broker.ts';
+import type {
+  BrokerConnection,
+  BrokerSession,
+  ConnectionListener,
+  Dismissal,
+  SessionListener,
+} from '../../broker/port/broker.ts';
 import { ReusedPublish } from '../../broker/port/reused-publish.ts';
 import type { HashedProperty } from '../../broker/port/routable.ts';
 import type { PublishRequest, PublishResponse } from '../../gen/warren/v1/broker_pb.ts';
@@ -151,8 +157,9 @@ export class PublishStream implements SessionListener, ConnectionListener, Reque
     this.fail(callError(status.UNAVAILABLE, 'CONNECTION_CLOSED', reason));
   }
 
-  dismissed(text: string): void {
-    this.fail(callError(status.ABORTED, 'DISMISSED', text));
+  dismissed(text: string, why: Dismissal): void {
+    if (why === 'handed-over') this.stopped(text);
+    else this.fail(callError(status.ABORTED, 'DISMISSED', text));
   }
 
   confirmed(first: number, last: number): void {

@@ -5,6 +5,7 @@ import type { Management } from '../../admin/management.ts';
 import type { Broker } from '../../broker/port/broker.ts';
 import { NO_PLACE } from '../../broker/port/broker-error.ts';
 import { hasTag, type Identity, missingTagText, withAllPermissions } from '../../broker/port/identity.ts';
+import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { ENDPOINTS } from './endpoints.ts';
@@ -70,6 +71,33 @@ const OF_ADMINISTRATORS: ReadonlySet<string> = new Set([
   'DELETE warren/jobs/:id',
 ]);
 
+/** The endpoints that work with any method while the cluster is handed over: those that only read, logins, and the switchover. */
+const ALWAYS_OPEN: ReadonlySet<Endpoints[string] | undefined> = new Set(
+  [
+    '/login',
+    '/warren/session',
+    '/warren/standbys/take-over',
+    '/warren/standbys/:standby/take-over',
+    '/warren/cli/check-broker',
+    '/warren/cli/explain-token',
+    '/warren/find',
+    '/warren/find/:vhost',
+    '/warren/operator-policies/:vhost/:name/preview',
+    '/warren/policies/:vhost/:name/preview',
+    '/warren/policy-warnings',
+    '/warren/queue-use/:vhost',
+    '/warren/queues/:vhost/:queue/find',
+    '/warren/queues/:vhost/:queue/history',
+    '/warren/results/:vhost/:queue',
+    '/warren/shovels/:vhost/:name/secret',
+    '/warren/trace-route/:vhost',
+    '/warren/users/:user/explain',
+  ].map(path => {
+    assert(path in ENDPOINTS, () => `no endpoint ${path}`);
+    return ENDPOINTS[path];
+  }),
+);
+
 /** Runs the actions in `ENDPOINTS` for requests of any protocol. */
 export class Api {
   readonly #deps: ApiDependencies;
@@ -99,6 +127,8 @@ export class Api {
     const { method, body, caller } = request;
     const { body: check, run } = actions[method]!;
     const { broker, clock, logger, logins, page } = this.#deps;
+    const { refusal } = this.management;
+    if (refusal !== undefined && method !== 'GET' && !ALWAYS_OPEN.has(actions)) throw unavailable(refusal);
     const call: Call = {
       ...request,
       broker,

@@ -322,6 +322,7 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
 const DISMISSALS: Readonly<Record<Dismissal, Reason>> = {
   administration: Reason.administrativeAction,
   expired: Reason.maximumConnectTime,
+  'handed-over': Reason.serverShuttingDown,
   displaced: Reason.sessionTakenOver,
   superseded: Reason.sessionTakenOver,
 };

@@ -1,6 +1,7 @@
 import { PlannedTakeOver } from '../../../src/admin/collect/hand-over.ts';
 import type { HandOverRequest } from '../../../src/broker/operators/standby-row.ts';
 import type { Result } from '../../../src/broker/port/broker.ts';
+import { hasJobs } from '../../../src/broker/session/suspended-workers.ts';
 import type { ShellCluster } from './shell-cluster.ts';
 import type { ShellNode } from './shell-node.ts';
 
@@ -47,11 +48,11 @@ export class Operator {
 
   #on({ cluster, clock }: ShellNode): PlannedTakeOver {
     const state = async () => {
-      const counts = cluster!.replicas.metadata.machine.shards.groups.map(
-        group => this.#cluster.leaderOf(group)?.cluster?.replicas.shard(group)?.machine.messageCounts,
+      const counts = cluster!.replicas.metadata.machine.shards.groups.map(group =>
+        this.#cluster.leaderOf(group)?.cluster?.replicas.shard(group)?.machine.unackedIn(hasJobs),
       );
-      const unacked = counts.reduce((sum, one) => sum + (one?.unacked ?? Number.NaN), 0);
-      return { messages: Number.isNaN(unacked) ? undefined : { ready: 0, resting: 0, unacked } };
+      const sum = counts.reduce<number>((before, count = Number.NaN) => before + count, 0);
+      return { awaitedMessages: Number.isNaN(sum) ? undefined : sum };
     };
     return new PlannedTakeOver(cluster!, { state, clock, newClusterId: () => `planned-${this.#commands++}` });
   }

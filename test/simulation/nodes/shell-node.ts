@@ -172,8 +172,8 @@ export class ShellNode {
 
   /** As in `node.ts`: why publishes on this node have to wait. */
   hold(): HoldReason | undefined {
-    if (!this.cluster?.nodeSession?.mayRoute() || this.cluster.standbys.clients.areHeld)
-      return { kind: 'no-routing-lease' };
+    if (!this.cluster?.nodeSession?.mayRoute()) return { kind: 'no-routing-lease' };
+    if (this.cluster.standbys.clients.areHeld) return { kind: 'alarm', text: 'a switchover is in progress' };
     return this.cluster.nodesShortOfSpace().length > 0 ? { kind: 'alarm', text: 'low on disk' } : undefined;
   }
 
@@ -247,6 +247,7 @@ export class ShellNode {
               sources: [new StoredUsers(nodeSession.access, new SystemPasswordHasher())],
               loginRefused: () => {},
               displaceElsewhere: async () => {},
+              refusal: () => cluster.standbys.refusal,
               giveBackElsewhere: async () => true,
               wallMs: () => this.clock.wallMs(),
               monotonicMs: () => this.clock.monotonicMs(),
@@ -266,6 +267,7 @@ export class ShellNode {
           links.reconcile();
           this.broker.service?.hold(this.hold());
           this.broker.service?.setSuspended(cluster.standbys.clients.areSuspended);
+          if (cluster.standbys.clients.areDismissed) this.broker.service?.dismissAll();
           this.broker.service?.roomMade();
         },
         accessChanged: () => this.broker.service?.recheckAccess(),

@@ -31,7 +31,7 @@ describe('a planned take-over', () => {
     expect(await runTakeOver(852_644_204)).toMatchObject({ violation: undefined });
   });
 
-  it('holds clients without an answer, also after mistyped names and restarts, until it is cancelled', async () => {
+  it('has no clients without an answer, also after mistyped names and restarts, until it is cancelled', async () => {
     const { cluster, world, client, operator, handOver } = await followed({ change: withFewEntries });
     const first = operator.planned('node-1');
     await world.until('the hand-over is committed', () => handOver() !== undefined);
@@ -40,7 +40,8 @@ describe('a planned take-over', () => {
     expect(await world.answer('a mistyped name', operator.planned('node-0', { name: 'x' }))).toMatchObject(
       refusedWith('--cancel'),
     );
-    expect(await client.declare('late')).toMatchObject(refusedWith('is handed over to standby madrid'));
+    expect(client.closedReason).toContain('is handed over to standby madrid');
+    await expect(cluster.client('node-2')).rejects.toThrow('refuses clients');
     for (const name of cluster.names) cluster.kill(name);
     for (const name of cluster.names) cluster.start(name);
     await world.run(15_000);
@@ -116,6 +117,45 @@ describe('a planned take-over', () => {
     expect([handOver(), client.connection.mayPublish]).toEqual([undefined, true]);
     const forced = operator.planned('node-1', { waitMs: 0, isForced: true });
     expect(await world.answer('--force', forced)).toMatchObject({ ok: true });
+  });
+
+  it('is cancelled on another node while it waits for a job', async () => {
+    const { world, client, operator, row } = await followed();
+    for (const body of ['first', 'second']) client.publish('q', body);
+    await client.consume('q', 1, { window: 1 });
+    await world.until('the worker has a job', () => client.received.length === 1);
+    const planned = operator.planned('node-1');
+    await world.until('the wait is shown', () => row().isPrepared === true);
+    expect(await world.answer('cancel', operator.cancel('node-2'))).toEqual({
+      ok: true,
+      value: { standby: SITE, isInDoubt: false },
+    });
+    client.settle(client.received[0]!);
+    expect(await world.answer('the command', planned)).toMatchObject(refusedWith('was cancelled'));
+    await world.until('deliveries continue', () => client.received.length === 2);
+    expect([row().isPrepared, client.closedReason]).toEqual([false, undefined]);
+  });
+
+  it('delivers replies and events while it waits for a job', async () => {
+    const { cluster, world, client, operator, row } = await followed();
+    const passing = { exclusive: { exclusive: true }, transient: { durable: false }, events: { autoDelete: true } };
+    for (const [name, flags] of Object.entries(passing)) await client.declare(name, flags);
+    client.publish('q', 'job');
+    for (const [i, name] of ['q', 'exclusive', 'events'].entries()) await client.consume(name, i + 1);
+    await world.until('the worker has the job', () => client.received.length === 1);
+    const planned = operator.planned('node-1');
+    await world.until('deliveries have stopped', () => row().isPrepared === true);
+    await world.run(500);
+    await client.consume('transient', 4);
+    for (const name of ['q', ...Object.keys(passing)]) client.publish(name, name);
+    await world.run(1_000);
+    expect([...client.bodies].sort()).toEqual(['events', 'exclusive', 'job', 'transient']);
+    client.settle(client.received[0]!);
+    expect(await world.answer('the command', planned, 10_000)).toMatchObject({ ok: true });
+    await world.until('the standby serves', () => cluster.node(SITE).isReady && !cluster.node(SITE).life.isOver);
+    await world.run(1_000);
+    const next = await cluster.client(SITE);
+    expect(await next.count('q')).toBe(1);
   });
 
   it('is refused until the upgrade is finished', async () => {

@@ -230,11 +230,11 @@ class Run {
     return answer?.ok === true;
   }
 
-  /** Gives each incarnation of the node a client. */
+  /** Gives each incarnation of the node a client, and another one after a hand-over that has ended. */
   #work(name: string, served: unknown): void {
     if (!this.#isWorking) return;
     const node = this.#cluster.node(name);
-    const { service } = node.broker;
+    const service = node.cluster?.standbys.refusal === undefined ? node.broker.service : undefined;
     if (service !== undefined && service !== served && !node.life.isOver)
       void ShellClient.connect(this.#cluster, node).then(client => this.#use(client));
     this.#cluster.world.schedule(PUBLISH_MS, () => this.#work(name, service));

@@ -1,7 +1,7 @@
 import { lengthText, messagesText } from '../../../broker/operators/problem.ts';
-import { SystemClock } from '../../../lib/clock.ts';
+import { pause, SystemClock } from '../../../lib/clock.ts';
 import { type Promotion, type TakeOverReport, takeOver } from '../../../node/store/take-over.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
+import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
 import type { Given } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../../lib/command.ts';
 import { CONFIG_FLAGS } from '../../lib/configuration.ts';
@@ -10,6 +10,7 @@ import { OBJECT_FLAG } from '../../lib/list-command.ts';
 import { isReachable } from '../../lib/reachable.ts';
 import { TIME_HELP, timeMs } from '../../lib/time-flag.ts';
 import { beginOffline, isDataDirOverridden, isSecretOverridden } from './offline.ts';
+import { knownStandbys } from './standby.ts';
 
 const ACCEPT_LOSS = 'accept-loss';
 const CUT_OFF = 'old-site-is-cut-off';
@@ -42,13 +43,13 @@ export const SWITCHOVER_COMMAND: Command = {
   positionals: [{ name: 'STANDBY', count: 'maybe' }],
   help: 'Promote a standby without any loss, while the primary runs',
   details:
-    'Ask a node of the primary. Consumers finish their messages and get no more. Then publishes wait, the standby catches up and is promoted, and the nodes of the primary exit. Ctrl+C cancels the switchover until publishes wait; after that, repeat the command or use --cancel.',
+    'Ask a node of the primary. Consumers finish their messages and get no more. Then all clients are disconnected, the standby catches up and is promoted, and the nodes of the primary exit. The steps are printed on standard error. Ctrl+C cancels the switchover until clients are disconnected; after that, repeat the command or use --cancel.',
   flags: [
     { name: 'wait', value: 'DURATION', help: 'maximum time for consumers to finish their messages (default 60s)' },
     { name: FORCE, help: 'switch over although messages are still in flight after --wait; they are delivered again' },
     {
       name: CANCEL,
-      help: 'let the primary serve clients again after a switchover without an answer; stop the standby first',
+      help: 'end a switchover that waits for consumers, or one without an answer; in that case, stop the standby first',
     },
     ...CONNECTION_FLAGS,
   ],
@@ -87,14 +88,32 @@ const switchOver = (standby: string, flags: Flags): Promise<number> =>
   withAdmin(flags, async client => {
     const wait_ms = durationMs('wait', flags.get('wait') ?? '60s');
     const path = at`warren/standbys/${standby}/take-over`;
-    const { unacked } = await client.api<{ readonly unacked: number }>('POST', path, {
-      wait_ms,
-      ...(flags.has(FORCE) && { force: true }),
-    });
+    const body = { wait_ms, ...(flags.has(FORCE) && { force: true }) };
+    const answer = client.api<{ readonly unacked: number }>('POST', path, body);
+    const [{ unacked }] = await Promise.all([answer, printSteps(client, standby, answer)]);
     const left = unacked === 0 ? [] : [`Clients still had ${messagesText(unacked)}, which will be delivered again.`];
     print(`${[...left, `${standby} has everything, and is promoted: point clients to it.`].join('\n')}\n`);
     return EXIT_OK;
   });
+
+const STEPS_CHECK_MS = 200;
+
+/** Prints each step of the switchover once, until its answer arrives. */
+async function printSteps(client: AdminClient, standby: string, answer: Promise<unknown>): Promise<void> {
+  const ended = Promise.allSettled([answer]);
+  let printed: string | undefined;
+  while (!(await Promise.race([ended, pause(new SystemClock(), STEPS_CHECK_MS)]))) {
+    const { switchover: step, awaited_messages: count } =
+      (await knownStandbys(client)).find(({ name }) => name === standby) ?? {};
+    if (step === undefined || step === printed) continue;
+    printed = step;
+    process.stderr.write(
+      step === 'waiting'
+        ? `Deliveries have stopped. Waiting for consumers to finish ${count ? messagesText(count) : 'their messages'}; Ctrl+C cancels.\n`
+        : `The primary is handed over, and disconnects its clients. Waiting for ${standby} to catch up.\n`,
+    );
+  }
+}
 
 interface Cancelled {
   readonly standby: string | null;

@@ -13,6 +13,9 @@ interface Standby {
   readonly can_return_to?: string | null;
   readonly behind_ms: number;
   readonly delay_ms: number;
+  /** Only during a switchover to this standby. */
+  readonly switchover?: 'waiting' | 'handed over';
+  readonly awaited_messages?: number | null;
 }
 
 export const STANDBY_COLUMNS: readonly Column<Standby>[] = [

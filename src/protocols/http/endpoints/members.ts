@@ -38,7 +38,7 @@ const recoverShard = action(
 );
 
 const listStandbys = action('monitoring', async ({ management }: Call) => {
-  const { standbys } = await management.state();
+  const { standbys, awaitedMessages = null } = await management.state();
   return ok(
     standbys.map(row => ({
       name: row.name,
@@ -48,6 +48,9 @@ const listStandbys = action('monitoring', async ({ management }: Call) => {
       can_return_to: row.sinceMs === undefined ? null : new Date(row.sinceMs).toISOString(),
       behind_ms: Math.round(row.behindMs),
       delay_ms: row.delayMs,
+      ...(row.isHandedOver
+        ? { switchover: 'handed over' }
+        : row.isPrepared && { switchover: 'waiting', awaited_messages: awaitedMessages }),
     })),
   );
 });
@@ -78,12 +81,12 @@ export const MEMBERS: Endpoints = {
   },
   '/warren/standbys': { about: 'The [standbys](operate/standby.md) in other sites', GET: listStandbys },
   '/warren/standbys/take-over': {
-    about: 'Cancels a switchover whose standby has not answered',
+    about: 'Cancels a switchover that waits for consumers, or whose standby has not answered',
     DELETE: cancelHandOver,
   },
   '/warren/standbys/:standby/take-over': {
     about:
-      'Starts a switchover: deliveries stop, then publishes wait, and the standby catches up and becomes the primary; with `force`, also if clients still have messages after `wait_ms`',
+      'Starts a switchover: deliveries stop, then clients are disconnected, and the standby catches up and becomes the primary; with `force`, also if clients still have messages after `wait_ms`',
     POST: handOver,
   },
   '/warren/recover-shard': {
