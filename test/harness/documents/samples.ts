@@ -3,6 +3,9 @@ import { join } from 'node:path';
 
 const ROOT = join(import.meta.dirname, '../../..');
 
+/** Its samples build on each other, so `npm run long -- tutorial` follows the whole page. */
+export const TUTORIAL = 'docs/use/tutorial.md';
+
 /** Ports that the documents name, and what listens there. */
 const PORTS = { 5672: 'amqp', 7672: 'grpc', 15774: 'stompWeb' } as const;
 export type SamplePorts = Readonly<Record<(typeof PORTS)[keyof typeof PORTS], number>>;
@@ -15,6 +18,7 @@ export function samplesIn(...languages: readonly string[]): ReadonlyMap<string, 
   const samples = new Map<string, string>();
   const documents = readdirSync(join(ROOT, 'docs'), { recursive: true, encoding: 'utf8' }).sort();
   for (const path of ['README.md', ...documents.filter(name => name.endsWith('.md')).map(name => `docs/${name}`)]) {
+    if (path === TUTORIAL) continue;
     let [heading, number] = ['', 0];
     const text = readFileSync(join(ROOT, path), 'utf8');
     for (const [, title, language, code] of text.matchAll(/^#+ (.*)$|^```(\w*)\n([\s\S]*?)^```$/gm)) {
