@@ -2,7 +2,8 @@ import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import { checkNameLength } from '../../broker/port/names.ts';
 import { tableFromJson, UnfitArgument } from '../../broker/records/json-arguments.ts';
 import { parseExactJson } from '../../lib/exact-json.ts';
-import { DELIVERY_TIME, deliveryTimeIn } from '../../message/delivery-time.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { DELIVERY_TIME, ownTimeIn } from '../../message/delivery-time.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { encodeProperties } from '../../message/properties.ts';
 import { producerSequenceOf } from '../../message/publish-numbers.ts';
@@ -33,9 +34,8 @@ export function messageIn(
   if (wrong !== undefined) return brokerErrorText(wrong);
   const headers = headersIn(row);
   if (typeof headers === 'string') return headers;
-  if (deliveryTimeIn(headers, nowMs) === undefined) {
-    return `deliver_at, or the header ${DELIVERY_TIME}, must be at most a year from now`;
-  }
+  const time = ownTimeIn(headers, VERSIONS.v0_5_0, nowMs);
+  if (typeof time === 'string') return `deliver_at, or the header ${time}, must be at most a year from now`;
   const properties = encodeProperties({
     ...(contentType !== undefined && { contentType }),
     ...(headers.size > 0 && { headers }),

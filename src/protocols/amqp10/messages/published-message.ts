@@ -3,7 +3,7 @@ import { NO_KEYS, ReusedPublish } from '../../../broker/port/reused-publish.ts';
 import type { HashedProperty } from '../../../broker/port/routable.ts';
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { copiesOf } from '../../../message/delay-header.ts';
-import { DELIVERY_TIME } from '../../../message/delivery-time.ts';
+import { DEFERRED_TIME, DELIVERY_TIME } from '../../../message/delivery-time.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { type BasicProperties, encodeProperties } from '../../../message/properties.ts';
 import { storedHeaders } from '../../../message/published-headers.ts';
@@ -121,7 +121,7 @@ function addAnnotation(basic: BasicProperties, headers: Map<string, FieldValue>,
   if (name === 'x-cc') headers.set('CC', field.type === 'string' ? { type: 'array', value: [field] } : field);
   else if (name === 'x-opt-deaths') headers.set('x-death', field);
   // A timestamp in a header has only seconds, which is not precise enough.
-  else if (name === DELIVERY_TIME && value.type === 'timestamp')
+  else if ((name === DELIVERY_TIME || name === DEFERRED_TIME) && value.type === 'timestamp')
     headers.set(name, { type: 'int64', value: value.value });
   else headers.set(name, field);
   // RabbitMQ's clients send the trace context as annotations. Other protocols use the header of the W3C standard.

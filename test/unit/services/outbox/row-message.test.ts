@@ -62,6 +62,7 @@ describe('the message of a row', () => {
     [{ routingKey: 'x'.repeat(256) }, /routing_key of 256 bytes/],
     [{ messageId: 'x'.repeat(256) }, /message_id/],
     [{ deliverMs: NOW_MS * 2 }, /at most a year/],
+    [{ headers: '{"x-opt-deferred-time":"soon"}' }, /x-opt-deferred-time, must be at most a year/],
   ])('cannot be made of %j', (row, reason) => {
     expect(messageOf(row)).toMatch(reason);
   });

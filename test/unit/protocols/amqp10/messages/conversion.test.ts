@@ -299,6 +299,7 @@ describe('conversion of messages', () => {
           [symbol('x-cc'), { type: 'list', value: [string('other')] }],
           [symbol('x-basic-type'), string('kind')],
           [symbol('x-opt-delivery-time'), timestamp(1_700_000_000_123n)],
+          [symbol('x-opt-deferred-time'), timestamp(1_700_000_000_456n)],
           [symbol('not-x'), string('dropped')],
         ]),
       ),
@@ -351,6 +352,7 @@ describe('conversion of messages', () => {
         ['nothing', { type: 'void' }],
         field('CC', 'array', [{ type: 'string', value: 'other' }]),
         field('x-opt-delivery-time', 'int64', 1_700_000_000_123n),
+        field('x-opt-deferred-time', 'int64', 1_700_000_000_456n),
         field('x-correlation-id', 'string', 'c'.repeat(300)),
       ]),
     });
