@@ -90,9 +90,10 @@ export type NoteKind = (typeof NOTES)[number];
 /**
  * The ways to give a result by an id. `ofMessage`: it belongs to the present attempt at the message with this id. `kept`: it needs no
  * message, and stays until another one replaces it. `final`: it is kept, and no other one replaces it. `deleted`: the results of the id are
- * deleted. The numbers are on disk.
+ * deleted. `restored`: it comes from a backup, and its id is the key under which it was stored, which tells its way. The
+ * numbers are on disk.
  */
-export const ResultWay = { ofMessage: 0, kept: 1, final: 2, deleted: 3 } as const;
+export const ResultWay = { ofMessage: 0, kept: 1, final: 2, deleted: 3, restored: 4 } as const;
 export type ResultWay = (typeof ResultWay)[keyof typeof ResultWay];
 
 /** The message that has a result: a delivery that a consumer holds, or with consumer 0 the message with the id in `ids`. */

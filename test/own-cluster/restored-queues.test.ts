@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { ConfirmChannel, GetMessage } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { SeededRandom } from '../../src/lib/random.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
@@ -54,6 +55,45 @@ async function seen(cluster: RunningCluster, queues: readonly string[]): Promise
   return found;
 }
 
+const RESULTS = '/api/warren/results/%2F/tracked';
+/** More than one page. */
+const RESULT_IDS = Array.from({ length: 250 }, (_, n) => `result-${n}`);
+
+/** Gives a queue ends, a failed attempt, a waiting job, and results of each kind. */
+async function runJobs(channel: ConfirmChannel, http: HttpTestClient): Promise<void> {
+  await channel.assertQueue('tracked', { arguments: { 'x-track': '1D' } });
+  for (const messageId of ['done', 'failed', 'waiting']) channel.sendToQueue('tracked', Buffer.from(''), { messageId });
+  await channel.waitForConfirms();
+  const next = async () => (await channel.get('tracked')) as GetMessage;
+  channel.reject(await next(), true);
+  for (const isDone of [true, false]) {
+    const job = await next();
+    channel.sendToQueue(`amq.result.${job.fields.deliveryTag}`, Buffer.from([0xff]), { contentType: 'image/png' });
+    await channel.waitForConfirms();
+    if (isDone) channel.ack(job);
+    else channel.reject(job, false);
+  }
+  await channel.checkQueue('tracked');
+  await Promise.all(RESULT_IDS.map((id, n) => http.ask('PUT', `${RESULTS}/${id}`, { payload: id, final: n === 0 })));
+}
+
+async function jobsIn(cluster: RunningCluster) {
+  const http = new HttpTestClient(cluster.ports[0]!.management!);
+  const states: unknown[] = [];
+  for (const id of ['done', 'failed', 'waiting']) {
+    states.push(...(await http.get<{ states: unknown[] }>(`/api/warren/messages/%2F/${id}?attempts=true`)).states);
+  }
+  const { results } = (await http.ask('POST', RESULTS, { ids: RESULT_IDS })).json as { results: { payload: string }[] };
+  const writes = await Promise.all(
+    RESULT_IDS.slice(0, 2).map(id => http.ask('PUT', `${RESULTS}/${id}`, { payload: id })),
+  );
+  return { states, results: results.map(({ payload }) => payload), writes: writes.map(({ status }) => status) };
+}
+
+/** The clocks of shards differ a little. */
+const withRoughTimes = (value: unknown): unknown =>
+  JSON.parse(JSON.stringify(value), (key, field) => (key === 'at' ? expect.closeTo(field, -3) : field));
+
 it(`restores queues with each argument from a backup under load (seed ${SEED})`, async () => {
   const random = new SeededRandom(SEED);
   const channel = await (await first.connect('guest')).createConfirmChannel();
@@ -77,6 +117,15 @@ it(`restores queues with each argument from a backup under load (seed ${SEED})`,
   expect((await http.ask('PUT', '/api/queues/%2F/divided/parts', { parts: 2 })).status).toBe(204);
   queues.push('divided');
 
+  await runJobs(channel, http);
+  const jobs = await jobsIn(first);
+  const result = { payload: '/w==', content_type: 'image/png' };
+  expect(jobs).toMatchObject({
+    states: [{ state: 'done', result, failed_attempts: [{}] }, { state: 'failed', result }, { state: 'waiting' }],
+    results: RESULT_IDS,
+    writes: [409, 204],
+  });
+
   await channel.assertQueue('busy');
   let [isOver, done] = [false, 0];
   await channel.consume('busy', message => {
@@ -98,4 +147,5 @@ it(`restores queues with each argument from a backup under load (seed ${SEED})`,
 
   expect(await runWarren(second, 'restore', file)).toMatchObject({ code: 0, error: '' });
   expect(await seen(second, queues)).toEqual(before);
+  expect(await jobsIn(second)).toEqual(withRoughTimes(jobs));
 });

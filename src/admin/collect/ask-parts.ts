@@ -25,8 +25,8 @@ export const ANSWERS_OF_PARTS: WholeAnswers = {
   'failure-groups': pageOfParts<'failure-groups'>,
   'known-ids': async (count, { from }, ask) => {
     const part = partOfPosition(from);
-    // The part has ended since the last page. Its ids are now in parts that were read before, and would be missing.
-    if (part >= count) return undefined;
+    // The part has ended since the last page. The backup notices that, and reads the ids again.
+    if (part >= count) return { ids: [], next: undefined };
     const page = await ask(part, { from: positionInPart(from) });
     return page && { ...page, next: nextIn(part, count, page.next) };
   },

@@ -15,7 +15,7 @@ import { AFTER_ALL } from './ask-parts.ts';
 import { letterPage } from './letter-pages.ts';
 import { MessageGroupCounter, type MessageGroupCounterDependencies } from './message-group-counter.ts';
 import { MessageReader, streamPlaces } from './message-reader.ts';
-import { resultPage } from './result-pages.ts';
+import { jobStatePage, resultPage } from './result-pages.ts';
 
 /** The maximum number of consumers with the reason why they get nothing. */
 export const EXPLAINED_MAX = 1_000;
@@ -34,6 +34,7 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
       // Shards can have different times (R28), so a backup has times of day.
       return { ids: shifted(ids, node.members.wallMs() - timeMs), next };
     },
+    'job-states': (leader, request) => jobStatePage(leader, request, node.members.wallMs() - leader.timeMs),
     'message-result': (leader, request) => messages.result(leader, request),
     results: resultPage,
     'message-progress': (leader, request) => messages.progress(leader, request),

@@ -1,7 +1,8 @@
-import type { ResultPage, StoredResult } from '../../broker/operators/message-status.ts';
+import type { JobStatePage, KeyedResult, ResultPage, StoredResult } from '../../broker/operators/message-status.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
+import { resultsId } from '../../queue/commands/histories.ts';
 import type { Received } from './ask-leader.ts';
 import { PAGE_MAX, readBlocks } from './message-blocks.ts';
 
@@ -29,10 +30,38 @@ export async function resultPage(
         read = index;
         break;
       }
-      const { properties, body } = decodeMessageBlock(block);
-      const { contentType } = decodeProperties(properties) ?? {};
-      found.push({ index, version: position, contentType, body: Buffer.from(body).toString('base64') });
+      found.push({ index, version: position, ...resultIn(block) });
     }
   }
   return { found, read };
+}
+
+/** Reads job states for a backup. Shards can have different times (R28), so `shiftMs` turns those of this one into times of day. */
+export async function jobStatePage(
+  { bodies, machine: { browser } }: Pick<ShardLeaderRole, 'bodies' | 'machine'>,
+  { queue, kind, from }: Received<'job-states'>,
+  shiftMs: number,
+): Promise<JobStatePage> {
+  if (kind !== 'results') {
+    const { ends, next } = browser.knownEnds(queue, kind === 'attempts', from);
+    return { ends: ends.map(end => ({ ...end, atMs: end.atMs + shiftMs })), next };
+  }
+  const id = resultsId(queue);
+  const { messages, next } = browser.messages(id, { priority: 0, position: from }, PAGE_MAX);
+  const keys = messages.map(({ position }) => browser.keyAt(id, position));
+  const places = messages.map(({ body }) => body);
+  const blocks = await readBlocks(bodies, places, 0, Number.POSITIVE_INFINITY);
+  const results: KeyedResult[] = [];
+  for (const [i, { position, timeMs }] of messages.entries()) {
+    const block = blocks[i];
+    // The result was replaced or deleted meanwhile, so the next page looks again.
+    if (block === undefined) return { results, next: position };
+    results.push({ key: keys[i]!, expiresAtMs: Math.round(timeMs + shiftMs), ...resultIn(block) });
+  }
+  return { results, next: next?.position };
+}
+
+function resultIn(block: Uint8Array): Pick<StoredResult, 'contentType' | 'body'> {
+  const { properties, body } = decodeMessageBlock(block);
+  return { contentType: decodeProperties(properties)?.contentType, body: Buffer.from(body).toString('base64') };
 }

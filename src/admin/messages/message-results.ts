@@ -43,6 +43,6 @@ export async function giveResult(
 ): Promise<Result<boolean>> {
   const queues = trackingQueues(gateway, access, request);
   if (!queues.ok) return queues;
-  const stored = await Promise.all(queues.value.map(queue => storeResult(gateway, queue, id, result)));
+  const stored = await Promise.all(queues.value.map(queue => storeResult(gateway, queue, digestOf(id), result)));
   return stored.find(one => one.ok && one.value) ?? stored.find(one => !one.ok) ?? { ok: true, value: false };
 }

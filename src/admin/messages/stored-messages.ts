@@ -10,14 +10,16 @@ import type {
 } from '../../broker/operators/waiting-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, invalid } from '../../broker/port/broker-error.ts';
-import type { QueueHome, QueueRecord } from '../../broker/records/topology-records.ts';
+import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { seemsToNeedRelease } from '../../broker/session/needed-release.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
 import { isRestoredQueue } from '../../broker/topology/restored-letters.ts';
 import { ByteWriter, utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';
+import { ownTimeOf, validTime } from '../../message/delivery-time.ts';
 import {
   decodeMessageBlock,
   isMessageBlock,
@@ -29,6 +31,7 @@ import { decodeProperties } from '../../message/properties.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
 import { LetterStorer } from '../rows/letter-storer.ts';
+import { readJobStates, storeJobStates } from './job-states.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { GONE, type Stored, type StoredPiece, type StoredPlace, TRIES_MAX } from './stored-piece.ts';
 
@@ -37,6 +40,8 @@ const COUNT = 200;
 const PIECE_BYTES = 512 * 1024;
 /** The maximum size of a message that is assembled here. Clients cannot publish larger ones. */
 const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
+/** The ids of a queue are read at most this many times. Then the backup fails. */
+const ID_ROUNDS_MAX = 10;
 
 interface StoredMessagesDependencies extends AskingDependencies {
   readonly questions: Pick<ClusterQuestions, 'ask' | 'homes' | 'shards'>;
@@ -81,6 +86,30 @@ export class StoredMessages {
   /** Returns all waiting dead letters, including those of deleted queues. */
   readLetters(): AsyncGenerator<Result<StoredLetters>> {
     return readLetters(this.#deps);
+  }
+
+  /** Whether backups can have job states, which need a finished upgrade. */
+  get hasJobStates(): boolean {
+    return this.#deps.gateway.version >= VERSIONS.v0_5_0;
+  }
+
+  /** Returns the job states and results of all queues with `x-track`, page by page. Requires `hasJobStates`. */
+  async *readJobStates(): AsyncGenerator<Result<{ readonly queue: QueueRecord; readonly page: Uint8Array }>> {
+    const { topology, settings } = this.#deps.gateway;
+    for (const queue of topology.queues()) {
+      if (queue.exclusiveOwner !== undefined || topology.isRemoved(queue.id)) continue;
+      if (settings.of(queue).track === undefined) continue;
+      for await (const page of readJobStates(this.#deps, queue)) {
+        yield page.ok ? { ok: true, value: { queue, page: page.value } } : page;
+      }
+    }
+  }
+
+  /** Restores a page of `readJobStates`, before the messages of the backup. Requires `hasJobStates`. */
+  async storeJobStates(vhost: string, name: string, page: Uint8Array): Promise<Result<unknown>> {
+    const queue = this.#deps.gateway.topology.queue(vhost, name);
+    // A queue with `x-expires` may have expired, and one that was declared during the backup may be missing.
+    return queue === undefined ? { ok: true, value: undefined } : storeJobStates(this.#deps, queue, page);
   }
 
   /** Begins to restore the messages of one backup. */
@@ -235,11 +264,14 @@ class MessageStorer {
     more: readonly StoredPiece[],
   ): EarlierMessage {
     const { exchange, routingKey, properties, body } = decodeMessageBlock(block);
-    const ttlMs =
-      expiresAtMs === undefined ? undefined : Math.max(0, Math.round(expiresAtMs - this.#deps.clock.wallMs()));
+    const { clock, gateway } = this.#deps;
+    const nowMs = clock.wallMs();
+    const ttlMs = expiresAtMs === undefined ? undefined : Math.max(0, Math.round(expiresAtMs - nowMs));
+    // A backup has no delivery counts. A delay that outlasts the message's own time is that of a retry.
+    const isRetry = (validTime(ownTimeOf(properties, gateway.version, () => nowMs)).notBeforeMs ?? 0) <= nowMs;
     const again = { deliveryCount: 0, isAboveLimit: true };
     const whole = [body, ...more.map(piece => piece.block)];
-    return { exchange, routingKey, properties, body: whole, ttlMs, notBeforeMs, needsRelease, again };
+    return { exchange, routingKey, properties, body: whole, ttlMs, notBeforeMs, isRetry, needsRelease, again };
   }
 }
 
@@ -252,17 +284,29 @@ const asNew = ({ again: _, notBeforeMs: __, ...message }: EarlierMessage): Messa
 const isSound = (block: Uint8Array): boolean =>
   isMessageBlock(block, 0, block.length) && decodeProperties(decodeMessageBlock(block).properties) !== undefined;
 
-/** Returns the deduplication ids of a queue. */
-async function* readIds(deps: AskingDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
-  for (let from: number | undefined = 0; from !== undefined; ) {
-    const page: Result<KnownIdPage> = await leaderAnswer(deps, 'known-ids', queue, { from }, TRIES_MAX);
-    if (!page.ok) {
-      yield page;
-      return;
+/**
+ * Returns the deduplication ids of a queue. If the queue gets other partitions or another shard meanwhile, ids may have gone to a place that
+ * was already read, so all are read again. A restore ignores ids that it gets twice.
+ */
+async function* readIds(deps: StoredMessagesDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
+  const places = (): string => {
+    const now = deps.gateway.topology.queueById(queue.id);
+    return JSON.stringify(now && [now.moves, now.partCount, placesOf(now).map(({ id }) => id)]);
+  };
+  for (let round = 0; round < ID_ROUNDS_MAX; round++) {
+    const before = places();
+    for (let from: number | undefined = 0; from !== undefined; ) {
+      const page: Result<KnownIdPage> = await leaderAnswer(deps, 'known-ids', queue, { from }, TRIES_MAX);
+      if (!page.ok) {
+        yield page;
+        return;
+      }
+      if (page.value.ids.length > 0) yield { ok: true, value: encodeIds(page.value.ids) };
+      from = page.value.next;
     }
-    if (page.value.ids.length > 0) yield { ok: true, value: encodeIds(page.value.ids) };
-    from = page.value.next;
+    if (places() === before) return;
   }
+  yield failed({ code: 'unavailable', text: `the partitions of queue '${queue.name}' keep changing` });
 }
 
 const START: LetterPlace = { queue: queueId(0), number: 0 };

@@ -3,7 +3,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import { ResultWay, TRACKED_ID } from '../../message/message-block.ts';
 import { encodeProperties } from '../../message/properties.ts';
 import { RESULT_BYTES_MAX } from '../../queue/commands/limits.ts';
-import type { MessageStatus } from '../../queue/commands/message-status.ts';
+import type { KnownEnd, MessageStatus } from '../../queue/commands/message-status.ts';
 import { ask } from '../gateway/ask-home.ts';
 import type { ClusterGateway, Decision } from '../gateway/gateway.ts';
 import type { Result } from '../port/broker.ts';
@@ -40,6 +40,27 @@ export interface ResultPage {
   readonly found: readonly StoredResult[];
   /** The number of ids that were looked up. The results of the others did not fit into the answer. */
   readonly read: number;
+}
+
+/** A result for a backup. */
+export interface KeyedResult extends Pick<MessageResult, 'contentType' | 'body'> {
+  /** See `ResultWay.restored`. */
+  readonly key: Digest;
+  readonly expiresAtMs: number;
+}
+
+export interface JobStatesRequest {
+  readonly kind: 'ends' | 'attempts' | 'results';
+  readonly from: number;
+}
+
+/** Job states for a backup, with times of day. */
+export interface JobStatePage {
+  /** Ends, or failed attempts. */
+  readonly ends?: readonly KnownEnd[];
+  readonly results?: readonly KeyedResult[];
+  /** The start of the next page. Undefined: this is the last page. */
+  readonly next: number | undefined;
 }
 
 /** The mark of a result with this version. Undefined stands for a missing result. */
@@ -89,7 +110,12 @@ export async function messageStatus(
 export interface GivenResult {
   readonly contentType: string | undefined;
   readonly body: Uint8Array;
+  /** Undefined: the time of `x-track`. */
+  readonly ttlMs?: number;
 }
+
+/** The property `content-type` is a short string. */
+export const CONTENT_TYPE_BYTES_MAX = 255;
 
 const NO_NAME = new Uint8Array(0);
 
@@ -97,8 +123,8 @@ const NO_NAME = new Uint8Array(0);
 export async function storeResult(
   gateway: Pick<ClusterGateway, 'home' | 'settings'>,
   queue: QueueRecord,
-  id: string,
-  { contentType, body }: GivenResult,
+  digest: Digest,
+  { contentType, body, ttlMs }: GivenResult,
   way: ResultWay = ResultWay.ofMessage,
 ): Promise<Result<boolean>> {
   if (body.length > RESULT_BYTES_MAX) {
@@ -111,7 +137,8 @@ export async function storeResult(
     routingKey: NO_NAME,
     properties: encodeProperties(contentType === undefined ? {} : { contentType }),
     body: [body],
-    ids: [{ header: TRACKED_ID, digest: digestOf(id) }],
+    ids: [{ header: TRACKED_ID, digest }],
+    ttlMs,
     resultOf: { consumer: 0, number: way },
   };
   home.introduce(queue.id, gateway.settings.of(queue));

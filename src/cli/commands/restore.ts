@@ -8,6 +8,7 @@ import { RESTORE, type Restore, unfinishedIn } from '../../broker/policies/resto
 import {
   type ImportDefinitionsResponse,
   ImportResult_Outcome,
+  type StoreMessagesRequest,
   StoreMessagesRequestSchema,
 } from '../../gen/warren/v1/admin_pb.ts';
 import { SystemClock } from '../../lib/clock.ts';
@@ -20,7 +21,7 @@ import { readBackup } from '../lib/backup-file.ts';
 import { type Command, complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
 import { printable } from '../lib/table.ts';
-import { countText, exchangesOf } from './backup.ts';
+import { countText, exchangesOf, WITHOUT_JOB_STATES } from './backup.ts';
 
 type Document = Readonly<Record<string, unknown>>;
 
@@ -37,11 +38,12 @@ async function restore({ positionals: [path], flags }: Given): Promise<number> {
   // The whole file is checked before anything is changed.
   const pieces: Buffer[] = [];
   const { size } = await stat(path!);
-  let [checkedBytes, messageBytes] = [0, 0];
+  let [checkedBytes, messageBytes, jobStatePages] = [0, 0, 0];
   await withProgress(async show => {
     for await (const { kind, bytes } of readBackup(path!)) {
       if (kind === 'definitions') pieces.push(bytes);
       else messageBytes += bytes.length;
+      if (kind === 'messages' && hasJobStates(fromBinary(StoreMessagesRequestSchema, bytes))) jobStatePages++;
       checkedBytes += bytes.length;
       show(`checking the file: ${percentText(checkedBytes, size)}`);
     }
@@ -64,7 +66,9 @@ async function restore({ positionals: [path], flags }: Given): Promise<number> {
         messages: bytes =>
           show(`restoring messages: ${percentText(bytes, messageBytes)}, ${countText(messages)} so far`),
       };
-      for await (const answer of client.converse('storeMessages', requestsOf(definitions, path!, document, progress))) {
+      const requests = requestsOf(definitions, { path: path!, document, hasJobStates: jobStatePages > 0 }, progress);
+      for await (const answer of client.converse('storeMessages', requests)) {
+        if (answer.hasJobStates) jobStatePages--;
         messages += Number(answer.messageCount);
         refused += Number(answer.refused);
       }
@@ -73,7 +77,8 @@ async function restore({ positionals: [path], flags }: Given): Promise<number> {
     for (const text of definitions.unsupported) complain(printable(text));
     if (refused > 0)
       complain(`${countText(refused)} could not be restored, because their queues are full or have expired`);
-    return refused + definitions.unsupported.length === 0 ? EXIT_OK : EXIT_PARTLY;
+    if (jobStatePages > 0) complain(`job states and results were not restored, ${WITHOUT_JOB_STATES}`);
+    return refused + jobStatePages + definitions.unsupported.length === 0 ? EXIT_OK : EXIT_PARTLY;
   });
 }
 
@@ -84,8 +89,17 @@ interface RestoreProgress {
   messages(bytes: number): void;
 }
 
+interface CheckedBackup {
+  readonly path: string;
+  readonly document: Document;
+  readonly hasJobStates: boolean;
+}
+
+const hasJobStates = ({ jobStates }: StoreMessagesRequest): boolean => jobStates !== undefined;
+
 /** The calls must begin before the definitions are imported, because they may change the password of its user. */
-async function* requestsOf(definitions: OpenImport, path: string, document: Document, progress: RestoreProgress) {
+async function* requestsOf(definitions: OpenImport, backup: CheckedBackup, progress: RestoreProgress) {
+  const { path, document } = backup;
   yield create(StoreMessagesRequestSchema);
   const restore = { file: resolve(path), beganAt: new Date(new SystemClock().wallMs()).toISOString() };
   await definitions.import(restoreNote({ ...restore, isFinished: false }));
@@ -96,11 +110,15 @@ async function* requestsOf(definitions: OpenImport, path: string, document: Docu
     await definitions.import(json);
   }
   let restoredBytes = 0;
-  for await (const { kind, bytes } of readBackup(path)) {
-    if (kind !== 'messages') continue;
-    yield fromBinary(StoreMessagesRequestSchema, bytes);
-    restoredBytes += bytes.length;
-    progress.messages(restoredBytes);
+  // Job states are at the end of the file, but come first: a restored job may run or expire at once, and its end must be the later one.
+  for (const areJobStates of backup.hasJobStates ? [true, false] : [false]) {
+    for await (const { kind, bytes } of readBackup(path)) {
+      const request = kind === 'messages' ? fromBinary(StoreMessagesRequestSchema, bytes) : undefined;
+      if (request === undefined || hasJobStates(request) !== areJobStates) continue;
+      yield request;
+      restoredBytes += bytes.length;
+      progress.messages(restoredBytes);
+    }
   }
   for (const json of definitionParts(limits)) await definitions.import(json);
   await definitions.import(restoreNote({ ...restore, isFinished: true }));
@@ -220,6 +238,6 @@ export const RESTORE_COMMAND: Command = {
     { name: AGAIN, help: 'after an interrupted restore: delete its queues and exchanges, and restore all of them' },
   ],
   help: 'Restore a backup into an empty cluster',
-  details: 'The whole file is checked first. Exit code 2: some messages or definitions were not restored.',
+  details: 'The whole file is checked first. Exit code 2: some messages, job states or definitions were not restored.',
   run: restore,
 };

@@ -29,6 +29,7 @@ import { isReleaseNumber, RELEASE_BYTES_MAX } from '../../message/worker-release
 import { InPlaceKind, type LetterEnd } from './commands.ts';
 import { storedGroup } from './group-number.ts';
 import { MOVED_STATE_BYTES_MAX, RATE_MAX, REMEMBERED_MAX, REMOVED_MAX } from './limits.ts';
+import { storedEnds } from './message-status.ts';
 import { type PartNumbers, storedHeldGroups, storedPartNumbers } from './part-numbers.ts';
 import { NAME_BYTES_MAX, type QueueConfig } from './queue-config.ts';
 import { readQueueConfig, writeQueueConfig } from './queue-config-codec.ts';
@@ -269,6 +270,8 @@ const COMMANDS = new Variants({
   'give-permits': [29, { term: number('u48'), to: number<QueueId>('u48'), count: number('u32') }],
   /** Like `grant`, for a client that needs the answer. The outcome is `late` if a later entry may bring a message. */
   drain: [32, { consumer, credit }],
+  /** Restores the ends of earlier messages from a backup, or their failed attempts, the oldest first. */
+  'remember-ends': [33, { queue, areAttempts: flag, ends: storedEnds }],
 
   /** Ends this incarnation of the node and all earlier ones permanently (R24). */
   fence: [64, { node: number<NodeId>('u32'), incarnation: number<Incarnation>('u32') }],

@@ -1,5 +1,18 @@
 import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
+import {
+  checked,
+  digest,
+  type Layout,
+  list,
+  number,
+  oneOf,
+  optional,
+  record,
+  text,
+  type ValueOf,
+} from '../../lib/layout.ts';
+import { END_TEXT_CHARS_MAX, REMEMBERED_MAX } from './limits.ts';
 
 /**
  * The states of a message in one queue. `unknown`: the queue does not know the id. `delayed`: it waits for a certain time. `running`: a
@@ -37,6 +50,33 @@ export interface StatusDetails {
   readonly routingKey?: string | undefined;
 }
 export const DETAILS = ['worker', 'reason', 'exchange', 'routingKey'] as const satisfies (keyof StatusDetails)[];
+
+const detail = optional(text(END_TEXT_CHARS_MAX));
+const isEnd = (state: MessageState): boolean => MESSAGE_STATES.indexOf(state) >= MESSAGE_STATES.indexOf('done');
+
+const knownEnd = record({
+  digest,
+  /** Shard time. */
+  atMs: checked(number('f64', 0), Number.isFinite),
+  how: checked(oneOf(MESSAGE_STATES), isEnd) as Layout<MessageEnd>,
+  attempts: number('u16'),
+  tookMs: optional(number('u32')),
+  worker: detail,
+  reason: detail,
+  exchange: detail,
+  routingKey: detail,
+});
+/** The end of a message, or a failed attempt, with the id of the message. */
+export type KnownEnd = ValueOf<typeof knownEnd>;
+
+/** The length of the texts of an end. */
+export const charsOf = (end: KnownEnd): number => DETAILS.reduce((sum, name) => sum + (end[name]?.length ?? 0), 0);
+
+/** A page of ends. It is closed after the end with which its texts reach `END_TEXT_CHARS_MAX`. */
+export const storedEnds = checked(
+  list('u16', knownEnd, REMEMBERED_MAX),
+  ends => ends.slice(0, -1).reduce((sum, end) => sum + charsOf(end), 0) < END_TEXT_CHARS_MAX,
+);
 
 /** An attempt at a message that stayed in its queue. */
 export interface FailedAttemptView {

@@ -19,6 +19,7 @@ import { takeOver } from './part-changes.ts';
 import { dropPermits, givePermits } from './permits.ts';
 import { countQueue, deleteQueueIf, ensureQueue, LOOK_AT_READY, pauseQueue } from './queue-commands.ts';
 import { shareRelease } from './release-start.ts';
+import { rememberEnds } from './remembered-ends.ts';
 import { rememberIds } from './remembered-ids.ts';
 import { setRate } from './set-rate.ts';
 
@@ -126,6 +127,8 @@ function executeIn(
       return queue.isStream ? { kind: 'no-such-queue' } : setRate(state, queue, command.perSecond);
     case 'remember-ids':
       return rememberIds(state, queue, command.ids);
+    case 'remember-ends':
+      return rememberEnds(state, queue, command);
     case 'take-over':
       return takeOver(state, queue, command);
     default:

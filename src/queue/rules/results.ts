@@ -48,6 +48,7 @@ export function resultsFor(
 function resultsForAnyId(state: ShardState, queue: QueueState, way: number): QueueState | undefined {
   const id = state.arriving.ids?.[0]?.digest;
   if (id === undefined || queue.config.track === undefined) return undefined;
+  if (way === ResultWay.restored && state.version >= VERSIONS.v0_5_0) return resultsUnder(state, queue, id);
   const isWrite = way === ResultWay.kept || way === ResultWay.final;
   if (isWrite ? placeOf(state, queue.id, id, ResultWay.final) !== undefined : way !== ResultWay.deleted)
     return undefined;

@@ -108,25 +108,33 @@ export function noteEnd(
   noteDeadline(state, queue);
 }
 
+/** The failed attempts of a queue with `x-track`, which are created when the first one needs them. `pages`: those of a checkpoint. */
+export function openAttempts({ id, tracking }: QueueState, pages?: readonly EndPage[]): IdWindow<EndPage> {
+  tracking!.attempts ??= new IdWindow(number => new EndPage(id, number, PageKind.attempts), pages);
+  return tracking!.attempts;
+}
+
 /** Records a failed attempt at a message that stays in its queue. Must be called before the message returns. */
 export function noteFailedAttempt(
   state: ShardState,
-  { id: queue, config, tracking }: QueueState,
+  queue: QueueState,
   { storage }: ReferenceChunk,
   slot: number,
   { worker, reason }: FailedAttempt,
 ): void {
   const id = storage!.idOf(slot, 'tracked');
-  if (id === undefined || config.track === undefined || state.version < VERSIONS.runtimes) return;
-  tracking!.attempts ??= new IdWindow(number => new EndPage(queue, number, PageKind.attempts));
-  const limits = { ms: config.track.ms, idsMax: ATTEMPTS_MAX };
-  tracking!.attempts.add(state.tracker, id, state.timeMs, limits).describe({
-    how: 'rejected',
-    attempts: 1,
-    tookMs: runtimeOf(state, storage!.heldSinceMs(slot), 'rejected'),
-    worker: worker || undefined,
-    reason: reason || undefined,
-  });
+  const { track } = queue.config;
+  if (id === undefined || track === undefined || state.version < VERSIONS.runtimes) return;
+  const limits = { ms: track.ms, idsMax: ATTEMPTS_MAX };
+  openAttempts(queue)
+    .add(state.tracker, id, state.timeMs, limits)
+    .describe({
+      how: 'rejected',
+      attempts: 1,
+      tookMs: runtimeOf(state, storage!.heldSinceMs(slot), 'rejected'),
+      worker: worker || undefined,
+      reason: reason || undefined,
+    });
 }
 
 /** The failed attempts at the last message with this id that it has survived, the oldest first. */
@@ -269,7 +277,5 @@ export function restoreTracking(state: ShardState, ends: readonly EndPage[], att
     queue.tracking = tracking;
     queue.deadline ??= new Deadline(queue);
   }
-  for (const [{ id, tracking }, found] of restoredByQueue(state, attempts)) {
-    tracking!.attempts = new IdWindow(number => new EndPage(id, number, PageKind.attempts), found);
-  }
+  for (const [queue, found] of restoredByQueue(state, attempts)) openAttempts(queue, found);
 }

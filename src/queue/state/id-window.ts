@@ -101,16 +101,25 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   }
 
   /** Known ids from a place on, the oldest first. */
-  page(from: number, nowMs: number, { ms, idsMax }: IdWindowLimits): KnownIdPage {
-    const start = Math.max(from, this.#first.number * IDS_PER_PAGE, this.end - idsMax);
-    const end = Math.min(this.end, start + REMEMBERED_MAX);
+  page(from: number, nowMs: number, limits: IdWindowLimits): KnownIdPage {
     const ids: KnownId[] = [];
-    for (let at = start; at < end; at++) {
-      const [page, slot] = [this.#pageOf(Math.floor(at / IDS_PER_PAGE)), at % IDS_PER_PAGE];
+    let seen = 0;
+    for (const { at, page, slot } of this.from(from, limits)) {
+      if (seen++ === REMEMBERED_MAX) return { ids, next: at };
       const cameMs = page.timeAt(slot);
-      if (cameMs + ms > nowMs) ids.push({ digest: idAt(page, slot), cameMs });
+      if (cameMs + limits.ms > nowMs) ids.push({ digest: idAt(page, slot), cameMs });
     }
-    return { ids, next: end < this.end ? end : undefined };
+    return { ids, next: undefined };
+  }
+
+  /** The places from `start` on, the oldest first, including those whose time is over. */
+  *from(
+    start: number,
+    { idsMax }: IdWindowLimits,
+  ): Generator<{ readonly at: number; readonly page: Kind; readonly slot: number }> {
+    for (let at = Math.max(start, this.#first.number * IDS_PER_PAGE, this.end - idsMax); at < this.end; at++) {
+      yield { at, page: this.#pageOf(Math.floor(at / IDS_PER_PAGE)), slot: at % IDS_PER_PAGE };
+    }
   }
 
   /** When the last id arrived; 0: there was none. */
@@ -186,4 +195,8 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
 
 const placeOf = (page: IdPage, slot: number): number => (page.number % RING_PAGES) * IDS_PER_PAGE + slot;
 
-const idAt = (page: IdPage, slot: number): Digest => [page.wordAt(slot, 0), page.wordAt(slot, 1), page.wordAt(slot, 2)];
+export const idAt = (page: IdPage, slot: number): Digest => [
+  page.wordAt(slot, 0),
+  page.wordAt(slot, 1),
+  page.wordAt(slot, 2),
+];

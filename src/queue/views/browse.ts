@@ -29,6 +29,7 @@ import {
 } from '../rules/needed-releases.ts';
 import { type LimitUse, limitUse } from '../rules/permits.ts';
 import { queueCounts } from '../rules/queue-counts.ts';
+import { type KnownEndPage, knownEnds } from '../rules/remembered-ends.ts';
 import { knownIds } from '../rules/remembered-ids.ts';
 import { failedAttempts, statusOf } from '../rules/tracking.ts';
 import type { KnownIdPage } from '../state/id-window.ts';
@@ -199,6 +200,16 @@ export class QueueBrowser {
 
   knownIds(id: QueueId, from: number): KnownIdPage {
     return knownIds(this.#state, id, from);
+  }
+
+  knownEnds(id: QueueId, areAttempts: boolean, from: number): KnownEndPage {
+    return knownEnds(this.#state, id, areAttempts, from);
+  }
+
+  /** The id by which a queue replaces the message at this position, which it must have. */
+  keyAt(id: QueueId, position: number): Digest {
+    const chunk = this.#state.stored(id)!.messages.chunkOfHeld(position);
+    return chunk.storage!.idOf(chunk.slotOf(position))!;
   }
 
   /** The messages of a queue from a place on, both waiting and with consumers, in delivery order. */

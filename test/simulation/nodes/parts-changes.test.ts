@@ -364,26 +364,38 @@ it('a repeated id or mark is known, whichever part it comes to', async () => {
   }
 });
 
-it('a backup is refused if the part whose ids it reads next has ended', async () => {
-  const cluster = await formed();
-  const client = await cluster.client('node-0');
-  const known = { 'x-message-deduplication': { type: 'boolean', value: true }, 'x-cache-ttl': int(600_000) } as const;
-  await client.declare('q', { arguments: table({ ...known, 'x-parts': int(3) }) });
-  for (let i = 0; i < 30; i++) {
-    const headers = table({ 'x-deduplication-header': text(`${i}`) });
-    client.publish('q', `${i}`, '', { headers: () => headers, properties: encodeProperties({ headers }) });
-  }
-  await cluster.world.until('all is confirmed', () => client.unanswered === 0);
-  expect(await bodiesIn(cluster, 'q')).toHaveLength(30);
-  const { clock } = cluster.node('node-0');
-  const [ask] = cluster.names.map(name => askAt(cluster, name));
-  const stored = new StoredMessages({ questions: { ask } as never, gateway: client.gateway, clock });
-  const pages = stored.readIds({ vhost: '/', queue: 'q', exchange: undefined });
-  const nextPage = async () => (await client.answer('a page', pages.next())).value;
-  expect([await nextPage(), await nextPage()]).toMatchObject([{ ok: true }, { ok: true }]);
-  await change(cluster, 2);
-  expect(await nextPage()).toMatchObject({ ok: false, error: { code: 'unavailable' } });
-});
+it.each([1, 2, 5])(
+  'a backup has all ids of a queue that changes from 3 to %i parts while they are read',
+  async count => {
+    const cluster = await formed();
+    const client = await cluster.client('node-0');
+    const known = { 'x-message-deduplication': { type: 'boolean', value: true }, 'x-cache-ttl': int(600_000) } as const;
+    await client.declare('q', { arguments: table({ ...known, 'x-parts': int(3) }) });
+    await client.declare('restored', { arguments: table(known) });
+    const publishTo = async (queue: string, messages: number): Promise<string[]> => {
+      for (const id of ascending(messages)) {
+        const headers = table({ 'x-deduplication-header': text(id) });
+        client.publish(queue, id, '', { headers: () => headers, properties: encodeProperties({ headers }) });
+      }
+      await cluster.world.until('all is confirmed', () => client.unanswered === 0);
+      return bodiesIn(cluster, queue);
+    };
+    expect(await publishTo('q', 30)).toHaveLength(30);
+    const { clock } = cluster.node('node-0');
+    const [ask] = cluster.names.map(name => askAt(cluster, name));
+    const stored = new StoredMessages({ questions: { ask } as never, gateway: client.gateway, clock });
+    const placeOf = (queue: string) => ({ vhost: '/', queue, exchange: undefined });
+    const pages = stored.readIds(placeOf('q'));
+    for (let read = 1; ; read++) {
+      const page = await client.answer('a page', pages.next());
+      if (page.done) break;
+      const ids = page.value.ok ? page.value.value : expect.fail(page.value.error.code);
+      await client.answer('it is restored', stored.storer().storeIds(placeOf('restored'), ids));
+      if (read === 2) await change(cluster, count);
+    }
+    expect(await publishTo('restored', 31)).toEqual(['30']);
+  },
+);
 
 it.each(['gets parts', 'moves'])('a queue can be deleted at any moment while it %s', async how => {
   const cluster = await formed();

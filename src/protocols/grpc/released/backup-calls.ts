@@ -3,6 +3,7 @@ import type { Management } from '../../../admin/management.ts';
 import type { StoredPiece } from '../../../admin/messages/stored-piece.ts';
 import { type SetByOperator, setAgain, setByOperator } from '../../../admin/set-by-operator.ts';
 import {
+  type ReadDeadLettersRequest,
   type ReadMessagesRequest,
   type StoreMessagesRequest,
   StoreMessagesResponseSchema,
@@ -27,7 +28,7 @@ export async function* readMessages(management: Management, { vhost, queue, exch
   }
 }
 
-export async function* readDeadLetters({ stored }: Management) {
+export async function* readDeadLetters({ stored }: Management, { withJobStates }: ReadDeadLettersRequest) {
   for await (const letters of stored.readLetters()) {
     if (!letters.ok) throw new RefusedCall(fromBrokerError(letters.error));
     const { place, pieces } = letters.value;
@@ -38,6 +39,13 @@ export async function* readDeadLetters({ stored }: Management) {
       ...(deadLetters === undefined ? {} : { deadLetters }),
       messages: pieces.map(storedMessage),
     };
+  }
+  if (!withJobStates || !stored.hasJobStates) return;
+  yield { jobStates: new Uint8Array(0) };
+  for await (const states of stored.readJobStates()) {
+    if (!states.ok) throw new RefusedCall(fromBrokerError(states.error));
+    const { queue, page } = states.value;
+    yield { vhost: queue.vhost, queue: queue.name, jobStates: page };
   }
 }
 
@@ -59,7 +67,12 @@ const storedMessage = ({ expiresAtMs, notBeforeMs, needsRelease, ...piece }: Sto
 export function storeMessages(management: Management) {
   const storer = management.stored.storer();
   return async (request: StoreMessagesRequest): Promise<Ended> => {
-    const { vhost, queue, exchange, deadLetters, messages, knownIds, setByOperator: set } = request;
+    const { vhost, queue, exchange, deadLetters, messages, knownIds, jobStates, setByOperator: set } = request;
+    const hasJobStates = jobStates !== undefined && management.stored.hasJobStates;
+    if (hasJobStates) {
+      const states = await management.stored.storeJobStates(vhost, queue, jobStates);
+      if (!states.ok) return { ok: false, error: fromBrokerError(states.error) };
+    }
     const record = set && management.topology.queue(vhost, queue);
     const done = record && (await setAgain(management, record, set));
     if (done?.ok === false) return { ok: false, error: fromBrokerError(done.error) };
@@ -80,7 +93,7 @@ export function storeMessages(management: Management) {
     );
     if (!result.ok) return { ok: false, error: fromBrokerError(result.error) };
     const { stored, refused } = result.value;
-    const answer = { messageCount: BigInt(stored), refused: BigInt(refused) };
+    const answer = { messageCount: BigInt(stored), refused: BigInt(refused), hasJobStates };
     return { ok: true, value: create(StoreMessagesResponseSchema, answer) };
   };
 }

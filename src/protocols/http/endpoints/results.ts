@@ -1,4 +1,4 @@
-import type { ResultPage } from '../../../broker/operators/message-status.ts';
+import { CONTENT_TYPE_BYTES_MAX, type ResultPage } from '../../../broker/operators/message-status.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
@@ -21,8 +21,6 @@ import { placeToWait, WAIT_MAX_S } from './message-states.ts';
 
 /** The maximum number of ids in one request. A request with more is refused. */
 const IDS_MAX = 1_000;
-/** The property `content-type` is a short string. */
-const CONTENT_TYPE_BYTES_MAX = 255;
 
 function queueOf(call: Call): QueueRecord {
   const { management, caller, path } = call;

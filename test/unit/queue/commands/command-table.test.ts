@@ -16,6 +16,8 @@ const credit = { prefetch: 5, deliverThrough: 2 ** 40, bytesThrough: 2 ** 50 };
 const numbers = partNumbers({ ready: 3, published: 4 }, [7]);
 const sessions = [{ node: nodeId(1), incarnation: incarnation(2), through: 3 }];
 const known = { digest: [1, 2, 3], cameMs: 4 } as const;
+const texts = { worker: 'w', reason: undefined, exchange: '', routingKey: undefined };
+const end = { digest: [1, 2, 3], atMs: 4, how: 'rejected', attempts: 2, tookMs: 5, ...texts } as const;
 const config = { vhost: '/', name: 'q', autoDelete: false, exclusive: true, singleActive: false, messageTtlMs: 5 };
 const worker = 'w@1.2';
 
@@ -45,6 +47,10 @@ const STORED: { readonly [Kind in Command['kind']]: readonly [Omit<CommandOf<Kin
   'remove-messages': [{ queue, positions: [1, 2], entries: [3, 4] }, '00000021120102030405068002(5)01(5)02(5)03(5)04'],
   pause: [{ queue, isPaused: true }, '000000081301020304050601'],
   'remember-ids': [{ queue, ids: [known] }, '0000001b140102030405060001000000010000000200000003(5)04'],
+  'remember-ends': [
+    { queue, areAttempts: true, ends: [end] },
+    '0000002f210102030405060100010000000100000002000000034010(6)0900020100000005010001770001000000',
+  ],
   adopt: [{ queue, state: new Uint8Array([1, 2]) }, '0000000d15010203040506000000020102'],
   'set-rate': [{ queue, perSecond: 0.5 }, '0000000d16010203040506(4)01f4'],
   followed: [{ queue }, '0000000717010203040506'],
