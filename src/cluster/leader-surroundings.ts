@@ -28,7 +28,11 @@ export function leaderSurroundings(deps: LeaderSurroundingsDependencies): Leader
     fenced: () =>
       machine()
         .members.all()
-        .map(({ id }) => ({ node: id, through: machine().fencedThrough(id) })),
+        .map(({ id, standing }) => ({
+          node: id,
+          through: machine().fencedThrough(id),
+          isRemoved: standing === 'removed',
+        })),
     removeName,
     letters: {
       office,

@@ -9,6 +9,7 @@ import {
   type QueueId,
 } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { writeCommand, writeContinue } from '../../queue/commands/command-table.ts';
 import type { DeliveryList, ShardEffects } from '../../queue/commands/effects.ts';
 import { writeLeaderBatch } from '../../queue/commands/entry-codec.ts';
@@ -48,8 +49,8 @@ export interface ShardLeaderRoleDependencies {
   readonly epoch?: () => number;
   /** The cluster's version according to group 0. */
   readonly version: () => number;
-  /** Nodes whose incarnations up to `through` are fenced (R24). */
-  readonly fenced: () => readonly { readonly node: NodeId; readonly through: number }[];
+  /** Nodes whose incarnations up to `through` are fenced (R24). `isRemoved`: the node has left the cluster, as all do in a failover. */
+  readonly fenced: () => readonly { readonly node: NodeId; readonly through: number; readonly isRemoved?: boolean }[];
   /** Removes the name in group 0 (R3); resolves with the index of its log at which the name is gone. */
   readonly removeName: (queue: QueueId) => Promise<number>;
   /** The shard time that an entry would get now (R28). */
@@ -323,11 +324,15 @@ export class ShardLeaderRole implements ShardLeaderPort {
     if (version > Math.max(this.#deps.machine.version, this.#raisedTo)) {
       if (this.#propose(out => writeCommand(out, { kind: 'set-version', version }))) this.#raisedTo = version;
     }
-    for (const { node, through } of this.#deps.fenced()) {
+    for (const { node, through, isRemoved } of this.#deps.fenced()) {
       if (through === 0 || (this.#fencing.get(node) ?? 0) >= through) continue;
       if (this.#deps.machine.isFenced(node, incarnation(through))) continue;
-      if (this.#propose(out => writeCommand(out, { kind: 'fence', node, incarnation: incarnation(through) })))
-        this.#fencing.set(node, through);
+      const keeps = isRemoved === true && version >= VERSIONS.v0_5_0;
+      const write = (out: ByteWriter): void => {
+        if (keeps) writeCommand(out, { kind: 'keep-queues-of', node });
+        writeCommand(out, { kind: 'fence', node, incarnation: incarnation(through) });
+      };
+      if (this.#propose(write, keeps ? 2 : 1)) this.#fencing.set(node, through);
       this.#endAttachment(node, through);
     }
     this.#removeNames();

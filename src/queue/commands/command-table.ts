@@ -270,6 +270,8 @@ const COMMANDS = new Variants({
   'give-permits': [29, { term: number('u48'), to: number<QueueId>('u48'), count: number('u32') }],
   /** Like `grant`, for a client that needs the answer. The outcome is `late` if a later entry may bring a message. */
   drain: [32, { consumer, credit }],
+  /** Stops the client session's consumers of auto-delete queues, and keeps these queues. Sent before a switchover closes all clients. */
+  'keep-queues': [34, {}],
   /** Restores the ends of earlier messages from a backup, or their failed attempts, the oldest first. */
   'remember-ends': [33, { queue, areAttempts: flag, ends: storedEnds }],
 
@@ -312,6 +314,8 @@ const COMMANDS = new Variants({
   divide: [76, departure],
   /** Like `end-part`, but the part may still have messages: the queue was deleted, or a recovery has brought them back. */
   'drop-part': [77, { queue, topologyIndex }],
+  /** Like `keep-queues`, for a node that a failover or an operator has removed. Its `fence` follows. */
+  'keep-queues-of': [81, { node: number<NodeId>('u32') }],
   /** After a recovery of the shard, the node has given up its commands up to `through`, and its consumers. */
   'restart-session': [
     80,

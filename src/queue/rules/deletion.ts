@@ -2,6 +2,7 @@ import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { historyId, isHistory, resultsId } from '../commands/histories.ts';
 import { NEVER } from '../commands/shard-time.ts';
+import type { ClientSession } from '../state/client-sessions.ts';
 import { leaveRing } from '../state/consumer-rings.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
 import type { LetterBox } from '../state/dead-letters.ts';
@@ -99,7 +100,7 @@ function leaveOrder(queue: QueueState, consumer: QueueConsumer): void {
 }
 
 /** Stops deliveries. Deletes an auto-delete queue if this was its last consumer. */
-export function stopConsumer(state: ShardState, consumer: QueueConsumer): void {
+export function stopConsumer(state: ShardState, consumer: QueueConsumer, mayDelete = true): void {
   const { queue } = consumer;
   if (!consumer.isConsuming || !queue) return;
   state.tracker.touch(queue);
@@ -110,7 +111,13 @@ export function stopConsumer(state: ShardState, consumer: QueueConsumer): void {
   if (queue.shares !== undefined) state.pending.touch(queue);
   noteUse(state, queue);
   if (queue.exclusiveConsumer === consumer) queue.exclusiveConsumer = undefined;
-  if (queue.consumerCount === 0 && queue.config.autoDelete) deleteQueue(state, queue);
+  if (mayDelete && queue.consumerCount === 0 && queue.config.autoDelete) deleteQueue(state, queue);
+}
+
+/** Stops the session's consumers of auto-delete queues, so that closing them deletes no queue. */
+export function keepQueues(state: ShardState, session: ClientSession): void {
+  for (const consumer of session.consumers.values())
+    if (consumer.queue?.config.autoDelete) stopConsumer(state, consumer, false);
 }
 
 /** Removes a consumer that no longer holds messages. */

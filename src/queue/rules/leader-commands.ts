@@ -3,7 +3,7 @@ import type { Incarnation, NodeId } from '../../lib/ids.ts';
 import type { Command, CommandOf } from '../commands/command-table.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { changeSettings } from './change-settings.ts';
-import { pruneTombstones } from './deletion.ts';
+import { keepQueues, pruneTombstones } from './deletion.ts';
 import { dropUpload } from './enqueue.ts';
 import { raiseVersion } from './expiry-tracking.ts';
 import { cutHistories } from './history.ts';
@@ -18,6 +18,9 @@ export function applyLeaderCommand(state: ShardState, command: Command): void {
   switch (command.kind) {
     case 'fence':
       fence(state, command.node, command.incarnation);
+      return;
+    case 'keep-queues-of':
+      for (const session of state.sessions.all()) if (session.node === command.node) keepQueues(state, session);
       return;
     case 'restart-session':
       restartSession(state, command);

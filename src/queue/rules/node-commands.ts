@@ -9,6 +9,7 @@ import { messageStatus } from './cancellation.ts';
 import { handOut } from './checkout.ts';
 import { cancel, close, consume, creditLeft, get, setCredit, withdraw } from './consumer-commands.ts';
 import { wake } from './delayed-messages.ts';
+import { keepQueues } from './deletion.ts';
 import { purge } from './drop-reference.ts';
 import { raiseVersion } from './expiry-tracking.ts';
 import { removeReady } from './give-up.ts';
@@ -62,6 +63,9 @@ function execute(state: ShardState, session: ClientSession, command: Command): O
       return undefined;
     case 'cancel':
       cancel(state, session, command);
+      return undefined;
+    case 'keep-queues':
+      keepQueues(state, session);
       return undefined;
     case 'close':
       close(state, session, command);

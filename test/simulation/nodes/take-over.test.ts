@@ -136,7 +136,7 @@ describe('a planned take-over', () => {
     expect([row().isPrepared, client.closedReason]).toEqual([false, undefined]);
   });
 
-  it('delivers replies and events while it waits for a job', async () => {
+  it('delivers replies and events while it waits for a job, and keeps the events that are not acknowledged', async () => {
     const { cluster, world, client, operator, row } = await followed();
     const passing = { exclusive: { exclusive: true }, transient: { durable: false }, events: { autoDelete: true } };
     for (const [name, flags] of Object.entries(passing)) await client.declare(name, flags);
@@ -155,7 +155,7 @@ describe('a planned take-over', () => {
     await world.until('the standby serves', () => cluster.node(SITE).isReady && !cluster.node(SITE).life.isOver);
     await world.run(1_000);
     const next = await cluster.client(SITE);
-    expect(await next.count('q')).toBe(1);
+    expect([await next.count('q'), await next.count('events')]).toEqual([1, 1]);
   });
 
   it('is refused until the upgrade is finished', async () => {
@@ -163,6 +163,30 @@ describe('a planned take-over', () => {
     expect(await world.answer('the command', operator.planned('node-0'))).toMatchObject(refusedWith('finish-upgrade'));
     expect(client.connection.mayPublish).toBe(true);
   });
+});
+
+it.each([
+  [VERSIONS.v0_5_0, 2],
+  [VERSIONS.v0_5_0 - 1, 'no-queue'],
+])('after a failover at version %i, a durable auto-delete queue has %s', async (version, count) => {
+  const { cluster, world, client, operator } = await followed({ version });
+  await client.declare('events', { autoDelete: true });
+  await client.consume('events', 1, { window: 1 });
+  for (const body of ['delivered', 'ready']) client.publish('events', body);
+  await world.until('they are confirmed', () => client.unanswered === 0);
+  await world.run(100);
+  await untilFollowed(cluster);
+  for (const name of [...operator.primary, SITE]) cluster.kill(name);
+  await cluster.takeOver(SITE);
+  cluster.start(SITE);
+  await world.until('the standby serves', () => cluster.node(SITE).isReady);
+  await world.run(1_000);
+  const next = await cluster.client(SITE);
+  expect(await next.count('events')).toBe(count);
+  await next.consume('events', 1);
+  await world.answer('the close', next.connection.close());
+  await world.run(1_000);
+  expect(await (await cluster.client(SITE)).count('events')).toBe('no-queue');
 });
 
 it('a node must get a recovered standby as a peer before it is emptied, says its log', async () => {
