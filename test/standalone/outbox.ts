@@ -1,6 +1,6 @@
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
-import { type ConfirmChannel, type ConsumeMessage, connect } from 'amqplib';
+import { type ConfirmChannel, connect, type Message } from 'amqplib';
 import { type Random, SeededRandom } from '../../src/lib/random.ts';
 import type { DatabaseKind } from '../../src/service-definitions/shovel/database-address.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
@@ -74,26 +74,36 @@ const shovelOf = (cluster: DevCluster, { kind }: OwnDatabase) =>
   );
 
 async function channelOf(cluster: DevCluster): Promise<ConfirmChannel> {
-  const client = await connect(cluster.url(cluster.nodes[0]!.name));
-  client.on('error', () => {});
-  return client.createConfirmChannel();
+  const open = async (): Promise<ConfirmChannel> => {
+    const client = await connect(cluster.url(cluster.nodes[0]!.name));
+    client.on('error', () => {});
+    return (await client.createConfirmChannel()).on('error', () => {});
+  };
+  return eventually('a channel', open, { timeoutMs: QUIET_MS, pauseMs: 200 });
 }
 
-/** Takes all messages out of a queue. */
-async function take(channel: ConfirmChannel, queue: string): Promise<string[]> {
+/** Takes all messages out of a queue. On a busy machine, a node may close the connection, and deliver some of them again. */
+async function take(cluster: DevCluster, queue: string): Promise<string[]> {
   const bodies: string[] = [];
-  const add = (message: ConsumeMessage | null): void => void bodies.push(message!.content.toString());
-  const { consumerTag } = await channel.consume(queue, add, { noAck: true });
-  await eventually('an empty queue', async () => (await channel.checkQueue(queue)).messageCount === 0, {
-    timeoutMs: QUIET_MS,
-    pauseMs: 200,
-  });
-  await channel.cancel(consumerTag);
-  for (;;) {
-    const message = await channel.get(queue, { noAck: true });
-    if (message === false) return bodies;
-    bodies.push(message.content.toString());
-  }
+  const attempt = async (): Promise<boolean> => {
+    const channel = await channelOf(cluster);
+    const earlier = new Set(bodies);
+    const add = (message: Message | null): void => {
+      const body = message!.content.toString();
+      if (!message!.fields.redelivered || !earlier.has(body)) bodies.push(body);
+      channel.ack(message!);
+    };
+    const { consumerTag } = await channel.consume(queue, add);
+    while ((await channel.checkQueue(queue)).messageCount > 0) await delay(200);
+    await channel.cancel(consumerTag);
+    for (;;) {
+      const message = await channel.get(queue);
+      if (message === false) return true;
+      add(message);
+    }
+  };
+  await eventually('an empty queue', attempt, { timeoutMs: QUIET_MS, pauseMs: 5_000 });
+  return bodies;
 }
 
 const countOf = async (connection: Database, what: string): Promise<number> =>
@@ -294,12 +304,11 @@ async function chaos(cluster: DevCluster, kind: DatabaseKind, seconds: number): 
       atLeast(`${kind}: committed rows`, committed.size, 100),
       atLeast(`${kind}: corrected rows`, faults.corrected, 1),
     ];
-    const channel = await channelOf(cluster);
     for (const [queue, keys] of Object.entries(QUEUES)) {
-      criteria.push(...judge(`${kind}, ${queue}`, await take(channel, queue), keys, committed));
+      criteria.push(...judge(`${kind}, ${queue}`, await take(cluster, queue), keys, committed));
     }
     const late: string[] = [];
-    for (const queue of faults.lateKeys) late.push(...(await take(channel, queue)));
+    for (const queue of faults.lateKeys) late.push(...(await take(cluster, queue)));
     return [...criteria, ...judge(`${kind}, queues that were missing`, late, faults.lateKeys, committed)];
   } finally {
     await cluster.ask(client => client.api('DELETE', `parameters/shovel/%2F/${kind}`)).catch(() => {});
