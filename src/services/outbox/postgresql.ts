@@ -42,11 +42,16 @@ export async function openPostgresql(
   if (typeof options === 'string') return options;
   const { Client, types } = await import('pg');
   const bytes = types.getTypeParser(BYTEA);
-  const socket = await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
+  // As in libpq, a host that begins with a slash is the directory of a Unix-domain socket. The library opens that one.
+  const socket = host.startsWith('/')
+    ? undefined
+    : await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
   if (typeof socket === 'string') return socket;
   const client = new Client({
     // The library expects to open the socket itself, and uses the host only for the certificate.
-    stream: () => Object.assign(socket, { connect: () => queueMicrotask(() => socket.emit('connect')) }),
+    ...(socket && {
+      stream: () => Object.assign(socket, { connect: () => queueMicrotask(() => socket.emit('connect')) }),
+    }),
     host: options?.servername ?? host,
     port,
     database,

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { copyFileSync, readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { dirname, join } from 'node:path';
 import { TLSSocket } from 'node:tls';
 import { pino } from 'pino';
 import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -171,6 +172,22 @@ describe.each(Object.entries(USERS))('%s', (name, { at, greet }) => {
     const { port, seen } = await secured(['localhost']);
     expect([await at(port, own.tls.authorityFile)(), seen.clients]).toEqual([expect.stringMatching(/altnames/), 0]);
   });
+});
+
+it('PostgreSQL takes a host that begins with a slash for the directory of a Unix-domain socket', async () => {
+  const directory = dirname(own.tls.authorityFile);
+  const seen: string[] = [];
+  const server = createServer(socket =>
+    socket.once('data', startup => {
+      seen.push(String(startup));
+      socket.end();
+    }),
+  );
+  await once(server.listen(join(directory, '.s.PGSQL.5432')), 'listening');
+  onTestFinished(() => void server.close());
+  const address = parseDatabaseAddress(`postgresql://u:p@${encodeURIComponent(directory)}/shop`) as DatabaseAddress;
+  const reason = await openPostgresql(address, { lost: ignore, woken: ignore });
+  expect([reason, seen]).toEqual([expect.stringMatching(/terminated/), [expect.stringContaining('shop')]]);
 });
 
 async function* answers(...all: readonly (readonly string[] | Promise<readonly string[]>)[]) {
