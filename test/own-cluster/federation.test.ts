@@ -454,11 +454,12 @@ it('a binding is passed on as far as messages come, and goes with its queue', as
 });
 
 it('each link has its own connection, which it may stop reading while its queue is full', async () => {
+  // In the other clusters, the queue `jobs` has a link to every upstream.
   const names = ['apart-1', 'apart-2', 'apart-3'];
-  for (const name of names) await channels[0]!.assertExchange(name, 'fanout');
-  await upstream(0, 'apart', { uri: `${uriOf(1)}?heartbeat=77` });
-  await policy(0, '^apart-', { 'federation-upstream': 'apart' });
-  for (const name of names) await running(0, name);
+  for (const name of names) await channels[third]!.assertExchange(name, 'fanout');
+  await upstream(third, 'apart', { uri: `${uriOf(1)}?heartbeat=77` });
+  await policy(third, '^apart-', { 'federation-upstream': 'apart' });
+  for (const name of names) await running(third, name);
   const all = await apis[1]!.get<readonly { timeout?: number }[]>('/api/connections');
   expect(all.filter(({ timeout }) => timeout === 77)).toHaveLength(names.length);
 });
