@@ -160,8 +160,9 @@ export class OutboxTable {
     return `UPDATE ${this.#readers} SET seen_at = CURRENT_TIMESTAMP WHERE token = '${this.#token}'`;
   }
 
+  /** With `EXISTS`, MySQL makes a join of an update, which then waits for uncommitted rows that it does not change. */
   #isReader(): string {
-    return `EXISTS (SELECT 1 FROM ${this.#readers} WHERE token = '${this.#token}')`;
+    return `(SELECT COUNT(*) FROM ${this.#readers} WHERE token = '${this.#token}') > 0`;
   }
 
   /**
