@@ -188,7 +188,7 @@ function warning({ node, atMs, firstMs, lastMs }: TakeOverReport): string[] {
   const age = ageMs < 0 ? 'which the clock of this machine has not reached' : `${lengthText(ageMs)} ago`;
   return [
     `${node} can continue the cluster as it was at ${new Date(atMs).toISOString()}, ${age}.`,
-    ...(canReturn ? [`With --at, it can return to any time since ${new Date(firstMs).toISOString()}.`] : []),
+    ...(canReturn ? [`With --at, it can return to a recovery point since ${new Date(firstMs).toISOString()}.`] : []),
     'Later changes are lost: messages, acknowledgements, queues, users, settings.',
     'Jobs that were acknowledged later are delivered again; each job that was being processed counts one failure.',
     'Exclusive and non-durable queues are lost.',
