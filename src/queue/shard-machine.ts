@@ -21,11 +21,18 @@ import { expireDue } from './rules/expiry.ts';
 import { applyLeaderCommand } from './rules/leader-commands.ts';
 import { executeCommand } from './rules/node-commands.ts';
 import { continueRegroups } from './rules/regroup.ts';
-import { restoring } from './rules/restore.ts';
+import { Restorer } from './rules/restore.ts';
 import { continueReturns, settle, settleRange } from './rules/settlement.ts';
 import { ShardReader } from './shard-reader.ts';
 import type { ClientSession } from './state/client-sessions.ts';
 import { ShardState } from './state/shard-state.ts';
+
+/** A machine that is not complete yet. */
+export interface RestoringShard {
+  readonly take: (page: Page) => void;
+  /** Completes the machine after the last page, in steps between which the event loop may do other work. */
+  readonly finish: (at: EntryId) => Generator<void, ShardMachine>;
+}
 
 /**
  * The machine turns the log of a shard into the state of its queues. Every replica runs it, so the next leader knows
@@ -61,14 +68,22 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
 
   /** Restores a machine from its pages, which may be in any order. Each key must occur once. */
   static restore(pages: Iterable<Page>, at: EntryId, shares = STEP_SHARES): ShardMachine {
-    return lastOf(ShardMachine.restoring(pages, at, shares));
+    const restoring = ShardMachine.restoring(shares);
+    for (const page of pages) restoring.take(page);
+    return lastOf(restoring.finish(at));
   }
 
-  /** Restores a machine in steps, between which the event loop may do other work. */
-  static *restoring(pages: Iterable<Page>, at: EntryId, shares = STEP_SHARES): Generator<void, ShardMachine> {
-    const state = yield* restoring(pages, shares.letters);
-    assert(state.applied <= at.index, () => `pages of entry ${state.applied} for a checkpoint at ${at.index}`);
-    return new ShardMachine(state, shares);
+  /** Restores a machine from pages that arrive one by one. */
+  static restoring(shares = STEP_SHARES): RestoringShard {
+    const restorer = new Restorer(shares.letters);
+    return {
+      take: page => restorer.add(page),
+      *finish(at) {
+        const state = yield* restorer.finish();
+        assert(state.applied <= at.index, () => `pages of entry ${state.applied} for a checkpoint at ${at.index}`);
+        return new ShardMachine(state, shares);
+      },
+    };
   }
 
   /** Takes over the state of `other`, after a snapshot was installed. `other` must not be used any more. */

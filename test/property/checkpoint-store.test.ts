@@ -3,10 +3,12 @@ import { describe, expect, it } from 'vitest';
 import { groupId } from '../../src/lib/ids.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import type { Page } from '../../src/raft/checkpoint.ts';
+import { pageOperation } from '../../src/storage/checkpoints/checkpoint-codec.ts';
 import { CheckpointStore } from '../../src/storage/checkpoints/checkpoint-store.ts';
 import type { KeyRange } from '../../src/storage/checkpoints/key-value-store.ts';
 import { manifestKey } from '../../src/storage/checkpoints/keyspace.ts';
 import { SimulatedStore } from '../harness/storage/simulated-store.ts';
+import { loadWhole } from '../harness/storage/whole-checkpoint.ts';
 
 const GROUP = groupId(3);
 const GENERATION = 1;
@@ -50,7 +52,7 @@ describe('the checkpoint store', () => {
         const restart = async (loss: 'process' | 'power'): Promise<void> => {
           disk.crash(loss);
           store = new CheckpointStore(disk);
-          const loaded = await store.load(GROUP, GENERATION);
+          const loaded = await loadWhole(store, GROUP, GENERATION);
           if (at === 0) expect(loaded).toBe('none');
           else if (typeof loaded === 'string') expect.fail(`the checkpoint is ${loaded}`);
           else {
@@ -89,10 +91,25 @@ describe('the checkpoint store', () => {
         else disk.flipBit();
         // A lost manifest is for the journal to notice, whose base says that there was a checkpoint.
         const hasManifest = (await disk.getMany([manifestKey(GROUP, GENERATION)]))[0] !== undefined;
-        expect(await new CheckpointStore(disk).load(GROUP, GENERATION)).toBe(hasManifest ? 'damaged' : 'none');
+        expect(await loadWhole(new CheckpointStore(disk), GROUP, GENERATION)).toBe(hasManifest ? 'damaged' : 'none');
       }),
       { numRuns: 300 },
     );
+  });
+
+  it('passes on no second version of a page, which a machine could not take', async () => {
+    const disk = new SimulatedStore(new SeededRandom(1));
+    const store = new CheckpointStore(disk);
+    const page = { key: { space: 0, kind: 1, number: 1 }, bytes: Uint8Array.of(1) };
+    for (const index of [1, 2]) {
+      const writer = store.begin(GROUP, GENERATION, { term: 1, index });
+      await writer.add([page]);
+      await writer.finish();
+    }
+    await disk.batch([pageOperation(GROUP, GENERATION, 1, page)], { sync: true });
+    const taken: Page[] = [];
+    expect(await new CheckpointStore(disk).load(GROUP, GENERATION, one => taken.push(one))).toBe('damaged');
+    expect(taken).toHaveLength(1);
   });
 
   it('leaves alone what a generation gets while an earlier one is still being tidied up behind', async () => {
@@ -107,7 +124,7 @@ describe('the checkpoint store', () => {
       await writer.finish();
     });
     await disk.listAll([afterInstall, beforeTransfer]);
-    const loaded = await new CheckpointStore(disk).load(GROUP, 2);
+    const loaded = await loadWhole(new CheckpointStore(disk), GROUP, 2);
     expect(loaded).toEqual({ at: { term: 1, index: 1 }, pages: [expect.objectContaining(page)] });
   });
 });

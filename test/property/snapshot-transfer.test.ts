@@ -3,9 +3,8 @@ import { describe, expect, it } from 'vitest';
 import { groupId, nodeId } from '../../src/lib/ids.ts';
 import { type Random, SeededRandom } from '../../src/lib/random.ts';
 import type { Page } from '../../src/raft/checkpoint.ts';
-import type { Entry, SnapshotMeta } from '../../src/raft/messages.ts';
+import type { Entry, EntryId, SnapshotMeta } from '../../src/raft/messages.ts';
 import type { Raft } from '../../src/raft/raft.ts';
-import type { LoadedCheckpoint } from '../../src/replication/replica/node-store.ts';
 import {
   decodeChunk,
   decodeRequest,
@@ -16,6 +15,7 @@ import {
 import { SnapshotSink } from '../../src/replication/replica/snapshot-sink.ts';
 import { SnapshotSource } from '../../src/replication/replica/snapshot-source.ts';
 import { TransferStore } from '../harness/cluster/transfer-store.ts';
+import type { WholeCheckpoint } from '../harness/storage/whole-checkpoint.ts';
 
 const group = groupId(3);
 const LEADER = nodeId(1);
@@ -47,7 +47,7 @@ class Transfer {
   readonly source: SnapshotSource;
   readonly sink: SnapshotSink;
   readonly link: (() => void)[] = [];
-  installed: LoadedCheckpoint | undefined;
+  installed: WholeCheckpoint | undefined;
   suspended = 0;
   bodiesSent = 0;
   keptBytesMax = 1;
@@ -158,18 +158,22 @@ class Transfer {
         },
         store: this.follower,
         committed: () => 300,
-        prepare: async loaded => {
-          if (this.givesUpFirst) {
-            this.givesUpFirst = false;
-            this.sink.stop();
-            this.#installing = undefined;
-            setImmediate(() => {
-              this.suspendedThen = this.suspended;
-            });
-          }
-          return () => {
-            this.installed = loaded;
+        restore: () => {
+          const pages: Page[] = [];
+          const prepare = async (at: EntryId) => {
+            if (this.givesUpFirst) {
+              this.givesUpFirst = false;
+              this.sink.stop();
+              this.#installing = undefined;
+              setImmediate(() => {
+                this.suspendedThen = this.suspended;
+              });
+            }
+            return () => {
+              this.installed = { at, pages };
+            };
           };
+          return { take: page => pages.push(page), prepare };
         },
         send: (_, request) => {
           const frame = encodeRequest(request).slice();

@@ -2,10 +2,11 @@ import { type FirstAccess, firstAccess } from '../../broker/access/initial-acces
 import { AWAITED_DEFINITIONS } from '../../broker/policies/parameter-records.ts';
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type Incarnation, type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
+import type { Page } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { GroupDriver, GroupListener } from '../../replication/replica/group-driver.ts';
-import type { LoadedCheckpoint, NodeStore } from '../../replication/replica/node-store.ts';
+import type { NodeStore } from '../../replication/replica/node-store.ts';
 import type { Replica, Replicate } from '../../replication/replica/replica.ts';
 import type { Formation } from './formation.ts';
 import { encodeRequest, METADATA_HEAD_BYTES, writeMetadataHead } from './metadata-command-codec.ts';
@@ -60,7 +61,11 @@ export class MetadataGroup implements GroupListener<MetadataEffects> {
       writeHead: writeMetadataHead,
       entryTimeMs: () => 0,
       liveReferences: () => [],
-      prepare: async snapshot => () => this.#replace(snapshot),
+      restore: () => {
+        // The machine is replaced in one step, because others refer to its parts.
+        const pages: Page[] = [];
+        return { take: page => pages.push(page), prepare: async at => () => this.#replace(pages, at.index) };
+      },
     });
     this.leaderRole = new MetadataLeaderRole(options, {
       driver: this.driver,
@@ -97,7 +102,7 @@ export class MetadataGroup implements GroupListener<MetadataEffects> {
   }
 
   /** Replaces the machine's state by a snapshot (R17). */
-  #replace({ pages, at: { index } }: LoadedCheckpoint): void {
+  #replace(pages: readonly Page[], index: LogIndex): void {
     const { journal } = this.#deps.store;
     this.#deps.applied(index, this.machine.replace({ pages, at: index }));
     journal.checkpointed(METADATA_GROUP, index);

@@ -1,4 +1,5 @@
 import type { GroupId } from '../../lib/ids.ts';
+import { lastOf } from '../../lib/steps.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import { type Entry, EntryKind } from '../../raft/messages.ts';
 import { lacksBodies } from '../../replication/replica/missing-bodies.ts';
@@ -14,14 +15,15 @@ export async function lacksMessages(
   { store, nextTurn }: Pick<ReplicaDependencies, 'store' | 'nextTurn'>,
 ): Promise<boolean> {
   const lacks = (machine: ShardMachine): Promise<boolean> =>
-    lacksBodies(group, machine.liveReferences(0, restored.applied), store, nextTurn);
+    lacksBodies(group, restored.applied, (first, last) => machine.liveReferences(first, last), store, nextTurn);
   if (!(await lacks(restored))) return false;
-  const loaded = await store.loadCheckpoint(group, store.generationOf(group));
+  const restoring = ShardMachine.restoring();
+  const loaded = await store.loadCheckpoint(group, store.generationOf(group), restoring.take);
   if (loaded === 'none' || loaded === 'damaged') return true;
-  const later = ShardMachine.restore(loaded.pages, loaded.at);
+  const later = lastOf(restoring.finish(loaded));
   const { log, hardState } = store.recovered.get(group)!;
   for (const { term, first, last } of log) {
-    for (let index = Math.max(first, loaded.at.index + 1); index <= Math.min(last, hardState.commit); index++) {
+    for (let index = Math.max(first, loaded.index + 1); index <= Math.min(last, hardState.commit); index++) {
       const entry = await new Promise<Entry | 'damaged' | 'missing'>(done =>
         store.findEntry({ group, index, term }, done),
       );

@@ -1,6 +1,8 @@
 import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type QueueId } from '../../lib/ids.ts';
+import { lastOf } from '../../lib/steps.ts';
 import type { ShardEffects } from '../../queue/commands/effects.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
+import type { Page } from '../../raft/checkpoint.ts';
 import { membersOf, NO_MEMBERS } from '../../raft/membership.ts';
 import type { Membership } from '../../raft/messages.ts';
 import type { TermHistory } from '../../raft/term-history.ts';
@@ -75,6 +77,12 @@ export interface ReplicasDependencies extends Omit<ReplicaDependencies, 'wake' |
   readonly letters: ShardLeaderRoleDependencies['letters'];
   readonly settings: ShardLeaderRoleDependencies['settings'];
   readonly tellLimits: ReplicatedShardDependencies['tellLimits'];
+}
+
+interface RecoveredShard {
+  readonly start: ReplicaStart | LostReplica;
+  /** The machine of the checkpoint, if the replica starts from one. */
+  readonly machine?: ShardMachine;
 }
 
 /** The Raft groups in which this node takes part: group 0, and the shards that the shard map assigns to it. */
@@ -222,11 +230,14 @@ export class Replicas {
     // The formation does not show that the cluster has grown. The log does.
     const { voters } = (found?.configurations.at(-1) ?? found?.base)?.membership ?? membership;
     const isOnlyReplica = membership.voters.length === 1 && voters.every(voter => voter === this.#options.self);
-    const start = await recoverReplica(METADATA_GROUP, { isOnlyReplica }, this.#deps);
+    const pages: Page[] = [];
+    const start = await recoverReplica(METADATA_GROUP, { isOnlyReplica, take: page => pages.push(page) }, this.#deps);
     if (start.from === 'nowhere') return `this node's record of users, queues and bindings is damaged: ${start.reason}`;
-    const loaded = start.from === 'checkpoint' ? start.loaded : undefined;
-    const machine = new MetadataMachine(loaded && { pages: loaded.pages, at: loaded.at.index });
-    if (loaded) store.journal.checkpointed(METADATA_GROUP, loaded.at.index);
+    const loaded = start.from === 'checkpoint' ? start.at : undefined;
+    const machine = new MetadataMachine(loaded && { pages, at: loaded.index });
+    // The functions below would keep the pages as long as the node runs.
+    pages.length = 0;
+    if (loaded) store.journal.checkpointed(METADATA_GROUP, loaded.index);
     if (start.from !== 'a-leader') store.journal.accounted(METADATA_GROUP);
     this.metadata = new MetadataGroup(
       { ...this.#options.metadata, formation: this.#options.formation },
@@ -267,15 +278,15 @@ export class Replicas {
       if ((!isHeld && !isLeftover) || this.#shards.has(group) || this.#opening.has(group)) continue;
       this.#opening.add(group);
       const wasGivenUp = this.#givenUp.delete(group) || isGivenUp(found);
-      const start: ReplicaStart | LostReplica = wasGivenUp
-        ? { from: 'a-leader', reason: 'it was deleted on this node' }
+      const { start, machine }: RecoveredShard = wasGivenUp
+        ? { start: { from: 'a-leader', reason: 'it was deleted on this node' } }
         : await this.#recoverShard(group);
       if (start.from === 'nowhere') {
         logger.error({ group, reason: start.reason }, 'a shard is damaged and not available; its data was not deleted');
         this.#lost.set(group, start.reason);
         continue;
       }
-      await this.#openShard(group, start);
+      await this.#openShard(group, start, machine);
       this.#opening.delete(group);
     }
   }
@@ -309,24 +320,25 @@ export class Replicas {
   }
 
   /** The shard map may change while the disk is read. */
-  async #recoverShard(group: GroupId): Promise<ReplicaStart | LostReplica> {
-    const start = await recoverReplica(group, { isOnlyReplica: this.#isOnlyReplica(group) }, this.#deps);
-    return start.from === 'nowhere' && !this.#isOnlyReplica(group) ? this.#recoverShard(group) : start;
+  async #recoverShard(group: GroupId): Promise<RecoveredShard> {
+    const { take, finish } = ShardMachine.restoring();
+    const start = await recoverReplica(group, { isOnlyReplica: this.#isOnlyReplica(group), take }, this.#deps);
+    if (start.from === 'checkpoint') return { start, machine: lastOf(finish(start.at)) };
+    return start.from === 'nowhere' && !this.#isOnlyReplica(group) ? this.#recoverShard(group) : { start };
   }
 
   #isOnlyReplica(group: GroupId): boolean {
     return this.#deps.followed === undefined && this.metadata.machine.shards.get(group)?.replicas.length === 1;
   }
 
-  async #openShard(group: GroupId, start: ReplicaStart): Promise<void> {
+  async #openShard(group: GroupId, start: ReplicaStart, machine = new ShardMachine()): Promise<void> {
     const { store, host } = this.#deps;
-    const loaded = start.from === 'checkpoint' ? start.loaded : undefined;
-    const machine = loaded ? ShardMachine.restore(loaded.pages, loaded.at) : new ShardMachine();
+    const loaded = start.from === 'checkpoint' ? start.at : undefined;
     if (loaded && !this.#isOnlyReplica(group) && (await lacksMessages(group, machine, this.#deps))) {
       await this.#openShard(group, await waitForLeader(group, 'messages are missing in its journal', this.#deps));
       return;
     }
-    if (loaded) store.journal.checkpointed(group, loaded.at.index);
+    if (loaded) store.journal.checkpointed(group, loaded.index);
     // A replica that a leader must fill keeps all its records until then.
     if (start.from === 'a-leader') store.resetLive(group);
     else await this.#countLiveBodies(group, machine);

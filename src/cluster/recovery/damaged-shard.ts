@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type Incarnation, incarnation, type LogIndex, type NodeId, nodeId, queueId } from '../../lib/ids.ts';
+import { lastOf } from '../../lib/steps.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import {
   type BatchHeader,
@@ -14,8 +15,8 @@ import { REMOVED_MAX } from '../../queue/commands/limits.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { EntryName, RecoveredGroup } from '../../raft/log-store.ts';
-import { type Entry, EntryKind } from '../../raft/messages.ts';
-import type { LoadedCheckpoint, NodeStore } from '../../replication/replica/node-store.ts';
+import { type Entry, type EntryId, EntryKind } from '../../raft/messages.ts';
+import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { NOTHING } from '../../replication/replica/raft-start.ts';
 import { lastIdOf } from './last-entries.ts';
 
@@ -41,13 +42,19 @@ export interface ShardRest {
  */
 export async function restOf(
   found: RecoveredGroup,
-  checkpoint: LoadedCheckpoint | 'none' | 'damaged',
   sessions: readonly (readonly [NodeId, Incarnation])[],
   store: NodeStore,
 ): Promise<ShardRest | undefined> {
-  const loaded = typeof checkpoint === 'string' ? undefined : checkpoint;
-  if ((loaded?.at ?? NOTHING).index < found.base.last.index) return undefined;
-  const shard = new DamagedShard(found, loaded, store);
+  const { take, finish } = ShardMachine.restoring();
+  const loaded = await store.loadCheckpoint(found.group, found.base.generation, take);
+  const at = typeof loaded === 'string' ? NOTHING : loaded;
+  if (at.index < found.base.last.index) return undefined;
+  const shard = new DamagedShard(
+    found,
+    typeof loaded === 'string' ? new ShardMachine() : lastOf(finish(at)),
+    at,
+    store,
+  );
   await shard.readLog();
   await shard.removeLost(sessions);
   return shard;
@@ -71,11 +78,11 @@ class DamagedShard implements ShardRest {
   readonly #applied: Entry;
   #lastIndex: LogIndex;
 
-  constructor(found: RecoveredGroup, loaded: LoadedCheckpoint | undefined, store: NodeStore) {
+  constructor(found: RecoveredGroup, machine: ShardMachine, at: EntryId, store: NodeStore) {
     this.#found = found;
     this.#store = store;
-    this.#machine = loaded === undefined ? new ShardMachine() : ShardMachine.restore(loaded.pages, loaded.at);
-    this.#applied = { kind: EntryKind.empty, ...(loaded?.at ?? NOTHING), payload: EMPTY };
+    this.#machine = machine;
+    this.#applied = { kind: EntryKind.empty, ...at, payload: EMPTY };
     this.#lastIndex = lastIdOf(found).index;
   }
 

@@ -1,6 +1,7 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, incarnation, METADATA_GROUP, type NodeId, type Term } from '../../lib/ids.ts';
 import { NEWEST_VERSION } from '../../lib/versions.ts';
+import type { Page } from '../../raft/checkpoint.ts';
 import { firstTermOf } from '../../raft/epochs.ts';
 import type { GroupWrite, RecoveredGroup } from '../../raft/log-store.ts';
 import { encodeMembership, NO_MEMBERS } from '../../raft/membership.ts';
@@ -59,11 +60,12 @@ export async function inspectSurvivor(
   const self = formation?.members.find(({ directoryId }) => directoryId === store.directoryId)?.id;
   const isMember = formation !== undefined && self !== undefined && found !== undefined && isInUse(found);
   if (!isMember) return 'it has no data of the cluster';
-  const loaded = await store.loadCheckpoint(METADATA_GROUP, found.base.generation);
+  const pages: Page[] = [];
+  const loaded = await store.loadCheckpoint(METADATA_GROUP, found.base.generation, page => pages.push(page));
   const start = assessReplica(unmarked(found), loaded);
   if (start.from === 'a-leader') return `its record of users, queues and bindings is damaged: ${start.reason}`;
-  const restored = start.from === 'checkpoint' ? start.loaded : undefined;
-  const metadata = new MetadataMachine(restored && { pages: restored.pages, at: restored.at.index });
+  const restored = start.from === 'checkpoint' ? start.at : undefined;
+  const metadata = new MetadataMachine(restored && { pages, at: restored.index });
   for (const { term, first, last } of found.log) {
     for (let index = Math.max(first, metadata.applied + 1); index <= last; index++) {
       const entry = await readEntry({ group: METADATA_GROUP, index, term }, store);
@@ -76,15 +78,15 @@ export async function inspectSurvivor(
   const absent = groups.filter(group => !isInUse(recovered.get(group)));
   const damaged: GroupId[] = [];
   const rests = new Map<GroupId, ShardRest>();
-  const checkpoints = new Map(restored && [[METADATA_GROUP, restored.at]]);
+  const checkpoints = new Map(restored && [[METADATA_GROUP, restored]]);
   const sessions = metadata.members.all().map(({ id, lastIncarnation }) => [id, incarnation(lastIncarnation)] as const);
   const incomplete = new Set(store.missingEntries().map(({ group }) => group));
   for (const group of groups.filter(each => !absent.includes(each))) {
     const shard = recovered.get(group)!;
-    const checkpoint = await store.loadCheckpoint(group, shard.base.generation);
-    if (typeof checkpoint !== 'string') checkpoints.set(group, checkpoint.at);
+    const checkpoint = await store.loadCheckpoint(group, shard.base.generation, () => {});
+    if (typeof checkpoint !== 'string') checkpoints.set(group, checkpoint);
     if (assessReplica(shard, checkpoint).from !== 'a-leader' && !incomplete.has(group)) continue;
-    const rest = await restOf(shard, checkpoint, sessions, store);
+    const rest = await restOf(shard, sessions, store);
     if (rest === undefined) damaged.push(group);
     else rests.set(group, rest);
   }

@@ -10,15 +10,14 @@ import { PAYLOAD_HEADER_BYTES, writeLeaderBatch } from '../../queue/commands/ent
 import type { StepShares } from '../../queue/commands/limits.ts';
 import type { PartNumbers } from '../../queue/commands/part-numbers.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
-import { ShardMachine } from '../../queue/shard-machine.ts';
+import { type RestoringShard, ShardMachine } from '../../queue/shard-machine.ts';
 import type { Departure, LeftPart } from '../../queue/state/departures.ts';
-import type { LiveReferences } from '../../raft/bodies.ts';
 import { epochOf } from '../../raft/epochs.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { GroupDriver, GroupListener } from '../../replication/replica/group-driver.ts';
 import { isAmong } from '../../replication/replica/living-bodies.ts';
-import type { LoadedCheckpoint, NodeStore } from '../../replication/replica/node-store.ts';
+import type { NodeStore } from '../../replication/replica/node-store.ts';
 import type { Replica, Replicate } from '../../replication/replica/replica.ts';
 import { BodyReader } from './body-reader.ts';
 import { LateEntries } from './late-entries.ts';
@@ -87,7 +86,10 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       writeHead: (payload, timeMs) => writePayloadHead(payload, timeMs, this.#isBehindLate(timeMs)),
       entryTimeMs: timeMs,
       liveReferences: (first, last) => machine.liveReferences(first, last),
-      prepare: (snapshot, pause) => this.#prepare(snapshot, pause),
+      restore: pause => {
+        const restoring = ShardMachine.restoring(options.stepShares);
+        return { take: restoring.take, prepare: at => this.#prepare(restoring, at, pause) };
+      },
     });
     const bodies = new BodyReader(
       { cacheBytesMax: options.bodyCacheBytesMax },
@@ -252,25 +254,30 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   }
 
   /** Prepares to replace the state by a snapshot (R17). */
-  async #prepare(snapshot: LoadedCheckpoint, pause: Pause): Promise<() => void> {
-    const { group, stepShares } = this.#options;
+  async #prepare(restoring: RestoringShard, at: EntryId, pause: Pause): Promise<() => void> {
+    const { group } = this.#options;
     const { machine, store, monotonicMs } = this.#deps;
-    const other = await taken(ShardMachine.restoring(snapshot.pages, snapshot.at, stepShares), pause);
+    const other = await taken(restoring.finish(at), pause);
     const live = await taken(liveByEntry(other), pause);
     return () => {
       machine.become(other);
       this.#time.follow(machine.timeMs, monotonicMs());
-      store.journal.checkpointed(group, snapshot.at.index);
+      store.journal.checkpointed(group, at.index);
       store.resetLive(group);
-      addLiveBodies(store, group, live);
+      for (const piece of live) addLiveBodies(store, group, piece);
       store.journal.accounted(group);
     };
   }
 }
 
-/** Adds up the live messages of each entry, as far as they follow each other. */
-function* liveByEntry(machine: ShardMachine): Generator<void, LiveBodies> {
-  const live = { entries: [] as LogIndex[], accounted: [] as number[] };
+/** The number of entries that `liveByEntry` packs together. */
+const PACKED_ENTRIES = 8_192;
+
+/** Adds up the live messages of each entry, as far as they follow each other. The result is packed, because each message may be an entry. */
+function* liveByEntry(machine: ShardMachine): Generator<void, LiveBodies[]> {
+  const Indexes = machine.applied < 2 ** 32 ? Uint32Array : Float64Array;
+  const packed: LiveBodies[] = [];
+  let live = { entries: [] as LogIndex[], accounted: [] as number[] };
   for (const { entries, accounted } of machine.liveReferences(0, machine.applied)) {
     for (let i = 0; i < entries.length; i++) {
       if (entries[i] === live.entries.at(-1)) live.accounted[live.accounted.length - 1]! += accounted[i]!;
@@ -279,12 +286,19 @@ function* liveByEntry(machine: ShardMachine): Generator<void, LiveBodies> {
         live.accounted.push(accounted[i]!);
       }
     }
+    if (live.entries.length >= PACKED_ENTRIES) {
+      packed.push({ entries: new Indexes(live.entries), accounted: new Uint32Array(live.accounted) });
+      live = { entries: [], accounted: [] };
+    }
     yield;
   }
-  return live;
+  return [...packed, live];
 }
 
-type LiveBodies = Pick<LiveReferences, 'entries' | 'accounted'>;
+interface LiveBodies {
+  readonly entries: ArrayLike<LogIndex>;
+  readonly accounted: ArrayLike<number>;
+}
 
 /** Tells the journal which messages are alive, after a restart or a snapshot (R13). */
 export function addLiveBodies(store: NodeStore, group: GroupId, { entries, accounted }: LiveBodies): void {

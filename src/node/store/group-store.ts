@@ -4,6 +4,7 @@ import type { GroupId, LogIndex } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
+import type { Page } from '../../raft/checkpoint.ts';
 import type { EntryName, GroupWrite, MissingEntry, RecoveredGroup } from '../../raft/log-store.ts';
 import { membersOf } from '../../raft/membership.ts';
 import type { Entry, EntryId } from '../../raft/messages.ts';
@@ -280,8 +281,8 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
 
   // ---- Checkpoints ----
 
-  loadCheckpoint(group: GroupId, generation: number): Promise<LoadedCheckpoint | 'none' | 'damaged'> {
-    return this.#checkpoints.load(group, generation);
+  loadCheckpoint(group: GroupId, generation: number, take: (page: Page) => void): Promise<LoadedCheckpoint> {
+    return this.#checkpoints.load(group, generation, take);
   }
 
   beginCheckpoint(group: GroupId, generation: number, at: EntryId): CheckpointWriter {

@@ -41,16 +41,6 @@ import { noteHolder } from './part-changes.ts';
 import { joinLine } from './single-active.ts';
 import { restoreTracking } from './tracking.ts';
 
-/** Builds the state from its pages, in steps. An unknown key or byte is a broken invariant, because pages have checksums. */
-export function* restoring(pages: Iterable<Page>, lettersMax: number): Generator<void, ShardState> {
-  const restorer = new Restorer(lettersMax);
-  for (const page of pages) {
-    if (page.bytes) restorer.add(page);
-    yield;
-  }
-  return yield* restorer.finish();
-}
-
 interface DecodedQueue {
   readonly queue: QueueState;
   readonly consumers: readonly DecodedConsumer[];
@@ -63,8 +53,11 @@ interface DecodedQueue {
   readonly end: number;
 }
 
-/** Decodes pages one by one, and connects them after the last one. */
-class Restorer {
+/**
+ * Builds the state from its pages: decodes them one by one, and connects them after the last one. `add` relies on no other page, because
+ * the checkpoint may still turn out to be incomplete. An unknown key or byte is a broken invariant, because pages have checksums.
+ */
+export class Restorer {
   readonly #state = new ShardState();
   readonly #lettersMax: number;
   readonly #queues: DecodedQueue[] = [];
@@ -86,8 +79,9 @@ class Restorer {
   }
 
   add({ key, bytes }: Page): void {
+    if (bytes === undefined) return;
     const state = this.#state;
-    const from = new ByteReader(bytes!);
+    const from = new ByteReader(bytes);
     switch (key.kind) {
       case PageKind.shard:
         state.decode(from);
@@ -102,7 +96,7 @@ class Restorer {
         state.tombstones.decode(from);
         break;
       case PageKind.largeMessages:
-        this.#largePages.push({ number: key.number, bytes: bytes! });
+        this.#largePages.push({ number: key.number, bytes });
         return;
       case PageKind.knownLetters: {
         const { letters } = this.#repeatsOf(key.space);

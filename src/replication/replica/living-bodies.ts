@@ -1,5 +1,6 @@
 import type { LogIndex } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import type { Pause } from '../../lib/pause.ts';
 import type { BodyPiece, LiveReferences } from '../../raft/bodies.ts';
 import type { TermRun } from '../../raft/ready.ts';
 
@@ -18,38 +19,100 @@ export function isAmong(references: Iterable<LiveReferences>, { entry, position 
 
 /** Entries are collected and sorted in blocks of this many, because each step on a large collection would hold the event loop. */
 const BLOCK_ENTRIES = 8_192;
+/** A listed straggler takes some hundred bytes, so further blocks wait for the next search of the machine when there are this many. */
+const LISTED_STRAGGLERS_MAX = 50_000;
+
+interface Block {
+  readonly first: LogIndex;
+  /** One bit for each entry, which is set if the entry has a living message and the journal has its record. */
+  readonly records: Uint8Array;
+  /** The number of living messages of the other entries. */
+  stragglers: number;
+}
+
+export interface LivingBodiesSource {
+  /** Returns the living messages of the entries from `first` through `last`. */
+  readonly liveReferences: (first: LogIndex, last: LogIndex) => Iterable<LiveReferences>;
+  readonly isInJournal: (entry: LogIndex) => boolean;
+  /** Called between two pieces; resolves when the work may continue (R10). */
+  readonly pause: Pause;
+}
+
+const firstOfBlock = (entry: LogIndex): LogIndex => entry - (entry % BLOCK_ENTRIES);
 
 /**
- * Returns the bodies that a snapshot needs, by ascending entry. A message that is removed in the meantime may be missing, although
- * the snapshot's pages refer to it. That is harmless: the removal is committed, and every replica applies it before it leads.
- *
- * @param pause called between two pieces; resolves when the work may continue (R10).
+ * Finds the bodies that a snapshot needs. The result lists them by ascending entry, one block at a time, because a list of all would be
+ * several times as large as the machine. A message that is removed in the meantime may be missing, although the snapshot's pages refer to
+ * it. That is harmless: the removal is committed, and every replica applies it before it leads.
  */
 export async function gatherLivingBodies(
-  pieces: Iterable<LiveReferences>,
-  isInJournal: (entry: LogIndex) => boolean,
-  pause: () => Promise<void> | undefined,
-): Promise<LivingBody[]> {
-  /** By block and entry: the bodies by their positions, or undefined if the journal has the entry's record. */
-  const blocks = new Map<number, Map<LogIndex, Map<number, BodyPiece> | undefined>>();
-  for (const { entries, positions, lengths } of pieces) {
-    for (let i = 0; i < entries.length; i++) {
-      const entry = entries[i]!;
-      const block = getOrCreate(blocks, Math.floor(entry / BLOCK_ENTRIES), () => new Map());
-      if (!block.has(entry)) block.set(entry, isInJournal(entry) ? undefined : new Map());
+  through: LogIndex,
+  source: LivingBodiesSource,
+): Promise<AsyncIterable<readonly LivingBody[]>> {
+  const blocks = new Map<LogIndex, Block>();
+  const emptyBlock = (first: LogIndex): Block => ({ first, records: new Uint8Array(BLOCK_ENTRIES / 8), stragglers: 0 });
+  for (const { entries } of source.liveReferences(0, through)) {
+    for (const entry of entries) {
+      const first = firstOfBlock(entry);
+      const block = getOrCreate(blocks, first, () => emptyBlock(first));
+      if (isMarked(block, entry)) continue;
+      if (source.isInJournal(entry)) block.records[(entry - first) >> 3]! |= 1 << ((entry - first) & 7);
+      else block.stragglers++;
+    }
+    await source.pause();
+  }
+  const ascending = [...blocks.values()].sort((a, b) => a.first - b.first);
+  return listBodies(ascending, through, source);
+}
+
+const isMarked = ({ first, records }: Block, entry: LogIndex): boolean =>
+  (records[(entry - first) >> 3]! & (1 << ((entry - first) & 7))) !== 0;
+
+async function* listBodies(
+  blocks: readonly Block[],
+  through: LogIndex,
+  source: LivingBodiesSource,
+): AsyncGenerator<readonly LivingBody[]> {
+  let stragglers: Stragglers = new Map();
+  let listedThrough = -1;
+  for (const [at, block] of blocks.entries()) {
+    if (block.stragglers > 0 && block.first > listedThrough) {
+      let end = at;
+      for (let count = 0; end < blocks.length && count < LISTED_STRAGGLERS_MAX; end++) count += blocks[end]!.stragglers;
+      listedThrough = Math.min(through, blocks[end - 1]!.first + BLOCK_ENTRIES - 1);
+      stragglers = await listStragglers(blocks.slice(at, end), listedThrough, source);
+    }
+    const bodies: LivingBody[] = [];
+    for (let entry = block.first; entry < block.first + BLOCK_ENTRIES && entry <= through; entry++) {
+      if (isMarked(block, entry)) bodies.push({ entry, stragglers: undefined });
+      else if (stragglers.has(entry)) bodies.push({ entry, stragglers: [...stragglers.get(entry)!.values()] });
+    }
+    yield bodies;
+    await source.pause();
+  }
+}
+
+/** By entry and position. */
+type Stragglers = Map<LogIndex, Map<number, BodyPiece>>;
+
+/** Lists the living messages of the entries that are not marked. The journal is not asked again, so that no entry is left out of both. */
+async function listStragglers(
+  blocks: readonly Block[],
+  last: LogIndex,
+  source: LivingBodiesSource,
+): Promise<Stragglers> {
+  const byFirst = new Map(blocks.map(block => [block.first, block]));
+  const stragglers: Stragglers = new Map();
+  for (const { entries, positions, lengths } of source.liveReferences(blocks[0]!.first, last)) {
+    for (const [i, entry] of entries.entries()) {
+      const block = byFirst.get(firstOfBlock(entry));
+      if (block === undefined || isMarked(block, entry)) continue;
       const position = positions[i]!;
-      block.get(entry)?.set(position, { entry, position, length: lengths[i]! });
+      getOrCreate(stragglers, entry, () => new Map()).set(position, { entry, position, length: lengths[i]! });
     }
-    await pause();
+    await source.pause();
   }
-  const bodies: LivingBody[] = [];
-  for (const [, block] of [...blocks].sort(([a], [b]) => a - b)) {
-    for (const [entry, stragglers] of [...block].sort(([a], [b]) => a - b)) {
-      bodies.push({ entry, stragglers: stragglers && [...stragglers.values()] });
-    }
-    await pause();
-  }
-  return bodies;
+  return stragglers;
 }
 
 /** Ranges of records that a follower has, for lookups by index. */

@@ -1,6 +1,5 @@
-import type { GroupId } from '../../lib/ids.ts';
-import type { LiveReferences } from '../../raft/bodies.ts';
-import { gatherLivingBodies } from './living-bodies.ts';
+import type { GroupId, LogIndex } from '../../lib/ids.ts';
+import { gatherLivingBodies, type LivingBodiesSource } from './living-bodies.ts';
 import type { NodeStore, StragglerId } from './node-store.ts';
 
 const LISTED_AT_ONCE = 1_000;
@@ -13,20 +12,24 @@ const nameOf = ({ entry, position }: StragglerId): string => `${entry}.${positio
  */
 export async function lacksBodies(
   group: GroupId,
-  references: Iterable<LiveReferences>,
+  through: LogIndex,
+  liveReferences: LivingBodiesSource['liveReferences'],
   store: Pick<NodeStore, 'lacksSegments' | 'hasRecord' | 'listStragglers'>,
   pause: () => Promise<void>,
 ): Promise<boolean> {
   if (!store.lacksSegments) return false;
-  const living = await gatherLivingBodies(references, entry => store.hasRecord(group, entry), pause);
-  const moved = living.flatMap(({ stragglers = [] }) => stragglers);
-  const stored = new Set<string>();
-  let next: StragglerId | undefined = moved[0] && { entry: 0, position: 0 };
-  while (next !== undefined) {
-    const listed: readonly StragglerId[] = await store.listStragglers(group, next, LISTED_AT_ONCE);
-    for (const straggler of listed) stored.add(nameOf(straggler));
-    const last = listed.at(-1);
-    next = last && { entry: last.entry, position: last.position + 1 };
+  const isInJournal = (entry: LogIndex): boolean => store.hasRecord(group, entry);
+  for await (const bodies of await gatherLivingBodies(through, { liveReferences, isInJournal, pause })) {
+    const moved = bodies.flatMap(({ stragglers = [] }) => stragglers);
+    const missing = new Set(moved.map(nameOf));
+    let next: StragglerId | undefined = moved[0] && { entry: moved[0].entry, position: 0 };
+    while (next !== undefined && next.entry <= moved.at(-1)!.entry) {
+      const listed: readonly StragglerId[] = await store.listStragglers(group, next, LISTED_AT_ONCE);
+      for (const straggler of listed) missing.delete(nameOf(straggler));
+      const last = listed.at(-1);
+      next = last && { entry: last.entry, position: last.position + 1 };
+    }
+    if (missing.size > 0) return true;
   }
-  return moved.some(piece => !stored.has(nameOf(piece)));
+  return false;
 }

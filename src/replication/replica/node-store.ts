@@ -6,11 +6,8 @@ import type { Entry, EntryId } from '../../raft/messages.ts';
 import type { TermRun } from '../../raft/ready.ts';
 import type { GroupJournal } from './group-journal.ts';
 
-/** A checkpoint that was read from the disk. */
-export interface LoadedCheckpoint {
-  readonly at: EntryId;
-  readonly pages: readonly Page[];
-}
+/** The last entry of a checkpoint that was read from the disk, or the reason why there is none. */
+export type LoadedCheckpoint = EntryId | 'none' | 'damaged';
 
 /** A mostly dead segment, with the entries whose living messages must be copied (R13). */
 export interface CleaningCandidate {
@@ -169,7 +166,11 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
   /** Writes everything that was appended since the last call, with one write and one sync. */
   flush(): void;
 
-  loadCheckpoint(group: GroupId, generation: number): Promise<LoadedCheckpoint | 'none' | 'damaged'>;
+  /**
+   * Reads the latest checkpoint, and passes each page to `take` at once, so that the pages are never in memory together. Each such page is
+   * intact, and no key occurs twice. Only the result tells whether the pages are a whole checkpoint; if not, they must be discarded.
+   */
+  loadCheckpoint(group: GroupId, generation: number, take: (page: Page) => void): Promise<LoadedCheckpoint>;
   /** Begins a checkpoint of one cut. Its pages are added in pieces, and are durable together when `finish` resolves. */
   beginCheckpoint(group: GroupId, generation: number, at: EntryId): CheckpointWriter;
 

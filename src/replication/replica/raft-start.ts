@@ -43,7 +43,7 @@ function recoveredState(group: GroupId, start: ReplicaStart, members: Membership
       damaged,
     };
   }
-  const applied = start.from === 'checkpoint' ? start.loaded.at.index : 0;
+  const applied = start.from === 'checkpoint' ? start.at.index : 0;
   return {
     hardState: { ...found.hardState, commit: Math.max(found.hardState.commit, applied) },
     base: found.base.last,

@@ -1,6 +1,8 @@
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { Page } from '../../raft/checkpoint.ts';
 import type { LogBase, RecoveredGroup } from '../../raft/log-store.ts';
+import type { EntryId } from '../../raft/messages.ts';
 import type { GroupJournal } from './group-journal.ts';
 import type { LoadedCheckpoint, NodeStore } from './node-store.ts';
 
@@ -10,7 +12,7 @@ const ACCEPT_LOSS = "stop this node, and see with 'warren cluster recover' what 
 export type ReplicaStart =
   /** The replica is new, or its log holds everything from the first entry on. */
   | { readonly from: 'nothing' }
-  | { readonly from: 'checkpoint'; readonly loaded: LoadedCheckpoint }
+  | { readonly from: 'checkpoint'; readonly at: EntryId }
   /** Part of its state is lost. A leader elected without its vote must restore it (R16). */
   | { readonly from: 'a-leader'; readonly reason: string };
 
@@ -21,10 +23,7 @@ export interface LostReplica {
 }
 
 /** Decides with which data a replica starts. */
-export function assessReplica(
-  found: RecoveredGroup | undefined,
-  loaded: LoadedCheckpoint | 'none' | 'damaged',
-): ReplicaStart {
+export function assessReplica(found: RecoveredGroup | undefined, loaded: LoadedCheckpoint): ReplicaStart {
   if (found === undefined) return { from: 'nothing' };
   const { base, log, damaged } = found;
   if (damaged) return { from: 'a-leader', reason: 'records of its journal are damaged' };
@@ -33,18 +32,19 @@ export function assessReplica(
     return { from: 'a-leader', reason: `its checkpoint is ${loaded === 'none' ? 'missing' : 'damaged'}` };
   }
   const last = log.at(-1)?.last ?? base.last.index;
-  if (loaded.at.index < base.last.index) return { from: 'a-leader', reason: 'there is a gap after its checkpoint' };
-  if (loaded.at.index > last) return { from: 'a-leader', reason: 'its log ends before its checkpoint' };
-  return { from: 'checkpoint', loaded };
+  if (loaded.index < base.last.index) return { from: 'a-leader', reason: 'there is a gap after its checkpoint' };
+  if (loaded.index > last) return { from: 'a-leader', reason: 'its log ends before its checkpoint' };
+  return { from: 'checkpoint', at: loaded };
 }
 
 /**
  * Reads a group's data from the disk, and finds out whether it includes everything that this replica had acknowledged. A replica that must
- * be filled is marked as damaged. `isOnlyReplica` does not come from the log, which may be old or damaged.
+ * be filled is marked as damaged. `isOnlyReplica` does not come from the log, which may be old or damaged. `take` gets the pages of
+ * the checkpoint, which count only if the replica starts from it.
  */
 export async function recoverReplica(
   group: GroupId,
-  { isOnlyReplica }: { readonly isOnlyReplica: boolean },
+  { isOnlyReplica, take }: { readonly isOnlyReplica: boolean; readonly take: (page: Page) => void },
   { store, logger }: { readonly store: NodeStore; readonly logger: Logger },
 ): Promise<ReplicaStart | LostReplica> {
   const found = store.recovered.get(group);
@@ -55,7 +55,7 @@ export async function recoverReplica(
     return isOnlyReplica ? { from: 'nowhere', reason } : waitForLeader(group, reason, { store, logger });
   }
   const { generation } = found.base;
-  const loaded = await store.loadCheckpoint(group, generation);
+  const loaded = await store.loadCheckpoint(group, generation, take);
   const start = assessReplica(found, loaded);
   if (start.from === 'a-leader' && isOnlyReplica)
     return { from: 'nowhere', reason: `${start.reason}, and no other node has it; ${ACCEPT_LOSS}` };

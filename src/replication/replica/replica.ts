@@ -12,13 +12,13 @@ import { Checkpointer, type CheckpointerOptions, spreadOut } from './checkpointe
 import { GroupDriver, type GroupListener } from './group-driver.ts';
 import type { HostedGroup } from './group-host.ts';
 import type { CleanableGroup } from './journal-cleaner.ts';
-import type { LoadedCheckpoint, NodeStore } from './node-store.ts';
+import type { NodeStore } from './node-store.ts';
 import { ProposalBuffer } from './proposal-buffer.ts';
 import { NOTHING, raftStart } from './raft-start.ts';
 import type { RefillPace } from './refill-pace.ts';
 import type { ReplicaStart } from './replica-start.ts';
 import { encodeChunkHead, encodeRequest, type SnapshotChunk, type SnapshotRequest } from './snapshot-codec.ts';
-import { SnapshotSink, type SnapshotSinkOptions } from './snapshot-sink.ts';
+import { type RestoredSnapshot, SnapshotSink, type SnapshotSinkOptions } from './snapshot-sink.ts';
 import { SnapshotSource, type SnapshotSourceOptions } from './snapshot-source.ts';
 
 export interface ReplicaOptions {
@@ -78,8 +78,8 @@ export interface Replicated<Effects> {
   /** Returns the shard time for an entry that is written now. */
   readonly entryTimeMs: () => number;
   readonly liveReferences: CleanableGroup['liveReferences'];
-  /** Prepares the state of a snapshot, in steps; the resulting function replaces the machine's state with it. */
-  readonly prepare: (snapshot: LoadedCheckpoint, pause: Pause) => Promise<() => void>;
+  /** Begins to restore the state of a snapshot, apart from the machine's state. */
+  readonly restore: (pause: Pause) => RestoredSnapshot;
 }
 
 /** The identity and the initial data of a replica. */
@@ -258,7 +258,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
         after,
         entryTimeMs,
       },
-      start.from === 'checkpoint' ? start.loaded.at : NOTHING,
+      start.from === 'checkpoint' ? start.at : NOTHING,
     );
   }
 
@@ -278,7 +278,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
           // A standby must not fill the disks of the cluster, because that would stop publishers.
           return store.isShortOfRoom ? 0 : keptForStandbyBytesMax;
         },
-        liveReferences: through => this.liveReferences(0, through),
+        liveReferences: (first, last) => this.liveReferences(first, last),
         send: (to, chunk, parts) =>
           sendOnLog(to, FrameKind.snapshotChunk, group, encodeChunkHead(chunk, parts !== undefined), parts),
         wake: () => wake(group),
@@ -292,7 +292,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
 
   #createSink({ snapshots, sliceMs }: ReplicaOptions): SnapshotSink {
     const { store, monotonicMs, logger, sendOnLog, refillPace } = this.#deps;
-    const { group, prepare } = this.#replicated;
+    const { group, restore } = this.#replicated;
     const { driver } = this;
     const committedBefore = store.recovered.get(group)?.hardState.commit ?? 0;
     return new SnapshotSink(
@@ -302,7 +302,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
         checkpointer: this.#checkpointer,
         store,
         committed: () => Math.max(driver.raft.commit, committedBefore),
-        prepare: loaded => prepare(loaded, pauseEvery(sliceMs, this.#deps)),
+        restore: () => restore(pauseEvery(sliceMs, this.#deps)),
         send: (to, request) => sendOnLog(to, FrameKind.snapshotRequest, group, encodeRequest(request)),
         pace: refillPace,
         monotonicMs,

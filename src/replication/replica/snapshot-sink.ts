@@ -2,11 +2,12 @@ import { Arena } from '../../lib/arena.ts';
 import { crc32 } from '../../lib/crc32.ts';
 import type { GroupId, LogIndex, NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type Entry, EntryKind } from '../../raft/messages.ts';
+import type { Page } from '../../raft/checkpoint.ts';
+import { type Entry, type EntryId, EntryKind } from '../../raft/messages.ts';
 import type { SnapshotInstall } from '../../raft/ready.ts';
 import type { Checkpointer } from './checkpointer.ts';
 import type { GroupDriver } from './group-driver.ts';
-import type { CheckpointWriter, LoadedCheckpoint, NodeStore, SnapshotPin, SnapshotStore } from './node-store.ts';
+import type { CheckpointWriter, NodeStore, SnapshotPin, SnapshotStore } from './node-store.ts';
 import type { RefillPace } from './refill-pace.ts';
 import { type SnapshotChunk, type SnapshotItem, SnapshotReader, type SnapshotRequest } from './snapshot-codec.ts';
 
@@ -35,6 +36,13 @@ export interface SnapshotSinkOptions {
   readonly repeatMs: number;
 }
 
+/** The state of a snapshot, while its pages are read back. */
+export interface RestoredSnapshot {
+  readonly take: (page: Page) => void;
+  /** Called after the last page, if none is missing. The resulting function replaces the machine's state. */
+  readonly prepare: (at: EntryId) => Promise<() => void>;
+}
+
 export interface SnapshotSinkDependencies {
   readonly driver: Pick<GroupDriver<unknown>, 'raft' | 'switchTo' | 'snapshotFailed'>;
   readonly checkpointer: Pick<Checkpointer, 'suspend' | 'resume'>;
@@ -42,8 +50,8 @@ export interface SnapshotSinkDependencies {
     Pick<NodeStore, 'beginCheckpoint' | 'loadCheckpoint' | 'putStragglers' | 'flush'>;
   /** Returns the last entry that is certainly committed. */
   readonly committed: () => LogIndex;
-  /** Creates a machine from the pages, next to the present one; the returned function replaces the state with it. */
-  readonly prepare: (loaded: LoadedCheckpoint) => Promise<() => void>;
+  /** Begins a machine next to the present one. */
+  readonly restore: () => RestoredSnapshot;
   readonly send: (to: NodeId, request: SnapshotRequest) => void;
   readonly pace: Pick<RefillPace, 'taken'>;
   readonly monotonicMs: () => number;
@@ -352,7 +360,7 @@ class IncomingSnapshot {
   }
 
   async #finish(): Promise<void> {
-    const { store, checkpointer, driver, prepare } = this.#deps;
+    const { store, checkpointer, driver, restore } = this.#deps;
     const { group } = this.#options;
     await this.#writer!.finish();
     if (this.#bodiesUnderWay > 0) {
@@ -362,13 +370,14 @@ class IncomingSnapshot {
     }
     if (this.#isOver) return;
     // Reads the checkpoint back, so that the replica continues with exactly the state that a restart would find.
-    const loaded = await store.loadCheckpoint(group, this.#generation);
+    const restored = restore();
+    const loaded = await store.loadCheckpoint(group, this.#generation, restored.take);
     if (this.#isOver) return;
     if (loaded === 'none' || loaded === 'damaged') {
       this.#fail('its pages cannot be read back');
       return;
     }
-    const replace = await prepare(loaded);
+    const replace = await restored.prepare(loaded);
     // `abandon` has resumed the checkpoints already.
     if (this.#isOver) return;
     await checkpointer.suspend();

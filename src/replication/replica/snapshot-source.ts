@@ -3,12 +3,11 @@ import { crc32 } from '../../lib/crc32.ts';
 import type { GroupId, LogIndex, NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Random } from '../../lib/random.ts';
-import type { BodyPiece, LiveReferences } from '../../raft/bodies.ts';
 import type { Checkpointable, CheckpointCut } from '../../raft/checkpoint.ts';
 import type { SnapshotMeta } from '../../raft/messages.ts';
 import type { PeerStatus } from '../../raft/raft.ts';
 import type { GroupDriver } from './group-driver.ts';
-import { gatherLivingBodies, HeldEntries, type LivingBody } from './living-bodies.ts';
+import { gatherLivingBodies, HeldEntries, isAmong, type LivingBodiesSource, type LivingBody } from './living-bodies.ts';
 import type { NodeStore, SnapshotPin } from './node-store.ts';
 import { type ChunkPieces, type SnapshotChunk, type SnapshotRequest, SnapshotWriter } from './snapshot-codec.ts';
 
@@ -30,8 +29,8 @@ export interface SnapshotSourceDependencies {
    */
   readonly keptBytesMax: (follower: NodeId) => number;
   readonly isStandby: (follower: NodeId) => boolean;
-  /** Returns the living messages of entries up to `through`. A group without messages returns none. */
-  readonly liveReferences: (through: LogIndex) => Iterable<LiveReferences>;
+  /** A group without messages returns none. */
+  readonly liveReferences: LivingBodiesSource['liveReferences'];
   readonly store: Pick<NodeStore, 'pin' | 'hasRecord' | 'readRecords' | 'readStragglers' | 'lost'>;
   /** Sends a chunk to a follower. Without pieces, it tells that the transfer has ended. */
   readonly send: (to: NodeId, chunk: Omit<SnapshotChunk, 'bytes'>, pieces: ChunkPieces | undefined) => void;
@@ -280,11 +279,11 @@ class OutgoingSnapshot {
     const { store, liveReferences, nextTurn } = this.#deps;
     const { group, chunkBytes, pageBytes } = this.#options;
     const writer = new SnapshotWriter(chunkBytes);
-    const bodies = await gatherLivingBodies(
-      liveReferences(this.snapshot.last.index),
-      entry => store.hasRecord(group, entry),
-      nextTurn,
-    );
+    const living = await gatherLivingBodies(this.snapshot.last.index, {
+      liveReferences,
+      isInJournal: entry => store.hasRecord(group, entry),
+      pause: nextTurn,
+    });
     while (!this.#isClosed) {
       const pages = this.#cut.nextPages(pageBytes);
       if (pages.length === 0) break;
@@ -295,15 +294,18 @@ class OutgoingSnapshot {
     if (this.#isClosed) return;
     this.#cut.completed();
     this.#isCutOpen = false;
-    for (let at = 0; at < bodies.length; at += READ_AHEAD) {
-      const problem = await this.#addBodies(writer, bodies.slice(at, at + READ_AHEAD), held);
-      if (this.#isClosed) return;
-      if (problem !== undefined) {
-        this.#failed(problem);
-        store.lost(group, problem);
-        return;
+    for await (const bodies of living) {
+      for (let at = 0; at < bodies.length && !this.#isClosed; at += READ_AHEAD) {
+        const problem = await this.#addBodies(writer, bodies.slice(at, at + READ_AHEAD), held);
+        if (this.#isClosed) return;
+        if (problem !== undefined) {
+          this.#failed(problem);
+          store.lost(group, problem);
+          return;
+        }
+        yield writer.takeChunks();
       }
-      yield writer.takeChunks();
+      if (this.#isClosed) return;
     }
     writer.end();
     yield writer.takeChunks(true);
@@ -333,7 +335,9 @@ class OutgoingSnapshot {
         for (const piece of stragglers) {
           const bytes = moved[nextMoved++];
           if (bytes !== undefined) writer.add({ kind: 'straggler', piece, bytes });
-          else if (this.#isAlive(piece)) return `message ${entry}/${piece.position} cannot be read back`;
+          // A missing straggler may have been released since it was listed.
+          else if (isAmong(this.#deps.liveReferences(entry, entry), piece))
+            return `message ${entry}/${piece.position} cannot be read back`;
         }
         continue;
       }
@@ -348,13 +352,5 @@ class OutgoingSnapshot {
       Arena.release(record.payload);
     }
     return undefined;
-  }
-
-  /** Whether a missing straggler is alive: it may have been released since it was listed. */
-  #isAlive({ entry, position }: BodyPiece): boolean {
-    for (const { entries, positions } of this.#deps.liveReferences(entry)) {
-      if (entries.some((one, i) => one === entry && positions[i] === position)) return true;
-    }
-    return false;
   }
 }

@@ -82,31 +82,47 @@ export function readManifest(key: Uint8Array, sealed: Uint8Array): Manifest | un
   return value && decoded(manifestLayout, value);
 }
 
-interface AssembledCheckpoint {
-  readonly pages: readonly (StoredPage & { readonly checkpoint: number })[];
-  /** Keys of pages that belong to a later, incomplete checkpoint. */
-  readonly leftovers: readonly Uint8Array[];
+/** Where the version of a page that counts is stored, and its part of the sum in the manifest. */
+export interface KnownPage {
+  readonly checkpoint: number;
+  readonly checksum: number;
 }
 
-/** Combines a checkpoint from its manifest and all stored pages. Undefined: it is damaged. */
-export function assembleCheckpoint(
-  manifest: Manifest,
-  stored: readonly (readonly [key: Uint8Array, value: Uint8Array])[],
-): AssembledCheckpoint | undefined {
-  const pages: (StoredPage & { checkpoint: number })[] = [];
-  const leftovers: Uint8Array[] = [];
-  let sum = 0;
-  for (const [key, sealed] of stored) {
+export const pageName = ({ space, kind, number }: PageKey): string => `${space}/${kind}/${number}`;
+
+/** Checks the stored pages of a checkpoint one by one, and passes on those that are intact. */
+export class CheckpointReader {
+  /** By `pageName`. */
+  readonly pages = new Map<string, KnownPage>();
+  /** Keys of pages that belong to a later, incomplete checkpoint. */
+  readonly leftovers: Uint8Array[] = [];
+  readonly #manifest: Manifest;
+  readonly #take: (page: StoredPage) => void;
+  #sum = 0;
+
+  constructor(manifest: Manifest, take: (page: StoredPage) => void) {
+    this.#manifest = manifest;
+    this.#take = take;
+  }
+
+  /** Returns false if the page is damaged, or is the second version of a page. */
+  read(key: Uint8Array, sealed: Uint8Array): boolean {
     const { page, checkpoint } = readPageKey(key);
-    if (checkpoint > manifest.number) {
-      leftovers.push(key);
-      continue;
+    if (checkpoint > this.#manifest.number) {
+      this.leftovers.push(key);
+      return true;
     }
     const bytes = openValue(key, sealed);
-    if (bytes === undefined) return undefined;
-    const found = { key: page, bytes, checkpoint };
-    sum = (sum + pageChecksum(found)) >>> 0;
-    pages.push(found);
+    if (bytes === undefined || this.pages.has(pageName(page))) return false;
+    const checksum = pageChecksum({ key: page, bytes });
+    this.pages.set(pageName(page), { checkpoint, checksum });
+    this.#sum = (this.#sum + checksum) >>> 0;
+    this.#take({ key: page, bytes });
+    return true;
   }
-  return pages.length === manifest.pageCount && sum === manifest.pageSum ? { pages, leftovers } : undefined;
+
+  /** Whether the pages that were read are exactly those of the manifest. */
+  get isWhole(): boolean {
+    return this.pages.size === this.#manifest.pageCount && this.#sum === this.#manifest.pageSum;
+  }
 }

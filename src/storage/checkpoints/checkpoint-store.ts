@@ -3,11 +3,13 @@ import { getOrCreate } from '../../lib/maps.ts';
 import type { Page, PageKey } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import {
-  assembleCheckpoint,
+  CheckpointReader,
+  type KnownPage,
   type Manifest,
   manifestOperation,
   openValue,
   pageChecksum,
+  pageName,
   pageOperation,
   readManifest,
   sealValue,
@@ -22,11 +24,6 @@ import {
   stragglerKey,
   stragglersFrom,
 } from './keyspace.ts';
-
-interface KnownPage {
-  readonly checkpoint: number;
-  readonly checksum: number;
-}
 
 /** A message that was moved out of the journal, by its place in a group's log. */
 export interface StragglerId {
@@ -47,7 +44,6 @@ interface GroupState {
 const DELETED_AT_ONCE = 1_000;
 const NO_CHECKPOINT: Manifest = { number: 0, predecessor: 0, at: { term: 0, index: 0 }, pageCount: 0, pageSum: 0 };
 const stateKey = (group: GroupId, generation: number): string => `${group}/${generation}`;
-const nameOf = ({ space, kind, number }: PageKey): string => `${space}/${kind}/${number}`;
 
 /** Checkpoints and stragglers of all groups of a node, over a key-value store (R13, R14, R16). */
 export class CheckpointStore {
@@ -61,24 +57,25 @@ export class CheckpointStore {
     this.#store = store;
   }
 
-  /** Reads the latest complete checkpoint. Must be called before the first `begin` of a group that may have one. */
-  async load(group: GroupId, generation: number): Promise<{ at: EntryId; pages: Page[] } | 'none' | 'damaged'> {
+  /**
+   * Reads the latest complete checkpoint, page by page, and returns its last entry. With any other result, the pages that `take` got must
+   * be discarded. Must be called before the first `begin` of a group that may have a checkpoint.
+   */
+  async load(group: GroupId, generation: number, take: (page: Page) => void): Promise<EntryId | 'none' | 'damaged'> {
     const key = manifestKey(group, generation);
     const [sealed] = await this.#store.getMany([key]);
     const manifest = sealed === undefined ? NO_CHECKPOINT : readManifest(key, sealed);
     if (manifest === undefined) return 'damaged';
-    const stored: (readonly [Uint8Array, Uint8Array])[] = [];
-    for await (const item of this.#store.iterate(pagesOf(group, generation))) stored.push(item);
-    const found = assembleCheckpoint(manifest, stored);
-    if (found === undefined) return 'damaged';
-    const pages = new Map(
-      found.pages.map(page => [nameOf(page.key), { checkpoint: page.checkpoint, checksum: pageChecksum(page) }]),
-    );
+    const found = new CheckpointReader(manifest, take);
+    for await (const [key, value] of this.#store.iterate(pagesOf(group, generation))) {
+      if (!found.read(key, value)) return 'damaged';
+    }
+    if (!found.isWhole) return 'damaged';
+    const { pages } = found;
     this.#states.set(stateKey(group, generation), { generation, manifest, pages, stored: new Map() });
     // Deleted with a sync: the next checkpoint has the same number, and these pages must not return under it.
     await this.#delete(found.leftovers, { sync: true });
-    if (manifest.number === 0) return 'none';
-    return { at: manifest.at, pages: [...found.pages] };
+    return manifest.number === 0 ? 'none' : manifest.at;
   }
 
   begin(group: GroupId, generation: number, at: EntryId): CheckpointWriter {
@@ -185,7 +182,7 @@ export class CheckpointWriter {
   async add(pages: readonly Page[]): Promise<void> {
     const operations: KeyValueOperation[] = [];
     for (const { key, bytes } of pages) {
-      const name = nameOf(key);
+      const name = pageName(key);
       this.#replace(name, key);
       if (bytes === undefined) {
         this.#written.set(name, undefined);

@@ -43,5 +43,5 @@ export const emptyShard = (group: GroupId): Replicated<ShardEffects> => ({
   writeHead: () => {},
   entryTimeMs: () => 0,
   liveReferences: () => [],
-  prepare: async () => () => {},
+  restore: () => ({ take: () => {}, prepare: async () => () => {} }),
 });

@@ -11,6 +11,7 @@ import type {
 } from '../../../src/replication/replica/node-store.ts';
 import type { SnapshotSinkDependencies } from '../../../src/replication/replica/snapshot-sink.ts';
 import type { SnapshotSourceDependencies } from '../../../src/replication/replica/snapshot-source.ts';
+import type { WholeCheckpoint } from '../storage/whole-checkpoint.ts';
 
 /** The data of one group on one replica's disk, in memory: both ends of a snapshot transfer use it. */
 export class TransferStore
@@ -19,7 +20,7 @@ export class TransferStore
   readonly store = this;
   readonly records = new Map<LogIndex, Entry>();
   readonly stragglers = new Map<string, Uint8Array>();
-  readonly checkpoints = new Map<number, LoadedCheckpoint>();
+  readonly checkpoints = new Map<number, WholeCheckpoint>();
   readonly bodies = new Map<number, Map<LogIndex, Entry>>();
   generation = 0;
   pins = 0;
@@ -102,8 +103,10 @@ export class TransferStore
     };
   }
 
-  async loadCheckpoint(_: GroupId, generation: number): Promise<LoadedCheckpoint | 'none'> {
-    return this.checkpoints.get(generation) ?? 'none';
+  async loadCheckpoint(_: GroupId, generation: number, take: (page: Page) => void): Promise<LoadedCheckpoint> {
+    const found = this.checkpoints.get(generation);
+    for (const page of found?.pages ?? []) take(page);
+    return found?.at ?? 'none';
   }
 
   flush(): void {}

@@ -18,13 +18,18 @@ export class HeldMemory {
 
   /** MiB in the heap and in buffers outside of it. */
   async of(pid: number): Promise<number> {
+    const { heapMiB, buffersMiB } = await this.partsOf(pid);
+    return heapMiB + buffersMiB;
+  }
+
+  async partsOf(pid: number): Promise<{ readonly heapMiB: number; readonly buffersMiB: number }> {
     const file = join(this.#folder, `${pid}.json`);
     rmSync(file, { force: true });
     signal(pid, 'SIGUSR2');
     return eventually(`node ${pid} to collect its garbage`, () => {
       try {
         const { heapUsed, arrayBuffers } = JSON.parse(readFileSync(file, 'utf8'));
-        return (heapUsed + arrayBuffers) / MIB;
+        return { heapMiB: heapUsed / MIB, buffersMiB: arrayBuffers / MIB };
       } catch {
         return undefined;
       }

@@ -14,8 +14,8 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     name: 'apply-reads-topology',
     breaks: 'a replica ignores entries whose senders know more of the topology than it does itself (R21)',
     file: 'src/cluster/node-session/replicas.ts',
-    find: 'const machine = loaded ? ShardMachine.restore(loaded.pages, loaded.at) : new ShardMachine();',
-    replace: `const machine = loaded ? ShardMachine.restore(loaded.pages, loaded.at) : new ShardMachine();
+    find: 'if (loaded) store.journal.checkpointed(group, loaded.index);',
+    replace: `if (loaded) store.journal.checkpointed(group, loaded.index);
     const apply = machine.apply.bind(machine);
     const known = () => this.metadata.machine.applied;
     machine.apply = (meta, payload) => {

@@ -52,8 +52,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     also: [
       {
         file: 'src/storage/checkpoints/checkpoint-codec.ts',
-        find: 'return pages.length === manifest.pageCount && sum === manifest.pageSum ?',
-        replace: 'return pages.length === manifest.pageCount ?',
+        find: 'return this.pages.size === this.#manifest.pageCount && this.#sum === this.#manifest.pageSum;',
+        replace: 'return this.pages.size === this.#manifest.pageCount;',
       },
     ],
     runsMax: 300,
@@ -62,8 +62,8 @@ export const STORAGE_MUTANTS: readonly Mutant[] = [
     name: 'pages-not-counted',
     breaks: 'a checkpoint of which pages are missing or foreign is restored (R16)',
     file: 'src/storage/checkpoints/checkpoint-codec.ts',
-    find: 'return pages.length === manifest.pageCount && sum === manifest.pageSum ?',
-    replace: 'return sum >= 0 ?',
+    find: 'return this.pages.size === this.#manifest.pageCount && this.#sum === this.#manifest.pageSum;',
+    replace: 'return true;',
     runsMax: 400,
   },
   {

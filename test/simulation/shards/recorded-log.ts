@@ -7,11 +7,12 @@ import type { HashMark } from '../../../src/queue/pages/running-hash.ts';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import type { ShardOverview } from '../../../src/queue/views/shard-view.ts';
 import { type Entry, type EntryId, EntryKind } from '../../../src/raft/messages.ts';
-import { assembleCheckpoint, readManifest } from '../../../src/storage/checkpoints/checkpoint-codec.ts';
+import { readManifest } from '../../../src/storage/checkpoints/checkpoint-codec.ts';
 import { manifestKey } from '../../../src/storage/checkpoints/keyspace.ts';
 import { bytesAt, decodeEntryAt, recoverJournal } from '../../../src/storage/journal/journal-recovery.ts';
 import { segmentFile } from '../../../src/storage/journal/journal-work.ts';
 import type { JournalFiles } from '../../../src/storage/journal/segment-scan.ts';
+import { assembleCheckpoint } from '../../harness/storage/whole-checkpoint.ts';
 
 /** Where recorded logs lie: one folder for each, never changed once a version that wrote it is released. */
 export const LOGS = join(import.meta.dirname, '../../fixtures/logs');

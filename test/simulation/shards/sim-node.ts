@@ -2,6 +2,7 @@ import { encodeCut, HistoryRoom } from '../../../src/cluster/node-session/histor
 import { assert } from '../../../src/lib/assert.ts';
 import type { GroupId, LogIndex, NodeId } from '../../../src/lib/ids.ts';
 import type { Random } from '../../../src/lib/random.ts';
+import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { EntryExchange } from '../../../src/replication/replica/entry-exchange.ts';
 import { markMissing } from '../../../src/replication/replica/given-up.ts';
 import { GroupHost } from '../../../src/replication/replica/group-host.ts';
@@ -346,7 +347,8 @@ export class SimNode extends SimProcess {
     const { cluster } = this;
     const life = this.life;
     const isOnlyReplica = cluster.placement.isHeldByOnly(group, this.id);
-    const start = await recoverReplica(group, { isOnlyReplica }, { store, logger: this.logger });
+    const restoring = ShardMachine.restoring(cluster.stepShares);
+    const start = await recoverReplica(group, { isOnlyReplica, take: restoring.take }, { store, logger: this.logger });
     if (this.life !== life || this.replicas.has(group)) return;
     if (start.from === 'nowhere') throw new Violation('damage', `no node has group ${group} any more: ${start.reason}`);
     if (start.from === 'a-leader') {
@@ -355,7 +357,7 @@ export class SimNode extends SimProcess {
       }
       cluster.statistics.lossesNoticed++;
     }
-    const replica = new SimReplica(this, group, start, store);
+    const replica = new SimReplica(this, group, start, restoring, store);
     if ((start.from === 'a-leader' || store.recovered.get(group)?.damaged === true) && !replica.raft.damaged) {
       throw new Violation('damage', `node ${this.id} does not know what it has lost of group ${group}`);
     }

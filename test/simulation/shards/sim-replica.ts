@@ -5,9 +5,11 @@ import { decodeAttach } from '../../../src/cluster/shard/shard-frames.ts';
 import type { ShardLeaderRole } from '../../../src/cluster/shard/shard-leader-role.ts';
 import { ByteWriter } from '../../../src/lib/bytes.ts';
 import { type GroupId, incarnation, type LogIndex, type NodeId } from '../../../src/lib/ids.ts';
+import { lastOf } from '../../../src/lib/steps.ts';
 import { writeCommand } from '../../../src/queue/commands/command-table.ts';
 import type { ShardEffects } from '../../../src/queue/commands/effects.ts';
 import { writeLeaderBatch } from '../../../src/queue/commands/entry-codec.ts';
+import type { RestoringShard } from '../../../src/queue/shard-machine.ts';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import type { CheckpointCut, CheckpointScope } from '../../../src/raft/checkpoint.ts';
 import type { EntryId, Membership, RaftMessage } from '../../../src/raft/messages.ts';
@@ -15,7 +17,6 @@ import type { Raft } from '../../../src/raft/raft.ts';
 import type { ApplyMeta } from '../../../src/raft/state-machine.ts';
 import type { GroupListener } from '../../../src/replication/replica/group-driver.ts';
 import type { HostedGroup } from '../../../src/replication/replica/group-host.ts';
-import type { LoadedCheckpoint } from '../../../src/replication/replica/node-store.ts';
 import { RefillPace } from '../../../src/replication/replica/refill-pace.ts';
 import { Replica, type Replicated } from '../../../src/replication/replica/replica.ts';
 import type { ReplicaStart } from '../../../src/replication/replica/replica-start.ts';
@@ -57,20 +58,17 @@ export class SimReplica implements HostedGroup {
   #installed: number;
   #wasDamaged: boolean;
 
-  constructor(node: SimNode, group: GroupId, start: ReplicaStart, store: SimStore) {
+  constructor(node: SimNode, group: GroupId, start: ReplicaStart, restoring: RestoringShard, store: SimStore) {
     const { cluster } = node;
     this.node = node;
     this.group = group;
     this.#store = store;
     this.#installed = store.generationOf(group);
     this.#checkers = cluster.checkers;
-    const loaded = start.from === 'checkpoint' ? start.loaded : undefined;
+    const loaded = start.from === 'checkpoint' ? start.at : undefined;
     const { stepShares } = cluster;
-    this.machine =
-      loaded === undefined
-        ? new ShardMachine(undefined, stepShares)
-        : ShardMachine.restore(loaded.pages, loaded.at, stepShares);
-    if (loaded !== undefined) store.checkpointed(group, loaded.at.index);
+    this.machine = loaded === undefined ? new ShardMachine(undefined, stepShares) : lastOf(restoring.finish(loaded));
+    if (loaded !== undefined) store.checkpointed(group, loaded.index);
     if (start.from === 'a-leader') store.resetLive(group);
     else {
       for (const piece of this.machine.liveReferences(0, this.machine.applied)) addLiveBodies(store, group, piece);
@@ -279,9 +277,15 @@ export class SimReplica implements HostedGroup {
         ...shard,
         machine: this.#watched(),
         listener: this.#listener(),
-        prepare: async (snapshot, pause) => {
-          const replace = await shard.prepare(snapshot, pause);
-          return () => this.#replaced(snapshot, replace);
+        restore: pause => {
+          const { take, prepare } = shard.restore(pause);
+          return {
+            take,
+            prepare: async at => {
+              const replace = await prepare(at);
+              return () => this.#replaced(at, replace);
+            },
+          };
         },
       },
       {
@@ -307,7 +311,7 @@ export class SimReplica implements HostedGroup {
   }
 
   /** A snapshot takes the place of the state (R17). */
-  #replaced({ at }: LoadedCheckpoint, replace: () => void): void {
+  #replaced(at: EntryId, replace: () => void): void {
     const { statistics, world } = this.node.cluster;
     world.log('n{} g{} switches to the snapshot of {}', this.node.id, this.group, at.index);
     statistics.snapshotsInstalled++;

@@ -14,6 +14,7 @@ import { directoryFiles } from '../../../src/storage/journal/disk-journal.ts';
 import { readGroups } from '../../../src/storage/journal/journal-recovery.ts';
 import { pagesOf } from '../../harness/broker/metadata.ts';
 import { dump } from '../../harness/queue/shard-driver.ts';
+import { loadWhole } from '../../harness/storage/whole-checkpoint.ts';
 
 const DIRECTORIES = join(import.meta.dirname, '../../fixtures/data-directories');
 const RELEASES = readdirSync(DIRECTORIES).flatMap(name => /^(.+)\.tar\.gz$/.exec(name)?.[1] ?? []);
@@ -64,7 +65,7 @@ describe.each(RELEASES)('the checkpoints of %s', release => {
     let queueFormat = 0;
     for (const { group, base, damaged } of groups) {
       expect(damaged).toBe(false);
-      const found = await checkpoints.load(group, base.generation);
+      const found = await loadWhole(checkpoints, group, base.generation);
       if (typeof found === 'string') throw new Error(`the checkpoint of group ${group}: ${found}`);
       const { at, pages } = found;
       const again =

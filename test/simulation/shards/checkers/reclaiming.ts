@@ -2,12 +2,9 @@ import type { GroupId, LogIndex } from '../../../../src/lib/ids.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import type { GroupWrite } from '../../../../src/raft/log-store.ts';
 import type { StragglerId } from '../../../../src/replication/replica/node-store.ts';
-import {
-  assembleCheckpoint,
-  type Manifest,
-  readManifest,
-} from '../../../../src/storage/checkpoints/checkpoint-codec.ts';
+import { type Manifest, readManifest } from '../../../../src/storage/checkpoints/checkpoint-codec.ts';
 import { manifestKey, pagesOf, stragglerKey } from '../../../../src/storage/checkpoints/keyspace.ts';
+import { assembleCheckpoint } from '../../../harness/storage/whole-checkpoint.ts';
 import type { SimNode } from '../sim-node.ts';
 import type { SimReplica } from '../sim-replica.ts';
 import { nameOf } from '../sim-values.ts';

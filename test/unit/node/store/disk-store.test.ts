@@ -131,7 +131,7 @@ describe('the store of a node', () => {
   /** Returns the state with which a replica would begin. */
   const start = async (store: DiskStore) => {
     const found = store.recovered.get(GROUP);
-    return { found, start: assessReplica(found, await store.loadCheckpoint(GROUP, 0)) };
+    return { found, start: assessReplica(found, await store.loadCheckpoint(GROUP, 0, () => {})) };
   };
 
   it.each([
@@ -266,7 +266,7 @@ describe('the store of a node', () => {
     for (const work of [store.keepGeneration(GROUP, 1), store.beginCheckpoint(GROUP, 1, AT).add(pages)])
       work.catch(error => rejected.push(error));
     await close(store);
-    expect(await (await open()).loadCheckpoint(GROUP, 1)).toBe('none');
+    expect(await (await open()).loadCheckpoint(GROUP, 1, () => {})).toBe('none');
     expect(rejected).toEqual([]);
     expect(failures).toEqual([]);
   });

@@ -15,7 +15,8 @@ const lacks = (first: number, moved: number, lacksSegments = true): Promise<bool
   const stored = entries.slice(0, moved).map((entry): StragglerId => ({ entry, position: 8 }));
   return lacksBodies(
     groupId(1),
-    references,
+    entries.at(-1)!,
+    () => references,
     {
       lacksSegments,
       hasRecord: (_, index) => index >= first,

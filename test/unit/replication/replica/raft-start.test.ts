@@ -42,7 +42,7 @@ function begin(recovered: RecoveredGroup | undefined, members: Membership = VOTE
         ? { from: 'a-leader', reason: 'the test says so' }
         : at === undefined
           ? { from: 'nothing' }
-          : { from: 'checkpoint', loaded: { at, pages: [] } },
+          : { from: 'checkpoint', at },
       members,
     },
     emptyShard(group),

@@ -15,7 +15,7 @@ const found = (base: number, last: number, damaged = false): RecoveredGroup => (
   configurations: [],
   damaged,
 });
-const at = (index: number) => ({ at: { term: 2, index }, pages: [] });
+const at = (index: number) => ({ term: 2, index });
 
 describe('a replica that starts', () => {
   it('begins with nothing when it is new', () => {
@@ -23,7 +23,7 @@ describe('a replica that starts', () => {
   });
 
   it('begins with its checkpoint', () => {
-    expect(assessReplica(found(50, 90), at(70))).toEqual({ from: 'checkpoint', loaded: at(70) });
+    expect(assessReplica(found(50, 90), at(70))).toEqual({ from: 'checkpoint', at: at(70) });
   });
 
   it('needs no checkpoint as long as its log has the first entry', () => {

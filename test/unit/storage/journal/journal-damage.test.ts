@@ -140,7 +140,9 @@ describe('damage of the journal', () => {
     const logger = { info: () => {}, warn: () => {}, error: () => {} };
     const startOf = async (group: GroupId, isOnlyReplica: boolean, life: StoreLife) => {
       let from: string | undefined;
-      void recoverReplica(group, { isOnlyReplica }, { store: life.store, logger }).then(start => (from = start.from));
+      void recoverReplica(group, { isOnlyReplica, take() {} }, { store: life.store, logger }).then(
+        start => (from = start.from),
+      );
       while (from === undefined) {
         await life.settle();
         await new Promise(resolve => setImmediate(resolve));
