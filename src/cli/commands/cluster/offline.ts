@@ -48,11 +48,9 @@ export function beginOffline(flags: Flags): { readonly config: Config; readonly 
 
 function becomeOwner(dataDir: string): void {
   try {
-    // A mounted volume may belong to root, although the node has written its files as another user.
-    const owner = [dataDir, join(dataDir, 'journal')]
-      .map(path => statSync(path, { throwIfNoEntry: false }))
-      .find(found => found !== undefined && found.uid !== 0);
-    if (owner === undefined) return;
+    // The node has created the journal. The directory around it may be a mounted volume that belongs to another user.
+    const owner = statSync(join(dataDir, 'journal'), { throwIfNoEntry: false });
+    if (owner === undefined || owner.uid === 0) return;
     process.setgroups!([]);
     process.setgid!(owner.gid);
     process.setuid!(owner.uid);
