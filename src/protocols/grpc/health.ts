@@ -24,6 +24,7 @@ export class HealthService {
   }
 
   setServing(isServing: boolean): void {
+    if (this.#isServing === isServing) return;
     this.#isServing = isServing;
     for (const changed of this.#watchers) changed();
   }

@@ -110,10 +110,14 @@ it('reflection gives the files behind the status service', async () => {
   );
 });
 
-it('the health service says what the node says', async () => {
+function healthClient() {
   const loaded = loadPackageDefinition({ Health: healthService } as never);
   const Health = loaded.Health as unknown as ServiceClientConstructor;
-  const health = new Health('unused', credentials.createInsecure(), { channelOverride: client.getChannel() });
+  return new Health('unused', credentials.createInsecure(), { channelOverride: client.getChannel() });
+}
+
+it('the health service says what the node says', async () => {
+  const health = healthClient();
   const check = (service: string): Promise<{ status: string }> =>
     new Promise((resolve, reject) =>
       (health as unknown as Record<string, (...args: unknown[]) => void>).check!(
@@ -125,4 +129,13 @@ it('the health service says what the node says', async () => {
   server.setServing(false);
   expect(await check('warren.v1.BrokerService')).toEqual({ status: 'NOT_SERVING' });
   await expect(check('other')).rejects.toThrow(/NOT_FOUND/);
+});
+
+it('a watch of the health gets only changes', async () => {
+  const statuses: string[] = [];
+  for await (const { status } of healthClient().watch!({ service: '' })) {
+    if (statuses.push(status) === 1) for (const isServing of [true, false, false, true]) server.setServing(isServing);
+    if (statuses.length === 3) break;
+  }
+  expect(statuses).toEqual(['SERVING', 'NOT_SERVING', 'SERVING']);
 });
