@@ -136,8 +136,9 @@ export class Replicas {
 
   /** Controls the journal's size, and compares the states of replicas. */
   tick(): void {
+    const hasStandbys = this.metadata.machine.members.standbys().length > 0;
     // A standby changes nothing in the cluster that it follows.
-    if (this.#deps.followed === undefined) this.#historyRoom.tick(this.#deps.store.isShortOfRoom);
+    if (this.#deps.followed === undefined) this.#historyRoom.tick(this.#deps.store.isShortOfRoom, hasStandbys);
     this.#cleaner.tick();
     this.#sweep.tick();
     this.#comparison.tick();

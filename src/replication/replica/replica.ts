@@ -104,6 +104,8 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
   readonly #checkpointer: Checkpointer;
   readonly #source: SnapshotSource;
   readonly #sink: SnapshotSink;
+  /** The position of a standby that has not named one. */
+  readonly #firstBase: LogIndex;
   #isDamaged: boolean;
 
   constructor(
@@ -127,6 +129,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
       keptForStandbys: () => this.#keptForStandbys(options.behindStandbyBytesMax),
     });
     this.#sink = this.#createSink(options);
+    this.#firstBase = this.driver.raft.base.index;
     this.#isDamaged = this.driver.raft.damaged;
   }
 
@@ -213,7 +216,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
     const { index: base } = this.driver.raft.base;
     // A standby that is before the base needs a snapshot anyway.
     const positions = standbyPositions(this.group)
-      .map(index => index ?? base)
+      .map(index => index ?? this.#firstBase)
       .filter(index => index >= base);
     if (positions.length === 0 || store.isShortOfRoom || store.deadBytes >= bytesMax) return Number.POSITIVE_INFINITY;
     return Math.min(...positions);

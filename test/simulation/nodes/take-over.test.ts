@@ -295,6 +295,25 @@ describe('the state of a standby', () => {
     await world.until('the kept entries are dropped', () => logs().every(({ base }) => base.index >= commit - 1));
   });
 
+  it('has no more log kept for it once a restarted node has given that up', async () => {
+    const { cluster, world } = await followed({ change: keeping });
+    for (const name of [SITE, 'node-1']) cluster.kill(name);
+    cluster.start('node-1');
+    const node = cluster.node('node-1');
+    await world.until('the node serves', () => node.isReady);
+    const client = await cluster.client('node-0');
+    const { raft } = node.cluster!.replicas.driver(cluster.homeOf('q'))!;
+    for (const isShortOfRoom of [true, false]) {
+      node.store.isShortOfRoom = isShortOfRoom;
+      const { commit } = raft;
+      for (let i = 0; i < 20; i++) {
+        client.publish('q', String(i));
+        await world.run(50);
+      }
+      expect(raft.base.index).toBeGreaterThan(commit);
+    }
+  });
+
   it('is reported as joined by one node, and not again after restarts', async () => {
     const cluster = await ShellCluster.formed({ seed: 1 });
     const { names, world } = cluster;

@@ -62,6 +62,16 @@ describe('while the disk of a node fills', () => {
     shards[0]!.machine.checkInvariants();
   });
 
+  it('the log that was kept for standbys gets time to go first', () => {
+    remember(200);
+    room.tick(false, true);
+    room.tick(true, true);
+    expect(kept()).toEqual([MESSAGES]);
+    clock.advance(5_000);
+    room.tick(true, true);
+    expect(kept()[0]).toBeLessThan(MESSAGES);
+  });
+
   it('the largest histories give way, whatever their messages are', () => {
     remember(1, 1_000, 100);
     for (let cut = 0; cut < 8; cut++) {
