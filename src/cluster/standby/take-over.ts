@@ -1,7 +1,9 @@
 import type { GroupId } from '../../lib/ids.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { decodeFormation, isCopy } from '../metadata/formation.ts';
+import type { MetadataMachine } from '../metadata/metadata-machine.ts';
 import { lastEntries, newestMs } from '../recovery/last-entries.ts';
 import { cutAt, goOnAlone, inspectSurvivor, type Survivor } from '../recovery/sole-survivor.ts';
 import { type BegunTakeOver, loadDecision, saveDecision } from './decision.ts';
@@ -57,6 +59,12 @@ export async function finishTakeOver(store: NodeStore): Promise<boolean | string
   const done = await takeOverStore(store, decision.takeOver, { isForReal: true });
   return typeof done === 'string' ? done : true;
 }
+
+/** Returns the durable queues that a take-over deletes with their consumers, because the upgrade from 0.4.0 is unfinished. */
+export const queuesAtRisk = ({ version, topology }: MetadataMachine): string[] =>
+  (version < VERSIONS.v0_5_0 ? topology.queues() : [])
+    .filter(({ autoDelete, home }) => autoDelete && home.kind === 'shard')
+    .map(({ vhost, name }) => `${name} in ${vhost}`);
 
 /** A take-over that is finished. */
 export interface Promotion {

@@ -1,4 +1,4 @@
-import { type Promotion, promotionOf, takeOverStore } from '../../cluster/standby/take-over.ts';
+import { type Promotion, promotionOf, queuesAtRisk, takeOverStore } from '../../cluster/standby/take-over.ts';
 import type { Config } from '../config/config.ts';
 import type { RootLogger } from '../log/logging.ts';
 import { newClusterId, workOnDisk } from './recover.ts';
@@ -15,6 +15,8 @@ export interface TakeOverReport {
   readonly lastMs: number;
   /** The nodes of the primary, with the addresses at which the standby reaches them. */
   readonly others: readonly { readonly name: string; readonly address: string }[];
+  /** The durable auto-delete queues that are lost if they had consumers. */
+  readonly lostQueues: readonly string[];
 }
 
 /**
@@ -36,6 +38,13 @@ export function takeOver(
     const others = survivor.metadata.members
       .list()
       .map(({ name, address }) => config.peers.find(peer => peer.name === name) ?? { name, address });
-    return { node: config.nodeName, atMs: moment.atMs, firstMs, lastMs, others };
+    return {
+      node: config.nodeName,
+      atMs: moment.atMs,
+      firstMs,
+      lastMs,
+      others,
+      lostQueues: queuesAtRisk(survivor.metadata),
+    };
   });
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { standbyState } from '../../../src/broker/operators/standby-row.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
+import { queuesAtRisk } from '../../../src/cluster/standby/take-over.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
 import { withFewEntries, withShortLogs } from './disasters.ts';
 import { keyOf } from './network.ts';
@@ -176,6 +177,9 @@ it.each([
   await world.until('they are confirmed', () => client.unanswered === 0);
   await world.run(100);
   await untilFollowed(cluster);
+  await world.run(100);
+  const { machine } = cluster.node(SITE).cluster!.replicas.metadata;
+  expect(queuesAtRisk(machine)).toEqual(count === 'no-queue' ? ['events in /'] : []);
   for (const name of [...operator.primary, SITE]) cluster.kill(name);
   await cluster.takeOver(SITE);
   cluster.start(SITE);

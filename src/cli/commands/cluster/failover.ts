@@ -182,7 +182,7 @@ function repeated(node: string, { promotedAtMs, asCopy }: Promotion, flags: Flag
   return EXIT_OK;
 }
 
-function warning({ node, atMs, firstMs, lastMs }: TakeOverReport): string[] {
+function warning({ node, atMs, firstMs, lastMs, lostQueues }: TakeOverReport): string[] {
   const canReturn = lastMs - firstMs > 60_000;
   const ageMs = new SystemClock().wallMs() - atMs;
   const age = ageMs < 0 ? 'which the clock of this machine has not reached' : `${lengthText(ageMs)} ago`;
@@ -192,6 +192,7 @@ function warning({ node, atMs, firstMs, lastMs }: TakeOverReport): string[] {
     'Later changes are lost: messages, acknowledgements, queues, users, settings.',
     'Jobs that were acknowledged later are delivered again; each job that was being processed counts one failure.',
     'Exclusive and non-durable queues are lost.',
+    ...lostQueues.map(queue => `The auto-delete queue ${queue} is lost with its messages, if it had consumers.`),
   ];
 }
 
