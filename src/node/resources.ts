@@ -11,6 +11,7 @@ import type { RootLogger } from './log/logging.ts';
 import { DiskStore, type DiskStoreDependencies } from './store/disk-store.ts';
 import { readStoredFormation, type StoredFormation } from './store/stored-formation.ts';
 import { TlsIdentity } from './tls/identity.ts';
+import { checkedHost } from './tls/peer-check.ts';
 import type { TokenSource } from './tokens/token-source.ts';
 import type { Tracing } from './tracing/tracing.ts';
 
@@ -50,7 +51,9 @@ export async function openResources(config: Config, deps: ResourceDependencies):
   const stored = readStoredFormation(config);
   if (!stored.ok) return stored;
   const hasTls = config.tls.certificateFile !== '';
-  const identity = hasTls ? await TlsIdentity.read(config.tls, { clock, logger }) : undefined;
+  const identity = hasTls
+    ? await TlsIdentity.read(config.tls, { clock, logger, peersHost: checkedHost(config) })
+    : undefined;
   if (typeof identity === 'string') return { ok: false, error: identity };
   const tokens = config.authOrder.includes('oauth2') ? await openTokens(config, { clock, logger }) : undefined;
   if (typeof tokens === 'string') return { ok: false, error: tokens };

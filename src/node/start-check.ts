@@ -8,6 +8,7 @@ import { readFirstDefinitions } from './first-definitions.ts';
 import { type ListenAddresses, listenAddresses } from './listeners/listen-addresses.ts';
 import { readStoredFormation } from './store/stored-formation.ts';
 import { readTlsFiles, understandTls } from './tls/files.ts';
+import { checkedHost } from './tls/peer-check.ts';
 import { readAuthorities } from './tls/pem.ts';
 
 /** Whether a node would start with this configuration. The check changes nothing, and contacts no other machine. */
@@ -47,10 +48,11 @@ function directoryFault(dataDir: string): string | undefined {
   }
 }
 
-async function tlsFault({ tls }: Config): Promise<string | undefined> {
+async function tlsFault(config: Config): Promise<string | undefined> {
+  const { tls } = config;
   if (tls.certificateFile === '') return undefined;
   const contents = await readTlsFiles(tls);
-  const material = typeof contents === 'string' ? contents : understandTls(tls, contents);
+  const material = typeof contents === 'string' ? contents : await understandTls(tls, contents, checkedHost(config));
   return typeof material === 'string' ? material : undefined;
 }
 

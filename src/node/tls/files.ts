@@ -4,6 +4,7 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { attempt } from '../../lib/attempt.ts';
 import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
 import type { TlsFiles } from '../config/tls-options.ts';
+import { refusalByPeers } from './peer-check.ts';
 import { ownCertificate } from './pem.ts';
 
 export interface TlsContents {
@@ -43,8 +44,18 @@ export const isSame = (a: TlsContents, b: TlsContents): boolean =>
   a.key.equals(b.key) &&
   (a.authority ?? Buffer.alloc(0)).equals(b.authority ?? Buffer.alloc(0));
 
-/** Parses the files. Returns an error text if they are invalid. */
-export function understandTls(files: TlsFiles, { certificate, key, authority }: TlsContents): TlsMaterial | string {
+/** Parses the files. Returns an error text if they are invalid, or if peers that reach this node at `peersHost` would refuse them. */
+export async function understandTls(
+  files: TlsFiles,
+  contents: TlsContents,
+  peersHost?: string,
+): Promise<TlsMaterial | string> {
+  const material = parseTls(files, contents);
+  if (typeof material === 'string' || peersHost === undefined) return material;
+  return (await refusalByPeers(material.options, files.certificateFile, peersHost)) ?? material;
+}
+
+function parseTls(files: TlsFiles, { certificate, key, authority }: TlsContents): TlsMaterial | string {
   const own = ownCertificate(
     { name: `"tls.certificateFile" ${files.certificateFile}`, path: files.certificateFile, bytes: certificate },
     { name: `"tls.keyFile" ${files.keyFile}`, path: files.keyFile, bytes: key },

@@ -13,6 +13,8 @@ const LATE_SHARE = 0.1;
 export interface TlsIdentityDeps {
   readonly clock: Pick<Clock, 'every' | 'wallMs'>;
   readonly logger: Logger;
+  /** The host for which peers check the certificate. Undefined if none does. */
+  readonly peersHost?: string | undefined;
 }
 
 /** The certificate of this node and the authorities that it trusts. All listeners share this object. */
@@ -40,7 +42,7 @@ export class TlsIdentity {
   static async read(files: TlsFiles, deps: TlsIdentityDeps): Promise<TlsIdentity | string> {
     const contents = await readTlsFiles(files);
     if (typeof contents === 'string') return contents;
-    const material = understandTls(files, contents);
+    const material = await understandTls(files, contents, deps.peersHost);
     if (typeof material === 'string') return material;
     return new TlsIdentity(files, contents, material, deps);
   }
@@ -96,7 +98,7 @@ export class TlsIdentity {
     if (typeof contents === 'string') return this.#refuse(contents);
     this.#fault = isSame(contents, this.#contents) ? { text: '', count: 0 } : this.#fault;
     if (isSame(contents, this.#contents)) return;
-    const material = understandTls(this.#files, contents);
+    const material = await understandTls(this.#files, contents, this.#deps.peersHost);
     if (typeof material === 'string') return this.#refuse(material);
     this.#contents = contents;
     this.#material = material;

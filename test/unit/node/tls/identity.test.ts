@@ -18,10 +18,13 @@ beforeEach(() => {
 });
 afterEach(() => certificates.remove());
 
-async function read(files = certificates.tls): Promise<TlsIdentity | string> {
+async function read(files = certificates.tls, peersHost?: string): Promise<TlsIdentity | string> {
   const log = (_: object, text: string) => lines.push(text);
   const clock = { wallMs: () => wallMs, every: () => () => {} };
-  return TlsIdentity.read({ ...files, versionMin: '1.2' }, { clock, logger: { info: log, warn: log, error: log } });
+  return TlsIdentity.read(
+    { ...files, versionMin: '1.2' },
+    { clock, peersHost, logger: { info: log, warn: log, error: log } },
+  );
 }
 
 it('keeps the former certificate while new files do not fit, and says so if that stays', async () => {
@@ -43,6 +46,38 @@ it('keeps the former certificate while new files do not fit, and says so if that
   copyFileSync(renewed.certificateFile, certificates.tls.certificateFile);
   await identity.check();
   expect([identity.context === context, changes, lines.at(-1)]).toEqual([false, 1, 'TLS certificate in use']);
+});
+
+it('refuses a certificate that peers would refuse, and only then', async () => {
+  const other = new Certificates();
+  const refused = {
+    'is for DNS:broker, not for localhost': certificates.files('a', { hosts: ['broker'] }),
+    'another purpose': certificates.files('b', { purposes: ['server'] }),
+    'extended key usage': certificates.files('c', { purposes: ['client'] }),
+    'has expired': certificates.files('d', { fromMs: nowMs() - 40 * DAY_MS }),
+    'unknown authority': { ...certificates.tls, authorityFile: other.tls.authorityFile },
+  };
+  for (const [reason, files] of Object.entries(refused)) {
+    expect(await read(files, 'localhost')).toMatch(new RegExp(`${reason}.*set "tls.nodes" to off`));
+    expect(await read(files)).toBeInstanceOf(TlsIdentity);
+  }
+  other.remove();
+  const accepted = {
+    '127.0.0.1': certificates.tls,
+    'a.nodes.example': certificates.files('e', { hosts: ['*.nodes.example'] }),
+    node: certificates.files('f', { hosts: [] }),
+  };
+  for (const [host, files] of Object.entries(accepted)) expect(await read(files, host)).toBeInstanceOf(TlsIdentity);
+});
+
+it('keeps the former certificate if peers would refuse its renewal', async () => {
+  const identity = (await read(certificates.tls, 'localhost')) as TlsIdentity;
+  const { context } = identity;
+  certificates.files('node', { hosts: ['broker'] });
+  await identity.check();
+  await identity.check();
+  expect(identity.context).toBe(context);
+  expect(lines.at(-1)).toMatch(/not for localhost.*the previous certificate stays in use$/);
 });
 
 it('warns before the certificate ends, and when it has', async () => {

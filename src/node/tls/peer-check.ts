@@ -1,0 +1,48 @@
+import { once } from 'node:events';
+import { Duplex, PassThrough } from 'node:stream';
+import { connect, createServer, type SecureContextOptions, type TLSSocket } from 'node:tls';
+import { findMisnomer } from '../../replication/transport/link-security.ts';
+import { parseAddress } from '../../replication/transport/peer-address.ts';
+import type { Config } from '../config/config.ts';
+import { tlsReason } from './error-reasons.ts';
+
+/** Returns the host for which peers check this node's certificate. Undefined if the node has no peers, or never uses TLS with them. */
+export function checkedHost({ nodeName, peers, listen, tls }: Config): string | undefined {
+  if (tls.nodes === 'off' || peers.every(({ name }) => name === nodeName)) return undefined;
+  return parseAddress(peers.find(({ name }) => name === nodeName)?.address ?? listen.clusterAddress)?.host;
+}
+
+/** Returns an error text if peers that trust the same authorities would refuse this node's certificate. */
+export async function refusalByPeers(
+  options: SecureContextOptions,
+  file: string,
+  host: string,
+): Promise<string | undefined> {
+  const reason = await handshakeFault(options, host).catch(tlsReason);
+  if (reason === undefined) return undefined;
+  return (
+    `other nodes would refuse this node, because ${reason}. "tls.certificateFile" ${file} must be valid for ${host}, ` +
+    'for servers and clients, and be signed by "tls.authorityFile"; if it is meant only for clients, set "tls.nodes" to off'
+  );
+}
+
+/** Performs a handshake in memory, with this node on both sides, so that OpenSSL applies the same rules as on a link. */
+async function handshakeFault(options: SecureContextOptions, host: string): Promise<string | undefined> {
+  const [there, back] = [new PassThrough(), new PassThrough()];
+  const server = createServer({ ...options, requestCert: true, rejectUnauthorized: false });
+  const accepted = new Promise<TLSSocket>((resolve, reject) =>
+    server.on('secureConnection', resolve).on('tlsClientError', reject),
+  );
+  server.emit('connection', Duplex.from({ readable: there, writable: back }));
+  const client = connect({
+    ...options,
+    socket: Duplex.from({ readable: back, writable: there }),
+    rejectUnauthorized: false,
+    checkServerIdentity: () => undefined,
+  });
+  const [called] = await Promise.all([accepted, once(client, 'secureConnect')]);
+  const refusing = [client, called].find(side => !side.authorized);
+  if (refusing !== undefined) return tlsReason({ code: String(refusing.authorizationError), message: 'not valid' });
+  const misnomer = findMisnomer(client.getPeerCertificate(), host);
+  return misnomer && `its ${misnomer}`;
+}
