@@ -3,6 +3,7 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { SystemClock } from '../../lib/clock.ts';
 import { CLIENT_PORTS } from '../../node/config/client-ports.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
+import type { TlsFiles } from '../../node/config/tls-options.ts';
 import {
   type CallSecurity,
   PLAIN_CALLS,
@@ -14,6 +15,7 @@ import {
 import { type NamedFile, ownCertificate } from '../../node/tls/pem.ts';
 import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
 import type { FlagSpec } from './arguments.ts';
+import { ownTls } from './own-way.ts';
 import { variable } from './variables.ts';
 
 /** In some commands, `--key` is a routing key. */
@@ -73,16 +75,25 @@ export function portHint(addresses: readonly string[]): string {
   return '';
 }
 
-export async function channelTo(address: string, flags: ReadonlyMap<string, string>): Promise<NodeChannel> {
+/** With `own`, the command uses the TLS files of a node instead of those that its flags name. */
+export async function channelTo(
+  address: string,
+  flags: ReadonlyMap<string, string>,
+  own?: TlsFiles,
+): Promise<NodeChannel> {
   if (!address.startsWith(TLS_SCHEME)) return { target: address, ...PLAIN_CALLS };
   const target = address.slice(TLS_SCHEME.length);
   const place = parseAddress(target);
   if (place === undefined) return { fault: `${address} is not of the form tls://HOST:PORT` };
-  const context = contextOf(flags);
-  const found = await probeSecurely(place, place.host, { context, explain: tlsReason }, new SystemClock());
-  if (found.found === 'fault') return { fault: `no TLS with ${target}: ${found.reason}` };
-  if (found.found === 'plain') return { fault: `no TLS with ${target}: it does not use TLS; remove tls://` };
-  return { target, ...secureCalls(context, place.host) };
+  const tls = own === undefined ? { host: place.host, contexts: [contextOf(flags)] } : await ownTls(own);
+  if (typeof tls === 'string') return { fault: `no TLS with ${target}: ${tls}` };
+  let reason: string | undefined;
+  for (const context of tls.contexts) {
+    const found = await probeSecurely(place, tls.host, { context, explain: tlsReason }, new SystemClock());
+    if (found.found === 'secure') return { target, ...secureCalls(context, tls.host) };
+    reason ??= found.found === 'fault' ? found.reason : 'it does not use TLS; remove tls://';
+  }
+  return { fault: `no TLS with ${target}: ${reason}` };
 }
 
 function contextOf(flags: ReadonlyMap<string, string>): SecureContext {

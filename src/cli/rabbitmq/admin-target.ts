@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { request as requestPlain } from 'node:http';
-import { request as requestSecured } from 'node:https';
+import { type RequestOptions, request as requestSecured } from 'node:https';
 import type { AdminOptions } from './admin-options.ts';
 import { readInstalledConfig } from './installed-node.ts';
 import { OwnNode } from './own-node.ts';
@@ -27,6 +27,8 @@ export class AdminTarget {
   readonly #options: AdminOptions;
   /** The node whose default login is used. */
   readonly #own: OwnNode | undefined;
+  /** The node whose address is used. */
+  readonly #local: OwnNode | undefined;
   #login: string;
 
   /** Without an address, the node in this container or on this machine is used. */
@@ -37,6 +39,7 @@ export class AdminTarget {
     this.vhost = vhost;
     const isOwn = [uri, host, port, ssl].every(given => given === undefined);
     const own = isOwn ? ownNode(environment) : undefined;
+    this.#local = own;
     const isSecured = ssl === true || uri?.protocol === 'https:';
     const name = uri?.hostname || (host?.includes(':') ? `[${host}]` : (host ?? 'localhost'));
     const address = `${isSecured ? 'https' : 'http'}://${name}:${uri?.port || port || (isSecured ? 15_671 : 15_672)}`;
@@ -62,11 +65,16 @@ export class AdminTarget {
     throw new RefusedRequest(status, reasonIn(text) ?? `the node answers ${status}`);
   }
 
-  #send(method: string, path: string, body?: string): Promise<{ readonly status: number; readonly text: string }> {
+  async #send(
+    method: string,
+    path: string,
+    body?: string,
+  ): Promise<{ readonly status: number; readonly text: string }> {
     const options = this.#options;
     const read = (file: string | undefined) => file && readFileSync(file);
     const isInsecure = options['ssl-insecure'] === true;
     const send = this.base.startsWith('https:') ? requestSecured : requestPlain;
+    const ownTls = await this.#local?.tlsOptions();
     return new Promise((resolve, reject) => {
       const request = send(`${this.base}${path}`, {
         method,
@@ -76,6 +84,7 @@ export class AdminTarget {
         ca: read(options['ssl-ca-cert-file']),
         cert: read(options['ssl-cert-file']),
         key: read(options['ssl-key-file']),
+        ...(ownTls as RequestOptions),
         rejectUnauthorized: !isInsecure,
         ...(options['ssl-disable-hostname-verification'] && { checkServerIdentity: () => undefined }),
       });

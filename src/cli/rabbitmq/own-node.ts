@@ -1,12 +1,16 @@
+import { once } from 'node:events';
+import type { IncomingMessage } from 'node:http';
+import { type RequestOptions, request } from 'node:https';
+import { buffer } from 'node:stream/consumers';
+import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { parseJson } from '../../broker/policies/json-value.ts';
-import { SystemClock } from '../../lib/clock.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
 import { withoutLineBreak } from '../../node/config/environment.ts';
-import { SECRET_HOLDER, secretPassword } from '../../node/secret-login.ts';
 import { parseAddress, type SocketAddress } from '../../node/tls/node-links.ts';
 import { rabbitName } from '../../protocols/http/rows/node-names.ts';
 import { TLS_SCHEME } from '../lib/node-address.ts';
+import { ownTls, secretCredentials } from '../lib/own-way.ts';
 import { readInstalledConfig } from './installed-node.ts';
 import { EXIT, Fault } from './tool.ts';
 
@@ -96,7 +100,8 @@ export class OwnNode {
 
   /** Sends a request to the health checks and metrics. Rejects if the node does not answer. */
   monitor(path: string): Promise<Response> {
-    return this.#ask(this.#config.listen.metricsPort, path, {}, HEALTH_TIMEOUT_MS);
+    const url = this.#url('http', this.#config.listen.metricsPort);
+    return fetch(`${url}${path}`, { signal: AbortSignal.timeout(HEALTH_TIMEOUT_MS) });
   }
 
   /**
@@ -109,10 +114,9 @@ export class OwnNode {
     { body, headers, login, parse = parseJson }: Asked = {},
   ): Promise<unknown> {
     const send = (as: string): Promise<Response> =>
-      this.#ask(this.#config.listen.managementPort, `/api${path}`, {
+      this.#send(`/api${path}`, body === undefined ? undefined : longJsonText(body), {
         method,
         headers: { authorization: `Basic ${Buffer.from(as).toString('base64')}`, ...headers },
-        ...(body === undefined ? {} : { body: longJsonText(body) }),
       });
     const first = login ?? this.login();
     let answer = await send(first);
@@ -137,9 +141,7 @@ export class OwnNode {
   /** With the cluster's secret, no user is needed. */
   login(): string {
     const { defaultUser, defaultPassword, secret } = this.#loginConfig;
-    if (this.#named === undefined && secret.length >= SECRET_LENGTH_MIN) {
-      return `${SECRET_HOLDER}:${secretPassword(secret, new SystemClock().wallMs())}`;
-    }
+    if (this.#named === undefined && secret.length >= SECRET_LENGTH_MIN) return secretCredentials(secret);
     const { WARREN_USER: user = defaultUser, WARREN_PASSWORD: password = defaultPassword || defaultUser } =
       this.#environment;
     return `${user}:${password}`;
@@ -157,20 +159,47 @@ export class OwnNode {
     return read.config.defaultUser !== defaultUser || read.config.defaultPassword !== defaultPassword;
   }
 
+  /** TLS is used only if the port without TLS is off. */
+  get #isSecured(): boolean {
+    return this.#config.listen.managementPort === undefined && this.#config.tls.certificateFile !== '';
+  }
+
   get managementUrl(): string {
-    return this.#url(this.#config.listen.managementPort);
+    const { managementPort, managementTlsPort } = this.#config.listen;
+    return this.#isSecured ? this.#url('https', managementTlsPort) : this.#url('http', managementPort);
   }
 
-  #url(port: number | undefined): string {
+  /** Returns the TLS settings for `managementUrl`. */
+  async tlsOptions(): Promise<ConnectionOptions> {
+    if (!this.#isSecured) return {};
+    const tls = await ownTls(this.#config.tls);
+    if (typeof tls === 'string') throw new Fault(EXIT.unavailable, tls);
+    return {
+      secureContext: tls.contexts[0],
+      checkServerIdentity: (_, certificate) => checkServerIdentity(tls.host, certificate),
+    };
+  }
+
+  #url(scheme: string, port: number | undefined): string {
     const host = this.host.includes(':') ? `[${this.host}]` : this.host;
-    return `http://${host}:${this.#moved(port)}`;
+    return `${scheme}://${host}:${this.#moved(port)}`;
   }
 
-  #ask(port: number | undefined, path: string, request: RequestInit, timeoutMs = ANSWER_TIMEOUT_MS): Promise<Response> {
-    return fetch(`${this.#url(port)}${path}`, {
-      ...request,
-      signal: AbortSignal.timeout(timeoutMs),
-    });
+  async #send(
+    path: string,
+    body: string | undefined,
+    asked: { method: string; headers: Record<string, string> },
+  ): Promise<Response> {
+    const url = `${this.managementUrl}${path}`;
+    const options = { ...asked, signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS) };
+    if (!this.#isSecured) return fetch(url, { ...options, body: body ?? null });
+    // `fetch` accepts no TLS settings.
+    const headers = { ...asked.headers, 'content-length': Buffer.byteLength(body ?? '') };
+    const sent = request(url, { ...options, headers, ...(await this.tlsOptions()) } as RequestOptions).end(body);
+    const [answer] = (await once(sent, 'response')) as [IncomingMessage];
+    const bytes = await buffer(answer);
+    const init = { status: answer.statusCode!, headers: { warning: answer.headers.warning ?? '' } };
+    return new Response(bytes.length === 0 ? null : bytes, init);
   }
 }
 

@@ -1,0 +1,43 @@
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { SystemClock } from '../../lib/clock.ts';
+import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
+import type { TlsFiles } from '../../node/config/tls-options.ts';
+import { SECRET_HOLDER, secretPassword } from '../../node/secret-login.ts';
+import { readTlsFiles, understandTls } from '../../node/tls/files.ts';
+import { readConfig } from './configuration.ts';
+
+/** Returns the settings in the environment if they include a cluster's secret, as in a container of a node. */
+export function nodeSettings(): Config | undefined {
+  const read = readConfig(undefined, process.env);
+  return read.ok && read.config.secret.length >= SECRET_LENGTH_MIN ? read.config : undefined;
+}
+
+/** Returns a login with the secret as `user:password`. It is valid for a minute. */
+export const secretCredentials = (secret: string): string =>
+  `${SECRET_HOLDER}:${secretPassword(secret, new SystemClock().wallMs())}`;
+
+/** The TLS settings with which a command that has the files of a node connects to a node. */
+export interface OwnTls {
+  /** A host in the certificate. Nodes must be valid for it, because the certificate may lack the address that is used. */
+  readonly host: string;
+  /** The first sends the certificate. The second does not, because nodes refuse a certificate that is only for servers. */
+  readonly contexts: readonly SecureContext[];
+}
+
+/** Returns an error text if the files cannot be used. */
+export async function ownTls(files: TlsFiles): Promise<OwnTls | string> {
+  const contents = await readTlsFiles(files);
+  const material = typeof contents === 'string' ? contents : await understandTls(files, contents);
+  if (typeof material === 'string') return material;
+  const { options, certificate, authorities } = material;
+  // The certificate itself is trusted, too, because the authority may be that of clients alone.
+  const trust = { ca: [...authorities, certificate].map(String), allowPartialTrustChain: true };
+  const [, host = ''] =
+    /(?:^|, )(?:DNS|IP Address):([^,]+)/.exec(certificate.subjectAltName ?? '') ??
+    /^CN=(.+)/m.exec(certificate.subject) ??
+    [];
+  return {
+    host: host.replace('*', 'node'),
+    contexts: [createSecureContext({ ...options, ...trust }), createSecureContext(trust)],
+  };
+}

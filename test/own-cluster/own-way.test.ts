@@ -1,0 +1,75 @@
+import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
+import { AdminClient } from '../../src/cli/lib/admin-client.ts';
+import { OwnNode } from '../../src/cli/rabbitmq/own-node.ts';
+import { parseConfig } from '../../src/node/config/config.ts';
+import { Certificates } from '../harness/nodes/certificates.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+
+const SECRET = 'the secret of this test';
+const [company, clients] = [new Certificates(), new Certificates()];
+/** The hardest case: only for servers, without the address that commands use, and of another authority than that of clients. */
+const tls = {
+  ...company.files('broker', { hosts: ['*.example.com'], purposes: ['server'] }),
+  authorityFile: clients.tls.authorityFile,
+};
+let cluster: RunningCluster;
+
+beforeAll(async () => {
+  const listen = { grpcTlsPort: 0, managementTlsPort: 0 };
+  cluster = await RunningCluster.start(1, { tls, listen, secret: SECRET });
+});
+afterEach(() => void vi.unstubAllEnvs());
+afterAll(async () => {
+  await cluster.stop();
+  for (const certificates of [company, clients]) certificates.remove();
+});
+
+/** Returns the user of a command in the environment of a node, and whether it uses TLS. */
+async function wayWith(more: Readonly<Record<string, string>> = {}): Promise<readonly [string, boolean]> {
+  const { grpc, grpcTls } = cluster.ports[0]!;
+  const variables = {
+    ADDRESS: `127.0.0.1:${grpc}`,
+    SECRET,
+    LISTEN_GRPC_PORT: String(grpc),
+    LISTEN_GRPC_TLS_PORT: String(grpcTls),
+    TLS_CERTIFICATE_FILE: tls.certificateFile,
+    TLS_KEY_FILE: tls.keyFile,
+    TLS_AUTHORITY_FILE: tls.authorityFile,
+    ...more,
+  };
+  for (const [name, value] of Object.entries(variables)) vi.stubEnv(`WARREN_${name}`, value);
+  const client = await AdminClient.connect(new Map());
+  try {
+    return [(await client.api<{ name: string }>('GET', 'whoami')).name, client.address.startsWith('tls://')];
+  } finally {
+    client.close();
+  }
+}
+
+it('uses the secret and TLS, whatever the password of the first user is', async () => {
+  expect(await wayWith({ DEFAULT_USER: 'admin', DEFAULT_PASSWORD: 'outdated' })).toEqual(['rabbitmqctl', true]);
+});
+
+it('uses the password if the cluster has another secret', async () => {
+  expect(await wayWith({ SECRET: 'that of another cluster' })).toEqual(['guest', true]);
+});
+
+it('does not replace another user with the secret', async () => {
+  await expect(wayWith({ USER: 'ada', PASSWORD: 'wrong' })).rejects.toMatchObject({ code: 16 });
+});
+
+it('does not trust a node with another certificate, and does without TLS only if that is not required', async () => {
+  const other = { TLS_CERTIFICATE_FILE: clients.tls.certificateFile, TLS_KEY_FILE: clients.tls.keyFile };
+  expect(await wayWith(other)).toEqual(['rabbitmqctl', false]);
+  await expect(wayWith({ ...other, TLS_NODES: 'required' })).rejects.toThrow('unknown authority');
+});
+
+it('lets rabbitmqctl use TLS if the other port is off', async () => {
+  const listen = { managementPort: 'off', managementTlsPort: cluster.ports[0]!.managementTls };
+  const read = parseConfig({ tls, listen, secret: SECRET }, {});
+  if (!read.ok) throw new Error(read.error);
+  const node = OwnNode.of(read.config, {}) as OwnNode;
+  await node.ask('PUT', '/vhosts/shop', { body: { description: 'ours' } });
+  expect(await node.ask('GET', '/vhosts/shop')).toMatchObject({ description: 'ours' });
+  await node.ask('DELETE', '/vhosts/shop');
+});
