@@ -7,7 +7,7 @@ import { withAuditTable } from './audit-texts.ts';
 import { withCommandTable } from './command-texts.ts';
 import { withEndpointTable } from './endpoint-texts.ts';
 import { withNumberTable } from './number-texts.ts';
-import { settingPaths, withSettingsTable } from './settings-table.ts';
+import { withSettingsTable } from './settings-table.ts';
 
 const root = join(import.meta.dirname, '..');
 
@@ -19,7 +19,6 @@ const PAGES: Readonly<Record<string, (page: string) => string>> = {
   'docs/reference/cli.md': withCommandTable,
   'docs/reference/http-api.md': withEndpointTable,
   'docs/reference/queue-metrics.md': withNumberTable,
-  'deploy/helm/warren/files/settings.txt': settingPaths,
 };
 
 /** Writes below `folder` all that follows from `proto/` and from the tables of arguments, settings, numbers, commands and endpoints. */

@@ -33,13 +33,19 @@ function baseFile(template: string): string {
   return `# Generated from ${CHART} by npm run manifests.\n${text}\n`;
 }
 
-/** The file is applied without kustomize. Its objects have the names that were released. */
+/** The file is applied without kustomize. Its objects have the names that were released. It uses TLS if `deploy/k8s/tls` has made the secret. */
 function backupFile(): string {
-  const objects = objectsOf('backup.yaml', 'backup.enabled=true', 'image.repository=registry.example.com/warren');
+  const objects = objectsOf(
+    'backup.yaml',
+    'backup.enabled=true,tls.enabled=true,image.repository=registry.example.com/warren',
+  );
+  const text = textOf(objects)
+    .replaceAll('warren-backup', 'backup')
+    .replace('warren-tls }', 'warren-tls, optional: true }');
   return [
     '# kubectl apply -f deploy/k8s/backup.yaml writes a backup every night, and keeps one for each day of the week. Set the name of your image first.',
     `# Generated from ${CHART} by npm run manifests.`,
-    `${textOf(objects).replaceAll('warren-backup', 'backup')}\n`,
+    `${text}\n`,
   ].join('\n');
 }
 

@@ -14,9 +14,6 @@ export const withSettingsTable = (page: string): string =>
     }),
   ]);
 
-/** The paths of all settings, one in each line. */
-export const settingPaths = (): string => `${[...OPTIONS.map(({ path }) => path), 'peers'].join('\n')}\n`;
-
 const SECURE = 'TlsPort';
 
 const cell = (options: readonly Option[], textOf: (option: Option) => string): string =>

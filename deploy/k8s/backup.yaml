@@ -25,7 +25,7 @@ spec:
       activeDeadlineSeconds: 43200
       template:
         metadata:
-          labels: { app.kubernetes.io/name: warren-client }
+          labels: { "app.kubernetes.io/name": "warren-client" }
         spec:
           restartPolicy: Never
           automountServiceAccountToken: false
@@ -45,20 +45,37 @@ spec:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true
                 capabilities: { drop: [ ALL ] }
+              resources:
+                requests: { cpu: 100m, memory: 256Mi }
+                limits: { memory: 1Gi }
               env:
                 - { name: WARREN_ADDRESS, value: "warren:7672" }
+                - name: WARREN_SECRET
+                  valueFrom:
+                    secretKeyRef: { name: warren, key: secret }
+                # The first user of a new cluster. Up to release 0.4.0, the command `warren` logs in as this user.
+                - name: WARREN_DEFAULT_USER
+                  valueFrom:
+                    secretKeyRef: { name: warren, key: user }
+                - name: WARREN_DEFAULT_PASSWORD
+                  valueFrom:
+                    secretKeyRef: { name: warren, key: password }
                 - name: WARREN_USER
                   valueFrom:
                     secretKeyRef: { name: warren, key: user }
                 - name: WARREN_PASSWORD
                   valueFrom:
                     secretKeyRef: { name: warren, key: password }
-              resources:
-                requests: { cpu: 100m, memory: 256Mi }
-                limits: { memory: 1Gi }
+                - { name: WARREN_TLS_CERTIFICATE_FILE, value: /etc/warren-tls/tls.crt }
+                - { name: WARREN_TLS_KEY_FILE, value: /etc/warren-tls/tls.key }
+                - { name: WARREN_TLS_AUTHORITY_FILE, value: /etc/warren-tls/ca.crt }
+                - { name: WARREN_TLS_NODES, value: "offered" }
               # A job with the variables COMMAND=restore and DAY restores the backup of that day of the week.
               command: [ sh, -c, "warren ${COMMAND:-backup} /backups/warren-${DAY:-$(date +%u)}.backup" ]
-              volumeMounts: [ { name: backups, mountPath: /backups } ]
+              volumeMounts:
+                - { name: backups, mountPath: /backups }
+                - { name: tls, mountPath: /etc/warren-tls, readOnly: true }
           volumes:
             - name: backups
               persistentVolumeClaim: { claimName: backups }
+            - { name: tls, secret: { secretName: warren-tls, optional: true } }

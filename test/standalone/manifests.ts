@@ -61,7 +61,18 @@ const VALUES: Readonly<Record<string, object>> = {
     service: { type: 'LoadBalancer', annotations: { 'example.com/internal': 'true' } },
     podAnnotations: { 'example.com/team': 'payments' },
     podLabels: { tier: '1' },
-    networkPolicy: { clientsFrom: [{ namespaceSelector: { matchLabels: { team: 'payments' } } }] },
+    networkPolicy: {
+      clientsFrom: [{ namespaceSelector: { matchLabels: { team: 'payments' } } }],
+      metricsFrom: [{ namespaceSelector: { matchLabels: { team: 'monitoring' } } }],
+    },
+    extraVolumes: [
+      { name: 'bank', secret: { secretName: 'own' } },
+      { name: 'keys', persistentVolumeClaim: { claimName: 'keys' } },
+    ],
+    extraVolumeMounts: [
+      { name: 'bank', mountPath: '/etc/bank' },
+      { name: 'keys', mountPath: '/etc/keys' },
+    ],
     backup: { enabled: true, className: 'cheap' },
     podMonitor: { enabled: true, labels: { release: 'prometheus' } },
     prometheusRule: { enabled: true },
@@ -139,16 +150,6 @@ function* sources(): Generator<Criterion> {
   const misspelt = failureOf(`helm template ${CHART} --set replica=5`);
   yield fact('the schema refuses a misspelt value', misspelt.includes('replica'));
   const refusalWith = (given: object): string => failureOf(`helm template ${CHART} --values -`, JSON.stringify(given));
-  const unknown = {
-    connectionMax: { connectionMax: 5 },
-    'listen.amqp': { listen: { amqp: 5_673 } },
-    lo: { lo: { level: 'debug' } },
-  };
-  yield fact(
-    'misspelt settings are refused',
-    Object.entries(unknown).every(([path, config]) => refusalWith({ config }).includes(`config.${path} is not`)),
-  );
-  yield without('a setting with a dot', refusalWith({ config: { 'log.level': 'debug' } }));
   yield fact(
     'an empty section changes nothing',
     [{ config: null }, { config: { listen: null } }, { podLabels: null }].every(given =>
@@ -169,8 +170,32 @@ function* sources(): Generator<Criterion> {
   const rules = JSON.stringify(
     chartWith(VALUES.production!).filter(({ apiVersion }) => apiVersion.startsWith('monitoring')),
   );
-  const jobs = new Set([...rules.matchAll(/job=\\?["']([^"'\\]+)|"replacement":"([^"]+)/g)].map(([, a, b]) => a ?? b));
+  const jobs = new Set(
+    [...rules.matchAll(/\bjob=\\?["']([^"'\\]+)|"replacement":"([^"]+)/g)].map(([, a, b]) => a ?? b),
+  );
   yield fact('all alert rules select the job of the PodMonitor', [...jobs].join() === 'warren/shop-warren');
+
+  yield fact('an alert watches the backups', rules.includes('cronjob=\\"shop-warren-backup\\"'));
+
+  const withPods = chartWith(VALUES.production!).filter(({ kind }) => /^(StatefulSet|CronJob|Job|Pod)$/.test(kind));
+  const [nodes, hook] = ['shop-warren', 'shop-warren-check'].map(name =>
+    JSON.stringify(withPods.find(({ metadata }) => metadata.name === name)),
+  );
+  yield fact(
+    'all pods get podLabels and podAnnotations',
+    withPods.length === 5 &&
+      withPods.every(one => ['"tier":"1"', '"example.com/team"'].every(part => JSON.stringify(one).includes(part))),
+  );
+  yield fact(
+    'nodes and the hook mount further files',
+    [nodes!, hook!].every(text => text.includes('"/etc/bank"')),
+  );
+  yield fact(
+    'the hook waits for no secret or claim',
+    hook!.includes('"optional":true,"secretName":"own"') &&
+      !hook!.includes('claimName') &&
+      !nodes!.includes('"optional":true,"secretName"'),
+  );
 
   const standbyWith = (tls: object): string => refusalWith({ ...VALUES.standby, tls: { enabled: true, ...tls } });
   yield fact('a standby with an authority of its own is refused', standbyWith({}).includes('tls.existingSecret'));
@@ -226,11 +251,6 @@ function* installations(): Generator<Criterion> {
 function* upgrades(): Generator<Criterion> {
   const release = `warren ${CHART} --namespace warren --set replicas=`;
   yield without('helm install', failureOf(`helm install ${release}5`));
-  const refusal = failureOf(`helm upgrade ${release}3`);
-  yield fact('fewer replicas are refused', /warren-4, warren-3\. Run `warren cluster remove/.test(refusal));
-  const removed = '--set removedNodes={warren-3,warren-4}';
-  yield without('fewer replicas after a removal', failureOf(`helm upgrade ${release}3 ${removed}`));
-
   yield without('helm uninstall', failureOf('helm uninstall warren --namespace warren'));
   const spec = { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } } };
   const items = [0, 1, 2, 3, 4].map(n => ({

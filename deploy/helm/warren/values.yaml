@@ -13,7 +13,7 @@ image:
 
 # The number of nodes: 1, or at least 3. Run `warren cluster remove` for each node before you lower it.
 replicas: 3
-# Nodes that were removed from the cluster while their pods did not run, such as warren-4.
+# Nodes that were removed from the cluster, such as warren-4, if a new installation finds their volumes.
 removedNodes: []
 
 # Node.js takes half of the memory limit for its heap, up to 2 GiB. Publishers wait when 60 % are in use.
@@ -36,6 +36,9 @@ existingSecret: ""
 config: {}
 # Further environment variables of each node, as in the specification of a container.
 env: []
+# Further volumes of each node and their mounts, as in the specification of a pod: for example, the authority of an LDAP or OAuth 2 server.
+extraVolumes: []
+extraVolumeMounts: []
 
 # Definitions that a new cluster imports, in RabbitMQ's format: as values, or with --set-file definitions=FILE.
 definitions: {}
@@ -44,7 +47,8 @@ definitions: {}
 tls:
   enabled: false
   # A secret with the keys tls.crt, tls.key and ca.crt. Default: cert-manager creates and renews the certificates.
-  # For TLS between nodes, the certificate must contain the name of each pod, such as warren-0.warren-nodes.
+  # For TLS between nodes, the certificate must be for servers and clients, and contain the name of each pod, such as warren-0.warren-nodes.
+  # Otherwise set `nodes` to off.
   existingSecret: ""
   # Further names of the service for the certificate from cert-manager.
   dnsNames: []
@@ -71,6 +75,7 @@ scheduling:
   tolerations: []
   priorityClassName: ""
 
+# For all pods: the nodes, the backup, the test, and the check before an upgrade.
 podAnnotations: {}
 podLabels: {}
 
@@ -84,11 +89,15 @@ networkPolicy:
   clientsFrom: []
   # Peers that may reach the port for nodes besides the pods of this release, such as [{ ipBlock: { cidr: 10.9.0.0/16 } }] for a standby.
   nodesFrom: []
+  # Peers that may reach the port for metrics and health checks, such as the pods of Prometheus. Default: all.
+  metricsFrom: []
 
 # A backup every night. The volume keeps one for each day of the week.
 backup:
   enabled: false
   schedule: "30 2 * * *"
+  # With prometheusRule: the age of the last successful backup at which an alert fires.
+  alertAfterHours: 26
   size: 20Gi
   className: ""
 

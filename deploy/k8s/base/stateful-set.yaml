@@ -96,7 +96,7 @@ spec:
             - name: WARREN_SECRET
               valueFrom:
                 secretKeyRef: { name: warren, key: secret }
-            # The first user of a new cluster, who also runs the command `warren` in the pod.
+            # The first user of a new cluster. Up to release 0.4.0, the command `warren` logs in as this user.
             - name: WARREN_DEFAULT_USER
               valueFrom:
                 secretKeyRef: { name: warren, key: user }
@@ -125,11 +125,14 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
+            terminationGracePeriodSeconds: 30
           livenessProbe:
             httpGet: { path: /healthz, port: metrics }
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            # The preStop hook of a hung node hangs, too, and would get the grace period of the pod.
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             httpGet: { path: /readyz, port: metrics }
             periodSeconds: 2

@@ -81,20 +81,6 @@ labels:
 {{ toYaml $config }}
 {{- end }}
 
-{{/* Refuses keys that are no settings. Arguments: the paths of all settings, the path of a section with its dot, and its contents. */}}
-{{- define "warren.checkSettings" -}}
-{{- $known := first . -}}
-{{- range $key, $value := last . -}}
-  {{- $path := print (index $ 1) $key -}}
-  {{- if not (has $path $known) -}}
-    {{- if not (contains (printf " %s." $path) (printf " %s" (join " " $known))) -}}
-      {{- fail (printf "config.%s is not a setting: `warren help configuration` lists all settings" $path) -}}
-    {{- end -}}
-    {{- if kindIs "map" $value }}{{ include "warren.checkSettings" (list $known (print $path ".") $value) }}{{ end -}}
-  {{- end -}}
-{{- end -}}
-{{- end }}
-
 {{/* The fields that all pods share. They satisfy the Pod Security level "restricted". */}}
 {{- define "warren.pod" -}}
 automountServiceAccountToken: false
@@ -136,23 +122,106 @@ securityContext:
   capabilities: { drop: [ALL] }
 {{- end }}
 
-{{/* The variables with which the command `warren` logs in. */}}
+{{/* The variables with which nodes and the command `warren` log in. */}}
 {{- define "warren.login" -}}
-- name: WARREN_USER
+{{- $secret := include "warren.secret" . -}}
+- name: WARREN_SECRET
   valueFrom:
-    secretKeyRef: { name: {{ include "warren.secret" . }}, key: user }
-- name: WARREN_PASSWORD
+    secretKeyRef: { name: {{ $secret }}, key: secret }
+# The first user of a new cluster. Up to release 0.4.0, the command `warren` logs in as this user.
+{{- range list "WARREN_DEFAULT" "WARREN" }}
+- name: {{ . }}_USER
   valueFrom:
-    secretKeyRef: { name: {{ include "warren.secret" . }}, key: password }
+    secretKeyRef: { name: {{ $secret }}, key: user }
+- name: {{ . }}_PASSWORD
+  valueFrom:
+    secretKeyRef: { name: {{ $secret }}, key: password }
+{{- end }}
 {{- end }}
 
-{{/* The fields of a container that runs the command `warren` for the cluster. */}}
+{{- define "warren.tlsEnv" -}}
+- { name: WARREN_TLS_CERTIFICATE_FILE, value: /etc/warren-tls/tls.crt }
+- { name: WARREN_TLS_KEY_FILE, value: /etc/warren-tls/tls.key }
+- { name: WARREN_TLS_AUTHORITY_FILE, value: /etc/warren-tls/ca.crt }
+- { name: WARREN_TLS_NODES, value: {{ .Values.tls.nodes | default "off" | quote }} }
+{{- end }}
+
+{{- define "warren.tlsMount" -}}
+{ name: tls, mountPath: /etc/warren-tls, readOnly: true }
+{{- end }}
+
+{{- define "warren.tlsVolume" -}}
+{ name: tls, secret: { secretName: {{ .Values.tls.existingSecret | default (printf "%s-tls" (include "warren.name" .)) }} } }
+{{- end }}
+
+{{/* The variables of a node. */}}
+{{- define "warren.nodeEnv" -}}
+- name: WARREN_NODE_NAME
+  valueFrom:
+    fieldRef: { fieldPath: metadata.name }
+# Where the pod runs. Kubernetes tells the zone from 1.35 on.
+- name: ZONE
+  valueFrom:
+    fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
+- name: MACHINE
+  valueFrom:
+    fieldRef: { fieldPath: spec.nodeName }
+- { name: WARREN_ZONE, value: $(ZONE)/$(MACHINE) }
+{{- if .Values.scheduling.readZones }}
+- { name: WARREN_ZONE_FILE, value: /zone/zone }
+{{- end }}
+# Pods that are not in `peers` join the cluster with this address.
+- name: WARREN_LISTEN_CLUSTER_ADDRESS
+  {{- if .Values.standby.enabled }}
+  value: {{ .Values.standby.address | quote }}
+  {{- else }}
+  value: $(WARREN_NODE_NAME).{{ include "warren.name" . }}-nodes:25672
+  {{- end }}
+{{ include "warren.login" . }}
+{{- if .Values.tls.enabled }}
+{{ include "warren.tlsEnv" . }}
+{{- end }}
+{{- range .Values.env }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The labels and annotations of a pod that is no node. Arguments: the context, and further annotations. */}}
+{{- define "warren.clientMetadata" -}}
+{{- $ := first . -}}
+{{- $labels := dict "app.kubernetes.io/name" (printf "%s-client" (include "warren.name" $)) -}}
+labels: {{ merge $labels ($.Values.podLabels | default dict) | toJson }}
+{{- with merge (last .) ($.Values.podAnnotations | default dict) }}
+annotations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* The fields of a container that is no node. */}}
 {{- define "warren.client" -}}
 {{ include "warren.container" . }}
-env:
-  - { name: WARREN_ADDRESS, value: "{{ include "warren.name" . }}:7672" }
-  {{- include "warren.login" . | nindent 2 }}
 resources:
   requests: { cpu: 100m, memory: 256Mi }
   limits: { memory: 1Gi }
+{{- end }}
+
+{{/* Not empty if the service leads to a port for gRPC with TLS. */}}
+{{- define "warren.clientTls" -}}
+{{- $config := include "warren.config" . | fromYaml -}}
+{{- $port := get $config "listen.grpcTlsPort" | default (dig "listen" "grpcTlsPort" "" $config) -}}
+{{- range .Values.env }}{{ if eq .name "WARREN_LISTEN_GRPC_TLS_PORT" }}{{ $port = .value }}{{ end }}{{ end -}}
+{{- if and .Values.tls.enabled (has (toString $port) (list "" "7671")) }}yes{{ end -}}
+{{- end }}
+
+{{/* The variables with which the command `warren` reaches the cluster. With the certificate of the nodes, it uses the TLS port of this host. */}}
+{{- define "warren.clientEnv" -}}
+- { name: WARREN_ADDRESS, value: "{{ include "warren.name" . }}:7672" }
+{{ include "warren.login" . }}
+{{- if include "warren.clientTls" . }}
+{{ include "warren.tlsEnv" . }}
+{{- range .Values.env }}
+{{- if hasPrefix "WARREN_TLS_" .name }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- end }}

@@ -26,17 +26,26 @@ spec:
       activeDeadlineSeconds: 43200
       template:
         metadata:
-          labels: { app.kubernetes.io/name: {{ include "warren.name" . }}-client }
+          {{- include "warren.clientMetadata" (list . dict) | nindent 10 }}
         spec:
           restartPolicy: Never
           {{- include "warren.pod" . | nindent 10 }}
           containers:
             - name: backup
               {{- include "warren.client" . | nindent 14 }}
+              env:
+                {{- include "warren.clientEnv" . | nindent 16 }}
               # A job with the variables COMMAND=restore and DAY restores the backup of that day of the week.
               command: [sh, -c, "warren ${COMMAND:-backup} /backups/warren-${DAY:-$(date +%u)}.backup"]
-              volumeMounts: [{ name: backups, mountPath: /backups }]
+              volumeMounts:
+                - { name: backups, mountPath: /backups }
+                {{- if include "warren.clientTls" . }}
+                - {{ include "warren.tlsMount" . }}
+                {{- end }}
           volumes:
             - name: backups
               persistentVolumeClaim: { claimName: {{ include "warren.name" . }}-backups }
+            {{- if include "warren.clientTls" . }}
+            - {{ include "warren.tlsVolume" . }}
+            {{- end }}
 {{- end }}

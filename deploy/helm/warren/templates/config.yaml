@@ -11,7 +11,7 @@ kind: ConfigMap
 metadata:
   {{- include "warren.metadata" (list . "-scripts") | nindent 2 }}
 data:
-  {{- (.Files.Glob "files/*.mjs").AsConfig | nindent 2 }}
+  {{- (.Files.Glob "files/{create-secret,read-zone}.mjs").AsConfig | nindent 2 }}
 {{- with .Values.definitions }}
 ---
 # Definitions contain hashes of passwords.

@@ -44,4 +44,17 @@ spec:
           annotations:
             summary: "Half of the nodes or more do not answer"
         {{- end }}
+    {{- if .Values.backup.enabled }}
+    {{- $backup := printf "{namespace=%q, cronjob=\"%s-backup\"}" .Release.Namespace (include "warren.name" .) }}
+    {{- $hours := .Values.backup.alertAfterHours | default 26 | int }}
+    # The metrics are those of kube-state-metrics. Without them the alert fires, because nothing shows that backups succeed.
+    - name: warren-backups
+      rules:
+        - alert: WarrenBackupMissing
+          expr: {{ printf "time() - (max(kube_cronjob_status_last_successful_time%s) or max(kube_cronjob_created%s) or vector(0)) > %d * 3600" $backup $backup $hours | quote }}
+          for: 15m
+          labels: { severity: warning, job: {{ $job | quote }} }
+          annotations:
+            summary: "No backup has succeeded for {{ $hours }} hours, or kube-state-metrics does not report the CronJob"
+    {{- end }}
 {{- end }}

@@ -30,4 +30,13 @@ spec:
         {{- end }}
       {{- end }}
     - ports: [{ port: metrics }]
+      {{- with .Values.networkPolicy.metricsFrom }}
+      from:
+        # The check before an upgrade.
+        - podSelector:
+            matchLabels: { app.kubernetes.io/name: {{ include "warren.name" $ }}-client }
+        {{- range . }}
+        - {{ toJson . }}
+        {{- end }}
+      {{- end }}
 {{- end }}

@@ -104,47 +104,7 @@ spec:
           # The status of the pod then shows why the node has ended.
           terminationMessagePolicy: FallbackToLogsOnError
           env:
-            - name: WARREN_NODE_NAME
-              valueFrom:
-                fieldRef: { fieldPath: metadata.name }
-            # Where the pod runs. Kubernetes tells the zone from 1.35 on.
-            - name: ZONE
-              valueFrom:
-                fieldRef: { fieldPath: "metadata.labels['topology.kubernetes.io/zone']" }
-            - name: MACHINE
-              valueFrom:
-                fieldRef: { fieldPath: spec.nodeName }
-            - { name: WARREN_ZONE, value: $(ZONE)/$(MACHINE) }
-            {{- if $scheduling.readZones }}
-            - { name: WARREN_ZONE_FILE, value: /zone/zone }
-            {{- end }}
-            # Pods that are not in `peers` join the cluster with this address.
-            - name: WARREN_LISTEN_CLUSTER_ADDRESS
-              {{- if .Values.standby.enabled }}
-              value: {{ .Values.standby.address | quote }}
-              {{- else }}
-              value: $(WARREN_NODE_NAME).{{ $name }}-nodes:25672
-              {{- end }}
-            - name: WARREN_SECRET
-              valueFrom:
-                secretKeyRef: { name: {{ $secret }}, key: secret }
-            # The first user of a new cluster, who also runs the command `warren` in the pod.
-            - name: WARREN_DEFAULT_USER
-              valueFrom:
-                secretKeyRef: { name: {{ $secret }}, key: user }
-            - name: WARREN_DEFAULT_PASSWORD
-              valueFrom:
-                secretKeyRef: { name: {{ $secret }}, key: password }
-            {{- include "warren.login" . | nindent 12 }}
-            {{- if .Values.tls.enabled }}
-            - { name: WARREN_TLS_CERTIFICATE_FILE, value: /etc/warren-tls/tls.crt }
-            - { name: WARREN_TLS_KEY_FILE, value: /etc/warren-tls/tls.key }
-            - { name: WARREN_TLS_AUTHORITY_FILE, value: /etc/warren-tls/ca.crt }
-            - { name: WARREN_TLS_NODES, value: {{ .Values.tls.nodes | default "off" | quote }} }
-            {{- end }}
-            {{- range .Values.env }}
-            - {{ toJson . }}
-            {{- end }}
+            {{- include "warren.nodeEnv" . | nindent 12 }}
           ports:
             {{- range include "warren.clientPorts" . | fromYamlArray }}
             - { name: {{ .name }}, containerPort: {{ .port }} }
@@ -157,11 +117,14 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 900
+            terminationGracePeriodSeconds: 30
           livenessProbe:
             httpGet: { path: /healthz, port: metrics }
             periodSeconds: 10
             timeoutSeconds: 10
             failureThreshold: 6
+            # The preStop hook of a hung node hangs, too, and would get the grace period of the pod.
+            terminationGracePeriodSeconds: 30
           readinessProbe:
             {{- /* A standby serves no clients, so /readyz would block each update. */}}
             httpGet: { path: {{ ternary "/healthz" "/readyz" .Values.standby.enabled }}, port: metrics }
@@ -181,10 +144,13 @@ spec:
             - { name: definitions, mountPath: /etc/warren-definitions, readOnly: true }
             {{- end }}
             {{- if .Values.tls.enabled }}
-            - { name: tls, mountPath: /etc/warren-tls, readOnly: true }
+            - {{ include "warren.tlsMount" . }}
             {{- end }}
             {{- if $scheduling.readZones }}
             - { name: zone, mountPath: /zone, readOnly: true }
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
             {{- end }}
       volumes:
         - name: config
@@ -207,12 +173,14 @@ spec:
           secret: { secretName: {{ $name }}-definitions }
         {{- end }}
         {{- if .Values.tls.enabled }}
-        - name: tls
-          secret: { secretName: {{ .Values.tls.existingSecret | default (printf "%s-tls" $name) }} }
+        - {{ include "warren.tlsVolume" . }}
         {{- end }}
         {{- if $scheduling.readZones }}
         - name: zone
           emptyDir: {}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
         {{- end }}
   volumeClaimTemplates:
     - metadata:

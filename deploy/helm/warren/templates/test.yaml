@@ -3,17 +3,17 @@
 apiVersion: v1
 kind: Pod
 metadata:
-  {{- $labels := dict "app.kubernetes.io/name" (printf "%s-client" (include "warren.name" .)) }}
-  {{- include "warren.metadata" (list . "-test" $labels) | nindent 2 }}
-  annotations:
-    helm.sh/hook: test
-    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+  {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
+  {{- $own := include "warren.clientMetadata" (list . $hook) | fromYaml }}
+  {{- include "warren.metadata" (list . "-test") | fromYaml | merge $own | toYaml | nindent 2 }}
 spec:
   restartPolicy: Never
   {{- include "warren.pod" . | nindent 2 }}
   containers:
     - name: test
       {{- include "warren.client" . | nindent 6 }}
+      env:
+        {{- include "warren.clientEnv" . | nindent 8 }}
       command:
         - sh
         - -ec
@@ -26,4 +26,8 @@ spec:
           warren queues delete "$queue" --if-empty --vhost "$1"
         - test
         - {{ .Values.config | default dict | dig "defaultVhost" "/" | quote }}
+  {{- if include "warren.clientTls" . }}
+      volumeMounts: [{{ include "warren.tlsMount" . }}]
+  volumes: [{{ include "warren.tlsVolume" . }}]
+  {{- end }}
 {{- end }}

@@ -1,0 +1,84 @@
+{{- $name := include "warren.name" . -}}
+{{- $replicas := include "warren.replicas" . | int -}}
+{{- /*
+The job runs before Helm changes anything, so it brings the new configuration along, and needs no object that the upgrade may create.
+It has the variables and files of the first pod. Those from secrets and config maps are optional, and other volumes are empty.
+*/ -}}
+{{- $env := list -}}
+{{- $variables := list -}}
+{{- range $variable := include "warren.nodeEnv" . | fromYamlArray -}}
+  {{- $from := $variable.valueFrom | default dict -}}
+  {{- with $from.secretKeyRef | default $from.configMapKeyRef -}}
+    {{- if not .optional }}{{ $variables = append $variables $variable.name }}{{ end -}}
+    {{- $_ := set . "optional" true -}}
+  {{- end -}}
+  {{- if eq (dig "fieldRef" "fieldPath" "" $from) "metadata.name" -}}
+    {{- $variable = dict "name" $variable.name "value" (printf "%s-0" $name) -}}
+  {{- end -}}
+  {{- if ne $variable.name "WARREN_ZONE_FILE" }}{{ $env = append $env $variable }}{{ end -}}
+{{- end -}}
+{{- $volumes := .Values.extraVolumes | default list | deepCopy -}}
+{{- $mounts := .Values.extraVolumeMounts | default list -}}
+{{- if .Values.tls.enabled -}}
+  {{- $volumes = append $volumes (include "warren.tlsVolume" . | fromYaml) -}}
+  {{- $mounts = append $mounts (include "warren.tlsMount" . | fromYaml) -}}
+{{- end -}}
+{{- $paths := list -}}
+{{- range $mounts }}{{ $paths = append $paths .mountPath }}{{ end -}}
+{{- /* Only the certificate can be right for one pod and wrong for another, and cert-manager adds the names of new pods. */ -}}
+{{- $checkedPods := list -}}
+{{- range and .Values.tls.enabled .Values.tls.existingSecret | empty | ternary 1 $replicas | until -}}
+  {{- $checkedPods = append $checkedPods (dict "name" (printf "%s-%d" $name .) "address" (printf "%s-%d.%s-nodes:25672" $name . $name)) -}}
+{{- end -}}
+{{- $monitors := list -}}
+{{- range until 3 -}}
+  {{- $monitors = append $monitors (dict "name" (printf "%s-%d" $name .) "url" (printf "http://%s-%d.%s-nodes:15692" $name . $name)) -}}
+{{- end -}}
+{{- $upgrade := dict "name" $name "replicas" $replicas "checkedPods" $checkedPods "monitors" $monitors "variables" $variables "mounts" $paths -}}
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- include "warren.metadata" (list . "-check") | nindent 2 }}
+  annotations:
+    helm.sh/hook: pre-upgrade,pre-rollback
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+    helm.sh/hook-output-log-policy: hook-failed
+spec:
+  backoffLimit: 0
+  # A pod that cannot start, for example without its image, must not hold the upgrade for ever.
+  activeDeadlineSeconds: 900
+  template:
+    metadata:
+      {{- include "warren.clientMetadata" (list . (dict "warren.yaml" (include "warren.config" .))) | nindent 6 }}
+    spec:
+      restartPolicy: Never
+      {{- include "warren.pod" . | nindent 6 }}
+      containers:
+        - name: warren
+          {{- include "warren.client" . | nindent 10 }}
+          command: [node, --input-type=module, --eval, {{ .Files.Get "files/check-upgrade.mjs" | toJson }}]
+          terminationMessagePolicy: FallbackToLogsOnError
+          env:
+            {{- range $env }}
+            - {{ toJson . }}
+            {{- end }}
+            - { name: UPGRADE, value: {{ toJson $upgrade | toJson }} }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/warren }
+            - { name: config, mountPath: /etc/warren, readOnly: true }
+            {{- range $mounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - { name: data, emptyDir: {} }
+        - name: config
+          downwardAPI:
+            items: [{ path: warren.yaml, fieldRef: { fieldPath: "metadata.annotations['warren.yaml']" } }]
+        {{- range $volume := $volumes }}
+        {{- with .secret | default .configMap }}
+        {{- $_ := set . "optional" true }}
+        - {{ toJson $volume }}
+        {{- else }}
+        - { name: {{ $volume.name | quote }}, emptyDir: {} }
+        {{- end }}
+        {{- end }}
