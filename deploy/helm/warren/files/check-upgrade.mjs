@@ -7,6 +7,7 @@ const TIMEOUT_MS = 10_000;
 
 function refuse(reason) {
   console.error(reason);
+  console.error('After a refused rollback, Helm accepts no upgrade until you roll back to the revision that runs.');
   process.exit(1);
 }
 
