@@ -38,6 +38,6 @@ if [ ! -e "$H/images/pause.tar" ]; then
   buildah commit --quiet --rm "$container" "docker-archive:$H/images/pause.tar:localhost/pause:1"
 fi
 
-buildah build --isolation chroot --pull-never --format docker --tag "$2" "$checkout"
+buildah build --layers --isolation chroot --pull-never --format docker --tag "$2" "$checkout"
 rm -f "$H/images/$3"
 buildah push --quiet "$2" "docker-archive:$H/images/$3:$2"
