@@ -67,7 +67,8 @@ export const checkedWith = (authorityFile: string): TlsParameters => ({
   keyFile: undefined,
   keyPassword: undefined,
   serverName: undefined,
-  isVerified: true,
+  // The default of Node.js, which an operator can turn off for the whole process.
+  isVerified: process.env.NODE_TLS_REJECT_UNAUTHORIZED !== '0',
 });
 
 /** An agent for `request` of `node:http`, also for `https:`. `open` gets the options of the request that needs a connection. */

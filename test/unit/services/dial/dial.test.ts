@@ -4,7 +4,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { TLSSocket } from 'node:tls';
 import { pino } from 'pino';
-import { afterAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
 import { DirectoryConnection } from '../../../../src/node/directory/connection.ts';
 import { Issuer } from '../../../../src/node/tokens/issuer.ts';
@@ -15,7 +15,7 @@ import {
   parseDatabaseAddress,
 } from '../../../../src/service-definitions/shovel/database-address.ts';
 import { type HttpAddress, parseHttpAddress } from '../../../../src/service-definitions/shovel/http-address.ts';
-import { dial } from '../../../../src/services/dial/dial.ts';
+import { checkedWith, dial } from '../../../../src/services/dial/dial.ts';
 import { reachAlone } from '../../../../src/services/ends/reach.ts';
 import { openMysql } from '../../../../src/services/outbox/mysql.ts';
 import { openPostgresql } from '../../../../src/services/outbox/postgresql.ts';
@@ -220,6 +220,16 @@ it('does not wait for further addresses when one works, and gives up when none c
   const never = new Promise<never>(ignore);
   (await dial(server, { timeoutMs, addresses: answers([HOST], never) })).destroy();
   await expect(dial(server, { timeoutMs: 10, addresses: answers(never) })).rejects.toThrow(/no answer from slow.test/);
+});
+
+it('accepts an unknown authority only if the variable of Node.js turns the check off', async () => {
+  const context = { cert: readFileSync(own.tls.certificateFile), key: readFileSync(own.tls.keyFile) };
+  const port = await listen(socket => void new TLSSocket(socket, { ...context, isServer: true }).on('error', ignore));
+  const connectOnce = () => dial({ host: HOST, port, tls: checkedWith('') }, { timeoutMs });
+  await expect(connectOnce()).rejects.toThrow(/certificate/);
+  vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  (await connectOnce()).destroy();
 });
 
 it('shows a renewed client certificate', async () => {
