@@ -37,6 +37,7 @@ export interface IncarnationDependencies {
   readonly isShortOfMemory: (home: QueueHome) => boolean;
   readonly shardClocks: ShardClocks;
   readonly shardForQueue: () => GroupId | undefined;
+  readonly roomMade: () => void;
   readonly ended: (reason: string) => void;
 }
 
@@ -77,6 +78,7 @@ export function beginIncarnation(
       isAlive: start => metadata.machine.members.isCurrent(start),
       sendMetadata: request => relay.request(request),
       wakeClient: client => host.wakeClient(client),
+      roomMade: deps.roomMade,
       monotonicMs: () => clock.monotonicMs(),
       ended,
     },

@@ -342,6 +342,7 @@ export class RunningNode {
           links.reconcile();
           this.#reconcile();
         },
+        roomMade: () => this.#broker.service?.roomMade(),
         accessChanged: () => this.#broker.service?.recheckAccess(),
         queueMoved: queue => this.#broker.service?.queueMoved(queue),
         membersChanged: () => links.membersChanged(),

@@ -79,6 +79,8 @@ export interface ShardClientDependencies {
   /** Replaces times of day by times of the shard. */
   readonly inShardTime?: (message: MessageFields) => MessageFields;
   readonly wake: () => void;
+  /** Called when the send buffer is half empty again, so that held publishers continue (R30). */
+  readonly roomMade?: () => void;
   readonly monotonicMs: () => number;
   /** Whether this node's lease is valid at this moment: messages that it delivers later may already belong to other consumers (R24). */
   readonly mayServe: () => boolean;
@@ -414,7 +416,10 @@ export class ShardClient implements ShardLink, Home {
     throughSequence: number,
     outcomes: readonly { readonly sequence: number; readonly outcome: Outcome }[],
   ): void {
-    if (this.#state === 'attached') this.sendBuffer.answered(throughSequence, outcomes);
+    if (this.#state !== 'attached') return;
+    const hadRoom = this.sendBuffer.hasRoom;
+    this.sendBuffer.answered(throughSequence, outcomes);
+    if (!hadRoom && this.sendBuffer.hasRoom) this.#deps.roomMade?.();
   }
 
   deliver(delivery: Readonly<ShardDelivery>): void {

@@ -270,6 +270,7 @@ export class ShellNode {
           if (cluster.standbys.clients.areDismissed) this.broker.service?.dismissAll();
           this.broker.service?.roomMade();
         },
+        roomMade: () => this.broker.service?.roomMade(),
         accessChanged: () => this.broker.service?.recheckAccess(),
         queueMoved: queue => this.broker.service?.queueMoved(queue),
         membersChanged: () => links.membersChanged(),

@@ -38,6 +38,7 @@ function sessionOf(started: number): NodeSession {
       shardForQueue: () => undefined,
       delayShards: ONE_SHARD,
       isAlive: () => true,
+      roomMade: () => {},
       sendMetadata: () => true,
       wakeClient: () => {},
       monotonicMs: () => 0,

@@ -37,6 +37,7 @@ class Node {
   topologyIndex = 1;
   isFenced = false;
   mayServe = true;
+  roomsMade = 0;
   #numbers = 0;
 
   constructor(started = 1, node = ALICE) {
@@ -55,6 +56,7 @@ class Node {
         leader: () => this.port,
         count: async () => ({ ready: 0, consumers: 0 }),
         wake: () => {},
+        roomMade: () => this.roomsMade++,
         monotonicMs: () => this.nowMs,
         isShortOfMemory: () => false,
         mayServe: () => this.mayServe,
@@ -290,6 +292,18 @@ describe('a stream to a shard', () => {
     settleAll();
     expect(node.decided).toEqual([[1, undefined]]);
     expect(node.client.isWaiting).toBe(false);
+  });
+
+  it('tells once that a full send buffer has room again, with the answer that makes the room', () => {
+    node.port = shard.leader;
+    node.publish('a');
+    settleAll();
+    while (!node.client.isFull) node.publish('b');
+    node.turn();
+    expect(node.roomsMade).toBe(0);
+    settleAll();
+    expect(node.client.hasRoom).toBe(true);
+    expect(node.roomsMade).toBe(1);
   });
 
   it('asks a leader that turns it away again after a while, not at once, and a new leader at once', () => {
