@@ -120,6 +120,13 @@ describe('a planned take-over', () => {
     expect(await world.answer('--force', forced)).toMatchObject({ ok: true });
   });
 
+  it('must be forced if it would delete a durable auto-delete queue, because the upgrade is unfinished', async () => {
+    const { world, client, operator } = await followed({ version: VERSIONS.v0_5_0 - 1 });
+    await client.declare('events', { autoDelete: true });
+    expect(await world.answer('the command', operator.planned('node-0'))).toMatchObject(refusedWith('events in /'));
+    expect(await world.answer('--force', operator.planned('node-0', { isForced: true }))).toMatchObject({ ok: true });
+  });
+
   it('is cancelled on another node while it waits for a job', async () => {
     const { world, client, operator, row } = await followed();
     for (const body of ['first', 'second']) client.publish('q', body);
