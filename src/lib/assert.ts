@@ -11,6 +11,12 @@ export function assert(condition: unknown, message: string | (() => string)): as
   if (!condition) throw new InvariantError(typeof message === 'string' ? message : message());
 }
 
+/** Returns a value that exists by the invariant in `message`. Code that a confirm depends on uses `!` only for an index that it has bounded. */
+export function asserted<T>(value: T | undefined, message: string): T {
+  if (value === undefined) throw new InvariantError(message);
+  return value;
+}
+
 /** Marks a branch that the type checker knows to be impossible. */
 export function unreachable(value: never): never {
   throw new InvariantError(`unreachable: ${JSON.stringify(value)}`);

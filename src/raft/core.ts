@@ -1,4 +1,4 @@
-import { assert } from '../lib/assert.ts';
+import { assert, asserted } from '../lib/assert.ts';
 import type { LogIndex, NodeId, Term } from '../lib/ids.ts';
 import type { Random } from '../lib/random.ts';
 import { reached } from '../lib/reached.ts';
@@ -232,6 +232,11 @@ export class Core {
   abandonInstallation(): void {
     this.installing = undefined;
     this.installDue = false;
+  }
+
+  /** The state of the leader, for the rules that only a leader runs. */
+  get leading(): Leadership {
+    return asserted(this.leadership, 'only a leader runs the rules of a leader');
   }
 
   /** Won the election (Raft 5.2). The caller appends the term's first entry. */

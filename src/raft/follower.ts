@@ -83,7 +83,7 @@ export function markDamaged(core: Core): void {
 /** Compares the last committed entry with the history of a leader whose log no longer has that index. */
 export function compareWith(core: Core, history: TermHistory): void {
   const { log } = core;
-  if (excludes(history, { term: log.termAt(log.commit)!, index: log.commit })) markContradicted(core, log.commit);
+  if (excludes(history, log.idAt(log.commit))) markContradicted(core, log.commit);
 }
 
 function markContradicted(core: Core, index: LogIndex): void {
@@ -172,7 +172,7 @@ function stepAppend(core: Core, request: AppendRequest): void {
       accept(core, request, log.commit);
       return;
     }
-    previous = { index: log.commit, term: log.termAt(log.commit)! };
+    previous = log.idAt(log.commit);
     reached('raft.append-across-commit');
     entries = entries.slice(known);
   }
@@ -211,7 +211,7 @@ function accept(core: Core, request: AppendRequest, match: LogIndex): void {
     reached('raft.damaged-does-not-acknowledge');
     if (log.commit >= request.commit && log.termAt(request.commit) === core.term) core.healedAt ??= request.commit;
     core.maybeHeal();
-    reject(core, request, { index: match, term: log.termAt(match)! });
+    reject(core, request, log.idAt(match));
     return;
   }
   core.sendWhenDurable({
@@ -240,8 +240,7 @@ function reject(core: Core, request: AppendRequest, hint: EntryId): void {
 
 /** The last entry that may match the leader's log: terms never fall along a log, so higher terms are skipped (Raft 5.3, last paragraph). */
 function conflictHint(core: Core, previous: EntryId): EntryId {
-  const index = core.log.lastAtOrBelow(previous.index, previous.term);
-  return { index, term: core.log.termAt(index)! };
+  return core.log.idAt(core.log.lastAtOrBelow(previous.index, previous.term));
 }
 
 /** Whether the entries form a log. Other requests are dropped, because a message may be damaged or forged. */

@@ -1,3 +1,4 @@
+import { asserted } from '../lib/assert.ts';
 import type { LogIndex, NodeId } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { Core, Leadership } from './core.ts';
@@ -55,7 +56,7 @@ export function lead(core: Core): void {
 
 /** Takes an answer of the current term. Answers of replicas that are not members are ignored. */
 export function stepLeader(core: Core, message: AppendResponse | HeartbeatResponse | SnapshotResponse): void {
-  const progress = core.leadership!.peers.get(message.from);
+  const progress = core.leading.peers.get(message.from);
   if (progress === undefined) {
     reached('raft.answer-of-a-stranger');
     return;
@@ -67,7 +68,7 @@ export function stepLeader(core: Core, message: AppendResponse | HeartbeatRespon
       return;
     case 'heartbeat-response':
       progress.heartbeatAnswered(message.lastIndex);
-      progress.readRound = Math.max(progress.readRound, Math.min(message.readRound, core.leadership!.readRound));
+      progress.readRound = Math.max(progress.readRound, Math.min(message.readRound, core.leading.readRound));
       return;
     case 'snapshot-response':
       stepSnapshotResponse(core, progress, message);
@@ -96,7 +97,7 @@ function nextAfterConflict(core: Core, hint: EntryId): LogIndex {
     return hint.index + 1;
   }
   const common = log.lastAtOrBelow(hint.index, hint.term);
-  return log.termAt(common)! > hint.term ? common : common + 1;
+  return log.idAt(common).term > hint.term ? common : common + 1;
 }
 
 /** Continues after the entry that the peer names. Only answers to appends are acknowledgements. */
@@ -114,9 +115,9 @@ function stepSnapshotResponse(core: Core, progress: Progress, response: Snapshot
  * 5.4.2, figure 8). This replica counts with its own disk.
  */
 export function maybeCommit(core: Core): void {
-  const { log, leadership } = core;
+  const { log, leading } = core;
   const agreed = committedIndex(core.memberships.current, voter => {
-    return voter === core.id ? log.durable : (leadership!.peers.get(voter)?.match ?? 0);
+    return voter === core.id ? log.durable : (leading.peers.get(voter)?.match ?? 0);
   });
   if (agreed <= log.commit) return;
   if (log.termAt(agreed) !== core.term) {
@@ -140,7 +141,7 @@ function membershipCommitted(core: Core): void {
 function handOver(core: Core, membership: Membership): void {
   reached('raft.leader-removed');
   replicate(core, false);
-  const { peers } = core.leadership!;
+  const { peers } = core.leading;
   let successor: NodeId | undefined;
   let longest = -1;
   for (const voter of membership.voters) {
@@ -176,7 +177,7 @@ function appendMembership(core: Core, membership: Membership): EntryId {
 function appendOwn(core: Core, kind: EntryKind, payload: Uint8Array): EntryId {
   const entry = { kind, payload, term: core.term, index: core.log.last + 1 };
   core.append([entry]);
-  core.leadership!.appendedBytes += payload.length;
+  core.leading.appendedBytes += payload.length;
   return { term: entry.term, index: entry.index };
 }
 
@@ -185,24 +186,24 @@ function appendOwn(core: Core, kind: EntryKind, payload: Uint8Array): EntryId {
  * next quorum check, because adding them could end the leadership otherwise.
  */
 function followMembership(core: Core, added: { readonly countAsHeard: boolean }): void {
-  const { options, leadership, log } = core;
+  const { options, leading, log } = core;
   const peers = new Map<NodeId, Progress>();
   for (const member of membersOf(core.memberships.current)) {
     if (member === core.id) continue;
-    let progress = leadership!.peers.get(member);
+    let progress = leading.peers.get(member);
     if (progress === undefined) {
       progress = new Progress(log.last + 1, options.inflightEntriesMax, options.inflightBytesMax);
       if (added.countAsHeard) progress.heard();
     }
     peers.set(member, progress);
   }
-  leadership!.peers = peers;
-  const to = leadership!.transfer?.to;
-  if (to !== undefined && !peers.has(to)) leadership!.transfer = undefined;
+  leading.peers = peers;
+  const to = leading.transfer?.to;
+  if (to !== undefined && !peers.has(to)) leading.transfer = undefined;
 }
 
 export function tickLeader(core: Core): void {
-  const leadership = core.leadership!;
+  const leadership = core.leading;
   core.electionElapsed += 1;
   leadership.heartbeatElapsed += 1;
   leadership.sparesDue = true;
@@ -260,7 +261,7 @@ export function readIndex(core: Core, context: number): boolean {
 
 /** Sends appends and heartbeats, ends a transfer, and answers confirmed reads; called once for each ready. */
 export function flushLeader(core: Core): void {
-  const leadership = core.leadership!;
+  const leadership = core.leading;
   replicate(core);
   const lastRead = leadership.reads.at(-1);
   if (lastRead !== undefined && lastRead.round > leadership.readRound) {
@@ -275,7 +276,8 @@ export function flushLeader(core: Core): void {
 function finishTransfer(core: Core, leadership: Leadership): void {
   const { transfer } = leadership;
   if (transfer === undefined || transfer.asked) return;
-  if (leadership.peers.get(transfer.to)!.match < core.log.last) return;
+  if (asserted(leadership.peers.get(transfer.to), 'a transfer ends when its target is removed').match < core.log.last)
+    return;
   reached('raft.transfer-asked');
   transfer.asked = true;
   core.send({ type: 'timeout-now', from: core.id, to: transfer.to, term: core.term });

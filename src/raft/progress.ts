@@ -1,4 +1,4 @@
-import { assert } from '../lib/assert.ts';
+import { assert, asserted } from '../lib/assert.ts';
 import type { LogIndex } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { SnapshotMeta } from './messages.ts';
@@ -156,11 +156,16 @@ export class Progress {
     this.offerDue = true;
   }
 
+  /** The snapshot of a peer in the state `snapshot`. */
+  get offered(): SnapshotMeta {
+    return asserted(this.snapshot, 'a peer in the state `snapshot` has been offered one');
+  }
+
   /** Called when the peer has accepted entries or a snapshot up to `match`. */
   accepted(match: LogIndex): void {
     if (match > this.match) this.match = match;
     this.inflight.freeTo(match);
-    if (this.#state === 'probe' || (this.#state === 'snapshot' && match >= this.snapshot!.last.index)) {
+    if (this.#state === 'probe' || (this.#state === 'snapshot' && match >= this.offered.last.index)) {
       this.#reset('replicate');
       this.next = this.match + 1;
     }

@@ -1,8 +1,10 @@
-import { assert } from '../lib/assert.ts';
+import { assert, asserted } from '../lib/assert.ts';
 import type { LogIndex, Term } from '../lib/ids.ts';
 import type { Entry, EntryId } from './messages.ts';
 import type { TermRun } from './ready.ts';
 import { historyBefore, historyTo, type TermHistory } from './term-history.ts';
+
+const IN_MEMORY = 'each entry from `cachedFirst` to the last one is in memory';
 
 interface OpenRun {
   readonly term: Term;
@@ -127,6 +129,11 @@ export class RaftLog {
     return this.#runs[this.#runAt(index)]!.term;
   }
 
+  /** The id of an entry from the base to the last one. */
+  idAt(index: LogIndex): EntryId {
+    return { term: asserted(this.termAt(index), 'the index is between the base and the last entry'), index };
+  }
+
   /** `index` must be committed. */
   historyTo(index: LogIndex): TermHistory {
     return historyTo(index, [...this.#past, ...this.#runs]);
@@ -175,7 +182,7 @@ export class RaftLog {
     const run = this.#runs.at(-1);
     if (run !== undefined) run.last = index - 1;
     while (this.#last >= index) {
-      if (this.#last >= this.#cachedFirst) this.#cachedBytes -= this.#cached.pop()!.payload.length;
+      if (this.#last >= this.#cachedFirst) this.#cachedBytes -= asserted(this.#cached.pop(), IN_MEMORY).payload.length;
       this.#last -= 1;
     }
     this.#cachedFirst = Math.min(this.#cachedFirst, index);
@@ -306,7 +313,7 @@ export class RaftLog {
   }
 
   #cachedAt(index: LogIndex): Entry {
-    return this.#cached[this.#head + index - this.#cachedFirst]!;
+    return asserted(this.#cached[this.#head + index - this.#cachedFirst], IN_MEMORY);
   }
 
   #slice(first: LogIndex, last: LogIndex): Entry[] {
@@ -322,7 +329,7 @@ export class RaftLog {
   }
 
   #evictFirst(): Uint8Array {
-    const { payload } = this.#cached[this.#head]!;
+    const { payload } = this.#cachedAt(this.#cachedFirst);
     this.#cachedBytes -= payload.length;
     this.#cached[this.#head] = undefined;
     this.#head += 1;

@@ -1,4 +1,4 @@
-import { assert } from '../lib/assert.ts';
+import { assert, asserted } from '../lib/assert.ts';
 import type { NodeId } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { Core } from './core.ts';
@@ -26,7 +26,7 @@ const SPARE_BYTES_MAX = 64 * 1024;
 
 /** Sends new entries to all peers that can take them. Called once for each ready, so that they fit into few appends. */
 export function replicate(core: Core, commitsRide = core.options.commitsRide === true): void {
-  const leadership = core.leadership!;
+  const leadership = core.leading;
   for (const [peer, progress] of leadership.peers) {
     if (commitsRide && mayWait(core, peer, progress)) continue;
     replicateTo(core, peer, progress, commitsRide);
@@ -40,7 +40,7 @@ export function replicate(core: Core, commitsRide = core.options.commitsRide ===
  * tick, when they reach `SPARE_BYTES_MAX`, or when the others are late.
  */
 function mayWait(core: Core, peer: NodeId, progress: Progress): boolean {
-  const leadership = core.leadership!;
+  const leadership = core.leading;
   if (leadership.sparesDue || progress.state !== 'replicate' || progress.repeatAnswer) return false;
   if (leadership.appendedBytes - progress.bytesOffered >= SPARE_BYTES_MAX) return false;
   const { voters, outgoing } = core.memberships.current;
@@ -51,9 +51,9 @@ function mayWait(core: Core, peer: NodeId, progress: Progress): boolean {
 
 /** Among equal peers the next id after the leader's is ahead, so that leaders on different nodes wait for different peers. */
 function isAhead(core: Core, one: NodeId, other: NodeId): boolean {
-  const { peers } = core.leadership!;
-  const { match, recentlyActive, state } = peers.get(one)!;
-  const otherMatch = peers.get(other)!.match;
+  const { peers } = core.leading;
+  const { match, recentlyActive, state } = asserted(peers.get(one), 'each other voter is a peer');
+  const otherMatch = asserted(peers.get(other), 'only a peer can be spare').match;
   if (!recentlyActive || state !== 'replicate') return false;
   if (match !== otherMatch) return match > otherMatch;
   return one > core.id === other > core.id ? one < other : one > core.id;
@@ -157,12 +157,12 @@ function fitting(entries: readonly Entry[], bytesMax: number): readonly Entry[] 
 
 function offerSnapshot(core: Core, peer: NodeId, progress: Progress): void {
   progress.offerDue = false;
-  core.send({ type: 'snapshot-offer', from: core.id, to: peer, term: core.term, snapshot: progress.snapshot! });
+  core.send({ type: 'snapshot-offer', from: core.id, to: peer, term: core.term, snapshot: progress.offered });
 }
 
 /** Heartbeats name no commit index above the peer's `match`, so they may overtake appends (Raft 5.2). */
 export function sendHeartbeats(core: Core): void {
-  const leadership = core.leadership!;
+  const leadership = core.leading;
   leadership.heartbeatDue = false;
   leadership.heartbeatElapsed = 0;
   for (const [peer, progress] of leadership.peers) {

@@ -1,5 +1,10 @@
 import type { Decision, PublishOrigin } from './gateway.ts';
 
+/**
+ * A publish to queues in several shards is one command for each shard, but its publisher gets one result. That result waits
+ * for the last answer. A refusal by any shard refuses the publish, although other shards may have stored the message.
+ */
+
 /** How much a result says about the whole publish: a refusal most, because the publisher must learn of it. */
 function weightOf(outcome: Decision | undefined): number {
   if (outcome === undefined) return 2;

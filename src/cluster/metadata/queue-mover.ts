@@ -73,8 +73,8 @@ export class QueueMover {
     const { machine, driver } = this.#deps.metadata();
     const { queue, state } = departure;
     // 40a97abc could send a queue to the shard that it left, which never took it. Each leader chooses the same other shard.
-    const to = departure.to === from ? shardsAfter(from, machine.shards.groups)[0]! : departure.to;
-    assert(to !== from, 'a queue moves to another shard');
+    const to = departure.to === from ? shardsAfter(from, machine.shards.groups)[0] : departure.to;
+    assert(to !== undefined && to !== from, 'a queue moves to another shard');
     const number = moveNumberOf(state);
     const isThere = (): boolean => {
       const record = machine.topology.queueById(queue);
@@ -124,9 +124,7 @@ export class QueueMover {
     if (left === 'messages' || (left === 'letters' && record.previous === undefined)) return undefined;
     const { ready, unacked, resting } = numbers;
     assert(ready + unacked + resting === 0, 'consumers leave a part only when it has no messages');
-    const ended = await gateway.changePlaces(
-      endPart({ queue, number: record.moves!, leavesLetters: left === 'letters' }),
-    );
+    const ended = await gateway.changePlaces(endPart({ queue, number: move, leavesLetters: left === 'letters' }));
     if (!ended.ok) throw new Error(`group 0 has not ended the old part of queue ${queue}`);
     if (left === 'letters') return undefined;
     this.#told.delete(queue);
@@ -134,9 +132,10 @@ export class QueueMover {
   }
 
   async #tell(gateway: MoverGateway, { id: queue, home, moves }: QueueRecord, numbers: PartNumbers): Promise<void> {
+    assert(moves !== undefined, 'a queue with an old part has moved');
     const shard = gateway.home(home);
     if (shard === undefined) throw new Error('this node has no place in the cluster');
-    const outcome = await ask(shard, { kind: 'part-numbers', queue, move: moves!, numbers });
+    const outcome = await ask(shard, { kind: 'part-numbers', queue, move: moves, numbers });
     // The new shard would hold back groups for ever if it missed the end of the part.
     if (outcome !== undefined)
       throw new Error(`the shard of queue ${queue} has not heard the numbers: ${outcome.kind}`);

@@ -8,6 +8,14 @@ import { writeCommand } from '../../queue/commands/command-table.ts';
 import type { HeldPublish } from '../shard/held-publishes.ts';
 import type { ShardClient } from '../shard/shard-client.ts';
 
+/**
+ * A queue can change its shard, or its number of partitions, only when no publish to it is in flight. So each node holds
+ * further publishes, unconfirmed, and tells the number of its last command. The shard waits for all of these commands.
+ *
+ * A hold ends when the change is done or given up, and the publishes then go to where the queue is. If the time for a move
+ * is over, the node asks the shard, and holds on only while the queue is moving. Each held publish is sent or answered.
+ */
+
 export interface QueueHoldsDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'home' | 'isEnded'>;
   readonly client: (home: QueueRecord['home']) => ShardClient | undefined;

@@ -1,4 +1,5 @@
 import { Arena, passingMemory } from '../../lib/arena.ts';
+import { assert } from '../../lib/assert.ts';
 import type { ConsumerId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
 import { withNotes } from '../../message/note-headers.ts';
@@ -179,7 +180,8 @@ export class DeliveryPipeline {
     }
     const { consumer, number, deliveryCount, offset, mayLeap } = item;
     const [first, ...more] = blocks.slice(0, pieces.length - noted.length);
-    const content = notes === undefined ? first! : withNotes(first!, noteBlocks(notes, blocks.slice(-noted.length)));
+    assert(first !== undefined, 'each body has a piece');
+    const content = notes === undefined ? first : withNotes(first, noteBlocks(notes, blocks.slice(-noted.length)));
     this.#link.deliver({ consumer, number, deliveryCount, offset, mayLeap, content, more });
     if (pieces.length > 1) for (const block of blocks) Arena.release(block);
     return true;

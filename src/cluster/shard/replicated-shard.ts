@@ -27,6 +27,14 @@ import { type PartEnd, ShardDepartures } from './shard-departures.ts';
 import { ShardLeaderRole, type ShardLeaderRoleDependencies } from './shard-leader-role.ts';
 import { ShardTime } from './shard-time.ts';
 
+/**
+ * Connects a shard's state machine, which is pure, to its Raft replica and to the journal.
+ *
+ * Each applied entry has effects. On every replica, they tell the journal which bodies have begun or ceased to live, since
+ * the journal keeps the bodies and does not know queues. Only on the leader, they also become answers and deliveries.
+ * The leader writes the shard's time into each entry, so that all replicas apply it with the same time.
+ */
+
 export interface ReplicatedShardOptions {
   readonly group: GroupId;
   readonly bodyCacheBytesMax: number;

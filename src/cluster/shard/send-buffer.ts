@@ -249,7 +249,8 @@ export class SendBuffer {
     for (const { sequence, outcome } of outcomes) {
       if (outcome.kind !== 'stale-topology') continue;
       this.#staleThrough = this.#ring.next - 1;
-      this.#stale.add(this.#introducing.get(sequence)!);
+      const introduced = this.#introducing.get(sequence);
+      if (introduced !== undefined) this.#stale.add(introduced);
     }
     if (this.#staleThrough === 0) return outcomes;
     const decided = new Map(outcomes.map(one => [one.sequence, one.outcome]));

@@ -12,6 +12,12 @@ import type { JournalDriver } from '../../storage/journal/journal-driver.ts';
 import { JOURNAL_DEFAULTS } from '../../storage/journal/journal-work.ts';
 import { GroupStore, READ_ERROR_ADVICE } from './group-store.ts';
 
+/**
+ * Opens a data directory: first the key-value store, then the journal, whose recovery says what each group still has.
+ * It watches the free space, and reports a shortage, so that the node can stop publishers before a write fails.
+ * The rules for entries and checkpoints are in `GroupStore`, which the simulator shares.
+ */
+
 export interface DiskStoreOptions {
   readonly directory: string;
   /** The id by which the cluster knows the directory. Undefined: it belongs to no cluster. */

@@ -31,6 +31,14 @@ import type { JournalDriver, RecordPiece } from '../../storage/journal/journal-d
 import { RECORD_HEADER_BYTES } from '../../storage/journal/record-codec.ts';
 import { RecordMender } from '../../storage/journal/record-mender.ts';
 
+/**
+ * Raft needs a log and a checkpoint for each group. All groups of a node share one journal for their entries, so that one
+ * sync serves them all, and one key-value store for their checkpoints and stragglers.
+ *
+ * A write is reported only after its sync, and only while no record of its group is damaged. A damaged record is fetched
+ * from another replica. If data that is still needed cannot be read, the group is reported as lost; it is never skipped.
+ */
+
 export interface GroupStoreDependencies {
   readonly journal: JournalDriver;
   readonly level: KeyValueStore;

@@ -1,3 +1,4 @@
+import { asserted } from '../../lib/assert.ts';
 import type { ByteReader } from '../../lib/bytes.ts';
 import { NO_QUEUE_ID, type QueueId, queueId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
@@ -52,6 +53,17 @@ import { forgetEarlierLife, resultsFor } from './results.ts';
 import { continuePast } from './stored-again.ts';
 import { trackArriving } from './tracking.ts';
 import { reserve } from './waiting.ts';
+
+/**
+ * Stores a publish in the queues that it names. The body stays where it is, in the entry of the Raft log; each queue only
+ * records its address (entry, position, length). The journal is told how many of the entry's bytes now live, and keeps them.
+ *
+ * The outcome becomes the publisher's confirm, so the default outcome means that each queue that still exists has the
+ * message. A queue that may be in another shard makes the outcome `moving`, which is not a confirm.
+ *
+ * `enqueue` has the common case, one queue with room. Messages in pieces, dead letters, results, and publishes that may be
+ * sent again go through `enqueueRare`.
+ */
 
 const RARE =
   EnqueueFlag.assembled |
@@ -184,7 +196,7 @@ function enqueueRare(
   let outcome: Outcome | undefined;
   if (uploadId !== undefined && !session.uploads.has(uploadId)) outcome = { kind: 'no-such-upload' };
   else if (addressed === undefined) outcome = MOVING;
-  else if (resultOf !== undefined && addressed.length > 0) outcome = addResult(state, addressed[0]!, command);
+  else if (resultOf !== undefined && addressed.length > 0) outcome = addResult(state, addressed[0]!, resultOf, command);
   else outcome = enqueueOnce(state, addressed, command);
   // Pieces that are still in the upload were stored by no queue.
   if (uploadId !== undefined) dropUpload(state, session, uploadId);
@@ -224,12 +236,12 @@ function readRare(state: ShardState, session: ClientSession, from: ByteReader, e
 }
 
 /** Stores the result or a note of a message that a consumer of the queue holds. */
-function addResult(state: ShardState, queue: QueueState, command: Rare): Outcome | undefined {
-  const { session, head, uploadId, resultOf } = command;
+function addResult(state: ShardState, queue: QueueState, resultOf: ResultOf, command: Rare): Outcome | undefined {
+  const { session, head, uploadId } = command;
   // Results and notes are smaller than messages in pieces.
   if (uploadId !== undefined) return REFUSED;
-  if (resultOf!.note !== undefined) return addNote(state, session, queue, resultOf!, head) ? undefined : REFUSED;
-  const results = resultsFor(state, session, queue, resultOf!);
+  if (resultOf.note !== undefined) return addNote(state, session, queue, resultOf, head) ? undefined : REFUSED;
+  const results = resultsFor(state, session, queue, resultOf);
   return results === undefined ? REFUSED : store(state, [results], head);
 }
 
@@ -485,7 +497,7 @@ function lifetimeMs({ version }: ShardState, queue: QueueState, ttlMs: number): 
 /** Whether consumers have room for the next message by their prefetch. `withoutCredit`: and no credit after all messages that wait. */
 function hasRoom({ consumers, messages: { waiting, readyBytes } }: QueueState, withoutCredit: boolean): boolean {
   let [room, credit, bytes, seen] = [0, 0, 0, 0];
-  for (const consumer of consumers!.values()) {
+  for (const consumer of asserted(consumers, 'only a queue with consumers waits for their credit').values()) {
     if (++seen > CREDIT_SEARCH_MAX) break;
     const { room: free, deliverThrough, lastDelivery, bytesThrough, bytesDelivered } = consumer;
     if (free <= 0) continue;

@@ -1,3 +1,4 @@
+import { asserted } from '../../lib/assert.ts';
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import type { ConsumerId, Incarnation, NodeId } from '../../lib/ids.ts';
 import { added, block, decoded, flag, list, number, record, type ValueOf } from '../../lib/layout.ts';
@@ -61,7 +62,7 @@ import { reviveQueue } from './restore.ts';
  * only if its consumers take them within a second, at the rate of the last seconds. A limit that refuses publishes
  * includes the messages in the old shard.
  *
- * An assertion here would stop all replicas, so the shard refuses a command that would break one of these invariants:
+ * An assertion about a command would stop all replicas, so the shard refuses a command that would break one of these invariants:
  *
  * - A queue leaves only when each publish to it has arrived, and all nodes hold further ones.
  * - A queue has messages in at most two shards, so it leaves only when its last old part is empty.
@@ -73,15 +74,19 @@ export function depart(state: ShardState, { kind, queue: id, to, senders }: Comm
   const queue = state.queues.get(id);
   const mayDivide = kind === 'divide';
   const obstacle = queue === undefined || queue.isSealed ? 'gone' : obstacleOf(state, queue, senders, mayDivide);
-  const isEmpty = obstacle === undefined && contentOf(queue!) === undefined;
-  const moved = obstacle === undefined ? encodeQueue(state, isEmpty ? queue! : successorOf(state, queue!)) : undefined;
-  const isTooMuch = moved !== undefined && moved.length > MOVED_STATE_BYTES_MAX;
-  state.effects.departures.push({ queue: id, obstacle: isTooMuch ? 'marks' : obstacle });
-  if (moved === undefined || isTooMuch) return;
+  if (queue === undefined || obstacle !== undefined) {
+    state.effects.departures.push({ queue: id, obstacle });
+    return;
+  }
+  const isEmpty = contentOf(queue) === undefined;
+  const moved = encodeQueue(state, isEmpty ? queue : successorOf(state, queue));
+  const isTooMuch = moved.length > MOVED_STATE_BYTES_MAX;
+  state.effects.departures.push({ queue: id, obstacle: isTooMuch ? 'marks' : undefined });
+  if (isTooMuch) return;
   reached(isEmpty ? 'shard.queue-departed' : 'shard.queue-divided');
   state.tracker.touch(state.departures);
-  if (isEmpty) remove(state, queue!, 'queue-moved');
-  else seal(state, queue!);
+  if (isEmpty) remove(state, queue, 'queue-moved');
+  else seal(state, queue);
   state.departures.add({ queue: id, to, state: moved });
   state.hash.mixWide(id);
 }
@@ -126,19 +131,20 @@ function successorOf(state: ShardState, queue: QueueState): QueueState {
 /** Called regularly while the queue has messages in its old shard, and when the last one has left. */
 export function notePart(state: ShardState, { queue: id, move, numbers }: CommandOf<'part-numbers'>): void {
   const queue = state.queues.get(id);
-  const { moves, elsewhere } = queue?.totals ?? {};
+  if (queue?.totals === undefined) return;
+  const { moves, elsewhere } = queue.totals;
   // An earlier leader of the old shard may tell older numbers later.
   if (moves !== move || elsewhere === undefined || numbers.entry <= elsewhere.entry) return;
-  state.tracker.touch(queue!);
-  queue!.totals!.elsewhere = numbers;
-  holdMessageGroups(state, queue!);
-  const { pace, config } = queue!;
+  state.tracker.touch(queue);
+  queue.totals.elsewhere = numbers;
+  holdMessageGroups(state, queue);
+  const { pace, config } = queue;
   const given = numbers.delivered + numbers.got - elsewhere.delivered - elsewhere.got;
   // Clients can take from both shards at once, so this one uses only what the old one leaves of the rate.
   if (config.rate !== undefined && given > 0 && state.version >= VERSIONS.v0_4_0)
-    pace!.stepElsewhere(state.timeMs, config.rate, given);
+    asserted(pace, 'a queue with a rate limit has a pace').stepElsewhere(state.timeMs, config.rate, given);
   // The client that got it uses the whole queue.
-  if (numbers.got > elsewhere.got) noteUse(state, queue!);
+  if (numbers.got > elsewhere.got) noteUse(state, queue);
 }
 
 /** Called when the last message of a sealed queue has left, or when the queue was deleted in its new shard. */
@@ -366,7 +372,7 @@ export function adopt(state: ShardState, session: ClientSession, command: Comman
   if (moves !== undefined) {
     raiseVersion(state, VERSIONS.movingConsumers);
     Object.assign(state.totalsOf(queue), { moves, waitsUntilMs: 0 });
-    expectConsumers(state, queue, consumers!);
+    expectConsumers(state, queue, asserted(consumers, 'a queue that tells its moves also tells its consumers'));
   }
   if (from.remaining > 0) publishes.decodeCompact(from, state.applied);
   const aheadMs = from.remaining > 0 ? state.timeMs - from.f64() : 0;

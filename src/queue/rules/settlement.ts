@@ -1,4 +1,4 @@
-import { unreachable } from '../../lib/assert.ts';
+import { asserted, unreachable } from '../../lib/assert.ts';
 import type { ByteReader } from '../../lib/bytes.ts';
 import type { ConsumerId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
@@ -34,6 +34,20 @@ import { forgetResult } from './results.ts';
 import { hasFailed, isAttempt, pauseMsOf } from './retry-pause.ts';
 import { noteDeparture, noteEnd, noteFailedAttempt } from './tracking.ts';
 import { noteReadiness, reserve, standBehind, turnMs } from './waiting.ts';
+
+/**
+ * Ends deliveries. A consumer holds each delivered message until it settles it, is closed, or its node is fenced. Then the
+ * message is removed (acknowledged), returns to its queue (at once, or after a delay), or is given up (rejected, or at the
+ * delivery limit). A number that the consumer does not hold is ignored, so a late or repeated settlement removes nothing.
+ *
+ * One command can concern any number of messages, but one `apply` settles only `settlementsLeft` of them. The rest waits in
+ * `pending.returns`, and is continued with the next entries. The work for one consumer is done in the order of its commands.
+ */
+
+const queueOf = ({ queue }: QueueConsumer): QueueState =>
+  asserted(queue, 'a consumer that holds a message has a queue');
+const storageOf = ({ storage }: ReferenceChunk): ChunkStorage =>
+  asserted(storage, 'the chunk of a held message has its storage');
 
 /** Executes the command `settle`, which ends at `end`. */
 export function settle(state: ShardState, session: ClientSession, reader: ByteReader, end: number): void {
@@ -178,7 +192,7 @@ function settleOne(
   number: number,
   terms: SettleTerms,
 ): void {
-  const queue = consumer.queue!;
+  const queue = queueOf(consumer);
   state.tracker.touch(queue);
   const position = consumer.unsettled.take(state, number);
   if (consumer.isAlone && consumer.unsettled.count === 0) endAlone(state, queue, consumer);
@@ -196,7 +210,7 @@ function settleOne(
   if (queue.permits !== undefined) state.effects.addLimited(queue.id);
   const chunk = messages.chunkOfHeld(position);
   const i = chunk.slotOf(position);
-  const told = asked === Settlement.ended ? endOf(consumer, chunk.storage!, i) : asked;
+  const told = asked === Settlement.ended ? endOf(consumer, storageOf(chunk), i) : asked;
   // The failures of one endpoint among many tell nothing about the others, and a message without a call does not use the rate.
   const isOfOne = hasFailed(told) && consumer.tag === SHARED_WEBHOOK_TAG && state.version >= VERSIONS.v0_4_0;
   const isUncalled = told === Settlement.released && terms.attempt === undefined && isWebhookTag(consumer.tag);
@@ -212,23 +226,23 @@ function settleOne(
   const how = isGone ? told : judged;
   if (queue.shares !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, work);
   if (how === Settlement.unseen) {
-    const { lengths, notes } = chunk.storage!;
+    const { lengths, notes } = storageOf(chunk);
     consumer.bytesDelivered -= lengths[i]! + noteBytes(notes?.get(i));
   }
-  const isCancelled = !isGone && chunk.storage!.cancelled?.[i] === 1;
+  const isCancelled = !isGone && storageOf(chunk).cancelled?.[i] === 1;
   const isReplaced = !isGone && how !== Settlement.discard && isOutdated(queue, chunk, i);
   if (!isGone && !isCancelled && !isReplaced && how !== Settlement.discard && !isLastReturn(queue, chunk, i, how)) {
     comeBack(state, consumer, position, how, terms);
     if (queue.turns !== undefined) comeBackToMessageGroup(state, queue, chunk, i, true);
     return;
   }
-  messages.unackedBytes -= chunk.storage!.sizeAt(i);
+  messages.unackedBytes -= storageOf(chunk).sizeAt(i);
   if (isGone || isCancelled || isReplaced) {
     if (isGone) {
       state.counters.settled++;
       state.totalsOf(queue)[how === Settlement.moved ? 'moved' : 'settled']++;
     } else countRemoved(state, queue, isCancelled);
-    if (chunk.storage!.tracked !== undefined) {
+    if (storageOf(chunk).tracked !== undefined) {
       if (failure !== undefined) noteEnd(state, queue, chunk, i, 'rejected', failure);
       else noteDeparture(state, consumer, chunk, i, isCancelled ? 'cancelled' : isReplaced ? 'replaced' : how);
     }
@@ -251,7 +265,7 @@ function settleOne(
  */
 function endOf(consumer: QueueConsumer, storage: ChunkStorage, i: number): Settlement {
   if (storage.hasProgressed(i)) return Settlement.spared;
-  const isNeverAlone = consumer.queue!.config.deliveryLimit === 0 || !maySuspect(consumer, storage, i);
+  const isNeverAlone = queueOf(consumer).config.deliveryLimit === 0 || !maySuspect(consumer, storage, i);
   return isNeverAlone || storage.freeEndsAt(i) >= FREE_ENDS ? Settlement.lost : Settlement.ended;
 }
 
@@ -260,9 +274,10 @@ const maySuspect = ({ isExclusive }: QueueConsumer, { lengths }: ChunkStorage, i
   !isExclusive && lengths[i]! <= SUSPECT_BYTES_MAX;
 
 /** Whether the message has reached the delivery limit. */
-function isLastReturn({ config }: QueueState, { storage }: ReferenceChunk, i: number, how: Settlement): boolean {
+function isLastReturn({ config }: QueueState, chunk: ReferenceChunk, i: number, how: Settlement): boolean {
   if (config.deliveryLimit === undefined || how === Settlement.unseen || !isAttempt(config, how)) return false;
-  return storage!.counts[i]! - (storage!.pardons?.[i] ?? 0) >= config.deliveryLimit;
+  const { counts, pardons } = storageOf(chunk);
+  return counts[i]! - (pardons?.[i] ?? 0) >= config.deliveryLimit;
 }
 
 /** Returns the message to its place, or delays it first. It carries `redelivered` from now on if a client may have seen it. */
@@ -273,12 +288,12 @@ function comeBack(
   how: Settlement,
   terms: SettleTerms,
 ): void {
-  const queue = consumer.queue!;
+  const queue = queueOf(consumer);
   const { messages } = queue;
   const chunk = messages.chunkOfHeld(position);
   freshen(state, queue, chunk);
   state.tracker.touch(chunk);
-  const storage = chunk.storage!;
+  const storage = storageOf(chunk);
   const i = chunk.slotOf(position);
   const size = storage.sizeAt(i);
   messages.unackedBytes -= size;
@@ -323,7 +338,7 @@ function comeBack(
 function delayLeftMs({ timeMs }: ShardState, storage: ChunkStorage, i: number): number {
   const untilMs = storage.delayedAgainUntilMs(i);
   if (untilMs === 0) return 0;
-  storage.dues![i] = 0;
+  asserted(storage.dues, 'a delayed message has a due time')[i] = 0;
   return untilMs - timeMs;
 }
 
@@ -346,9 +361,9 @@ function noteAttempt(
   how: Settlement,
   askedMs: number,
 ): number {
-  const queue = consumer.queue!;
+  const queue = queueOf(consumer);
   state.totalsOf(queue).returned++;
-  const storage = chunk.storage!;
+  const storage = storageOf(chunk);
   const { config } = queue;
   countReturn(state, storage, i, isAttempt(config, how));
   const attempts = storage.counts[i]! - (storage.pardons?.[i] ?? 0);

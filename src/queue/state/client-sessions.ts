@@ -1,3 +1,4 @@
+import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type ConsumerId, type Incarnation, incarnation, type NodeId, nodeId } from '../../lib/ids.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
@@ -6,6 +7,15 @@ import type { SequencedOutcome } from '../commands/effects.ts';
 import { OUTCOMES, type Outcome, readBodyPieces, writeBodyPieces } from '../commands/outcomes.ts';
 import { PageKind, StatePage } from '../pages/checkpoint-pages.ts';
 import { type DecodedConsumer, decodeConsumer, type QueueConsumer } from './consumers.ts';
+
+/**
+ * A node sends its unanswered commands again to each new leader, so a shard can get a command twice. Each incarnation of a
+ * node therefore numbers its commands without gaps, and the shard keeps a session with the last number that it has executed.
+ * It skips a command up to that number, and answers with the outcome of the first time.
+ *
+ * Most commands have the default outcome, which needs no memory. Any other outcome is kept until the node says that it has
+ * seen it. A fenced incarnation never gets a session again, so its late commands have no effect.
+ */
 
 /** The pieces of a large message that have arrived so far. */
 export interface Upload {
@@ -45,6 +55,8 @@ export class ClientSession {
   }
 
   record(sequence: number, outcome: Outcome): void {
+    assert(sequence <= this.lastSequence, 'only an executed command has an outcome');
+    assert(sequence > (this.outcomes.at(-1)?.sequence ?? 0), 'a command has one outcome, and outcomes ascend');
     this.outcomes.push({ sequence, outcome });
   }
 
@@ -78,9 +90,9 @@ export class ClientSession {
       OUTCOMES.write(out, outcome);
     }
     out.u32(this.uploads.size);
-    for (const id of [...this.uploads.keys()].sort((a, b) => a - b)) {
+    for (const [id, { pieces }] of [...this.uploads].sort(([a], [b]) => a - b)) {
       out.u32(id);
-      writeBodyPieces(out, this.uploads.get(id)!.pieces);
+      writeBodyPieces(out, pieces);
     }
     const withoutQueue = [...this.consumers.values()].filter(consumer => consumer.queue === undefined);
     out.u32(withoutQueue.length);
@@ -107,13 +119,18 @@ export class SessionTable extends StatePage {
   }
 
   open(node: NodeId, started: Incarnation): ClientSession {
+    assert(this.find(node, started) === undefined, 'an incarnation has one session');
     const session = new ClientSession(node, started);
     this.#sessions.push(session);
     return session;
   }
 
   remove(session: ClientSession): void {
-    this.#sessions.splice(this.#sessions.indexOf(session), 1);
+    const at = this.#sessions.indexOf(session);
+    assert(at >= 0, 'a session is removed once');
+    assert(this.isFenced(session.node, session.incarnation), 'a session is forgotten only if it cannot begin again');
+    assert(session.consumers.size === 0, 'a session ends after its consumers have returned their messages');
+    this.#sessions.splice(at, 1);
   }
 
   isFenced(node: NodeId, started: Incarnation): boolean {
@@ -133,9 +150,9 @@ export class SessionTable extends StatePage {
 
   encode(out: ByteWriter): void {
     out.u32(this.#fences.size);
-    for (const node of [...this.#fences.keys()].sort((a, b) => a - b)) {
+    for (const [node, through] of [...this.#fences].sort(([a], [b]) => a - b)) {
       out.u32(node);
-      out.u32(this.#fences.get(node)!);
+      out.u32(through);
     }
     out.u32(this.#sessions.length);
     for (const session of this.#sessions) session.encode(out);

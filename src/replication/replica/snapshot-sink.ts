@@ -1,4 +1,5 @@
 import { Arena } from '../../lib/arena.ts';
+import { asserted } from '../../lib/assert.ts';
 import { crc32 } from '../../lib/crc32.ts';
 import type { GroupId, LogIndex, NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -317,7 +318,7 @@ class IncomingSnapshot {
       if (item.kind === 'body') this.#appendBody(item.entry);
       else if (item.kind === 'straggler') this.#replaceRecord(item.piece.entry);
     }
-    if (pages.length > 0) await this.#writer!.add(pages);
+    if (pages.length > 0) await asserted(this.#writer, 'pages are stored after the checkpoint has begun').add(pages);
     if (stragglers.length > 0) {
       await store.putStragglers(stragglers.map(({ piece, bytes }) => ({ group, ...piece, bytes })));
     }
@@ -362,7 +363,7 @@ class IncomingSnapshot {
   async #finish(): Promise<void> {
     const { store, checkpointer, driver, restore } = this.#deps;
     const { group } = this.#options;
-    await this.#writer!.finish();
+    await asserted(this.#writer, 'a checkpoint ends after it has begun').finish();
     if (this.#bodiesUnderWay > 0) {
       await new Promise<void>(resolve => {
         this.#bodiesDurable = resolve;

@@ -1,4 +1,5 @@
 import { Arena } from '../../lib/arena.ts';
+import { asserted } from '../../lib/assert.ts';
 import { crc32 } from '../../lib/crc32.ts';
 import type { GroupId, LogIndex, NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -72,7 +73,8 @@ export class SnapshotSource {
   get offered(): Offered | undefined {
     const peer = this.#transfer?.peer ?? this.#follower?.peer;
     const index = this.#transfer?.snapshot.last.index ?? this.#position(peer)?.match;
-    return index === undefined ? undefined : { index, bytesMax: this.#deps.keptBytesMax(peer!) };
+    if (peer === undefined || index === undefined) return undefined;
+    return { index, bytesMax: this.#deps.keptBytesMax(peer) };
   }
 
   /** Called for peers that need a snapshot. The core repeats the call for those that must wait for another transfer. */
@@ -267,7 +269,7 @@ class OutgoingSnapshot {
 
   async #makeMore(): Promise<void> {
     this.#isMaking = true;
-    const { done, value } = await this.#making!.next();
+    const { done, value } = await asserted(this.#making, 'chunks are made after the transfer has begun').next();
     this.#isMaking = false;
     if (this.#isClosed) return;
     for (const chunk of value ?? []) this.#chunks.set(this.#made++, chunk);

@@ -1,3 +1,4 @@
+import { asserted } from '../../lib/assert.ts';
 import type { LogIndex } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
@@ -115,7 +116,7 @@ export function recoverJournal(
   if (reading.found === 'unused') return start(options, allocate, reading.spares);
   const { replay, tail, end, lastBatch, groups, spares } = reading;
   const isIntact = replay.damages.length === 0;
-  const last = replay.segments.at(-1)!;
+  const last = asserted(replay.segments.at(-1), 'a journal that is in use has a segment');
   const isOpen = isIntact && end.indexPosition === 0;
   last.isSealed = !isOpen;
   // The index of an open segment will not list the records that are void now, but may list later ones with the same indexes.
@@ -278,7 +279,7 @@ function scanTail(
  * batch, and must be durable first (R12).
  */
 function leftovers(found: readonly FoundSegment[], known: readonly Segment[]): FileOperation[] {
-  const last = known.at(-1)!.number;
+  const last = asserted(known.at(-1), 'the newest head mentions its own segment').number;
   const unknown = found.filter(one => one.number < last && !known.some(segment => segment.number === one.number));
   return unknown.map(one => ({ do: 'delete', file: segmentFile(one.number) }));
 }

@@ -1,3 +1,4 @@
+import { asserted } from '../../lib/assert.ts';
 import { type GroupId, groupId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { reached } from '../../lib/reached.ts';
@@ -122,7 +123,7 @@ export class JournalReplay {
     reached('recovery.cut');
     this.damages.push('the end of the journal is missing, which was there when the node stopped');
     this.#suspectedLosses.raise([...this.#groups.keys(), ...states.map(({ header }) => groupId(header.group))]);
-    this.batch(this.segments.at(-1)!, states);
+    this.batch(asserted(this.segments.at(-1), 'the end of the journal is read after its segments'), states);
   }
 
   finish(): void {
