@@ -1,7 +1,7 @@
 import { AUDIT_EVENTS, type AuditEventName } from '../src/broker/audit/events.ts';
 import { replaceTable } from './argument-texts.ts';
 
-/** docs/operate/audit.md with the table of all events. Events of one kind of object share a row. */
+/** docs/reference/audit-events.md with the table of all events. Events of one kind of object share a row. */
 export const withAuditTable = (page: string): string =>
   replaceTable(page, 'events', [
     ['event', 'meaning', 'further fields'],

@@ -14,7 +14,7 @@ const root = join(import.meta.dirname, '..');
 /** Files with generated tables or lists, and the function that updates them. */
 const PAGES: Readonly<Record<string, (page: string) => string>> = {
   'docs/reference/arguments.md': withArgumentTables,
-  'docs/operate/audit.md': withAuditTable,
+  'docs/reference/audit-events.md': withAuditTable,
   'docs/reference/configuration.md': withSettingsTable,
   'docs/reference/cli.md': withCommandTable,
   'docs/reference/http-api.md': withEndpointTable,

@@ -10,7 +10,6 @@ export const NUMBERED = [
   'deploy/k8s/production/kustomization.yaml',
   'docs/operate/install.md',
   'docs/operate/kubernetes.md',
-  'docs/operate/servers.md',
   'deploy/k8s/backup.yaml',
   'docs/use/test-broker.md',
 ] as const;

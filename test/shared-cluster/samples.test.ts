@@ -386,7 +386,7 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     expect(database.paid).toBe(2);
     await hold({ payments: 0 });
   },
-  'docs/use/schedules.md, Prevent overlapping runs 2': async code => {
+  'docs/use/delays.md, Prevent overlapping runs 2': async code => {
     await runSample(code, { channel });
     for (let times = 0; times < 2; times++) channel.sendToQueue('reports', Buffer.from('x'), { messageId: 'report' });
     await channel.waitForConfirms();

@@ -165,7 +165,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     label: 'delivery time header',
     meaning:
       'The header with the time before which a message is not delivered: milliseconds or seconds since 1970, or a string such as `2030-01-31T08:00:00Z`.',
-    more: 'use/delays.md#times-in-other-headers',
+    more: 'reference/delays.md#times-in-other-headers',
     value: text(headerFault),
     queues: 'message',
     streams: 'of-others',

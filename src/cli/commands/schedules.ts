@@ -128,7 +128,7 @@ export const SCHEDULE_COMMANDS: readonly Command[] = [
     help: 'Publish a message at certain times',
     details:
       "TIMES is a cron expression, such as '0 3 * * *', or an interval, such as 10m.\n" +
-      'docs/use/schedules.md describes time zones, missed runs and runs that must not overlap.',
+      'docs/use/delays.md describes time zones, missed runs and runs that must not overlap.',
     flags: [
       { name: 'zone', value: 'ZONE', help: 'time zone of the cron expression (default UTC)' },
       {

@@ -114,7 +114,7 @@ export class Promises {
     if (isIsolated(job)) this.#lastIsolated.set(job.queue, this.now);
   }
 
-  /** retries.md: "The isolation ends a minute after a job of the queue was last isolated or delivered alone." */
+  /** reference/retries.md: "The isolation ends a minute after a job of the queue was last isolated or delivered alone." */
   #isAlone(job: Job): boolean {
     return isIsolated(job) && this.now < (this.#lastIsolated.get(job.queue) ?? -MINUTE) + MINUTE;
   }
@@ -135,7 +135,7 @@ export class Promises {
     job.failures.push(cause);
     if (++job.counted <= ATTEMPTS_MAX) return;
     const circuit = this.#circuits.get(job.queue)!;
-    // circuit-breaker.md: "While it ramps up, each success keeps one failure from counting."
+    // reference/retries.md: "While the queue ramps up, each success keeps one failure from counting."
     if (circuit.spare) circuit.spare--;
     else this.#broken(job, 'has failed more often than its delivery limit allows');
   }
@@ -150,7 +150,7 @@ export class Promises {
 
   /** queues.md: "The oldest message of the lowest priority is dropped or dead-lettered, also if it waits for its group or for a release." */
   #checkDropped(job: Job): void {
-    // delays.md: `drop-head` "ignores the message until it is due".
+    // reference/delays.md: `drop-head` "ignores the message until it is due".
     if (this.#scenario.defers && this.#isEarly(job)) this.#broken(job, 'is dropped while it is deferred');
     // queues.md: "Delayed messages go last".
     const first = this.#of(job.queue).find(
@@ -161,15 +161,15 @@ export class Promises {
   }
 
   #mayReachLimit(job: Job): boolean {
-    // circuit-breaker.md: "If half of the workers are broken, an unlucky job can go to a broken worker every time".
+    // reference/retries.md: "If half of the workers are broken, an unlucky job can go to a broken worker every time".
     // Failures before these belong to the outage, and "do not count towards the delivery limit".
     if (job.failures.slice(-ATTEMPTS_MAX).every(cause => cause === 'worker')) return true;
-    // circuit-breaker.md: "They do count if the outage ends before the circuit has opened". A broken worker can add the rest.
+    // reference/retries.md: failures count "if the outage ends before the circuit has opened". A broken worker can add the rest.
     if (job.counted >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
     const causes = new Set(job.failures.filter(cause => cause !== 'worker'));
-    // retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
+    // reference/retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
     if (!causes.has('outage')) return causes.size > 2;
-    // circuit-breaker.md: "a job that had already failed before the outage, or in a crash".
+    // reference/retries.md: "a job that had already failed before the outage, or in a crash".
     if (causes.size > 1) return true;
     // circuit-breaker.md: "With one customer and one job at a time, an outage looks like an invalid job", and "a job that is alone in its queue".
     const isApart = (other: Job): boolean =>
@@ -193,7 +193,7 @@ export class Promises {
     if (concurrency === undefined || own.length <= ROW / 2) return true;
     // circuit-breaker.md: "With one customer and one job at a time, an outage looks like an invalid job".
     if (concurrency === 1) return false;
-    // circuit-breaker.md: "While other groups have jobs that can run, the jobs of one group count for at most half of this number."
+    // reference/retries.md: "While other groups have jobs that can run, the jobs of one group count for at most half of the number".
     return !jobs.some(({ customer, state, due }) => customer !== job.customer && state !== 'ended' && due <= this.now);
   }
 
@@ -217,9 +217,9 @@ export class Promises {
   }
 
   #isHeldBack(job: Job, living: readonly Job[]): boolean {
-    // retries.md: "A queue has at most one isolated job out at a time, and so has a connection over all of its queues."
+    // reference/retries.md: "A queue has at most one isolated job out at a time, and so has a connection over all of its queues."
     if (this.#isAlone(job)) return true;
-    // retries.md: "A consumer whose isolated job waits for that of another queue gets no other job meanwhile."
+    // reference/retries.md: "A consumer whose isolated job waits for that of another queue gets no other job meanwhile."
     const isElsewhere = (other: Job): boolean =>
       other.queue !== job.queue && other.state !== 'ended' && this.#isAlone(other);
     if (living.some(other => this.#isAlone(other)) && this.jobs.some(isElsewhere)) return true;
@@ -258,7 +258,7 @@ export class Promises {
     }
     circuit.blockedSince ??= this.now;
     const since = circuit.blockedSince;
-    // circuit-breaker.md: "So can each invalid job that is chosen as a probe."
+    // reference/retries.md: "So can each invalid job that is chosen as a probe."
     for (const job of living) if (job.kind !== 'good') circuit.bad.add(job);
     const minutes = (1 + circuit.bad.size) * (this.#scenario.hasBrokenWorker ? 2 : 1);
     if (this.now - since > minutes * MINUTE + SLACK)
@@ -276,7 +276,7 @@ export class Promises {
     return this.#scenario.concurrency !== 1 || isFirst();
   }
 
-  /** circuit-breaker.md: "If the first job of every group is invalid, the circuit stays open until a job of another group arrives". */
+  /** reference/retries.md: "If the first job of every group is invalid, the circuit stays open until a job of another group arrives". */
   #isStuck(queue: string): boolean {
     if (!this.#circuits.get(queue)!.isOpen || this.#scenario.concurrency !== 1) return false;
     const good = this.#of(queue).filter(({ kind, state }) => kind === 'good' && state !== 'ended');

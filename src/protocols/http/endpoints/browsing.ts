@@ -215,7 +215,7 @@ export const BROWSING: Endpoints = {
     POST: find,
   },
   '/warren/queues/:vhost/:queue/failures': {
-    about: '[Why](use/failed-messages.md#why-they-failed) the next thousands of messages failed, in groups to add up',
+    about: '[Why](use/dead-letters.md#why-they-failed) the next thousands of messages failed, in groups to add up',
     GET: listFailures,
   },
   '/warren/queues/:vhost/:queue/groups': {

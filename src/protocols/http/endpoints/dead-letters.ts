@@ -35,7 +35,7 @@ const dropLeft = action(
 /** Dead letters of deleted queues, as `warren dead-letters` lists and drops them. */
 export const DEAD_LETTERS: Endpoints = {
   '/warren/dead-letters': {
-    about: '[Deleted queues](use/dead-letters.md#when-the-queue-is-deleted) whose dead letters cannot be sent',
+    about: '[Deleted queues](reference/dead-letters.md#when-the-queue-is-deleted) whose dead letters cannot be sent',
     GET: listLeft,
   },
   '/warren/dead-letters/:vhost': {

@@ -105,7 +105,7 @@ export const HISTORY: Endpoints = {
   },
   '/warren/queues/:vhost/:queue/replay': {
     about:
-      'Replays past messages in a [bulk operation](use/failed-messages.md#bulk-operations); with `dry_run`, returns their number',
+      'Replays past messages in a [bulk operation](use/dead-letters.md#bulk-operations); with `dry_run`, returns their number',
     POST: replay,
   },
 };

@@ -107,12 +107,12 @@ const write = action(
 /** Every user can ask, because the permission to read the queue decides. */
 export const RESULTS: Endpoints = {
   '/warren/results/:vhost/:queue': {
-    about: 'Reads the [results of many ids](use/job-state.md#results-under-any-id)',
+    about: 'Reads the [results of many ids](reference/job-state.md#results-under-any-id)',
     POST: readMany,
   },
   '/warren/results/:vhost/:queue/:id': {
     about:
-      'A [result under any id](use/job-state.md#results-under-any-id); with `?wait`, when it exists or has changed',
+      'A [result under any id](reference/job-state.md#results-under-any-id); with `?wait`, when it exists or has changed',
     GET: action('user', readOne),
     PUT: write,
     DELETE: action('user', async (call: Call) => {

@@ -69,7 +69,7 @@ const runNow = action('policymaker', async (call: Call) => {
 });
 
 const allSchedules = {
-  about: '[Schedules](use/schedules.md), with their last run and the next ones',
+  about: '[Schedules](use/delays.md#schedules), with their last run and the next ones',
   GET: listSchedules,
 };
 

@@ -78,7 +78,7 @@ function foundJson({ stage, queue, row }: FoundMessage, truncate: number): JsonO
 
 const searchAll = {
   about:
-    '[Searches all messages](use/failed-messages.md#search-everywhere) that the caller can see, for about half a second',
+    '[Searches all messages](use/dead-letters.md#search-everywhere) that the caller can see, for about half a second',
   POST: search,
 };
 

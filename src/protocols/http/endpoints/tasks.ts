@@ -171,7 +171,7 @@ const stop = action('management', async (call: Call) => {
 
 export const TASKS: Endpoints = {
   '/queues/:vhost/:queue/redrive': {
-    about: '[Sends failed messages back](use/failed-messages.md) in a bulk operation',
+    about: '[Sends failed messages back](use/dead-letters.md#redrive) in a bulk operation',
     POST: redrive,
   },
   '/warren/queues/:vhost/:queue/move': {
@@ -191,7 +191,7 @@ export const TASKS: Endpoints = {
     POST: clear('purge-queues', 'read'),
   },
   '/warren/jobs': {
-    about: '[Bulk operations](use/failed-messages.md#bulk-operations) and their progress',
+    about: '[Bulk operations](use/dead-letters.md#bulk-operations) and their progress',
     GET: listJobs,
   },
   '/warren/jobs/:id': {
