@@ -2,6 +2,8 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { parse, stringify } from 'yaml';
+import { ThrowAwayAuthority } from '../../src/cli/server/throw-away-authority.ts';
+import { SystemClock } from '../../src/lib/clock.ts';
 import { VERSION } from '../../src/node/config/version.ts';
 import { samplesIn } from '../harness/documents/samples.ts';
 import * as cluster from '../harness/kubernetes/real-cluster.ts';
@@ -9,12 +11,12 @@ import { type Criterion, fact, none, note, progress, runAcceptance } from '../ha
 import { eventually, nowMs } from '../harness/waiting.ts';
 
 /**
- * The commands of docs/operate/kubernetes.md, as printed, on a real Kubernetes with three machines, under load with a checker.
+ * The commands of docs/operate/kubernetes.md and security.md, as printed, on a real Kubernetes with three machines, under load with a checker.
  *
  *   npm run long -- kubernetes [--install] [--running] [PART ...]
  *
  * `--install` fetches Kubernetes, Helm and buildah first. `--running` uses the cluster and the images of `test/harness/kubernetes/kube.sh up`,
- * and leaves it running. The parts are `install`, `operate`, `standby` and `kustomize`.
+ * and leaves it running. The parts are `install`, `operate`, `secure`, `released`, `standby` and `kustomize`.
  */
 const { values, positionals } = parseArgs({
   options: { install: { type: 'boolean', default: false }, running: { type: 'boolean', default: false } },
@@ -22,15 +24,15 @@ const { values, positionals } = parseArgs({
 });
 const { apply, kube, podsOf, ready, sh, until, WORK } = cluster;
 const REPOSITORY = 'registry.example.com/warren';
-const RELEASE = 'a874415b';
+const RELEASE = '0d7a8f7f';
 const HELM_UPGRADE = 'helm upgrade warren deploy/helm/warren --namespace warren --reset-then-reuse-values';
 const MANUAL = 'docs/operate/kubernetes.md';
 const samples = samplesIn('sh', 'yaml');
 const criteria: Criterion[] = [];
 
-function printed(heading: string): string {
-  const code = samples.get(`${MANUAL}, ${heading}`);
-  if (code === undefined) throw new Error(`${MANUAL} has no sample "${heading}"`);
+function printed(heading: string, manual = MANUAL): string {
+  const code = samples.get(`${manual}, ${heading}`);
+  if (code === undefined) throw new Error(`${manual} has no sample "${heading}"`);
   return code.trimEnd();
 }
 
@@ -46,6 +48,24 @@ const failureOf = (code: string): Promise<string> =>
     ({ message }: Error) => message.slice(code.length),
   );
 
+/** Returns the log of the hook if Helm fails. */
+const refusalOf = async (code: string): Promise<string> =>
+  (await failureOf(code)) && sh('kubectl -n warren logs job/warren-check');
+
+/** Writes a backup now, and returns the log of its job. */
+const backUp = (): Promise<string> =>
+  sh(`kubectl -n warren delete job backup-now --ignore-not-found
+    ${printed('Back up and restore').replace(/^helm .*\n/, '')}
+    kubectl -n warren logs job/backup-now`);
+
+/** Replaces the cluster with an empty one, and restores the last backup. */
+async function restore(): Promise<void> {
+  await sh(`kubectl -n warren delete pvc data-warren-{0,1,2} --wait=false
+    kubectl -n warren delete statefulset warren --cascade=foreground\n${HELM_UPGRADE}`);
+  await whole();
+  await sh(printed('Back up and restore 2'));
+}
+
 function check(name: string, holds: boolean): void {
   progress(`${name}: ${holds ? 'yes' : 'NO'}`);
   criteria.push(fact(name, holds));
@@ -59,7 +79,8 @@ function edit(path: string, change: (text: string) => string): void {
 class Load {
   #address = '';
 
-  async start(): Promise<this> {
+  /** `login` is `user:password`; by default that of the Secret. */
+  async start(login?: string, authority = ''): Promise<this> {
     const password = await sh(`kubectl -n warren get secret warren -o jsonpath='{.data.password}' | base64 -d`);
     await sh(`kubectl create namespace app; kubectl -n app create configmap load --from-file load.mjs
       kubectl -n app wait --for create serviceaccount/default`);
@@ -67,7 +88,10 @@ class Load {
       name: 'load',
       image: `${REPOSITORY}:${VERSION}`,
       command: ['node', '/load/load.mjs'],
-      env: [{ name: 'URL', value: `amqp://admin:${password}@warren.warren:5672/` }],
+      env: [
+        { name: 'URL', value: `amqp://${login ?? `admin:${password}`}@warren.warren:5672/` },
+        { name: 'AUTHORITY', value: authority },
+      ],
       resources: { requests: { cpu: '200m' } },
       volumeMounts: [{ name: 'load', mountPath: '/load' }],
     };
@@ -198,8 +222,14 @@ async function operate(): Promise<void> {
   await step('a drained machine', 'kubectl drain machine-2 --ignore-daemonsets; kubectl uncordon machine-2');
   await step('three nodes become five', printed('Scale'), 5);
   await step('a changed setting with five nodes', `${HELM_UPGRADE} --set config.connectionsMax=5000`, 5);
-  const refusal = await failureOf(`${HELM_UPGRADE} --set replicas=3`);
-  check('fewer replicas are refused before the nodes are removed', refusal.includes('warren cluster remove'));
+  for (const [name, code] of Object.entries({
+    upgrade: `${HELM_UPGRADE} --set replicas=3`,
+    rollback: 'helm rollback warren 2 --namespace warren',
+  })) {
+    const refusal = await refusalOf(code);
+    check(`${name}: fewer replicas are refused before the nodes are removed`, refusal.includes('warren-3, warren-4'));
+  }
+  await step('a rollback to the revision that runs', 'helm rollback warren 4 --namespace warren', 5);
   await step('five nodes become three', printed('Scale 2'));
   await step('all pods at once', 'kubectl -n warren delete pods --all --timeout 2m');
   await load.during('a machine without power', async () => {
@@ -220,12 +250,113 @@ async function operate(): Promise<void> {
   check('recover shows what would be lost', (await sh(printed('Recover'))).includes('--accept-loss'));
   await sh(printed('Recover 2'));
   await whole();
-  await sh(`kubectl -n warren delete job backup-now\n${printed('Back up and restore')}`);
-  await sh(`kubectl -n warren delete pvc data-warren-{0,1,2} --wait=false
-    kubectl -n warren delete statefulset warren --cascade=foreground\n${HELM_UPGRADE}`);
-  await whole();
-  await sh(printed('Back up and restore 2'));
+  await backUp();
+  await restore();
   await load.end('Helm, up to the recovery and the restore');
+  await clearAway();
+}
+
+/** Runs `act`, and checks each number of ready pods that Kubernetes reports meanwhile. */
+async function withTwoReady(name: string, act: () => Promise<void>): Promise<void> {
+  const watch = `kubectl -n warren get statefulset warren --watch -o jsonpath='{.status.readyReplicas}{"\\n"}'`;
+  const pid = await sh(`${watch} >ready.log 2>&1 &\necho $!`);
+  await act();
+  await sh(`kill ${pid}`);
+  const counts = readFileSync(join(WORK, 'ready.log'), 'utf8').split('\n').slice(0, -1).map(Number);
+  check(`${name}: at most one pod is unready at a time`, Math.min(...counts) === 2);
+}
+
+/** The checklist of security.md. Neither certificate has the name of the service. */
+async function secure(): Promise<void> {
+  const line = (ending = ''): string => printed(`In Kubernetes${ending}`, 'docs/operate/security.md');
+  const fromMs = new SystemClock().wallMs() - 3_600_000;
+  const authority = new ThrowAwayAuthority('company', fromMs, 30);
+  const issue = (...pods: readonly number[]): void => {
+    const hosts = ['broker.example.com', ...pods.map(n => `warren-${n}.warren-nodes`)];
+    const { certificate, key } = authority.issue({ subject: { CN: 'broker' }, hosts, fromMs, days: 30 });
+    const files = { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': authority.certificate };
+    for (const [name, text] of Object.entries(files)) writeFileSync(join(WORK, name), text);
+  };
+  // A change of a pod makes the kubelet update its files at once.
+  const renew = (): Promise<string> =>
+    sh(`${line(' 2').split('\n')[0]} --dry-run=client -o yaml | kubectl replace -f -
+      kubectl -n warren annotate pod warren-0 --overwrite renewed=$RANDOM`);
+
+  const [installation] = printed('Install with Helm').split('\n');
+  await sh(`${installation} --set backup.enabled=true --wait --timeout 10m`);
+  await whole();
+  const users = await sh(`PASSWORD=of-the-shop\n${line()}`);
+  check(
+    'there is no guest, and one administrator',
+    !users.includes('guest') && users.match(/administrator/g)?.length === 1,
+  );
+  await warren('users change-password admin not-that-of-the-secret');
+  const load = await new Load().start('shop:of-the-shop', authority.certificate);
+  const step = (name: string, code: string): Promise<void> => load.during(name, () => sh(code).then(() => whole()));
+
+  await withTwoReady('security.md', async () => {
+    issue(0, 1);
+    check('a certificate that lacks a pod is refused', (await refusalOf(line(' 2'))).includes('not for warren-2'));
+    const invalid = await refusalOf(`${HELM_UPGRADE} --set tls.enabled=false,config.log.level=warning`);
+    check('an invalid setting is refused', invalid.includes('"log.level"'));
+    await load.during('a bad certificate without the hook', async () => {
+      await sh(`${line(' 2').split('\n')[1]} --no-hooks`);
+      await until('the first pod to refuse it', async () =>
+        (await sh('kubectl -n warren describe pod warren-2 || true')).includes('set "tls.nodes" to off'),
+      );
+    });
+    issue(0, 1, 2);
+    await step('TLS is turned on', `kubectl -n warren delete secret company\n${line(' 2')}`);
+    await step('the ports without TLS are turned off', line(' 3'));
+    const plain = await failureOf('kubectl -n warren exec warren-0 -c warren -- curl -sS http://127.0.0.1:5672');
+    check('the port for AMQP without TLS is closed', plain.includes('Failed to connect'));
+    await step('limits', line(' 4'));
+    await step(
+      'helm test and rabbitmqctl with TLS',
+      `helm test warren --namespace warren
+      kubectl -n warren exec warren-0 -c warren -- sh -c 'rabbitmqctl list_users && rabbitmqadmin list queues'`,
+    );
+    await load.during('a bad renewal', async () => {
+      issue();
+      await renew();
+      await until('the renewal to be refused', async () =>
+        (await sh('kubectl -n warren logs warren-0 -c warren')).includes('the previous certificate stays in use'),
+      );
+      issue(0, 1, 2);
+      await renew();
+    });
+  });
+  await load.pause();
+  await backUp();
+  await restore();
+  await load.end('security.md, up to the restore');
+  await clearAway();
+}
+
+/** The chart of the release, with its values: first the chart is upgraded, then the image, and then both are rolled back. */
+async function released(): Promise<void> {
+  cluster.extract(RELEASE, join(WORK, 'released'), 'deploy/helm');
+  const [installation] = printed('Install with Helm').split('\n');
+  await sh(
+    `cd released\n${installation} --set image.tag=${RELEASE},backup.enabled=true,removedNodes={warren-3},config.connectionsMax=5000`,
+  );
+  await whole();
+  const load = await new Load().start();
+  const upgrade = HELM_UPGRADE.replace('--reset-then-reuse-values', '--reuse-values');
+  const steps = {
+    [`this chart with the image of ${RELEASE}`]: upgrade,
+    'this chart with this image': `${upgrade} --set image.tag=${VERSION}`,
+    [`rollback to the chart of ${RELEASE}`]: 'helm rollback warren 1 --namespace warren',
+  };
+  await withTwoReady(`the chart of ${RELEASE}`, async () => {
+    for (const [name, code] of Object.entries(steps))
+      await load.during(`${name}, and a backup`, () =>
+        sh(code)
+          .then(() => whole())
+          .then(backUp),
+      );
+  });
+  await load.end(`the chart of ${RELEASE}`);
   await clearAway();
 }
 
@@ -280,7 +411,7 @@ async function kustomize(): Promise<void> {
   await clearAway();
 }
 
-const PARTS: Readonly<Record<string, () => Promise<void>>> = { install, operate, standby, kustomize };
+const PARTS: Readonly<Record<string, () => Promise<void>>> = { secure, released, operate, install, standby, kustomize };
 
 await runAcceptance(`${MANUAL} on a real Kubernetes`, async () => {
   if (values.install) cluster.installTools();

@@ -6,9 +6,13 @@ import { createRequire } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
 
 const { connect } = createRequire('/opt/warren/')('amqplib');
-const { URL: url, PER_SECOND = '5' } = process.env;
+// With an authority, the load changes to TLS when the port without it is off.
+const { URL: url, AUTHORITY: ca, PER_SECOND = '5' } = process.env;
+const open = (address, options) => connect(`${address}?heartbeat=10`, { timeout: 3_000, ...options });
+const openSecured = () =>
+  open(url.replace('amqp:', 'amqps:').replace(':5672', ':5671'), { ca, servername: 'broker.example.com' });
 const END_MS = Date.now() + 7_200_000;
-const queues = Array.from({ length: 12 }, (_, i) => ({ name: `load-${i}`, lastMs: Date.now(), longestMs: 0 }));
+const queues = Array.from({ length: 12 }, (_, i) => ({ name: `shop-${i}`, lastMs: Date.now(), longestMs: 0 }));
 const confirmed = new Set();
 const received = new Set();
 let [offered, repeats, unflagged, deliveredMs, isPublishing] = [0, 0, 0, 0, true];
@@ -18,7 +22,7 @@ async function keep(work) {
   while (Date.now() < END_MS) {
     let connection;
     try {
-      connection = await connect(`${url}?heartbeat=10`, { timeout: 3_000 });
+      connection = await (ca ? open(url).catch(openSecured) : open(url));
       const ended = new Promise((_, reject) => connection.on('error', reject).on('close', reject));
       const channel = await Promise.race([ended, connection.createConfirmChannel()]);
       await Promise.race([
