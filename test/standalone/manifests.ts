@@ -59,7 +59,7 @@ const VALUES: Readonly<Record<string, object>> = {
       priorityClassName: 'system-cluster-critical',
     },
     service: { type: 'LoadBalancer', annotations: { 'example.com/internal': 'true' } },
-    podAnnotations: { 'example.com/team': 'payments' },
+    podAnnotations: { 'example.com/team': 'payments', 'vault.hashicorp.com/agent-inject': 'true' },
     podLabels: { tier: '1' },
     networkPolicy: {
       clientsFrom: [{ namespaceSelector: { matchLabels: { team: 'payments' } } }],
@@ -185,6 +185,10 @@ function* sources(): Generator<Criterion> {
     'all pods get podLabels and podAnnotations',
     withPods.length === 5 &&
       withPods.every(one => ['"tier":"1"', '"example.com/team"'].every(part => JSON.stringify(one).includes(part))),
+  );
+  yield fact(
+    'the hook gets no sidecar',
+    hook!.includes('"sidecar.istio.io/inject":"false"') && !hook!.includes('agent-inject'),
   );
   yield fact(
     'nodes and the hook mount further files',

@@ -186,14 +186,23 @@ securityContext:
 {{- end }}
 {{- end }}
 
-{{/* The labels and annotations of a pod that is no node. Arguments: the context, and further annotations. */}}
+{{/*
+The labels and annotations of a pod that is no node. Arguments: the context, further labels, and further annotations.
+Vault's agent could not log in there, because the pod has no token.
+*/}}
 {{- define "warren.clientMetadata" -}}
 {{- $ := first . -}}
 {{- $labels := dict "app.kubernetes.io/name" (printf "%s-client" (include "warren.name" $)) -}}
-labels: {{ merge $labels ($.Values.podLabels | default dict) | toJson }}
-{{- with merge (last .) ($.Values.podAnnotations | default dict) }}
+labels: {{ merge $labels (index . 1) ($.Values.podLabels | default dict) | toJson }}
+{{- with merge (last .) (omit ($.Values.podAnnotations | default dict) "vault.hashicorp.com/agent-inject") }}
 annotations: {{ toJson . }}
 {{- end }}
+{{- end }}
+
+{{/* The same for a job that Helm may wait for. It would never end with the sidecar of a service mesh. Arguments: the context, and further annotations. */}}
+{{- define "warren.awaitedMetadata" -}}
+{{- $annotations := merge (dict "linkerd.io/inject" "disabled") (last .) -}}
+{{ include "warren.clientMetadata" (list (first .) (dict "sidecar.istio.io/inject" "false") $annotations) }}
 {{- end }}
 
 {{/* The fields of a container that is no node. */}}
@@ -201,7 +210,7 @@ annotations: {{ toJson . }}
 {{ include "warren.container" . }}
 resources:
   requests: { cpu: 100m, memory: 256Mi }
-  limits: { memory: 1Gi }
+  limits: { {{ with dig "limits" "cpu" "" (.Values.resources | default dict) }}cpu: {{ toJson . }}, {{ end }}memory: 1Gi }
 {{- end }}
 
 {{/* Not empty if the service leads to a port for gRPC with TLS. */}}
@@ -218,6 +227,10 @@ resources:
 {{ include "warren.login" . }}
 {{- if include "warren.clientTls" . }}
 {{ include "warren.tlsEnv" . }}
+{{- $config := include "warren.config" . | fromYaml }}
+{{- with get $config "tls.keyPassword" | default (dig "tls" "keyPassword" "" $config) }}
+- { name: WARREN_TLS_KEY_PASSWORD, value: {{ quote . }} }
+{{- end }}
 {{- range .Values.env }}
 {{- if hasPrefix "WARREN_TLS_" .name }}
 - {{ toJson . }}

@@ -1,7 +1,7 @@
 {{- define "warren.bindingJob" -}}
 template:
   metadata:
-    {{- include "warren.clientMetadata" (list . dict) | nindent 4 }}
+    {{- include "warren.awaitedMetadata" (list . dict) | nindent 4 }}
   spec:
     restartPolicy: Never
     {{- include "warren.pod" . | nindent 4 }}

@@ -26,7 +26,7 @@ spec:
       activeDeadlineSeconds: 43200
       template:
         metadata:
-          {{- include "warren.clientMetadata" (list . dict) | nindent 10 }}
+          {{- include "warren.clientMetadata" (list . dict dict) | nindent 10 }}
         spec:
           restartPolicy: Never
           {{- include "warren.pod" . | nindent 10 }}

@@ -4,7 +4,7 @@ apiVersion: v1
 kind: Pod
 metadata:
   {{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
-  {{- $own := include "warren.clientMetadata" (list . $hook) | fromYaml }}
+  {{- $own := include "warren.clientMetadata" (list . dict $hook) | fromYaml }}
   {{- include "warren.metadata" (list . "-test") | fromYaml | merge $own | toYaml | nindent 2 }}
 spec:
   restartPolicy: Never

@@ -23,6 +23,10 @@ It has the variables and files of the first pod. Those from secrets and config m
   {{- $volumes = append $volumes (include "warren.tlsVolume" . | fromYaml) -}}
   {{- $mounts = append $mounts (include "warren.tlsMount" . | fromYaml) -}}
 {{- end -}}
+{{- if hasKey (.Values.podAnnotations | default dict) "vault.hashicorp.com/agent-inject" -}}
+  {{- $volumes = append $volumes (dict "name" "vault-agent") -}}
+  {{- $mounts = append $mounts (dict "name" "vault-agent" "mountPath" "/vault/secrets") -}}
+{{- end -}}
 {{- $paths := list -}}
 {{- range $mounts }}{{ $paths = append $paths .mountPath }}{{ end -}}
 {{- /* Only the certificate can be right for one pod and wrong for another, and cert-manager adds the names of new pods. */ -}}
@@ -49,10 +53,13 @@ spec:
   activeDeadlineSeconds: 900
   template:
     metadata:
-      {{- include "warren.clientMetadata" (list . (dict "warren.yaml" (include "warren.config" .))) | nindent 6 }}
+      {{- include "warren.awaitedMetadata" (list . (dict "warren.yaml" (include "warren.config" .))) | nindent 6 }}
     spec:
       restartPolicy: Never
       {{- include "warren.pod" . | nindent 6 }}
+      {{- with .Values.scheduling.nodeAffinity }}
+      affinity: { nodeAffinity: {{ toJson . }} }
+      {{- end }}
       containers:
         - name: warren
           {{- include "warren.client" . | nindent 10 }}
