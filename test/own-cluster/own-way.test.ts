@@ -25,7 +25,10 @@ afterAll(async () => {
 });
 
 /** Returns the user of a command in the environment of a node, and whether it uses TLS. */
-async function wayWith(more: Readonly<Record<string, string>> = {}): Promise<readonly [string, boolean]> {
+async function wayWith(
+  more: Readonly<Record<string, string | undefined>> = {},
+  flags: Readonly<Record<string, string>> = {},
+): Promise<readonly [string, boolean]> {
   const { grpc, grpcTls } = cluster.ports[0]!;
   const variables = {
     ADDRESS: `127.0.0.1:${grpc}`,
@@ -38,7 +41,7 @@ async function wayWith(more: Readonly<Record<string, string>> = {}): Promise<rea
     ...more,
   };
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(`WARREN_${name}`, value);
-  const client = await AdminClient.connect(new Map());
+  const client = await AdminClient.connect(new Map(Object.entries(flags)));
   try {
     return [(await client.api<{ name: string }>('GET', 'whoami')).name, client.address.startsWith('tls://')];
   } finally {
@@ -56,6 +59,20 @@ it('uses the password if the cluster has another secret', async () => {
 
 it('does not replace another user with the secret', async () => {
   await expect(wayWith({ USER: 'ada', PASSWORD: 'wrong' })).rejects.toMatchObject({ code: 16 });
+});
+
+it('sends no login with the secret to another machine that the command line names, which may be of another cluster', async () => {
+  const { grpc } = cluster.ports[0]!;
+  expect(await wayWith({}, { address: `localhost:${grpc}` })).toEqual(['rabbitmqctl', false]);
+  // This address leads to the same node, but is not one of loopback.
+  expect(await wayWith({}, { address: `0.0.0.0:${grpc}` })).toEqual(['guest', false]);
+});
+
+it('tries no port without TLS on its own machine if that port is off, because another program may have it', async () => {
+  const off = { ADDRESS: undefined, LISTEN_GRPC_PORT: 'off' };
+  expect(await wayWith(off)).toEqual(['rabbitmqctl', true]);
+  const other = { TLS_CERTIFICATE_FILE: clients.tls.certificateFile, TLS_KEY_FILE: clients.tls.keyFile };
+  await expect(wayWith({ ...off, ...other })).rejects.toThrow(/^no TLS with [^;]*unknown authority$/);
 });
 
 it('does not trust a node with another certificate, and does without TLS only if that is not required', async () => {
