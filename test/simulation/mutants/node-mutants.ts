@@ -203,6 +203,13 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
     file: 'src/cluster/standby/handed-clients.ts',
     find: 'if (this.#deps.handOvers().current !== undefined) return true;',
     replace: '',
+    also: [
+      {
+        file: 'src/broker/service/broker-service.ts',
+        find: "void connection.dismiss(text, 'handed-over').then(() => connection.close());",
+        replace: 'void [connection, text];',
+      },
+    ],
     runsMax: 30,
   },
   {
