@@ -45,7 +45,6 @@ export const AT_ONCE: OwnTime = { notBeforeMs: undefined, isDeferred: false };
 
 /** Reads the headers that a cluster of this version knows. A string is the name of one that is invalid. */
 export function ownTimeIn(headers: FieldTable | undefined, version: number, nowMs = FOR_EVER): OwnTime | string {
-  if (version < VERSIONS.delayedMessages) return AT_ONCE;
   const isDeferred = version >= VERSIONS.v0_5_0 && headers?.has(DEFERRED_TIME) === true;
   const timeMs = deliveryTimeIn(headers, nowMs);
   if (timeMs === undefined) return DELIVERY_TIME;

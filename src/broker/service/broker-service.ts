@@ -485,7 +485,7 @@ export class BrokerService implements InternalBroker {
         wallMs: this.#deps.wallMs,
         channel: 1,
         worker: '',
-        client: { vhost, worker: '' },
+        client: { vhost, worker: '', user: '', host: '' },
         serial: 1,
       },
       {

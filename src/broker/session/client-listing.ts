@@ -30,7 +30,7 @@ export interface ConnectionRow {
   readonly channels: number;
   /** Milliseconds since 1970. */
   readonly connectedAtMs: number;
-  /** Absent for some protocols, and from nodes of an earlier release. */
+  /** Absent for some protocols. */
   readonly link?: LinkRow | undefined;
 }
 
@@ -45,10 +45,8 @@ export const connectionName = ({
 export interface LinkRow extends Pick<ConnectionLink, 'localAddress' | 'tls'> {
   readonly received: number;
   readonly sent: number;
-  /** Absent from nodes of an earlier release. */
-  readonly pending?: number;
-  /** Absent from nodes of an earlier release. */
-  readonly packets?: Readonly<PacketCounts>;
+  readonly pending: number;
+  readonly packets: Readonly<PacketCounts>;
 }
 
 export interface ChannelRow {
@@ -65,10 +63,10 @@ export interface ChannelRow {
   readonly prefetch: number;
   /** The prefetch of all consumers together; 0 is unlimited. */
   readonly globalPrefetch: number;
-  /** Counters above 0. Absent from nodes of an earlier release. */
-  readonly traffic?: Partial<ChannelTraffic>;
-  /** The first few queues from which the channel has consumers or unacknowledged messages. Absent from nodes of an earlier release. */
-  readonly queues?: readonly string[];
+  /** Counters above 0. */
+  readonly traffic: Partial<ChannelTraffic>;
+  /** The first few queues from which the channel has consumers or unacknowledged messages. */
+  readonly queues: readonly string[];
   /** The age of the oldest unacknowledged delivery. Undefined without one, or if it is new. */
   readonly heldForMs?: number | undefined;
   /** Unacknowledged messages from `get`, for the first few queues. Absent without any. */
@@ -104,7 +102,7 @@ export interface Taker {
 
 export interface ConsumerRow {
   readonly owner: ConnectionOwner;
-  /** The client's name for the connection. Absent from nodes of an earlier release. */
+  /** The client's name for the connection. */
   readonly clientName?: string | undefined;
   readonly channel: number;
   readonly vhost: string;
@@ -121,16 +119,16 @@ export interface ConsumerRow {
   readonly unacked: number;
   /** The age of the oldest unacknowledged delivery. Undefined without one, or if it is new. */
   readonly heldForMs?: number | undefined;
-  /** The number of all deliveries so far. Absent from nodes of an earlier release. */
-  readonly delivered?: number;
-  /** The numbers of acknowledged messages, and of those returned or rejected as failed. Absent from nodes of an earlier release. */
-  readonly outcomes?: Outcomes;
+  /** The number of all deliveries so far. */
+  readonly delivered: number;
+  /** The numbers of acknowledged messages, and of those returned or rejected as failed. */
+  readonly outcomes: Outcomes;
   /** Whether the queue has accepted the consumer. */
   readonly active: boolean;
   /** The time for which an operator lets the client have no messages. Undefined if it gets them. */
   readonly restsForMs?: number | undefined;
-  /** The acknowledgement timeout; 0 is unlimited. Absent from nodes of an earlier release. */
-  readonly timeoutMs?: number;
+  /** The acknowledgement timeout; 0 is unlimited. */
+  readonly timeoutMs: number;
   /** An encoded field table (`field-table-codec.ts`). */
   readonly arguments: Uint8Array;
 }
@@ -149,7 +147,7 @@ export interface OwnConsumer {
 export interface HoldingConnection {
   readonly owner: ConnectionOwner;
   readonly name: string;
-  /** The client's name for the connection. Absent from nodes of an earlier release. */
+  /** The client's name for the connection. */
   readonly clientName?: string | undefined;
   /** The last reason that the client has given for a failure of this consumer's messages. */
   readonly lastReason?: string | undefined;

@@ -6,7 +6,7 @@ export interface SilentClient {
   readonly user: string;
   readonly vhost: string;
   readonly held: number;
-  /** A queue from which it takes messages. Missing in 0.3.0. */
+  /** A queue from which it takes messages. */
   readonly queue?: string | undefined;
   /** Milliseconds since 1970. */
   readonly sinceMs: number;

@@ -4,13 +4,13 @@ import type { QueueRecord } from '../records/topology-records.ts';
 import type { ClientConsumer } from './client-consumer.ts';
 import { type ConnectionRow, hostOf, workerName } from './client-listing.ts';
 
-/** Identifies a client after it has connected again. Nodes of earlier releases send no user and host, and mean all clients with the name. */
+/** Identifies a client after it has connected again. */
 export interface WorkerName {
   readonly vhost: string;
   /** See `workerName`. */
   readonly worker: string;
-  readonly user?: string | undefined;
-  readonly host?: string | undefined;
+  readonly user: string;
+  readonly host: string;
 }
 
 /** A client that gets no messages. */
@@ -59,7 +59,6 @@ export class SuspendedWorkers {
   /** 0 ends an earlier rest. */
   suspend(name: WorkerName, forMs: number): void {
     const nowMs = this.#monotonicMs();
-    this.#suspensions.delete(keyOfWorker({ vhost: name.vhost, worker: name.worker }));
     this.#suspensions.set(keyOfWorker(name), { name, untilMs: nowMs + forMs }, nowMs, forMs);
     this.reconcile();
   }
@@ -103,8 +102,7 @@ export class SuspendedWorkers {
 
   #leftMs(name: WorkerName): number | undefined {
     const nowMs = this.#monotonicMs();
-    const suspensionOf = (one: WorkerName) => this.#suspensions.get(keyOfWorker(one), nowMs);
-    const suspension = suspensionOf(name) ?? suspensionOf({ vhost: name.vhost, worker: name.worker });
+    const suspension = this.#suspensions.get(keyOfWorker(name), nowMs);
     return suspension && suspension.untilMs - nowMs;
   }
 }

@@ -19,7 +19,16 @@ function connections(count: number, channels: number, consumers: number, argumen
       sessions: () =>
         Array.from({ length: channels }, (__, s) => ({
           serial: s + 1,
-          row: () => ({ channel: s + 1, consumers, unacked: 0, unconfirmed: 0, prefetch: 0, globalPrefetch: 0 }),
+          row: () => ({
+            channel: s + 1,
+            consumers,
+            unacked: 0,
+            unconfirmed: 0,
+            prefetch: 0,
+            globalPrefetch: 0,
+            traffic: {},
+            queues: [],
+          }),
           consumers: () =>
             Array.from({ length: consumers }, (___, h) => ({
               handle: h + 1,
@@ -32,6 +41,9 @@ function connections(count: number, channels: number, consumers: number, argumen
                 prefetch: 0,
                 unacked: 0,
                 active: true,
+                delivered: 0,
+                outcomes: { succeeded: 0, failed: 0 },
+                timeoutMs: 0,
                 arguments: new Uint8Array(argumentBytes),
               }),
             })),

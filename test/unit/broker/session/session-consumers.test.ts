@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { begin, Client, clock, countOf, gateway } from '../../../harness/broker/session-client.ts';
 
 beforeEach(() => begin());
@@ -333,48 +332,6 @@ describe('consuming', () => {
     expect(await client.consume('q', 2)).toMatchObject({ ok: false, error: { code: 'exclusive-consumer' } });
     await gateway.answer(client.session.cancel(1));
     expect(await client.consume('q', 3)).toMatchObject({ ok: true });
-  });
-});
-
-describe('a prefetch of a session in a cluster that cannot take back what no client has seen', () => {
-  const connect = async (): Promise<Client> => {
-    gateway.version = VERSIONS.first;
-    const client = await Client.connect();
-    for (const name of ['a', 'b']) await client.declare(name);
-    return client;
-  };
-
-  it('is shared evenly, and never exceeded', async () => {
-    const client = await connect();
-    client.session.setPrefetch('session', 3);
-    await client.consume('a', 1);
-    await client.consume('b', 2);
-    for (const queue of ['a', 'a', 'a', 'b', 'b', 'b']) client.publish(queue, queue);
-    await client.flush();
-    expect(client.taken.map(({ body }) => body).sort()).toEqual(['a', 'b']);
-    for (let done = 0; done < 6; done++) {
-      const { handle, number } = client.taken[done]!;
-      client.session.settle(handle, number, number, 'settle');
-      await client.flush();
-      expect(client.taken.length - done - 1).toBeLessThanOrEqual(3);
-    }
-    expect(client.taken).toHaveLength(6);
-  });
-
-  it('keeps back what is too much, and gives it back when the consumer ends', async () => {
-    const client = await connect();
-    client.session.setPrefetch('session', 1);
-    await client.consume('a', 1);
-    await client.consume('b', 2);
-    for (const queue of ['a', 'b']) client.publish(queue, queue);
-    await client.flush();
-    expect(client.taken.map(({ body }) => body)).toEqual(['a']);
-    expect(await countOf('b')).toBe('0/1');
-    await gateway.answer(client.session.cancel(2));
-    await gateway.settle();
-    expect(await countOf('b')).toBe('1/0');
-    await gateway.answer(client.connection.close());
-    expect(await countOf('a')).toBe('1/0');
   });
 });
 

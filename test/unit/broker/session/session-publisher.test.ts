@@ -1,5 +1,4 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { encodeProperties } from '../../../../src/message/properties.ts';
 import { binding, table, text } from '../../../harness/broker/metadata.ts';
 import { plainPublish } from '../../../harness/broker/plain-publish.ts';
@@ -46,14 +45,6 @@ describe('the next message of a publisher, with the same exchange and routing ke
     publish(WITH_ID);
     await gateway.settle();
     expect([await countOf('q'), await countOf('once')]).toEqual(['3/0', '1/0']);
-  });
-
-  it('uses a version that the cluster has reached in between', () => {
-    gateway.version = VERSIONS.neededReleases - 1;
-    expect(publish({})).toBe('routed');
-    expect(publish({ 'x-needs-release': '2' })).toHaveProperty('code');
-    gateway.version = VERSIONS.neededReleases;
-    expect(publish({ 'x-needs-release': '2' })).toBe('routed');
   });
 });
 

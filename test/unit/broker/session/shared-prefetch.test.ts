@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../src/lib/random.ts';
-import { NEWEST_VERSION, VERSIONS } from '../../../../src/lib/versions.ts';
 import { begin, Client, clock, gateway, service, type Taken } from '../../../harness/broker/session-client.ts';
 
 it('a shard that does not answer keeps no places of a prefetch from other consumers', async () => {
@@ -37,17 +36,13 @@ it('a shard that does not answer keeps no places of a prefetch from other consum
   expect(client.taken.every(({ redelivered }) => !redelivered)).toBe(true);
 });
 
-it.each([
-  ['', NEWEST_VERSION],
-  [', also before an upgrade is finished', VERSIONS.withdrawal - 1],
-])('the prefetch of a session may change at any time: it is kept, and all messages come%s', async (_, version) => {
-  for (let seed = 1; seed <= 60; seed++) await changeThePrefetch(seed, version);
+it('the prefetch of a session may change at any time: it is kept, and all messages come', async () => {
+  for (let seed = 1; seed <= 60; seed++) await changeThePrefetch(seed);
 });
 
 /** Consumers come and go, the client settles some of its messages, and its prefetch changes. */
-async function changeThePrefetch(seed: number, version: number): Promise<void> {
+async function changeThePrefetch(seed: number): Promise<void> {
   begin();
-  gateway.version = version;
   const random = new SeededRandom(seed);
   const client = await Client.connect();
   const queues = ['a', 'b', 'c'];

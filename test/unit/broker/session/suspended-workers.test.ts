@@ -10,6 +10,7 @@ const named = (clientName: string): Pick<BrokerService, 'connect'> => ({
   connect: (request, listener) => service.connect({ ...request, clientName }, listener),
 });
 
+const RESIZER = { vhost: '/', worker: 'resizer', user: 'guest', host: '' };
 const SINGLE_ACTIVE: FieldTable = new Map([['x-single-active-consumer', { type: 'boolean', value: true }]]);
 
 /** The suspension of the only consumer, as operators see it. */
@@ -46,10 +47,9 @@ it.each([
   ['with a prefetch', { window: 1 }],
   ['with automatic acknowledgement', { autoAck: true }],
 ])('a client %s gets nothing while it is suspended, and others get its messages', async (_, how) => {
-  const resizer = { vhost: '/', worker: 'resizer' };
   const client = await Client.connect(named('resizer'));
   await client.declare('q');
-  service.suspendedWorkers.suspend(resizer, 600_000);
+  service.suspendedWorkers.suspend(RESIZER, 600_000);
   await client.consume('q', 1, how);
   client.publish('q', 'a');
   await client.flush();
@@ -69,21 +69,20 @@ it.each([
 });
 
 it('an operator ends the rest early', async () => {
-  service.suspendedWorkers.suspend({ vhost: '/', worker: 'resizer' }, 600_000);
+  service.suspendedWorkers.suspend(RESIZER, 600_000);
   const client = await Client.connect(named('resizer'));
   await client.declare('q');
   client.publish('q', 'a');
   await client.consume('q', 1);
   await client.flush();
   expect([bodies(client), suspensionOf()]).toEqual([[], 600_000]);
-  service.suspendedWorkers.suspend({ vhost: '/', worker: 'resizer' }, 0);
+  service.suspendedWorkers.suspend(RESIZER, 0);
   await client.flush();
   expect([bodies(client), suspensionOf()]).toEqual([['a'], undefined]);
 });
 
 it('a suspended client that drains finds the queue empty at no cost, and gets the messages afterwards', async () => {
-  const resizer = { vhost: '/', worker: 'resizer' };
-  service.suspendedWorkers.suspend(resizer, 600_000);
+  service.suspendedWorkers.suspend(RESIZER, 600_000);
   const client = await Client.connect(named('resizer'));
   await client.declare('q');
   client.publish('q', 'a');
@@ -95,7 +94,7 @@ it('a suspended client that drains finds the queue empty at no cost, and gets th
   for (let i = 0; i < 5; i++) await gateway.settle();
   expect(gateway.machine('shard').applied - before).toBe(0);
   expect([bodies(client), ends]).toEqual([[], 1]);
-  service.suspendedWorkers.suspend(resizer, 0);
+  service.suspendedWorkers.suspend(RESIZER, 0);
   client.session.setCredit(1, 10, () => ends++);
   for (let i = 0; i < 3; i++) await client.flush();
   expect([bodies(client), ends]).toEqual([['a'], 2]);
@@ -108,7 +107,7 @@ it('a queue does not expire while a suspended client polls it', async () => {
   await client.declare('q', { arguments: EXPIRES });
   client.publish('q', 'a');
   await client.flush();
-  service.suspendedWorkers.suspend({ vhost: '/', worker: 'resizer' }, 3_600_000);
+  service.suspendedWorkers.suspend(RESIZER, 3_600_000);
   for (let i = 0; i < 3; i++) {
     gateway.clock.advance(600_000);
     await gateway.settle();
@@ -128,7 +127,7 @@ it.each([
     const client = await Client.connect(named('resizer'));
     await client.declare('q', { arguments: SINGLE_ACTIVE, ...more });
     clock.advance(600_000);
-    service.suspendedWorkers.suspend({ vhost: '/', worker: 'resizer' }, 600_000);
+    service.suspendedWorkers.suspend(RESIZER, 600_000);
     await client.consume('q', 1);
     expect(await countOf('q')).toBe('0/1');
     const other = await Client.connect(named('other'));
@@ -150,7 +149,7 @@ it.each([
   ['cancels', (client: Client) => client.session.cancel(1)],
   ['ends', (client: Client) => client.connection.close()],
 ])('a client that %s while it is suspended leaves a queue with a single active consumer as it was', async (_, end) => {
-  service.suspendedWorkers.suspend({ vhost: '/', worker: 'resizer' }, 600_000);
+  service.suspendedWorkers.suspend(RESIZER, 600_000);
   const client = await Client.connect(named('resizer'));
   await client.declare('q', { arguments: SINGLE_ACTIVE });
   await client.consume('q', 1);
@@ -162,7 +161,7 @@ it.each([
 });
 
 it('a client that is suspended hears that its queue was deleted', async () => {
-  service.suspendedWorkers.suspend({ vhost: '/', worker: 'resizer' }, 600_000);
+  service.suspendedWorkers.suspend(RESIZER, 600_000);
   const client = await Client.connect(named('resizer'));
   await client.declare('q', { arguments: SINGLE_ACTIVE });
   await client.consume('q', 1);

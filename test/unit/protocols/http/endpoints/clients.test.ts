@@ -18,7 +18,7 @@ const row = (node: number, connection: number, peerAddress: string): ConnectionR
   state: 'running',
   channels: 1,
   connectedAtMs: 0,
-  link: { localAddress: '127.0.0.1:5672', received: 0, sent: 0 },
+  link: { localAddress: '127.0.0.1:5672', received: 0, sent: 0, pending: 0, packets: { received: 0, sent: 0 } },
 });
 
 it('finds connections by the names that clients have given themselves', async () => {
