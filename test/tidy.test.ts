@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
+import { OLDEST_VERSION, VERSIONS } from '../src/lib/versions.ts';
 import { MUTANTS } from './simulation/mutants/index.ts';
 
 /**
@@ -257,6 +258,25 @@ const HARD_TO_READ: readonly RegExp[] = [
 const READABLE = ['bench', 'deploy', 'docs', 'examples', 'scripts', 'src', 'test', 'web'];
 const HARD_TO_READ_PER_1000_LINES = 2;
 
+/** The code that replays the logs of earlier releases, or that works before its node has an incarnation. */
+const KNOWS_EARLIER_VERSIONS: readonly string[] = [
+  'src/lib/versions.ts',
+  'src/queue/',
+  'src/cluster/metadata/',
+  'src/broker/access/',
+  'src/broker/arguments/',
+  'src/broker/exchange-types/',
+  'src/broker/policies/',
+  'src/broker/topology/',
+  'src/broker/gateway/queue-settings.ts',
+  'src/message/worker-release.ts',
+  // The leader of a shard.
+  'src/cluster/shard/letter-sender.ts',
+  'src/cluster/shard/replicated-shard.ts',
+  // It fills a copy of the topology with stored exchanges.
+  'src/admin/definitions/check.ts',
+];
+
 const bannedInPure: readonly { readonly pattern: RegExp; readonly what: string }[] = [
   { pattern: /\bDate\b/, what: 'the system clock' },
   { pattern: /\bperformance\b/, what: 'the system clock' },
@@ -417,6 +437,16 @@ describe('the code base', () => {
     const lists = text.matchAll(new RegExp(`\\bmutants?\\s+(${name}(?:,\\s+${name})*)`, 'g'));
     const named = [...lists].flatMap(match => match[1]!.split(/,\s+/));
     expect([...new Set(named)].sort()).toEqual(MUTANTS.map(mutant => mutant.name).sort());
+  });
+
+  it('knows the versions of earlier releases only in the replicated machines', () => {
+    // Each log begins with the first version, and each node with an incarnation has the oldest.
+    const past = Object.entries(VERSIONS).filter(
+      ([, version]) => version > VERSIONS.first && version <= OLDEST_VERSION,
+    );
+    const pattern = new RegExp(`\\bVERSIONS\\.(${past.map(([name]) => name).join('|')})\\b|\\} = VERSIONS\\b`);
+    const others = sources.filter(({ path }) => !KNOWS_EARLIER_VERSIONS.some(start => path.startsWith(start)));
+    expect(others.filter(({ text }) => pattern.test(text)).map(({ path }) => path)).toEqual([]);
   });
 
   it('has each text that a mutant replaces exactly once', () => {

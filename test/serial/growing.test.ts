@@ -1,16 +1,11 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { afterEach, expect, it } from 'vitest';
 import { connect } from '../../src/client/client.ts';
-import { VERSIONS } from '../../src/lib/versions.ts';
 import { GroupLedger } from '../harness/load/group-ledger.ts';
 import { GroupWorker } from '../harness/load/group-worker.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
 import { LoadedQueue } from '../harness/load/loaded-queue.ts';
-import { makeBuild } from '../harness/nodes/builds.ts';
-import { clusterCommand, listedMembers } from '../harness/nodes/cluster-members.ts';
-import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
+import { listedMembers } from '../harness/nodes/cluster-members.ts';
+import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { delay, eventually } from '../harness/waiting.ts';
 
 const FOUNDERS = 3;
@@ -100,31 +95,4 @@ it('three nodes become nine under load: each leads its share, and nothing is los
   await client.close();
   await Promise.all(queues.map(queue => queue.drain(PATIENCE_MS)));
   queues.forEach(expectNothingWrong);
-}, 1_200_000);
-
-it('a cluster that grew with an earlier release gets its shards when the upgrade is finished', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'warren-builds-'));
-  const knowsLess = {
-    file: 'lib/versions.ts',
-    find: 'Math.max(...Object.values(VERSIONS))',
-    replace: `${VERSIONS.lateDeliveries}`,
-  };
-  const earlier = process.env.EARLIER_PROGRAM ?? makeBuild(join(directory, 'earlier'), [knowsLess]);
-  const upgraded = new Set<string>();
-  const program = (name: string): string => (upgraded.has(name) ? PROGRAM : earlier);
-  cluster = await ServerCluster.start({ nodes: FOUNDERS, nodesMax: 5, program });
-  while (cluster.nodes.length < 5) await cluster.serving(cluster.addNode(), PATIENCE_MS);
-  const load = await LoadedQueue.start(cluster, { queue: 'upgraded', ...LOAD });
-  for (const { name } of cluster.nodes) {
-    expect((await cluster.status(name)).shards).toHaveLength(FOUNDERS * SHARDS_PER_NODE);
-    upgraded.add(name);
-    await cluster.stopNode(name, 'SIGTERM');
-    cluster.startNode(name);
-    await cluster.serving(name, PATIENCE_MS);
-  }
-  await clusterCommand(cluster, 'finish-upgrade');
-  await sharesOf(5);
-  await load.drain(PATIENCE_MS);
-  expectNothingWrong(load);
-  rmSync(directory, { recursive: true });
 }, 1_200_000);

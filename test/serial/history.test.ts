@@ -1,12 +1,8 @@
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { readFileSync, rmSync } from 'node:fs';
 import { type ChannelModel, connect } from 'amqplib';
-import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { VERSIONS } from '../../src/lib/versions.ts';
-import { makeBuild } from '../harness/nodes/builds.ts';
-import { clusterCommand, wholeCluster } from '../harness/nodes/cluster-members.ts';
-import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
+import { afterEach, expect, it } from 'vitest';
+import { wholeCluster } from '../harness/nodes/cluster-members.ts';
+import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const HISTORY = 'amq.history.orders';
@@ -15,23 +11,8 @@ const KEPT = { arguments: { 'x-history-max-age': '7D' } };
 const MESSAGES = 1_800;
 const BODY_BYTES = 64 * 1024;
 
-let directory: string;
-/** Program of a release that knows no histories. */
-let earlier: string;
 let cluster: ServerCluster | undefined;
 const clients: ChannelModel[] = [];
-
-beforeAll(() => {
-  directory = mkdtempSync(join(tmpdir(), 'warren-builds-'));
-  earlier = makeBuild(join(directory, 'earlier'), [
-    {
-      file: 'lib/versions.ts',
-      find: 'Math.max(...Object.values(VERSIONS))',
-      replace: `${VERSIONS.history - 1}`,
-    },
-  ]);
-});
-afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
 afterEach(async () => {
   await Promise.allSettled(clients.splice(0).map(client => client.close()));
@@ -106,46 +87,4 @@ it('goes to new replicas of its queue, with what consumers have acknowledged lon
   const found = await historySeenBy(refilled[1]!, MESSAGES + 1);
   expect(found).toHaveLength(MESSAGES + 1);
   expect(found.findIndex((body, i) => !body.equals(orderOf(i)))).toBe(-1);
-});
-
-it('is refused while a node could run an earlier release, and begins when the upgrade is finished', async () => {
-  const programs = new Map<string, string>();
-  const one = await ServerCluster.start({ program: name => programs.get(name) ?? earlier });
-  cluster = one;
-  const declaredAt = async (node: string): Promise<string> => {
-    const client = await open(node);
-    // What is not there ends the connection, as in RabbitMQ.
-    const refused = new Promise<string>(resolve => client.once('error', ({ message }) => resolve(message)));
-    const channel = await client.createChannel();
-    return channel.assertQueue('bookings', KEPT).then(
-      () => 'taken',
-      () => refused,
-    );
-  };
-  const definition = '{"history-max-age":"7D"}';
-  const keep = { vhost: '/', name: 'keep', pattern: '^orders$', applyTo: 'queues', definition };
-  const setPolicy = (): Promise<string> =>
-    one
-      .ask(client => client.call('changeParameter', { change: { case: 'setPolicy', value: keep } }))
-      .then(
-        () => 'taken',
-        (error: Error) => error.message,
-      );
-
-  await (await (await open('warren-1')).createChannel()).assertQueue('orders');
-  for (const { name } of one.nodes) {
-    programs.set(name, PROGRAM);
-    await one.stopNode(name, 'SIGTERM');
-    one.startNode(name);
-    await one.serving(name);
-    await work(name, 0, 1);
-    expect(await declaredAt(name)).toContain('finish-upgrade');
-    expect(await setPolicy()).toContain('finish-upgrade');
-  }
-
-  await clusterCommand(one, 'finish-upgrade');
-  expect(await declaredAt('warren-2')).toBe('taken');
-  expect(await setPolicy()).toBe('taken');
-  await work('warren-1', 1, 3);
-  for (const { name } of one.nodes) expect(await historySeenBy(name, 3)).toEqual([1, 2, 3].map(orderOf));
 });

@@ -6,13 +6,11 @@ import { promisify } from 'node:util';
 import { connect } from 'amqplib';
 import { afterEach, expect, it } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
-import { buildCommit } from '../harness/nodes/builds.ts';
+import { buildCommit, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
-/** The first release with standbys. */
-const EARLIER_RELEASE = 'a874415b';
 const MESSAGES = 50;
 
 let cluster: ServerCluster;
@@ -27,7 +25,7 @@ function earlierProgram(): string {
   if (process.env.EARLIER_PROGRAM !== undefined) return process.env.EARLIER_PROGRAM;
   const directory = mkdtempSync(join(tmpdir(), 'warren-earlier-'));
   directories.push(directory);
-  return buildCommit(directory, EARLIER_RELEASE);
+  return buildCommit(directory, PREVIOUS_RELEASE);
 }
 
 const run = async (...words: string[]): Promise<string> =>
@@ -89,7 +87,6 @@ it('runs the commands of docs/operate/upgrade.md and docs/operate/nodes.md on a 
     for (const at of [name, 'warren-2']) expect(await warren('cluster members --wait', at)).not.toContain(standby);
     await followed(standby);
   }
-  await expect(warren(`cluster take-over --planned ${standby}`)).rejects.toThrow('finish-upgrade');
   await warren('cluster finish-upgrade');
   expect(await warren('status')).toContain(standby);
 

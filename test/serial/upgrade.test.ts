@@ -1,10 +1,8 @@
-import { execFile } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { connect } from 'amqplib';
-import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, it } from 'vitest';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
 import { type BuildPatch, makeBuild } from '../harness/nodes/builds.ts';
 import { differences, upgradeAndReturn } from '../harness/nodes/rolling-upgrade.ts';
@@ -81,34 +79,5 @@ it('is noticed when a release uses new behaviour too early', async () => {
   await eventually('the replicas to differ', () => {
     channel.sendToQueue('hasty', Buffer.from('one entry more'));
     return differences(one) > 0;
-  });
-});
-
-it('says that the next node may stop while others still run the first release', async () => {
-  // That one does not know the question, and tells less of its shards.
-  const first = makeBuild(join(directory, 'first'), [
-    {
-      file: 'cluster/membership/member-overview.ts',
-      find: "deps.calls.answer('groups', () => this.#own());",
-      replace: '',
-    },
-    { file: 'admin/collect/cluster-status.ts', find: 'facts: facts()', replace: '' },
-  ]);
-  for (const name of ['warren-0', 'warren-1', 'warren-2']) programs.set(name, process.env.EARLIER_PROGRAM ?? first);
-  const one = await startCluster();
-  for (const name of ['warren-0', 'warren-1']) {
-    await restart(name, later);
-    await one.serving(name);
-    const { grpc } = one.node(name);
-    const given = [later, 'cluster', 'members', '--wait', '--address', `127.0.0.1:${grpc}`];
-    const { stdout } = await promisify(execFile)(process.execPath, given, { timeout: 60_000 });
-    expect(stdout).toContain('You can stop any one node; the others continue.');
-  }
-  await one.stopNode('warren-2', 'SIGKILL');
-  const { grpc } = one.node('warren-0');
-  const given = [later, 'cluster', 'members', '--json', '--address', `127.0.0.1:${grpc}`];
-  await eventually('the others to be needed', async () => {
-    const members = JSON.parse((await promisify(execFile)(process.execPath, given)).stdout) as { neededBy: number[] }[];
-    return members.filter(({ neededBy }) => neededBy.length > 0).length === 2;
   });
 });

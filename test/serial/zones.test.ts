@@ -1,23 +1,12 @@
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { connect } from 'amqplib';
 import { afterEach, expect, it } from 'vitest';
-import { VERSIONS } from '../../src/lib/versions.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
 import { LoadedQueue } from '../harness/load/loaded-queue.ts';
-import { makeBuild } from '../harness/nodes/builds.ts';
 import { clusterCommand, wholeCluster } from '../harness/nodes/cluster-members.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const QUEUES = Array.from({ length: 24 }, (_, i) => `queue-${i}`);
-/** Makes a node behave as the last release without zones. */
-const BEFORE_ZONES = {
-  file: 'lib/versions.ts',
-  find: 'Math.max(...Object.values(VERSIONS))',
-  replace: String(VERSIONS.lateDeliveries),
-};
 const LOAD = { queue: 'loaded', perSecond: 200, bodyBytes: 500, prefetch: 100 };
 
 let cluster: ServerCluster | undefined;
@@ -121,34 +110,4 @@ it('four nodes in two zones name the shards that would stop, and lose nothing wh
   await four.allServing();
   await wholeCluster(four);
   expect(await receive(four, dead[0]!)).toEqual(QUEUES.map(() => ['before']));
-});
-
-it('nodes of an earlier release run next to those that know zones, until the upgrade is finished', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'warren-builds-'));
-  const earlier = process.env.EARLIER_PROGRAM ?? makeBuild(directory, [BEFORE_ZONES]);
-  const zones = new Map(Array.from({ length: 4 }, (_, i) => [`warren-${i}`, '']));
-  const programs = new Map([...zones.keys()].map(name => [name, earlier]));
-  const four = await start(zones, name => programs.get(name)!);
-  await publish(four, [...zones.keys()], 'before');
-  const placed = (await four.status()).shards.map(({ replicas }) => replicas.toSorted().join());
-  for (const [i, name] of [...zones.keys()].entries()) {
-    programs.set(name, PROGRAM);
-    zones.set(name, ['a', 'a', 'b', 'c'][i]!);
-    await four.stopNode(name, 'SIGTERM');
-    four.startNode(name);
-    await four.allServing();
-    await wholeCluster(four);
-    await publish(four, [name], `with ${name}`);
-  }
-  expect((await four.status()).shards.map(({ replicas }) => replicas.toSorted().join())).toEqual(placed);
-  await clusterCommand(four, 'finish-upgrade');
-  await eventually('everybody to know the zones', async () => {
-    const { members } = await four.ask(client => client.call('listMembers', {}));
-    return members.every(({ zone }) => zone !== '');
-  });
-  await inEveryZone(four);
-  for (const name of namesIn(zones, 'a')) four.kill(name);
-  const upgraded = [...zones.keys()].map(name => `with ${name}`);
-  for (const bodies of await receive(four, 'warren-3')) expect(bodies).toEqual(['before', ...upgraded]);
-  rmSync(directory, { recursive: true });
 });

@@ -90,7 +90,7 @@ const lettersText = (count: number): string => (count === 1 ? 'a dead letter' : 
 
 /**
  * The problems that nodes find in their queues and clients, causes before their effects. The names are fields of the report between nodes.
- * Nodes of earlier releases do not report all of them.
+ * Nodes of the previous release do not report all of them.
  */
 const PROBLEMS = {
   diskTroubles: problemKind({
@@ -100,7 +100,6 @@ const PROBLEMS = {
     tell: ({ text, next, node }) => ({ level: 'error', text, next, about: { kind: 'node', name: node } }),
   }),
   wrongClocks: problemKind({
-    // Each node reports the others, too, because those of earlier releases do not report themselves.
     find: ({ members }, max) =>
       members
         .clockOffsets()

@@ -5,7 +5,7 @@ import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../rows/queue-numbers.ts';
 
 type Names = readonly (keyof QueueNumbers)[];
 
-/** The positions at which nodes of 0.2.0 expect numbers. New numbers get names instead of positions. */
+/** The positions at which other nodes expect numbers. New numbers get names instead of positions. */
 const FIRST: Names = ['ready', 'unacked', 'consumers', 'bytes', 'deadLetters'];
 const TRAFFIC: Names = ['published', 'delivered', 'got', 'returned', 'settled', 'idleSinceMs'];
 const RATES = ['published', 'delivered', 'got', 'returned', 'settled', 'ready', 'unacked', 'resting'] as const;

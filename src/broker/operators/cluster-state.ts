@@ -54,7 +54,7 @@ export interface MemberState {
   readonly diskAlarm: boolean;
   readonly memoryAlarm: boolean;
   readonly connections: number | undefined;
-  /** Undefined for a node that does not answer, or runs 0.1.0. */
+  /** Undefined for a node that does not answer. */
   readonly facts: NodeFacts | undefined;
   /** Undefined unless they were requested. */
   readonly samples: Samples | undefined;

@@ -86,15 +86,12 @@ export interface NodeFacts {
   readonly hostName: string;
   readonly dataDir: string;
   readonly listeners: readonly ListenerFacts[];
-  /** The expiry of the certificate, in milliseconds since 1970. Missing without one, and in 0.1.0. */
+  /** The expiry of the certificate, in milliseconds since 1970. Missing without one. */
   readonly certificateEndMs?: number | undefined;
-  /** Missing in 0.1.0. */
-  readonly loginAttempts?: LoginCounts;
+  readonly loginAttempts: LoginCounts;
   readonly totals: NodeTotals;
-  /** Missing in 0.3.0. */
-  readonly trends?: Trends;
-  /** Missing in 0.1.0. */
-  readonly logins?: LoginFacts;
+  readonly trends: Trends;
+  readonly logins: LoginFacts;
   /** Sentences about protections in the configuration that the node cannot give. Missing before 0.5.0. */
   readonly unfollowed?: readonly string[];
   /** Absent if the node reports no spans. */
@@ -110,7 +107,7 @@ export function alarmsIn({
   memoryBytesMax,
   trends,
 }: NodeFacts): { readonly disk: number | undefined; readonly memory: number | undefined } {
-  const { diskFreePerHour, memoryPerHour = 0 } = trends ?? {};
+  const { diskFreePerHour, memoryPerHour = 0 } = trends;
   return {
     disk: goneInMs(diskFreeBytes - diskFreeBytesMin, diskFreePerHour),
     memory: goneInMs(memoryBytesMax - heapBytes - bufferBytes, -memoryPerHour),

@@ -13,9 +13,9 @@ export interface QueueMark {
   readonly moved: number;
   /** The number of messages that were purged or deleted by operators or clients. */
   readonly purged: number;
-  /** The number of consumers with a negative priority. Missing in 0.2.0. */
-  readonly lastConsumers?: number;
-  /** The releases of workers that operators have stopped. Missing if there are none, and in earlier releases. */
+  /** The number of consumers with a negative priority. */
+  readonly lastConsumers: number;
+  /** The releases of workers that operators have stopped. Missing if there are none. */
   readonly stoppedReleases?: readonly string[];
   /** The part of a queue that has messages in two shards, in the earlier one (R33). The other numbers include it. */
   readonly left?: LeftPart | undefined;

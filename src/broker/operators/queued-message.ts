@@ -12,20 +12,20 @@ export interface QueuedMessageRow extends QueuePlace {
   readonly isReady: boolean;
   /** The end of the delay before the next delivery. */
   readonly restsUntilMs?: number | undefined;
-  /** The entry of the queue's log with which the message arrived, if a newer one can take its position. Missing in 0.2.0. */
+  /** The entry of the queue's log with which the message arrived, if a newer one can take its position. */
   readonly entry?: number | undefined;
   /** The number of times that the message returned to the queue. */
   readonly returns: number;
-  /** The last failed attempt, if it is known. Missing in 0.2.0. */
+  /** The last failed attempt, if it is known. */
   readonly failure?: PastAttempt | undefined;
-  /** The last progress that a consumer has saved. Missing in 0.2.0. */
+  /** The last progress that a consumer has saved. */
   readonly progress?: SavedProgress | undefined;
   /** For a past message of a queue with `x-track`: its present state, or how it ended. */
   readonly status?: MessageStatus | undefined;
   readonly result?: MessageResult | undefined;
   /** The blocks of its notes (`NoteBlocks`) in base64, if they were requested. */
   readonly notes?: { readonly progress?: string; readonly annotations?: string } | undefined;
-  /** Whether only workers with a certain release get the message, if notes were requested. Missing in earlier releases. */
+  /** Whether only workers with a certain release get the message, if notes were requested. */
   readonly needsRelease?: boolean | undefined;
   /** The time at which the message expires in this queue. */
   readonly expiresMs?: number | undefined;
@@ -47,11 +47,11 @@ export interface QueuedPage {
 export interface FoundPage extends QueuedPage {
   /** The number of matching messages that no consumer holds. */
   readonly free: number;
-  /** The number of matching messages that consumers hold. Missing in earlier releases. */
-  readonly held?: number;
+  /** The number of matching messages that consumers hold. */
+  readonly held: number;
   /** The number of messages that were read. */
   readonly looked: number;
-  /** The number of messages that are left out because their queue does not know whether they were done. Missing in earlier releases. */
+  /** The number of messages that are left out because their queue does not know whether they were done. */
   readonly undecided?: number | undefined;
 }
 

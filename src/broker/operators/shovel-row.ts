@@ -32,14 +32,14 @@ export interface LastAnswer {
 /** The calls of a shovel whose destination is an HTTP endpoint. */
 export interface PushCounts {
   readonly callsPerSecond: number;
-  /** The number of calls without 2xx since this node runs the shovel. Absent from nodes of an earlier release. */
-  readonly failedCalls?: number;
+  /** The number of calls without 2xx since this node runs the shovel. */
+  readonly failedCalls: number;
   /** The endpoints that have backed off longest, and the number of all that back off. */
   readonly resting: readonly EndpointInBackoff[];
   readonly restingCount: number;
-  /** The last answers of the most recently called endpoints. Nodes of an earlier release do not send them. */
+  /** The last answers of the most recently called endpoints. */
   readonly lastAnswers?: readonly LastAnswer[] | undefined;
-  /** The queue with the messages. Undefined until it was opened, and from nodes of an earlier release. */
+  /** The queue with the messages. Undefined until it was opened. */
   readonly queue?: string | undefined;
   /** The virtual host of that queue, which can differ from the shovel's. */
   readonly queueVhost?: string | undefined;
@@ -53,8 +53,8 @@ export interface PushCounts {
 export interface ShovelRow {
   readonly vhost: string;
   readonly name: string;
-  /** The consent with which the shovel was started. If it has changed, the shovel restarts. Missing in 0.2.0. */
-  readonly consent?: string;
+  /** The consent with which the shovel was started. If it has changed, the shovel restarts. */
+  readonly consent: string;
   readonly state: 'starting' | 'running' | 'blocked';
   /** Why the shovel does not run, or does not transfer everything. */
   readonly reason: string | undefined;
@@ -72,7 +72,7 @@ export interface ShovelRow {
   readonly unroutable?: { readonly keys: readonly string[]; readonly keyCount: number } | undefined;
   /** The table that is the source. Undefined if the source is a queue or an exchange. */
   readonly table?: string | undefined;
-  /** Parameters of the database's address that have no effect, and the remedy. Absent from nodes of an earlier release. */
+  /** Parameters of the database's address that have no effect, and the remedy. */
   readonly ignored?: string | undefined;
   /** Undefined while the node cannot read the table. */
   readonly outbox?: OutboxCounts | undefined;

@@ -13,14 +13,14 @@ export interface StandbyRow {
   readonly behindMs: number;
   /** The setting `standbyBehindMs` of the standby. */
   readonly delayMs: number;
-  /** The number of the cluster's attempts since its last moment. This field and the next ones are missing in earlier releases. */
-  readonly failedMoments?: number;
+  /** The number of the cluster's attempts since its last moment. */
+  readonly failedMoments: number;
   /** Why the cluster finds no moment; undefined unless that has lasted for a while. */
   readonly momentTrouble?: string | undefined;
-  /** Whether a switchover to it waits for consumers. */
+  /** Whether a switchover to it waits for consumers. Missing in 0.4.0. */
   readonly isPrepared?: boolean;
   /** Whether the cluster is handed over to it, and serves no clients. */
-  readonly isHandedOver?: boolean;
+  readonly isHandedOver: boolean;
   /** Whether it has given up recovery points that are younger than `delayMs`. */
   readonly hasLostPast?: boolean | undefined;
   /** The resource that it is short of. */

@@ -16,7 +16,7 @@ export interface WaitingLetterRow extends LetterPlace {
   readonly reason: DeathReason;
   /** The time at which it was dead-lettered. */
   readonly timeMs: number;
-  /** The last failed attempt. Missing if there is none, and in 0.2.0. */
+  /** The last failed attempt. Missing if there is none. */
   readonly failure?: FailedAttempt | undefined;
   /** The bytes of the whole message block. */
   readonly length: number;

@@ -96,7 +96,7 @@ export interface ConnectionDetails {
   readonly platform?: string | undefined;
   /** Only for clients of AMQP 1.0. */
   readonly containerId?: string | undefined;
-  /** The login mechanism. Nodes of an earlier release do not send it. */
+  /** The login mechanism. */
   readonly mechanism?: string;
   readonly heartbeatSeconds: number;
   readonly channelMax: number;

@@ -4,7 +4,7 @@ import type { status } from '@grpc/grpc-js';
 export class AdminError extends Error {
   /** The status code of gRPC. Undefined if no node was asked. */
   readonly code: status | undefined;
-  /** The user whose request the HTTP API has refused. Nodes of release 0.3.0 do not name it. */
+  /** The user whose request the HTTP API has refused. */
   readonly user: string | undefined;
 
   constructor(sentence: string, code?: status, user?: string) {

@@ -15,15 +15,15 @@ export interface BrokenLink<Node = string> {
 
 /**
  * Returns pairs of running nodes without a connection to each other. A node that does not answer counts as running if another node is
- * connected to it. Nodes of earlier releases do not report their connections. `filling`: nodes that are receiving replicas. They are so busy
+ * connected to it. `filling`: nodes that are receiving replicas. They are so busy
  * that connections are lost and opened again, which is no fault of the network.
  */
 export function brokenLinks(
-  reports: ReadonlyMap<NodeId, readonly LinkReport[] | undefined>,
+  reports: ReadonlyMap<NodeId, readonly LinkReport[]>,
   filling: ReadonlySet<NodeId> = new Set(),
 ): BrokenLink<NodeId>[] {
   const running = new Set(reports.keys());
-  for (const links of reports.values()) for (const { to } of links ?? []) running.add(to);
+  for (const links of reports.values()) for (const { to } of links) running.add(to);
   for (const node of filling) running.delete(node);
   const nodes = [...running].sort((a, b) => a - b);
   const pairs = nodes.flatMap((node, at) => nodes.slice(at + 1).map(other => ({ node, other })));

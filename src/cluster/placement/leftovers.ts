@@ -48,7 +48,7 @@ export class Leftovers {
       const report = reports.get(group);
       const term = replicas.driver(group)?.raft.term ?? Number.POSITIVE_INFINITY;
       if (report === undefined || !report.isSettled || report.term < term) continue;
-      if ([...report.voters, ...(report.others ?? [self])].includes(self)) continue;
+      if ([...report.voters, ...report.others].includes(self)) continue;
       const isCompared = epochOf(term) === epochOf(report.term) && !calls.isTooEarly(report.leader, HISTORY);
       const history = isCompared ? ((await calls.call(report.leader, HISTORY, group)) as TermHistory | undefined) : [];
       if (history === undefined) continue;

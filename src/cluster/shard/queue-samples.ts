@@ -9,7 +9,7 @@ const SAMPLES_MAX = 150_000;
 /** The maximum number of samples of one queue: an hour in which its numbers change all the time. */
 const SAMPLES_OF_QUEUE_MAX = 720;
 
-type Eight = [number, number, number, number, number, number, number, number, ...number[]];
+type Ten = [number, number, number, number, number, number, number, number, number, number];
 
 /** The maximum number of samples in one page for another node: a slice of the event loop (R10). */
 const PAGE_SAMPLES = 2_000;
@@ -18,7 +18,7 @@ const PAGE_SAMPLES = 2_000;
 type ToldSample = readonly number[];
 /** Counters of a queue, which never decrease. */
 const GROWING = ['published', 'delivered', 'got', 'returned', 'settled'] as const;
-/** The order is that of answers to other nodes. Those of 0.3.0 do not have the last two. */
+/** The order is that of answers to other nodes. */
 export const FIELDS = [...GROWING, 'ready', 'unacked', 'resting', 'timed', 'workedMs'] as const;
 
 export interface SamplesPage {
@@ -81,8 +81,7 @@ export class QueueSamples {
     const learned = new Map<QueueId, SteadySample[]>();
     for (const [queue, told] of queues) {
       const samples = told.map(([fromMs, untilMs, ...numbers]): SteadySample => {
-        const [published, delivered, got, returned, settled, ready, unacked, resting, ...jobs] = numbers as Eight;
-        const [timed = 0, workedMs = 0] = jobs;
+        const [published, delivered, got, returned, settled, ready, unacked, resting, timed, workedMs] = numbers as Ten;
         const times = { atMs: nowMs - fromMs!, untilMs: nowMs - untilMs! };
         return { ...times, published, delivered, got, returned, settled, ready, unacked, resting, timed, workedMs };
       });

@@ -22,8 +22,8 @@ export interface Beginning {
   readonly moment: number;
   /** The number of the newest moment that all standbys have; 0 if there is none. */
   readonly followed: number;
-  /** The time after which the node goes on by itself. Earlier releases neither send nor read it. */
-  readonly holdMs?: number;
+  /** The time after which the node goes on by itself. */
+  readonly holdMs: number;
 }
 
 interface Hold {
@@ -48,7 +48,7 @@ export class HeldLeaders {
   }
 
   /** Returns the last entries of all groups that this node leads. It applies no later ones until `goOn`. */
-  hold({ moment, followed, holdMs = HOLD_MS }: Beginning): MomentEnd[] {
+  hold({ moment, followed, holdMs }: Beginning): MomentEnd[] {
     this.#release();
     const { replicas, clock, answers } = this.#deps;
     answers.began(moment, followed);

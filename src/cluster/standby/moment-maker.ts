@@ -50,7 +50,7 @@ const NO_LEADER = 'a shard has no leader';
 export interface StandbyState {
   /** The moment up to which it has everything, and at which it can take over; undefined while it is being filled. */
   readonly upToMs?: number | undefined;
-  /** The earliest moment to which it can return. Earlier releases do not send it. */
+  /** The earliest moment to which it can return. Missing while it has none. */
   readonly sinceMs?: number;
   /** The number of the moment `upToMs`. */
   readonly moment?: number;

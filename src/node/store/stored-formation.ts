@@ -5,7 +5,7 @@ import {
   type Formation,
 } from '../../cluster/metadata/formation.ts';
 import { TruncatedError } from '../../lib/bytes.ts';
-import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
+import { NEWEST_VERSION } from '../../lib/versions.ts';
 import { DataDirectory } from '../../storage/files/data-directory.ts';
 import type { Config } from '../config/config.ts';
 
@@ -62,14 +62,7 @@ export function readStoredFormation(config: Config): StoredFormation {
       `contains the journal of ${whose}; put back its own journal, or start this node with an empty data directory`,
     );
   }
-  // From this version on nodes can join, so unknown peers in the configuration may be about to join.
-  const fit: StoredFormation = { ok: true, formation, directoryId: self.directoryId };
-  if (formation.version >= VERSIONS.movingMembers) return fit;
-  const strangers = config.peers.filter(({ name }) => !formation.members.some(member => member.name === name));
-  if (strangers.length === 0) return fit;
-  const members = formation.members.map(({ name }) => name).join(', ');
-  const unknown = strangers.map(({ name }) => name).join(', ');
-  return refused(`belongs to a cluster of ${members}, which does not know ${unknown}`);
+  return { ok: true, formation, directoryId: self.directoryId };
 }
 
 /** Whether a directory has lost only the file with its id. Its journal names it; those of earlier releases do not. */

@@ -187,7 +187,7 @@ export function standbyMetrics({ standbys }: ClusterState): string {
     'warren_standby_failed_moments',
     'Attempts to set a recovery point for the standby since the last one succeeded',
   );
-  for (const { name, failedMoments = 0 } of standbys) failed.add(failedMoments, { standby: name });
+  for (const { name, failedMoments } of standbys) failed.add(failedMoments, { standby: name });
   return family.take() + failed.take();
 }
 
@@ -261,7 +261,7 @@ export function pushMetrics(shovels: readonly ShovelRow[]): string {
     if (push === undefined) continue;
     const labels = { vhost, shovel: name };
     accepted.add(forwarded, labels);
-    failed.add(push.failedCalls ?? 0, labels);
+    failed.add(push.failedCalls, labels);
     underWay.add(pending, labels);
     resting.add(push.restingCount, labels);
   }

@@ -43,7 +43,7 @@ export interface LinkControllerDependencies {
 
 interface DirectLink {
   readonly link: PeerLink;
-  /** The nodes that the other end hears. Undefined until it has sent them. Earlier releases never do, so their silence is ignored. */
+  /** The nodes that the other end hears. Undefined until it has sent them. Its silence counts from then on. */
   hears: ReadonlySet<string> | undefined;
   silentTicks: number;
   ageTicks: number;

@@ -35,7 +35,7 @@ const COMMON_OPTIONS: ChannelOptions = {
   'grpc.enable_channelz': 0,
 };
 
-/** For nodes of an earlier release, which do not report the nodes that they hear: see `LinkController`. */
+/** Ends the connection to a node that falls silent before it has reported the nodes that it hears: see `LinkController`. */
 const CONTROL_KEEPALIVE: ChannelOptions = { 'grpc.keepalive_time_ms': 2_000, 'grpc.keepalive_timeout_ms': 1_500 };
 /** Pings wait for the data in the socket, so a busy connection gets more time. */
 const BULK_KEEPALIVE: ChannelOptions = { 'grpc.keepalive_time_ms': 5_000, 'grpc.keepalive_timeout_ms': 5_000 };

@@ -77,8 +77,8 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     name: 'no-shards-for-new-nodes',
     breaks: 'a cluster that has grown keeps the shards that it began with, and new nodes lead nothing (R5)',
     file: 'src/cluster/placement/placement-controller.ts',
-    find: 'machine.version >= VERSIONS.newShards',
-    replace: 'machine.version > Infinity',
+    find: 'newShard(placement, this.#options.shardsPerNode) ?? nextMove(placement)',
+    replace: 'nextMove(placement)',
     runsMax: 40,
   },
   {

@@ -1,6 +1,4 @@
 import { expect, it } from 'vitest';
-import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { ShellCluster } from './shell-cluster.ts';
@@ -31,17 +29,6 @@ it('nodes that join lead new shards, where their clients declare queues', async 
     client.publish(`of ${name}`, 'first');
     await cluster.world.until('it is confirmed', () => client.unanswered === 0);
   }
-});
-
-it('a cluster that grew with an earlier release gets its shards when the upgrade is finished', async () => {
-  const finishUpgradeAfterMs = 60_000;
-  const change = (options: ClusterOptions) => ({ ...options, finishUpgradeAfterMs });
-  const cluster = await ShellCluster.formed({ version: VERSIONS.lateDeliveries, change });
-  await grow(cluster);
-  await cluster.world.run(finishUpgradeAfterMs / 2);
-  expect(shardsOf(cluster)).toHaveLength(3);
-  await cluster.world.until('every node leads a shard', () => allLead(cluster), 240_000);
-  expect(shardsOf(cluster)).toHaveLength(6);
 });
 
 it('delayed messages that are published again after the cluster has grown enter no further shard, and keep their order', async () => {

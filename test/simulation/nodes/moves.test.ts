@@ -3,7 +3,6 @@ import { heldQueuesOf, immovableQueuesOf, relocateQueue } from '../../../src/adm
 import type { Obstacle } from '../../../src/cluster/membership/obstacles.ts';
 import type { QueueMove } from '../../../src/cluster/queue-moves/queue-moves.ts';
 import { type GroupId, groupId, queueId } from '../../../src/lib/ids.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { writeCommand } from '../../../src/queue/commands/command-table.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
@@ -386,14 +385,6 @@ it('an operator hears that a queue has moved, also if that took longer than a ca
   });
   expect(await relocate(cluster, 'q')).toBeUndefined();
   expect(cluster.homeOf('q')).not.toBe(home);
-});
-
-it('before the upgrade is finished, a queue stays for that reason', async () => {
-  const cluster = await ShellCluster.formed({ version: VERSIONS.movingQueues - 1 });
-  await (await cluster.client('node-0')).declare('q');
-  // The shard's leader is of a release that does not know the call.
-  cluster.leaderOf(cluster.homeOf('q'))!.cluster!.calls.answer('move-queue', () => undefined);
-  expect(await relocate(cluster, 'q')).toBe('upgrade');
 });
 
 it('a leader refuses a batch that fits into no entry, and the node that sent it begins again', async () => {

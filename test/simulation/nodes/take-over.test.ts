@@ -165,12 +165,6 @@ describe('a planned take-over', () => {
     const next = await cluster.client(SITE);
     expect([await next.count('q'), await next.count('events')]).toEqual([1, 1]);
   });
-
-  it('is refused until the upgrade is finished', async () => {
-    const { world, client, operator } = await followed({ version: VERSIONS.v0_4_0 - 1 });
-    expect(await world.answer('the command', operator.planned('node-0'))).toMatchObject(refusedWith('finish-upgrade'));
-    expect(client.connection.mayPublish).toBe(true);
-  });
 });
 
 it.each([

@@ -1,7 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
-import { METADATA_GROUP } from '../../../src/lib/ids.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 const SIX = ['a', 'a', 'b', 'b', 'c', 'c'];
@@ -101,21 +99,5 @@ describe('without zones, or with nodes that know none', () => {
     const before = replicasOf(cluster);
     await cluster.world.run(60_000);
     expect(replicasOf(cluster)).toEqual(before);
-  });
-
-  it('nothing moves before the upgrade is finished, and then everything that has to', async () => {
-    const cluster = await ShellCluster.formed({
-      nodes: 6,
-      zones: SIX,
-      version: VERSIONS.lateDeliveries,
-      change: options => ({ ...twoShardsEach(options), finishUpgradeAfterMs: 60_000 }),
-    });
-    const before = replicasOf(cluster);
-    const sent = await publishTo(cluster, 'node-2', 5);
-    await cluster.world.run(40_000);
-    expect(replicasOf(cluster)).toEqual(before);
-    expect(cluster.leaderOf()!.cluster!.replicas.driver(METADATA_GROUP)!.raft.membership.voters).toHaveLength(5);
-    await cluster.world.until('no zone holds a majority of a group', isSpread(cluster), 180_000);
-    await receiveAll(cluster, 'node-5', sent);
   });
 });

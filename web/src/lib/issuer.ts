@@ -12,7 +12,6 @@ export interface Issuer {
   readonly token_endpoint: string;
   /** Missing if the issuer cannot end sessions. */
   readonly end_session_endpoint?: string;
-  /** Missing in answers of 0.2.0. */
   readonly oauth_authorization_endpoint_params?: Readonly<Record<string, string>>;
 }
 

@@ -192,7 +192,7 @@ export interface ConsumerRow extends HolderRow {
   readonly active: boolean;
   /** An administrator has asked that the client gets no messages before this time. */
   readonly rests_until?: string;
-  /** The messages that the client has acknowledged. Absent from nodes of an earlier release. */
+  /** The messages that the client has acknowledged. */
   readonly messages_succeeded?: number;
   /** The messages that the client has returned as failed, or rejected. */
   readonly messages_failed?: number;

@@ -9,8 +9,7 @@ interface Standby {
   readonly address: string;
   readonly state: string;
   readonly has_everything_until: string | null;
-  /** Missing in earlier releases. */
-  readonly can_return_to?: string | null;
+  readonly can_return_to: string | null;
   readonly behind_ms: number;
   readonly delay_ms: number;
   /** Only during a switchover to this standby. */
@@ -33,7 +32,7 @@ const secondsText = (ms: number): string => (ms < 60_000 ? `${(ms / 1_000).toFix
 export const listedStandbys = (client: AdminClient): Promise<readonly Standby[]> =>
   client.api<readonly Standby[]>('GET', 'warren/standbys');
 
-/** Returns an empty list if the user may not see them, or if the node is outside a cluster or of an earlier release. */
+/** Returns an empty list if the user may not see them, or if the node is outside a cluster. */
 export async function knownStandbys(client: AdminClient): Promise<readonly Standby[]> {
   try {
     return await listedStandbys(client);

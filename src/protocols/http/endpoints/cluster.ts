@@ -170,7 +170,7 @@ function listeners({ nodes }: ClusterState): JsonObject {
 
 /** The changes per hour in bytes, and the milliseconds until publishers are blocked. */
 function forecastJson(facts: NodeFacts): JsonObject {
-  const { diskFreePerHour, memoryPerHour } = facts.trends ?? {};
+  const { diskFreePerHour, memoryPerHour } = facts.trends;
   const { disk, memory } = alarmsIn(facts);
   return {
     disk_free_per_hour: diskFreePerHour,

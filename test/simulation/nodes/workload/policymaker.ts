@@ -1,4 +1,3 @@
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { policySet } from '../../../harness/broker/policy-commands.ts';
 import { ShellClient } from '../shell-cluster.ts';
 import { pick, Worker, type WorkerContext } from './worker.ts';
@@ -20,7 +19,7 @@ export class Policymaker extends Worker {
   }
 
   protected work(client: ShellClient): void {
-    if (this.#isBusy || !this.isActive || client.gateway.version < VERSIONS.liveSettings) return;
+    if (this.#isBusy || !this.isActive) return;
     this.#isBusy = true;
     void this.#round(client).then(() => {
       if (this.client === client) this.#isBusy = false;

@@ -86,20 +86,19 @@ export class Slots {
   readonly #troubled = new Set<string>();
   readonly #cluster: ShellCluster;
 
-  /** `hasParts`: some of the queues have several parts. */
-  constructor(cluster: ShellCluster, hasParts: boolean) {
+  constructor(cluster: ShellCluster) {
     this.#cluster = cluster;
     const named = (kind: SlotKind, prefix: string, count: number) =>
       Array.from({ length: count }, (_, i) => {
         const name = `${prefix}${i}`;
-        return new Slot(name, kind, hasParts && (DIVIDED.has(name) || name === WHOLE_AT_FIRST));
+        return new Slot(name, kind, DIVIDED.has(name) || name === WHOLE_AT_FIRST);
       });
     this.all = [
       ...named('durable', 'd', 4),
       ...named('churning', 'c', 3),
       ...named('auto-delete', 'a', 1),
       ...named('volatile', 'v', 3),
-      ...(hasParts ? named('durable', 'i', 1) : []),
+      ...named('durable', 'i', 1),
     ];
     this.#byName = new Map(this.all.map(slot => [slot.name, slot]));
   }

@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/lib/random.ts';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { OLDEST_VERSION } from '../../../../src/lib/versions.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { SimNode } from '../sim-node.ts';
 import { Outages } from './outages.ts';
@@ -69,7 +69,7 @@ class Consumer {
         this.#asked.closed.add(subscription.keyOf(0).slice(0, -1));
         const leavesOften = this.#workload.swarm.leaves !== undefined;
         const isOrderly = this.#withdraw(subscription) && (leavesOften || subscription.id % 4 === 0);
-        if (isOrderly && this.#workload.cluster.version >= VERSIONS.orderlyEnds) subscription.end();
+        if (isOrderly && this.#workload.cluster.version >= OLDEST_VERSION) subscription.end();
         subscription.close();
       });
     }

@@ -191,7 +191,7 @@ it('reports rows of databases that are not published', async () => {
     sourceUri: '',
     destinationUri: '',
   };
-  const running = { ...row, state: 'running', sinceMs: 0, table: 'warren_outbox', reason: undefined } as const;
+  const running = { ...row, consent: '', state: 'running', sinceMs: 0, table: 'warren_outbox', reason: undefined } as const;
   const counts = { waiting: 1_200, aside: 2, oldestMs: nowMs - 61_000 };
   const shovels = [
     { ...running, outbox: counts },
@@ -209,8 +209,8 @@ it('reports rows of databases that are not published', async () => {
 it('reports HTTP endpoints that do not work, and messages that none accepts', async () => {
   const nowMs = Date.UTC(2026, 0, 2, 3, 4, 5);
   const row = { vhost: 'shop', name: 'hooks', forwarded: 0, pending: 0, sourceUri: '', destinationUri: '' };
-  const running = { ...row, state: 'running', sinceMs: 0, reason: undefined } as const;
-  const calls = { callsPerSecond: 1, resting: [], restingCount: 0, keeper: undefined };
+  const running = { ...row, consent: '', state: 'running', sinceMs: 0, reason: undefined } as const;
+  const calls = { callsPerSecond: 1, failedCalls: 0, resting: [], restingCount: 0, keeper: undefined };
   const resting = { endpoint: 'https://a.example', sinceMs: nowMs - 61_000, reason: '503' };
   const shovels = [
     {

@@ -9,13 +9,13 @@ import { ALICE, consume, declare, enqueue, QUEUE, ShardDriver } from '../../../h
 
 const queue = { id: QUEUE, name: 'jobs', home: { kind: 'shard', group: groupId(3) }, arguments: new Map() } as never;
 
-/** `ask` answers for the leader of the queue; no node answers for its clients. `earlier`: all run an earlier release. */
-async function explained(ask: () => unknown, earlier?: string) {
+/** `ask` answers for the leader of the queue; no node answers for its clients. */
+async function explained(ask: () => unknown) {
   const { management } = localManagement();
   const clock = new ManualClock();
   const state = await management.state();
   const shards = [{ id: 3, replicas: ['warren-0', 'warren-1', 'warren-2'] }] as never;
-  const lists = { clientsOf: async () => new Map(), unableToExplain: () => earlier } as never;
+  const lists = { clientsOf: async () => new Map() } as never;
   const questions = { ask: (async () => ask()) as AskLeader, lists };
   const found = explainQueue({ questions, clock, state: async () => ({ ...state, shards }) }, queue as QueueRecord);
   for (let i = 0; i < 10; i++) {
@@ -32,28 +32,6 @@ it('names the nodes that must run while the queue has no leader', async () => {
       reason: 'no-leader',
       text: 'the queue has no leader; most of these nodes must run: warren-0, warren-1, warren-2',
     },
-  ]);
-});
-
-it('names no failure if the leader runs an earlier release', async () => {
-  expect(await explained(() => undefined, 'warren-1')).toEqual([
-    {
-      of: 'messages',
-      reason: 'earlier-release',
-      text: 'node warren-1 runs an earlier release, which gives no reasons',
-    },
-  ]);
-});
-
-it.each([
-  ['prefetch', 'prefetch'],
-  ['none', 'none'],
-  ['credit', 'earlier-release'],
-])('shows the reason %s of a consumer on a node of an earlier release as %s', async (reason, shown) => {
-  const consumers = [{ node: 1, incarnation: 1, consumer: 1, tag: 'one', reason }];
-  expect(await explained(() => ({ waiting: [], consumers }), 'warren-1')).toMatchObject([
-    { of: 'messages', reason: 'none' },
-    { of: 'consumer', tag: 'one', reason: shown },
   ]);
 });
 

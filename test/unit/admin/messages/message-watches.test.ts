@@ -3,7 +3,6 @@ import { changedMessages } from '../../../../src/admin/collect/leader-answers.ts
 import { MessageWatches } from '../../../../src/admin/messages/message-watches.ts';
 import type { AskLeader } from '../../../../src/broker/operators/leader-questions.ts';
 import type { ChangesRequest } from '../../../../src/broker/operators/message-status.ts';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { encodeProperties } from '../../../../src/message/properties.ts';
 import { table, text } from '../../../harness/broker/metadata.ts';
 import { plainPublish } from '../../../harness/broker/plain-publish.ts';
@@ -91,15 +90,6 @@ it('asks once in a while for all messages together, and writes nothing, while no
   await pass(8_000);
   expect(asked).toEqual(Array.from({ length: 20 }, () => 500));
   expect(gateway.machine('shard').applied).toBe(applied);
-});
-
-it('lets its clients read the state now and then while other nodes may not know the question', async () => {
-  gateway.version = VERSIONS.runtimes - 1;
-  const one = watch('job');
-  await pass(5_000);
-  expect(asked).toEqual([]);
-  expect(one.count).toBeGreaterThan(7);
-  expect(one.count).toBeLessThan(11);
 });
 
 it('tells of changes while the queue had no leader', async () => {

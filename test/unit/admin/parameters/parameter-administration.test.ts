@@ -65,11 +65,6 @@ describe('who sets a policy or another parameter', () => {
       refused('Parameter does not exist'),
     );
   });
-
-  it('waits until the upgrade of the cluster is finished', async () => {
-    gateway.version = 5;
-    expect(await set('a', { 'max-length': 1 })).toMatchObject({ ok: false, error: { code: 'not-implemented' } });
-  });
 });
 
 it('sets an operator policy as a parameter, too, with what it leaves out', async () => {

@@ -1,7 +1,6 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { ImportResult } from '../../../../src/admin/definitions/definitions.ts';
 import { definitionParts } from '../../../../src/admin/definitions/parts.ts';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { type LocalManagement, localManagement } from '../../../harness/broker/management.ts';
 import { declareQueueIn } from '../../../harness/broker/metadata.ts';
 
@@ -85,9 +84,8 @@ it('begins with the smallest risk if every order has one', async () => {
 });
 
 it('leaves out only the policies that would delete messages without a refused one', async () => {
-  local.gateway.version = VERSIONS.v0_4_0 - 1;
   const results = await resultsOf({
-    additive_policies: [policy('reject', REJECT)],
+    additive_policies: [policy('reject', { ...REJECT, 'delivery-limit': 'many' })],
     policies: [policy('limit', LIMIT)],
     parameters: [operator('harmless', { 'max-in-memory-length': 5 })],
   });
@@ -97,8 +95,10 @@ it('leaves out only the policies that would delete messages without a refused on
 });
 
 it('sets a harmless policy after a refused one', async () => {
-  local.gateway.version = VERSIONS.v0_4_0 - 1;
-  const results = await resultsOf({ additive_policies: [policy('a', REJECT)], policies: [policy('b', LETTERS)] });
+  const results = await resultsOf({
+    additive_policies: [policy('a', { ...REJECT, 'delivery-limit': 'many' })],
+    policies: [policy('b', LETTERS)],
+  });
   expect(results.map(({ outcome }) => outcome)).toEqual(['unsupported', 'created']);
 });
 

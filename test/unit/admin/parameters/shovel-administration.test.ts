@@ -79,17 +79,15 @@ describe('the secret of a shovel with an HTTP endpoint', () => {
     });
   });
 
-  it.each([{ 'dest-key-header': 'customer' }, { 'dest-headers': {} }])(
-    '%j waits for the end of an upgrade',
-    async field => {
-      const older = localManagement();
-      older.gateway.version = VERSIONS.v0_4_0 - 1;
-      ({ management } = older);
-      const refusal = /not supported before the upgrade/;
-      expect(JSON.stringify(await define({ 'dest-uri-header': 'callback', ...field }))).toMatch(refusal);
-      expect(JSON.stringify(await imported({ 'dest-uri-header': 'callback', ...field }))).toMatch(refusal);
-    },
-  );
+  it('dest-unroutable waits for the end of an upgrade', async () => {
+    const older = localManagement();
+    older.gateway.version = VERSIONS.v0_5_0 - 1;
+    ({ management } = older);
+    const definition = { 'dest-uri': 'amqp://h', 'dest-exchange': 'x', 'dest-unroutable': 'drop' };
+    const refusal = /not supported before the upgrade/;
+    expect(JSON.stringify(await define(definition))).toMatch(refusal);
+    expect(JSON.stringify(await imported(definition))).toMatch(refusal);
+  });
 
   it('is created once, and replaced without a gap', async () => {
     await define({ 'dest-uri': 'https://a.example' });

@@ -111,7 +111,7 @@ describe('the arguments of a new queue', () => {
 
   it('ask for priorities only where the whole cluster knows them', () => {
     const priorities = table({ 'x-max-priority': int(9) });
-    expect(checkQueueArguments(q, priorities, VERSIONS.singleWithdrawal)).toMatchObject({ code: 'not-implemented' });
+    expect(checkQueueArguments(q, priorities, VERSIONS.liveSettings - 1)).toMatchObject({ code: 'not-implemented' });
     expect(checkQueueArguments(q, priorities, VERSIONS.liveSettings)).toBeUndefined();
   });
 
@@ -131,7 +131,7 @@ describe('the arguments of a new queue', () => {
   it('say after how long a message has to be acknowledged', () => {
     const timeout = (value: FieldValue) => table({ 'x-consumer-timeout': value });
     expect(checkQueueArguments(q, timeout(int(0)))).toBeUndefined();
-    expect(checkQueueArguments(q, timeout(int(1)), VERSIONS.singleWithdrawal)?.code).toBe('not-implemented');
+    expect(checkQueueArguments(q, timeout(int(1)), VERSIONS.liveSettings - 1)?.code).toBe('not-implemented');
     expect(checkQueueArguments(q, timeout(int(-1)), VERSIONS.v0_4_0)).toMatchObject({
       text: "invalid arg 'x-consumer-timeout' for queue 'q' in vhost '/': {value_negative,-1}",
     });

@@ -28,7 +28,7 @@ it('takes the first node of a list that answers', async () => {
   }
 });
 
-it('says that a node of an earlier release does not know a command, and which one to use there', async () => {
+it('says that a node of an earlier release does not know a command', async () => {
   const node = new Server();
   const client = await connect(`127.0.0.1:${await listen(node)}`);
   try {
@@ -37,9 +37,6 @@ it('says that a node of an earlier release does not know a command, and which on
     const text =
       'the node that was asked runs an earlier release, which does not know this command: ask one that is upgraded';
     expect(adviceOn(error, 'messages search', new Map())).toBe(text);
-    expect(adviceOn(error, 'messages peek', new Map())).toBe(
-      `${text}, or run "warren messages peek" on that node itself`,
-    );
   } finally {
     client.close();
     node.forceShutdown();

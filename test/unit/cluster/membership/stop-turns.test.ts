@@ -82,11 +82,11 @@ describe('the turn to stop', () => {
     expect([await ask(2), await ask(3)]).toEqual([undefined, 'node node-2 stops first']);
   });
 
-  it('waits for a node that does not answer, but not for one of an earlier release', async () => {
+  it('waits for a node that does not answer, but not for one that is gone', async () => {
     const { ask, versions, silent } = cluster(3);
     silent.add(2);
     expect(await ask(1)).toBe('node node-2 does not answer');
-    versions.set(2, VERSIONS.v0_4_0 - 1);
+    versions.delete(2);
     expect(await ask(1)).toBeUndefined();
   });
 });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { ZoneReport } from '../../../../src/cluster/membership/zone-report.ts';
 import { decodePayload, METADATA_FORMAT } from '../../../../src/cluster/metadata/metadata-command-codec.ts';
 import { nodeId } from '../../../../src/lib/ids.ts';
-import { NEWEST_VERSION, VERSIONS } from '../../../../src/lib/versions.ts';
+import { NEWEST_VERSION } from '../../../../src/lib/versions.ts';
 import { formedCluster } from '../../../harness/broker/metadata.ts';
 
 /** Returns the number of requests of a node that was started in this zone, whether or not group 0 received them. */
@@ -26,8 +26,4 @@ it('tells the zone of each start until group 0 knows it', () => {
   expect(sentBy(log, 'a')).toBe(0);
   expect([sentBy(log, 'b/1'), known()]).toEqual([1, 'b/1']);
   expect([sentBy(log, ''), known()]).toEqual([1, '']);
-});
-
-it('waits until no node of an earlier release is there', () => {
-  expect(sentBy(formedCluster(3, VERSIONS.zones - 1), 'a')).toBe(0);
 });

@@ -7,13 +7,13 @@ import {
 } from '../../../../src/cluster/peers/broken-links.ts';
 import { type NodeId, nodeId } from '../../../../src/lib/ids.ts';
 
-type Reports = Readonly<Record<number, readonly (number | readonly [to: number, over: string])[] | undefined>>;
+type Reports = Readonly<Record<number, readonly (number | readonly [to: number, over: string])[]>>;
 
-const reportsOf = (reports: Reports): Map<NodeId, LinkReport[] | undefined> =>
+const reportsOf = (reports: Reports): Map<NodeId, LinkReport[]> =>
   new Map(
     Object.entries(reports).map(([node, links]) => [
       nodeId(Number(node)),
-      links?.map(link => (typeof link === 'number' ? { to: nodeId(link) } : { to: nodeId(link[0]), over: link[1] })),
+      links.map(link => (typeof link === 'number' ? { to: nodeId(link) } : { to: nodeId(link[0]), over: link[1] })),
     ]),
   );
 
@@ -23,7 +23,6 @@ it.each<[string, Reports, [number, number, string | undefined][]]>([
   ['one without a third node, though one end does not answer', { 1: [3], 3: [1, 2] }, [[1, 2, undefined]]],
   ['one that only one end has lost', { 1: [2, 3], 2: [3], 3: [1, 2] }, [[1, 2, undefined]]],
   ['none to a node that is down', { 1: [3], 3: [1] }, []],
-  ['none between nodes of an earlier release', { 1: undefined, 2: undefined, 3: [1, 2] }, []],
 ])('names %s', (_, reports, expected) => {
   const found = brokenLinks(reportsOf(reports));
   expect(found).toEqual(expected.map(([node, other, over]) => ({ node, other, over }) as BrokenLink<NodeId>));

@@ -69,14 +69,10 @@ describe('a node leaves a data directory as it is and names the reason', () => {
     );
   });
 
-  it('when it belongs to another node or cluster, or is not whole', async () => {
+  it('when it belongs to another node, or is not whole', async () => {
     const bytes = encodeFormation(formation);
     expect(await refusal(bytes, { nodeName: 'warren-1' })).toBe(
       "the data directory DIR belongs to node warren-0, not to warren-1; set dataDir to this node's own directory",
-    );
-    const peers = ['warren-0', 'stranger'].map(name => ({ name, address: '127.0.0.1:1' }));
-    expect(await refusal(bytes, { peers })).toBe(
-      'the data directory DIR belongs to a cluster of warren-0, which does not know stranger',
     );
     const damaged =
       'the data directory DIR has a damaged file "formation"; nodes that formed the cluster together have the same: copy it from one of them';
