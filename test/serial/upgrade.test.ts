@@ -1,12 +1,12 @@
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'amqplib';
-import { afterAll, afterEach, beforeAll, it } from 'vitest';
-import { NEWEST_VERSION } from '../../src/lib/versions.ts';
-import { type BuildPatch, makeBuild } from '../harness/nodes/builds.ts';
+import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
+import { NEWEST_VERSION, OLDEST_RELEASE, OLDEST_VERSION } from '../../src/lib/versions.ts';
+import { type BuildPatch, buildCommit, makeBuild, PREVIOUS_RELEASE, RELEASES } from '../harness/nodes/builds.ts';
 import { differences, upgradeAndReturn } from '../harness/nodes/rolling-upgrade.ts';
-import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
+import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const NEXT_VERSION = NEWEST_VERSION + 1;
@@ -81,3 +81,48 @@ it('is noticed when a release uses new behaviour too early', async () => {
     return differences(one) > 0;
   });
 });
+
+it('says why a node of this build does not serve beside earlier releases, and loses nothing on the ways out', async () => {
+  const before = buildCommit(join(directory, 'before'), RELEASES.at(-2)!);
+  const previous = buildCommit(join(directory, 'previous'), PREVIOUS_RELEASE);
+  const names = ['warren-0', 'warren-1', 'warren-2'];
+  for (const name of names) programs.set(name, before);
+  const one = await startCluster();
+  const logged = (text: string) => eventually(text, () => readFileSync(one.logFile('warren-2'), 'utf8').includes(text));
+  /** Publishes a message, and returns how many the queue has. */
+  const publish = async (node: string): Promise<number> => {
+    await one.serving(node);
+    const client = await connect(one.url(node));
+    const channel = await client.createConfirmChannel();
+    await channel.assertQueue('kept');
+    channel.sendToQueue('kept', Buffer.from(node));
+    await channel.waitForConfirms();
+    const { messageCount } = await channel.checkQueue('kept');
+    await client.close();
+    return messageCount;
+  };
+  await publish('warren-2');
+
+  await restart('warren-2', PROGRAM);
+  await logged(`runs a release before ${OLDEST_RELEASE}`);
+  await publish('warren-0');
+  for (const name of names.toReversed()) {
+    await restart(name, previous);
+    await one.serving(name);
+  }
+
+  await restart('warren-2', PROGRAM);
+  await logged(`the upgrade to ${OLDEST_RELEASE} is not finished`);
+  await publish('warren-1');
+  await restart('warren-2', previous);
+  await publish('warren-2');
+  expect((await one.status()).upgrade.version).toBeLessThan(OLDEST_VERSION);
+
+  await Promise.all(names.map(name => one.stopNode(name, 'SIGTERM')));
+  for (const name of names) {
+    programs.set(name, PROGRAM);
+    one.startNode(name);
+  }
+  expect(await publish('warren-0')).toBe(5);
+  expect((await one.status('warren-0')).upgrade.version).toBe(OLDEST_VERSION);
+}, 400_000);

@@ -21,7 +21,15 @@ const HERE = 'amqp://';
 /** No test sends a message there. */
 const ENDPOINT = 'http://127.0.0.1:9/hook';
 const NO_PROGRESS = 'has made no progress';
-const RUNNING = { vhost: '/', consent: '', state: 'running', reason: undefined, sinceMs: 0, forwarded: 7, pending: 0 } as const;
+const RUNNING = {
+  vhost: '/',
+  consent: '',
+  state: 'running',
+  reason: undefined,
+  sinceMs: 0,
+  forwarded: 7,
+  pending: 0,
+} as const;
 const OUTBOX = { ...RUNNING, sourceUri: '', destinationUri: '', table: 'warren_outbox' } as const;
 const EMPTY_TABLE = { waiting: 0, aside: 0, oldestMs: undefined };
 

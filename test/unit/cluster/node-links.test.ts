@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { encodeFormation, type Formation } from '../../../src/cluster/metadata/formation.ts';
 import { NodeLinks } from '../../../src/cluster/node-links.ts';
 import { nodeId } from '../../../src/lib/ids.ts';
+import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import type { NodeIdentity, PeerLink, Transport } from '../../../src/replication/transport/transport.ts';
 import { ManualClock } from '../../harness/manual-clock.ts';
 
@@ -76,6 +77,17 @@ describe('a node whose peers turn it away', () => {
     links.turnedAway('a', 'two nodes have its name');
     links.turnedAway('b', 'two nodes have its name');
     expect(sentences).toEqual([]);
+  });
+});
+
+it('links to a node of the previous release, and names the two ways to one of an earlier release', () => {
+  const decide = (newestVersion: number) => links.decide({ ...linkTo('a').peer, newestVersion });
+  expect(decide(OLDEST_VERSION)).toMatchObject({ accept: true });
+  expect(decide(OLDEST_VERSION - 1)).toEqual({
+    accept: false,
+    reason: expect.stringMatching(
+      /^node a runs a release before .* first, or stop them all and upgrade them together$/,
+    ),
   });
 });
 

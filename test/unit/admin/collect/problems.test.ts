@@ -191,7 +191,14 @@ it('reports rows of databases that are not published', async () => {
     sourceUri: '',
     destinationUri: '',
   };
-  const running = { ...row, consent: '', state: 'running', sinceMs: 0, table: 'warren_outbox', reason: undefined } as const;
+  const running = {
+    ...row,
+    consent: '',
+    state: 'running',
+    sinceMs: 0,
+    table: 'warren_outbox',
+    reason: undefined,
+  } as const;
   const counts = { waiting: 1_200, aside: 2, oldestMs: nowMs - 61_000 };
   const shovels = [
     { ...running, outbox: counts },

@@ -14,7 +14,11 @@ it('the answers in problems belong to the virtual host of the queue, not to that
     keptReason: '410',
   };
   const progress = { sinceMs: 0, sourceUri: '', destinationUri: '', forwarded: 0, pending: 0, reason: undefined };
-  const found = troubledPushes([{ vhost: 'near', name: 's', consent: '', state: 'blocked', ...progress, push }], 100_000, 20);
+  const found = troubledPushes(
+    [{ vhost: 'near', name: 's', consent: '', state: 'blocked', ...progress, push }],
+    100_000,
+    20,
+  );
   expect(found.map(pushProblem)).toMatchObject([
     { about: { kind: 'shovel', vhost: 'near' }, failure: { vhost: 'far' } },
     { about: { kind: 'queue', vhost: 'far' }, failure: { vhost: 'far' } },

@@ -1,6 +1,8 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { ImportResult } from '../../../../src/admin/definitions/definitions.ts';
 import { definitionParts } from '../../../../src/admin/definitions/parts.ts';
+import { ADDITIVE_POLICY } from '../../../../src/broker/policies/parameter-records.ts';
+import { failed } from '../../../../src/broker/port/broker-error.ts';
 import { type LocalManagement, localManagement } from '../../../harness/broker/management.ts';
 import { declareQueueIn } from '../../../harness/broker/metadata.ts';
 
@@ -83,23 +85,34 @@ it('begins with the smallest risk if every order has one', async () => {
   expect((await imported({ additive_policies }))[0]).toBe('exchange');
 });
 
+/** Group 0 does not answer while an additive policy is set. */
+function refuseAdditivePolicies(): void {
+  const { gateway } = local;
+  gateway.changeParameter = async command =>
+    command.component === ADDITIVE_POLICY
+      ? failed({ code: 'unavailable', text: 'no answer' })
+      : gateway.parameters.apply(command);
+}
+
 it('leaves out only the policies that would delete messages without a refused one', async () => {
+  refuseAdditivePolicies();
   const results = await resultsOf({
-    additive_policies: [policy('reject', { ...REJECT, 'delivery-limit': 'many' })],
+    additive_policies: [policy('reject', REJECT)],
     policies: [policy('limit', LIMIT)],
     parameters: [operator('harmless', { 'max-in-memory-length': 5 })],
   });
-  expect(results.map(({ outcome }) => outcome)).toEqual(['created', 'unsupported', 'failed']);
+  expect(results.map(({ outcome }) => outcome)).toEqual(['created', 'failed', 'failed']);
   expect(results[2]!.detail).toBe("queues could lose data without additive policy 'reject' in vhost '/'");
   expect(local.management.parameters.policies('policy')).toEqual([]);
 });
 
 it('sets a harmless policy after a refused one', async () => {
+  refuseAdditivePolicies();
   const results = await resultsOf({
-    additive_policies: [policy('a', { ...REJECT, 'delivery-limit': 'many' })],
+    additive_policies: [policy('a', REJECT)],
     policies: [policy('b', LETTERS)],
   });
-  expect(results.map(({ outcome }) => outcome)).toEqual(['unsupported', 'created']);
+  expect(results.map(({ outcome }) => outcome)).toEqual(['failed', 'created']);
 });
 
 it('ends with the last of two entries for one policy', async () => {

@@ -79,12 +79,6 @@ it('definitions have a section for additive policies, which RabbitMQ ignores', a
   expect(settings()).toEqual({ track: '7D tasks' });
 });
 
-it('additive policies are refused until the upgrade is finished', async () => {
-  local.gateway.version = VERSIONS.v0_4_0 - 1;
-  const refused = { ok: false, error: { code: 'not-implemented' } };
-  expect(await local.management.parameters.put(policySet('a', { expires: 1 }, ADDITIVE))).toMatchObject(refused);
-});
-
 it('a parameter of an earlier version in their component changes no queue before the upgrade', () => {
   const log = formedCluster(3, VERSIONS.v0_4_0 - 1);
   log.run(declareQueue({ ...queueNamed('jobs'), preferredShard: undefined }));

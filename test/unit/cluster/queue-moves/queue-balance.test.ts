@@ -13,7 +13,10 @@ function gifts(
   const groups = Array.from({ length: count }, (_, i) => groupId(i + 1));
   const reports = loads.map((load, i) => {
     const [group, leader] = [groups[i]!, nodeId(leaders?.[i] ?? i + 1)];
-    return [group, { group, leader, term: 1, voters: [leader], others: [], ready: [], isSettled: true, load, ...change }] as const;
+    return [
+      group,
+      { group, leader, term: 1, voters: [leader], others: [], ready: [], isSettled: true, load, ...change },
+    ] as const;
   });
   return nextGifts(new Map(reports), groups, 100);
 }
