@@ -1,6 +1,6 @@
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { runLoad } from '../src/cli/perf/load.ts';
+import { type LoadResult, runLoad } from '../src/cli/perf/load.ts';
 import { processorSeconds } from '../test/harness/process/process-resources.ts';
 import { startNats } from './peers/nats-peer.ts';
 import type { Peer } from './peers/peer.ts';
@@ -40,11 +40,8 @@ const START: Readonly<Record<string, () => Promise<Peer>>> = {
 const PREFETCH = 500;
 const WARM_UP_MS = 3_000;
 
-async function measure(peer: Peer, which: Case): Promise<Measured> {
-  const { queues, bytes, perSecond, window } = which;
-  const cpu = (): number => peer.pids.reduce((sum, pid) => sum + processorSeconds(pid), 0);
-  const before = cpu();
-  let confirmed = 0;
+async function run(peer: Peer, which: Case, confirmed: (count: number) => void): Promise<LoadResult> {
+  const { queues, bytes, perSecond, window, firstMs } = which;
   const result = await runLoad(
     peer.target(),
     {
@@ -55,19 +52,31 @@ async function measure(peer: Peer, which: Case): Promise<Measured> {
       bytes,
       perSecond,
       window,
-      ...{
-        reading: { prefetch: PREFETCH, ackEvery: 1 },
-        warmUpMs: WARM_UP_MS,
-        measureMs: Number(values.seconds) * 1_000,
-      },
+      reading: { prefetch: PREFETCH, ackEvery: 1 },
+      warmUpMs: firstMs === undefined ? WARM_UP_MS : 0,
+      measureMs: firstMs ?? Number(values.seconds) * 1_000,
     },
-    last => {
-      confirmed += last.confirmed;
-    },
+    last => confirmed(last.confirmed),
   );
   if (result.problem !== undefined) throw new Error(`${peer.name}, ${which.name}: ${result.problem}`);
   if (result.lost !== 0 || result.doubled > 0)
     console.error(`${peer.name}, ${which.name}: lost ${result.lost}, doubled ${result.doubled}`);
+  return result;
+}
+
+async function measure(peer: Peer, which: Case): Promise<Measured> {
+  const cpu = (): number => peer.pids.reduce((sum, pid) => sum + processorSeconds(pid), 0);
+  const before = cpu();
+  let confirmed = 0;
+  const add = (count: number): void => {
+    confirmed += count;
+  };
+  const [result, background] = await Promise.all([
+    run(peer, which, add),
+    which.background && run(peer, which.background, add),
+  ]);
+  if (background !== undefined)
+    console.error(`${peer.name}, the heavy queue: ${Math.round(background.measured.confirmed / background.seconds)}/s`);
   const { measured, seconds } = result;
   return {
     confirmedPerSecond: measured.confirmed / seconds,

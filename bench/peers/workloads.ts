@@ -4,19 +4,26 @@ import type { Workload } from '../../src/cli/perf/load.ts';
 export interface Case extends Pick<Workload, 'bytes' | 'perSecond' | 'window'> {
   readonly name: string;
   readonly queues: number;
+  /** The case is measured for this time without a warm-up, so it must be the first one on a new cluster. */
+  readonly firstMs?: number;
+  /** Another load that runs at the same time, through the same node. */
+  readonly background?: Case;
 }
 
 const WINDOW = 1_000;
 const KIB = 1_024;
+const HEAVY: Case = { name: 'one queue, 16 KiB', queues: 1, bytes: 16 * KIB, perSecond: 0, window: WINDOW };
 
-/** Full throughput by size and number of queues, ordinary load, one message at a time. */
+/** A new cluster, full throughput by size and number of queues, ordinary load, one message at a time. */
 export const CASES: readonly Case[] = [
+  { name: 'first ten seconds, 2,000/s', queues: 1, bytes: KIB, perSecond: 2_000, window: WINDOW, firstMs: 10_000 },
   { name: 'one queue, 100 B', queues: 1, bytes: 100, perSecond: 0, window: WINDOW },
   { name: 'one queue, 1 KiB', queues: 1, bytes: KIB, perSecond: 0, window: WINDOW },
-  { name: 'one queue, 16 KiB', queues: 1, bytes: 16 * KIB, perSecond: 0, window: WINDOW },
+  HEAVY,
   { name: '10 queues, 100 B', queues: 10, bytes: 100, perSecond: 0, window: WINDOW },
   { name: '1,000/s, 100 B', queues: 1, bytes: 100, perSecond: 1_000, window: WINDOW },
   { name: '2,000/s, 1 KiB', queues: 1, bytes: KIB, perSecond: 2_000, window: WINDOW },
   { name: 'one at a time, 100 B', queues: 1, bytes: 100, perSecond: 0, window: 1 },
+  { name: '500/s with a heavy queue', queues: 1, bytes: 100, perSecond: 500, window: WINDOW, background: HEAVY },
   { name: 'one at a time, 10 MB', queues: 1, bytes: 10_000_000, perSecond: 0, window: 1 },
 ];
