@@ -19,7 +19,7 @@ import type { JournalFiles } from './segment-scan.ts';
 import { ThreadMailbox } from './thread-mailbox.ts';
 
 /**
- * The asynchronous file calls of Node.js share four threads with DNS, LevelDB and password hashing, and a confirm must
+ * The asynchronous file calls of Node.js share four threads with DNS and LevelDB, and a confirm must
  * not wait for those (R19). So the journal has two threads of its own, which make synchronous calls (`disk-thread.ts`).
  * Each takes some ten megabytes of memory.
  *
