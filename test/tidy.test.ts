@@ -370,6 +370,11 @@ describe('the code base', () => {
     expect(cyclesIn(new Map(sources.map(({ path, text }) => [path, valueImportsOf(path, text)])))).toEqual([]);
   });
 
+  it('has no cycle of imports in src/broker/session, not even of types', () => {
+    const within = sources.filter(({ path }) => path.startsWith('src/broker/session/'));
+    expect(cyclesIn(new Map(within.map(({ path, text }) => [path, importsOf(path, text)])))).toEqual([]);
+  });
+
   it('keeps clocks, randomness, timers, I/O and promises out of the pure files', () => {
     const wrong = sources
       .filter(({ path }) => pure(path))

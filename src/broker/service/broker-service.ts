@@ -23,7 +23,6 @@ import { CERTIFIED, type Credentials, type Identity, NO_IDENTITY, type NoCredent
 import { generatedQueueName } from '../port/names.ts';
 import { NO_EVENTS } from '../port/no-events.ts';
 import type { ConnectionOwner } from '../records/topology-records.ts';
-import { AheadBudget, type AheadLimits } from '../session/ahead-budget.ts';
 import { type AutoAckClient, autoAckClients } from '../session/auto-ack-clients.ts';
 import { Churn } from '../session/churn.ts';
 import {
@@ -40,13 +39,12 @@ import {
   type QueueClient,
   type Taker,
 } from '../session/client-listing.ts';
-import { ClosingParts } from '../session/closing-parts.ts';
 import { IsolatedDelivery } from '../session/isolated-delivery.ts';
-import { ParkedDeliveries } from '../session/read-ahead.ts';
-import { RefusedDeliveries } from '../session/refused-deliveries.ts';
+import { type NodeConsumers, nodeConsumers } from '../session/node-consumers.ts';
 import { Session } from '../session/session.ts';
 import type { SilentClient } from '../session/silence.ts';
-import { isLasting, type SuspendedWorkers } from '../session/suspended-workers.ts';
+import type { WindowLimits } from '../session/socket-windows.ts';
+import { isReplicatedJobQueue, type SuspendedWorkers } from '../session/suspended-workers.ts';
 import { Traffic } from '../session/traffic.ts';
 import { type UnconfirmedPublisher, UnconfirmedPublishers } from '../session/unconfirmed-publishers.ts';
 import type { Tracer } from '../spans/tracer.ts';
@@ -58,7 +56,7 @@ export interface BrokerServiceOptions {
   readonly serverInfo: ServerInfo;
   readonly bodyBytesMax: number;
   readonly connectionsMax: number;
-  readonly ahead: AheadLimits;
+  readonly ahead: WindowLimits;
   /** Users who can log in only from the machine itself. */
   readonly loopbackUsers: readonly string[];
   /** The default time for which clients may keep a message without acknowledging it; 0 is unlimited. */
@@ -108,9 +106,7 @@ export class BrokerService implements InternalBroker {
   readonly #named = new Map<string, Connection>();
   /** By peer address: the connections with `sharesSocket`. */
   readonly #sockets = new Map<string, { readonly isolated: IsolatedDelivery; connections: number }>();
-  readonly #ahead: AheadBudget;
-  readonly #refused: RefusedDeliveries;
-  readonly #closingParts: ClosingParts;
+  readonly #consumers: NodeConsumers;
   readonly #trace: MessageTrace;
   readonly churn = new Churn();
   readonly logins: Logins;
@@ -125,9 +121,7 @@ export class BrokerService implements InternalBroker {
   constructor(options: BrokerServiceOptions, deps: BrokerServiceDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#ahead = new AheadBudget(options.ahead, new ParkedDeliveries(deps));
-    this.#refused = new RefusedDeliveries(deps.monotonicMs);
-    this.#closingParts = new ClosingParts(deps);
+    this.#consumers = nodeConsumers(options.ahead, deps);
     this.logins = new Logins(options.loopbackUsers, deps);
     this.#trace = new MessageTrace({
       gateway: deps.gateway,
@@ -137,7 +131,7 @@ export class BrokerService implements InternalBroker {
   }
 
   get suspendedWorkers(): SuspendedWorkers {
-    return this.#refused.suspendedWorkers;
+    return this.#consumers.suspendedWorkers;
   }
 
   get serverInfo(): ServerInfo {
@@ -210,10 +204,8 @@ export class BrokerService implements InternalBroker {
         by,
         owner,
         bodyBytesMax,
-        ahead: this.#ahead,
-        refused: this.#refused,
+        node: this.#consumers,
         isolated: socket.isolated,
-        closingParts: this.#closingParts,
         wallMs: this.#deps.wallMs,
         connectedAtMs: this.#deps.wallMs(),
       },
@@ -294,15 +286,16 @@ export class BrokerService implements InternalBroker {
     return this.#deps.gateway.backlogBytes();
   }
 
-  /** While this is set, clients get no more messages from lasting queues. Must be called regularly, because queues move. */
+  /** While this is set, clients get no more messages from replicated queues with jobs. Must be called regularly, because queues move. */
   setSuspended(isSuspended: boolean): void {
-    const { suspendedWorkers } = this.#refused;
+    const { suspendedWorkers } = this.#consumers;
     if (!isSuspended && !suspendedWorkers.areAll) return;
     suspendedWorkers.areAll = isSuspended;
     for (const connection of this.#connections)
       for (const session of connection.sessions())
         for (const consumer of session.consumers())
-          if (isLasting(consumer.queue)) for (const taker of consumer.takers()) taker.setSuspended?.(isSuspended);
+          if (isReplicatedJobQueue(consumer.queue))
+            for (const taker of consumer.takers()) taker.setSuspended?.(isSuspended);
   }
 
   /** Closes all connections, also those of services, with the text of `refusal`. Their messages do not count as failed. */
@@ -323,7 +316,9 @@ export class BrokerService implements InternalBroker {
 
   /** Offers messages that a client has refused to other consumers, when it is time, and then more to this client. */
   offerRefused(): void {
-    this.#refused.reconcile();
+    const { suspendedWorkers, refused } = this.#consumers;
+    suspendedWorkers.reconcile();
+    if (!suspendedWorkers.areAll) refused.reconcile();
   }
 
   /** Ends logins that have expired, and sessions that hold a message for too long. Must be called regularly. */
@@ -344,7 +339,7 @@ export class BrokerService implements InternalBroker {
 
   /** Resolves when the queue has back all messages that wait on this node for room in a client. */
   giveBack(queue: QueueId): Promise<void> {
-    return this.#ahead.parked.giveBack(queue);
+    return this.#consumers.parked.giveBack(queue);
   }
 
   /** Called when the queue has moved to another shard, so that its consumers follow. */
@@ -479,9 +474,7 @@ export class BrokerService implements InternalBroker {
         by,
         owner,
         bodyBytesMax,
-        ahead: this.#ahead,
-        refused: this.#refused,
-        closingParts: this.#closingParts,
+        node: this.#consumers,
         wallMs: this.#deps.wallMs,
         channel: 1,
         worker: '',
@@ -495,7 +488,7 @@ export class BrokerService implements InternalBroker {
         churn: this.churn,
         backlog: () => {},
         observers: [],
-        unmarked: new Set(),
+        justDelivered: new Set(),
         isolated: new IsolatedDelivery(this.#deps.monotonicMs),
         exclusiveDeclared: () => {},
         closed: () => {},

@@ -17,13 +17,11 @@ import {
 import { type BrokerError, brokerErrorText } from '../port/broker-error.ts';
 import type { Permission } from '../port/identity.ts';
 import type { ConnectionOwner } from '../records/topology-records.ts';
-import type { AheadBudget } from '../session/ahead-budget.ts';
 import type { Churn } from '../session/churn.ts';
 import { type ConnectionRow, type LinkRow, type ListedConnection, workerName } from '../session/client-listing.ts';
-import type { ClosingParts } from '../session/closing-parts.ts';
+import type { FlushListener } from '../session/consumer-options.ts';
 import type { IsolatedDelivery } from '../session/isolated-delivery.ts';
-import type { PartConsumer } from '../session/part-consumer.ts';
-import type { RefusedDeliveries } from '../session/refused-deliveries.ts';
+import type { NodeConsumers } from '../session/node-consumers.ts';
 import { Session } from '../session/session.ts';
 import { nameOfWorker } from '../session/suspended-workers.ts';
 import { clientAttributes } from '../spans/client-attributes.ts';
@@ -40,10 +38,8 @@ export interface ConnectionOptions {
   readonly by: Actor | undefined;
   readonly owner: ConnectionOwner;
   readonly bodyBytesMax: number;
-  readonly ahead: AheadBudget;
-  readonly refused: RefusedDeliveries;
+  readonly node: NodeConsumers;
   readonly isolated: IsolatedDelivery;
-  readonly closingParts: ClosingParts;
   readonly wallMs: () => number;
   readonly connectedAtMs: number;
 }
@@ -78,7 +74,7 @@ const IMPERSONATOR = 'impersonator';
 /** The progress of consumers at the time of a mark. */
 interface Mark {
   readonly mark: number;
-  readonly progress: readonly { readonly consumer: PartConsumer; readonly number: number; readonly bytes: number }[];
+  readonly progress: readonly { readonly consumer: FlushListener; readonly number: number; readonly bytes: number }[];
 }
 
 /** A connection: its sessions, its permission to publish, and the progress of its deliveries (R26, R30). */
@@ -93,7 +89,7 @@ export class Connection implements BrokerConnection, ListedConnection {
   /** Whether the client has tried to publish since publishes are held. */
   #isPublishing = false;
   /** Consumers with deliveries since the last mark. */
-  readonly #unmarked = new Set<PartConsumer>();
+  readonly #justDelivered = new Set<FlushListener>();
   #lastMark = 0;
   #marks: Mark[] = [];
   /** Whether the connection may have declared exclusive queues. */
@@ -183,7 +179,7 @@ export class Connection implements BrokerConnection, ListedConnection {
 
   openSession(listener: SessionListener, channel = 1): BrokerSession {
     const { gateway, generateQueueName } = this.#deps;
-    const { request, isInternal, by, owner, bodyBytesMax, ahead, refused, closingParts, wallMs } = this.#options;
+    const { request, isInternal, by, owner, bodyBytesMax, node, wallMs } = this.#options;
     const spans = isInternal ? undefined : this.#newSpans();
     const tap = new SessionTrace(this.#deps.trace, this, channel, () => session.lastRoute);
     const session = new Session(
@@ -194,9 +190,7 @@ export class Connection implements BrokerConnection, ListedConnection {
         worker: workerName(request),
         client: nameOfWorker({ ...request, user: this.user }),
         bodyBytesMax,
-        ahead,
-        refused,
-        closingParts,
+        node,
         wallMs,
         channel,
         serial: ++this.#lastSession,
@@ -208,7 +202,7 @@ export class Connection implements BrokerConnection, ListedConnection {
         churn: this.#deps.churn,
         backlog: home => this.#backlog(home),
         observers: spans === undefined ? [tap] : [tap, spans],
-        unmarked: this.#unmarked,
+        justDelivered: this.#justDelivered,
         isolated: this.#options.isolated,
         cancelled: spans && (consumer => spans.lost(consumer)),
         exclusiveDeclared: () => {
@@ -240,14 +234,14 @@ export class Connection implements BrokerConnection, ListedConnection {
   }
 
   deliveredMark(): number {
-    if (this.#unmarked.size > 0) {
-      const progress = Array.from(this.#unmarked, consumer => ({
+    if (this.#justDelivered.size > 0) {
+      const progress = Array.from(this.#justDelivered, consumer => ({
         consumer,
-        number: consumer.delivered,
-        bytes: consumer.deliveredBytes,
+        number: consumer.credit.socket.delivered,
+        bytes: consumer.credit.socket.deliveredBytes,
       }));
       this.#marks.push({ mark: ++this.#lastMark, progress });
-      this.#unmarked.clear();
+      this.#justDelivered.clear();
     }
     return this.#lastMark;
   }

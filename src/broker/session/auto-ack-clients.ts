@@ -1,5 +1,5 @@
 import type { ConnectRequest } from '../port/broker.ts';
-import type { Session } from './session.ts';
+import type { QueueRecord } from '../records/topology-records.ts';
 
 /** A client that acknowledges automatically: if it fails, the jobs that it has are lost. */
 export interface AutoAckClient {
@@ -13,7 +13,7 @@ export interface AutoAckClient {
 interface Client {
   readonly user: string;
   readonly request: Pick<ConnectRequest, 'vhost' | 'clientName'>;
-  sessions(): Iterable<Pick<Session, 'consumers'>>;
+  sessions(): Iterable<{ consumers(): Iterable<{ readonly autoAck: boolean; readonly queue: QueueRecord }> }>;
 }
 
 /** Returns the clients that acknowledge automatically on durable queues: at most `max`, and one for each queue. */

@@ -1,4 +1,3 @@
-import type { PartCredit } from './part-credit.ts';
 import type { SocketCredit } from './socket-credit.ts';
 
 /** Credit that a client has granted and not used, and its callback if it waits until the queue is empty. */
@@ -7,13 +6,20 @@ export interface CreditLeft {
   readonly onEmpty: (() => void) | undefined;
 }
 
+/** Sends the consumer's credit to its shard: see `PartCredit`. */
+interface CreditSender {
+  renew(): void;
+  askForRest(onLast: (last: number | undefined) => void, mayWait: boolean): void;
+}
+
 /**
- * Credit that a client grants as a number of messages, as in AMQP 1.0. The shard gets an update when less than half of the credit is left
- * there, because some clients grant one message at a time.
+ * Credit that a client grants as a number of messages, as in AMQP 1.0. A settlement gives none back. The shard gets an update when less than
+ * half of the credit is left there, because some clients grant one message at a time. A client that drains its credit gets `onEmpty` when
+ * the credit is used up, or the queue has no message for the rest.
  */
 export class ClientCredit {
   readonly #socket: SocketCredit;
-  readonly #part: Pick<PartCredit, 'renew' | 'askForRest'>;
+  readonly #sender: CreditSender;
   /** The last delivery that arrived or was withdrawn. */
   #received: number;
   /** The last delivery that the client permits. */
@@ -26,9 +32,9 @@ export class ClientCredit {
   #answer: { readonly last: number; readonly isEmpty: boolean } | undefined;
   #isClosed = false;
 
-  constructor(socket: SocketCredit, part: Pick<PartCredit, 'renew' | 'askForRest'>, received: number) {
+  constructor(socket: SocketCredit, sender: CreditSender, received: number) {
     this.#socket = socket;
-    this.#part = part;
+    this.#sender = sender;
     this.#received = received;
     this.#through = received;
   }
@@ -92,7 +98,7 @@ export class ClientCredit {
   }
 
   #renew(): void {
-    if (!this.#isClosed) this.#part.renew();
+    if (!this.#isClosed) this.#sender.renew();
   }
 
   /** Only the first request of a drain waits for a permit, so that the client gets its answer soon. */
@@ -101,7 +107,7 @@ export class ClientCredit {
     const before = this.#received;
     this.#answer = undefined;
     let askedThrough: number | undefined;
-    this.#part.askForRest(last => {
+    this.#sender.askForRest(last => {
       if (question !== this.#question) return;
       // The answer is about the credit of the request. The queue may have no messages for credit that was granted since.
       this.#answer = {
@@ -120,8 +126,7 @@ export class ClientCredit {
     const isUsed = this.#received >= this.#through;
     if (!isUsed) {
       if (this.#answer === undefined || this.#received < this.#answer.last) return;
-      const { deliverThrough, bytesThrough, deliveredBytes } = this.#socket;
-      if (deliverThrough <= this.#received || bytesThrough <= deliveredBytes) return;
+      if (!this.#socket.allows(this.#received + 1)) return;
       if (!this.#answer.isEmpty) {
         this.#ask();
         return;

@@ -1,8 +1,8 @@
 import type { QueueId } from '../../lib/ids.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import type { Home } from '../gateway/gateway.ts';
-import type { PartConsumer } from './part-consumer.ts';
-import type { ReadAheadClock } from './read-ahead.ts';
+import type { PartCredit } from './part-credit.ts';
+import type { CreditDependencies } from './read-ahead.ts';
 
 /**
  * A queue that has moved has earlier messages in its old shard, the closing part, and new ones in the open part (R33).
@@ -13,7 +13,7 @@ import type { ReadAheadClock } from './read-ahead.ts';
  *   prefetch applies to that part, without the messages that it holds of the other one.
  * - When messages return to the closing part, for example after a retry delay, as many consumers go back as there are
  *   messages. A busy consumer goes back, too, however many messages wait in the open part.
- * - Before a consumer goes back, it waits for the messages that are on their way to it. Otherwise another consumer
+ * - Before a consumer goes back, it waits for the messages that are in flight to it. Otherwise another consumer
  *   would get them after later ones.
  *
  * A single active consumer and an exclusive one need one order of all messages, and a rate or a circuit breaker one
@@ -38,8 +38,8 @@ const ARRIVAL_CHECKS = 200;
 
 /** A client's consumer of a queue that has messages in two shards. It takes from one of them. */
 interface Divided {
-  readonly closing: PartConsumer;
-  readonly open: PartConsumer;
+  readonly closing: PartCredit;
+  readonly open: PartCredit;
   /** Whether the consumer leaves the closing part only while that is stranded. */
   readonly isInOrder: boolean;
   isTurning: boolean;
@@ -53,29 +53,29 @@ interface Divided {
 
 /** The consumers of this node whose queues have moved, and have left messages in the old shard. */
 export class ClosingParts {
-  readonly #queues = new Map<QueueId, Map<PartConsumer, Divided>>();
-  readonly #clock: Pick<ReadAheadClock, 'after'>;
+  readonly #queues = new Map<QueueId, Map<PartCredit, Divided>>();
+  readonly #clock: Pick<CreditDependencies, 'after'>;
   /** Queues whose closing parts are asked for messages. */
   readonly #asked = new Set<QueueId>();
   readonly #askedInOrder = new Set<QueueId>();
   #isChecking = false;
   #checks = 0;
 
-  constructor(clock: Pick<ReadAheadClock, 'after'>) {
+  constructor(clock: Pick<CreditDependencies, 'after'>) {
     this.#clock = clock;
   }
 
-  add(closing: PartConsumer, open: PartConsumer, isInOrder = false): void {
-    const { id } = closing.queue;
-    const others = this.#queues.get(id) ?? new Map<PartConsumer, Divided>();
-    const state = { isTurning: false, seen: closing.credit.received, came: -1, away: 0, awayLeft: 0 };
+  add(closing: PartCredit, open: PartCredit, isInOrder = false): void {
+    const { id } = closing.consumer.queue;
+    const others = this.#queues.get(id) ?? new Map<PartCredit, Divided>();
+    const state = { isTurning: false, seen: closing.received, came: -1, away: 0, awayLeft: 0 };
     this.#queues.set(id, others.set(closing, { closing, open, isInOrder, ...state }));
     if (!this.#isChecking) this.#check();
   }
 
   /** Called when the consumer has ended, or the queue has only one part again. */
-  remove(closing: PartConsumer): void {
-    const { id } = closing.queue;
+  remove(closing: PartCredit): void {
+    const { id } = closing.consumer.queue;
     const others = this.#queues.get(id);
     if (others?.delete(closing) && others.size === 0) this.#queues.delete(id);
   }
@@ -86,41 +86,36 @@ export class ClosingParts {
     const mayAsk = ++this.#checks % STRANDED_CHECKS === 0;
     for (const [queue, consumers] of this.#queues) {
       const all = [...consumers.values()];
-      this.#checkOne(
-        queue,
-        all.filter(({ isInOrder }) => !isInOrder),
-      );
-      if (mayAsk)
-        void this.#checkInOrder(
-          queue,
-          all.filter(({ isInOrder }) => isInOrder),
-        );
+      const inOrder = all.filter(one => one.isInOrder);
+      const others = all.filter(one => !one.isInOrder);
+      this.#checkOne(queue, others);
+      if (mayAsk) void this.#checkInOrder(queue, inOrder);
     }
     this.#clock.after(CHECK_MS, () => this.#check());
   }
 
   #checkOne(queue: QueueId, consumers: readonly Divided[]): void {
-    const present = consumers.filter(({ isTurning, closing }) => !isTurning && closing.isConsuming);
-    const waiting = present.filter(({ closing, open }) => (closing.credit.isPaused ? open : closing).credit.isWaiting);
+    const present = consumers.filter(({ isTurning, closing }) => !isTurning && closing.consumer.isConsuming);
+    const waiting = present.filter(({ closing, open }) => (closing.isPaused ? open : closing).isWaiting);
     for (const one of waiting) {
-      if (one.closing.credit.isPaused) continue;
-      const { received } = one.closing.credit;
+      if (one.closing.isPaused) continue;
+      const { received } = one.closing;
       if (one.seen === received) void this.#leave(one);
       one.seen = received;
     }
     // The next message of a busy consumer comes from the closing part, too, however many there are in the open one.
     const others = [...waiting, ...present.filter(one => !waiting.includes(one))];
-    const free = others.filter(one => one.closing.credit.isPaused && one.awayLeft-- <= 0);
+    const free = others.filter(one => one.closing.isPaused && one.awayLeft-- <= 0);
     if (free.length > 0 && !this.#asked.has(queue)) void this.#return(queue, free);
   }
 
   async #checkInOrder(queue: QueueId, consumers: readonly Divided[]): Promise<void> {
     if (consumers.length === 0 || this.#askedInOrder.has(queue)) return;
     this.#askedInOrder.add(queue);
-    const mayLeave = await isStranded(consumers[0]!.closing.home, queue);
+    const mayLeave = await isStranded(consumers[0]!.closing.consumer.home, queue);
     this.#askedInOrder.delete(queue);
     for (const one of consumers) {
-      if (one.isTurning || one.closing.credit.isPaused === mayLeave) continue;
+      if (one.isTurning || one.closing.isPaused === mayLeave) continue;
       if (mayLeave === true) this.#turn(one, one.closing, one.open);
       else if (mayLeave === false) void this.#comeBack(one);
     }
@@ -130,7 +125,7 @@ export class ClosingParts {
     const { closing, open } = one;
     one.isTurning = true;
     if (await isDry(closing)) {
-      one.away = closing.credit.received === one.came ? Math.min(one.away * 2 + 1, AWAY_MAX) : 0;
+      one.away = closing.received === one.came ? Math.min(one.away * 2 + 1, AWAY_MAX) : 0;
       one.awayLeft = one.away;
       this.#turn(one, closing, open);
     }
@@ -140,8 +135,10 @@ export class ClosingParts {
   /** A job can need a release that only some of the consumers have, so one of each release asks. */
   async #return(queue: QueueId, others: readonly Divided[]): Promise<void> {
     this.#asked.add(queue);
-    const releases = new Set(others.map(({ closing }) => closing.workerRelease));
-    const some = Array.from(releases, release => others.filter(({ closing }) => closing.workerRelease === release));
+    const releases = new Set(others.map(({ closing }) => closing.consumer.workerRelease));
+    const some = Array.from(releases, release =>
+      others.filter(({ closing }) => closing.consumer.workerRelease === release),
+    );
     await Promise.all(some.map(equals => this.#returnSome(equals)));
     this.#asked.delete(queue);
   }
@@ -150,7 +147,7 @@ export class ClosingParts {
   async #returnSome(others: readonly Divided[]): Promise<void> {
     const ready = await readyIn(others[0]!.closing);
     if (ready === 0) for (const one of others) one.awayLeft = AWAY;
-    const free = others.filter(one => !one.isTurning && one.closing.credit.isPaused);
+    const free = others.filter(one => !one.isTurning && one.closing.isPaused);
     await Promise.all(free.slice(0, ready).map(one => this.#comeBack(one)));
   }
 
@@ -159,12 +156,12 @@ export class ClosingParts {
     if (!this.#isDivided(one)) return;
     const { closing, open } = one;
     one.isTurning = true;
-    // Another consumer would get the messages that are on their way to this one after later ones.
-    const last = (await Promise.race([open.credit.stop(), this.#pause(ANSWER_MS)])) ?? 0;
-    for (let i = 0; i < ARRIVAL_CHECKS && closing.isConsuming && !open.credit.hasAll(last); i++)
+    // Another consumer would get the messages that are in flight to this one after later ones.
+    const last = (await Promise.race([open.stop(), this.#pause(ANSWER_MS)])) ?? 0;
+    for (let i = 0; i < ARRIVAL_CHECKS && closing.consumer.isConsuming && !open.hasAll(last); i++)
       await this.#pause(ARRIVAL_MS);
     this.#turn(one, open, closing);
-    one.came = one.seen = closing.credit.received;
+    one.came = one.seen = closing.received;
     one.isTurning = false;
   }
 
@@ -172,21 +169,21 @@ export class ClosingParts {
     return new Promise(resolve => this.#clock.after(delayMs, () => resolve(undefined)));
   }
 
-  #turn(one: Divided, from: PartConsumer, to: PartConsumer): void {
-    if (this.#isDivided(one)) to.credit.resume(from.credit.pause());
+  #turn(one: Divided, from: PartCredit, to: PartCredit): void {
+    if (this.#isDivided(one)) to.resume(from.pause());
   }
 
   /** While a shard is asked, the consumer may end, or the queue may get only one part again. */
   #isDivided(one: Divided): boolean {
     const { closing } = one;
-    return closing.isConsuming && this.#queues.get(closing.queue.id)?.get(closing) === one;
+    return closing.consumer.isConsuming && this.#queues.get(closing.consumer.queue.id)?.get(closing) === one;
   }
 }
 
-/** Whether the part, from which the consumer takes, has no message for it, and none is on its way. */
-const isDry = ({ id, home, credit }: PartConsumer): Promise<boolean> =>
+/** Whether the part, from which the consumer takes, has no message for it, and none is in flight. */
+const isDry = (credit: PartCredit): Promise<boolean> =>
   new Promise(resolve =>
-    home.grant(id, credit.current(), outcome =>
+    credit.consumer.home.grant(credit.consumer.id, credit.current(), outcome =>
       resolve(outcome?.kind === 'credit-left' && outcome.last <= credit.received),
     ),
   );
@@ -195,7 +192,7 @@ const isDry = ({ id, home, credit }: PartConsumer): Promise<boolean> =>
 const NOTHING = { prefetch: 0, deliverThrough: 0, bytesThrough: 1 };
 
 /** The number of messages that the part could deliver to the consumer, which is paused there. */
-const readyIn = ({ id, home }: PartConsumer): Promise<number> =>
+const readyIn = ({ consumer: { id, home } }: PartCredit): Promise<number> =>
   new Promise(resolve =>
     home.grant(id, NOTHING, outcome => resolve(outcome?.kind === 'credit-held' ? outcome.ready : 0)),
   );

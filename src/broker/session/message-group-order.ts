@@ -17,7 +17,7 @@ interface Waiting {
 
 interface Line {
   readonly waiting: Waiting[];
-  underWay: number;
+  inFlight: number;
   /** The numbers of refused messages. No later message of the group is accepted before them. */
   readonly refused: Set<number>;
 }
@@ -54,13 +54,13 @@ export class MessageGroupOrder {
     const { number, settledTo } = publish.producerSequence!;
     // The key stays the same over an upgrade.
     const key = messageGroups.map(({ number }) => narrowGroup(number)).join();
-    const line = this.#lines.get(key) ?? { waiting: [], underWay: 0, refused: new Set() };
+    const line = this.#lines.get(key) ?? { waiting: [], inFlight: 0, refused: new Set() };
     this.#forget(line, number);
     for (const earlier of line.refused) {
       if (earlier <= settledTo) this.#forget(line, earlier);
       else if (earlier < number) return this.#refuse(line, number);
     }
-    if (line.waiting.length > 0 || (isAlone && line.underWay > 0)) {
+    if (line.waiting.length > 0 || (isAlone && line.inFlight > 0)) {
       if (this.#waitingBytes + publish.bodyBytes > WAITING_BYTES_MAX) return this.#refuse(line, number);
       this.#waitingBytes += publish.bodyBytes;
       line.waiting.push({ publish: copyOf(publish), ended });
@@ -76,18 +76,18 @@ export class MessageGroupOrder {
   #send(key: string, line: Line, { publish, ended }: Waiting): PublishResult {
     const { number } = publish.producerSequence!;
     const result = this.#deps.publish(publish, end => {
-      line.underWay--;
+      line.inFlight--;
       if (end === 'refused') this.#refuse(line, number);
       ended?.(end);
       this.#goOn(key, line, end === 'refused');
     });
-    if (result === 'routed') line.underWay++;
+    if (result === 'routed') line.inFlight++;
     if (typeof result === 'object' && result.code === 'unavailable') this.#refuse(line, number);
     return result;
   }
 
   #goOn(key: string, line: Line, isRefused: boolean): void {
-    while (line.underWay === 0 && line.waiting.length > 0) {
+    while (line.inFlight === 0 && line.waiting.length > 0) {
       const next = line.waiting.shift()!;
       this.#waitingBytes -= next.publish.bodyBytes;
       const result = isRefused
@@ -100,8 +100,8 @@ export class MessageGroupOrder {
     this.#reconcile(key, line);
   }
 
-  #reconcile(key: string, { underWay, refused }: Line): void {
-    if (underWay === 0 && refused.size === 0) this.#lines.delete(key);
+  #reconcile(key: string, { inFlight, refused }: Line): void {
+    if (inFlight === 0 && refused.size === 0) this.#lines.delete(key);
   }
 
   #refuse({ refused }: Line, number: number): BrokerError {

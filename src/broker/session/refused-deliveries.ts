@@ -1,5 +1,4 @@
 import type { PartConsumer } from './part-consumer.ts';
-import { SuspendedWorkers } from './suspended-workers.ts';
 
 /**
  * A client cannot receive a message whose header or size is too large for it. If the message were returned at once, a
@@ -23,12 +22,9 @@ interface Pause {
 export class RefusedDeliveries {
   readonly #monotonicMs: () => number;
   readonly #pauses = new Map<PartConsumer, Pause>();
-  /** Clients that get no messages for another reason. */
-  readonly suspendedWorkers: SuspendedWorkers;
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
-    this.suspendedWorkers = new SuspendedWorkers(monotonicMs);
   }
 
   /** Called when the consumer has another such message. */
@@ -40,15 +36,14 @@ export class RefusedDeliveries {
     this.#pauses.set(consumer, { lengthMs, endsMs: now + lengthMs });
   }
 
-  /** Called when the messages are back in their queue, or on their way there. */
+  /** Called when the messages have been returned to their queue. */
   forget(consumer: PartConsumer): void {
     this.#pauses.delete(consumer);
   }
 
   /** Must be called regularly. */
   reconcile(): void {
-    this.suspendedWorkers.reconcile();
-    if (this.#pauses.size === 0 || this.suspendedWorkers.areAll) return;
+    if (this.#pauses.size === 0) return;
     const now = this.#monotonicMs();
     for (const [consumer, { endsMs }] of this.#pauses) {
       consumer.setSuspended(false);

@@ -75,13 +75,13 @@ export class SessionQueues {
     return this.#gateway.changed();
   }
 
-  /** The places of the queue with their homes, the one with the earlier messages first (R33, R34). Empty if the queue was deleted. */
+  /** The parts of the queue with their homes, the one with the earlier messages first (R33, R34). Empty if the queue was deleted. */
   parts(queue: QueueRecord): readonly QueuePart[] {
     if (this.home(queue) === undefined) return [];
     const current = this.current(queue);
     const { previous, siblings } = current;
-    const places = siblings && previous ? [previous, ...partsOf(current)] : partsOf(current);
-    return places.flatMap(record => {
+    const records = siblings && previous ? [previous, ...partsOf(current)] : partsOf(current);
+    return records.flatMap(record => {
       const home = record === previous ? this.#gateway.home(record.home) : this.home(record);
       return home === undefined ? [] : [{ record, home }];
     });

@@ -14,18 +14,18 @@ import type { BindRequest } from '../topology/declarations.ts';
 import type { TopologyView } from '../topology/topology.ts';
 
 /** The virtual host and connection of a session. */
-export interface SessionPlace {
+export interface SessionScope {
   readonly vhost: string;
   readonly owner: ConnectionOwner;
 }
 
-export function queueBinding({ vhost, owner }: SessionPlace, request: BindingRequest): BindRequest {
+export function queueBinding({ vhost, owner }: SessionScope, request: BindingRequest): BindRequest {
   const { queue: name, exchange: source, routingKey } = request;
   const destination = { kind: 'queue', name } as const;
   return { vhost, source, destination, routingKey, arguments: request.arguments, owner };
 }
 
-export function exchangeBinding({ vhost, owner }: SessionPlace, request: ExchangeBindingRequest): BindRequest {
+export function exchangeBinding({ vhost, owner }: SessionScope, request: ExchangeBindingRequest): BindRequest {
   const { destination: name, source, routingKey } = request;
   const destination = { kind: 'exchange', name } as const;
   return { vhost, source, destination, routingKey, arguments: request.arguments, owner };

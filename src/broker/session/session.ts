@@ -22,9 +22,8 @@ import type { Route } from '../routing/router.ts';
 import { checkNotStream } from '../topology/stream-requests.ts';
 import type { ClientConsumer } from './client-consumer.ts';
 import { type ChannelRow, type ListedSession, longest, QUEUES_NAMED_MAX, type Taker } from './client-listing.ts';
-import type { ClosingParts } from './closing-parts.ts';
 import type { ClientOutput } from './consumer-options.ts';
-import type { RefusedDeliveries } from './refused-deliveries.ts';
+import type { NodeConsumers } from './node-consumers.ts';
 import { SessionConsumers, type SessionConsumersDependencies } from './session-consumers.ts';
 import { SessionGetters } from './session-getters.ts';
 import { SessionPublisher } from './session-publisher.ts';
@@ -36,8 +35,7 @@ import { queueKind, Traffic } from './traffic.ts';
 
 export interface SessionOptions extends SessionTopologyOptions {
   readonly bodyBytesMax: number;
-  readonly refused: RefusedDeliveries;
-  readonly closingParts: ClosingParts;
+  readonly node: NodeConsumers;
   readonly wallMs: () => number;
   /** The client's number of the channel. */
   readonly channel: number;
@@ -195,8 +193,8 @@ export class Session extends SessionTopology implements BrokerSession, ListedSes
     const queue = found.value;
     const refusal = checkNotStream(queue, 'basic.get');
     if (refusal) return failed(refusal);
-    const { refused, client } = this.#options;
-    if (refused.suspendedWorkers.isSuspended(client, queue) && !request.isForOperator) {
+    const { node, client } = this.#options;
+    if (node.suspendedWorkers.isSuspended(client, queue) && !request.isForOperator) {
       // The count is a use of the queue, which must not expire while a client polls it.
       if (this.#deps.gateway.settings.endsUnused(queue)) await this.queues.count(queue);
       return { ok: true, value: { empty: true } };

@@ -1,103 +1,92 @@
-import type { AheadWindow } from './ahead-budget.ts';
+import type { SocketWindow, SocketWindows } from './socket-windows.ts';
 
-/** The credit of a consumer for deliveries that its socket has not accepted yet. It is renewed when the socket has accepted half of it. */
+/**
+ * The credit that a consumer's socket permits: one window of messages and bytes beyond those that the socket has taken. It is renewed when
+ * the socket has taken half of the window, so that the shard need not wait for the renewal.
+ */
 export class SocketCredit {
-  readonly #ahead: AheadWindow;
-  #deliverThrough: number;
-  #bytesThrough: number;
+  readonly #windows: SocketWindows;
+  readonly #window: SocketWindow;
+  /** The last delivery with credit, and the same in bytes. */
+  deliverThrough: number;
+  bytesThrough: number;
   /** The limit before the last renewal, which takes a while to reach the shard. */
   #bytesThroughBefore = 0;
-  /** Whether the socket has accepted all bytes up to the earlier limit, and then waited for the shard. */
+  /** Whether the socket has taken all bytes up to the earlier limit, and then waited for the shard. */
   #hasRunDry = false;
   /** The last withdrawn delivery. */
   #withdrawnThrough = 0;
-  #delivered = 0;
-  #deliveredBytes = 0;
-  #lastBytes = 0;
-  #flushed = 0;
+  /** The last delivery that was sent to the client, the bytes of all up to it, and its own bytes. */
+  delivered = 0;
+  deliveredBytes = 0;
+  lastBytes = 0;
+  /** The last delivery that the socket has taken, and the bytes of all up to it. */
+  flushed = 0;
   #flushedBytes = 0;
 
-  constructor(ahead: AheadWindow) {
-    this.#ahead = ahead;
-    this.#deliverThrough = ahead.messages;
-    this.#bytesThrough = ahead.bytes;
+  constructor(windows: SocketWindows, window: SocketWindow) {
+    this.#windows = windows;
+    this.#window = window;
+    this.deliverThrough = window.messages;
+    this.bytesThrough = window.bytes;
   }
 
-  /** The last delivery with credit. */
-  get deliverThrough(): number {
-    return this.#deliverThrough;
-  }
-  get bytesThrough(): number {
-    return this.#bytesThrough;
-  }
-  /** The last delivery that was sent to the client. */
-  get delivered(): number {
-    return this.#delivered;
-  }
-  get deliveredBytes(): number {
-    return this.#deliveredBytes;
-  }
-  /** The bytes of the last delivery that was sent to the client. */
-  get lastBytes(): number {
-    return this.#lastBytes;
-  }
-  /** The last delivery that the socket has accepted. */
-  get flushed(): number {
-    return this.#flushed;
+  allows(number: number): boolean {
+    return number <= this.deliverThrough && this.deliveredBytes < this.bytesThrough;
   }
 
   /** Called for each delivery that is sent to the client. */
   sent(number: number, bytes: number): void {
-    this.#delivered = number;
-    this.#lastBytes = bytes;
-    this.#deliveredBytes += bytes;
+    this.delivered = number;
+    this.lastBytes = bytes;
+    this.deliveredBytes += bytes;
   }
 
   /** Withdrawn deliveries use no credit. */
   withdrawn(first: number, last: number): void {
-    this.#deliverThrough += last - first + 1;
+    this.deliverThrough += last - first + 1;
     this.#withdrawnThrough = last;
   }
 
   /** Frees the credit of the last delivery, because the client cannot receive it. */
   setAside(): void {
-    this.#deliverThrough++;
-    this.#bytesThrough += this.#lastBytes;
+    this.deliverThrough++;
+    this.bytesThrough += this.lastBytes;
   }
 
-  /** Called when deliveries up to `number`, with `bytes` in total, were sent. Returns whether the shard has new credit. */
+  /** Called when deliveries up to `number`, with `bytes` in total, are in the socket. Returns whether there is new credit. */
   flushedThrough(number: number, bytes: number): boolean {
-    this.#flushed = number;
+    this.flushed = number;
     this.#flushedBytes = bytes;
     const through = Math.max(number, this.#withdrawnThrough);
     const before = this.#bytesThroughBefore;
-    if (bytes === this.#deliveredBytes && bytes >= before && bytes - this.#lastBytes < before) this.#hasRunDry = true;
-    const { messages, bytes: bytesAhead } = this.#ahead;
-    if ((this.#deliverThrough - through) * 2 > messages && (this.#bytesThrough - bytes) * 2 > bytesAhead) return false;
-    this.#ahead.grow(this.#hasRunDry);
+    if (bytes === this.deliveredBytes && bytes >= before && bytes - this.lastBytes < before) this.#hasRunDry = true;
+    const { messages, bytes: bytesAhead } = this.#window;
+    if ((this.deliverThrough - through) * 2 > messages && (this.bytesThrough - bytes) * 2 > bytesAhead) return false;
+    this.#windows.grow(this.#window, this.#hasRunDry);
     this.#renew(through, bytes);
     return true;
   }
 
   /** Sets the window to its initial size if all deliveries up to `received` have been sent. Returns whether it did. */
   shrink(received: number): boolean {
-    const through = Math.max(this.#flushed, this.#withdrawnThrough);
-    if (this.#flushed < this.#delivered || through < received) return false;
-    this.#ahead.shrink();
-    this.#renew(through, this.#deliveredBytes);
+    const through = Math.max(this.flushed, this.#withdrawnThrough);
+    if (this.flushed < this.delivered || through < received) return false;
+    this.#windows.shrink(this.#window);
+    this.#renew(through, this.deliveredBytes);
     return true;
   }
 
   /** Called when the consumer continues after a while. The window may have changed. */
-  goOn(): void {
-    this.#deliverThrough = Math.max(this.#flushed, this.#withdrawnThrough) + this.#ahead.messages;
-    this.#bytesThrough = this.#flushedBytes + this.#ahead.bytes;
+  resume(): void {
+    this.deliverThrough = Math.max(this.flushed, this.#withdrawnThrough) + this.#window.messages;
+    this.bytesThrough = this.#flushedBytes + this.#window.bytes;
   }
 
   #renew(through: number, bytes: number): void {
     this.#hasRunDry = false;
-    this.#deliverThrough = through + this.#ahead.messages;
-    this.#bytesThroughBefore = this.#bytesThrough;
-    this.#bytesThrough = bytes + this.#ahead.bytes;
+    this.deliverThrough = through + this.#window.messages;
+    this.#bytesThroughBefore = this.bytesThrough;
+    this.bytesThrough = bytes + this.#window.bytes;
   }
 }

@@ -1,7 +1,6 @@
 import { BriefMemory } from '../../lib/brief-memory.ts';
 import { WILLS_PREFIX } from '../internal/mqtt-queues.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
-import type { ClientConsumer } from './client-consumer.ts';
 import { type ConnectionRow, hostOf, workerName } from './client-listing.ts';
 
 /** Identifies a client after it has connected again. */
@@ -18,6 +17,15 @@ export interface SuspendedWorker extends WorkerName {
   readonly leftMs: number;
 }
 
+/** A client's consumer: see `ClientConsumer`. */
+interface Suspendable {
+  readonly queue: QueueRecord;
+  readonly isConsuming: boolean;
+  readonly isFinished: boolean;
+  isSuspended: boolean;
+  suspensionChanged(): void;
+}
+
 export const nameOfWorker = (
   client: Pick<ConnectionRow, 'vhost' | 'user' | 'protocol' | 'clientName' | 'peerAddress'>,
 ): WorkerName => ({
@@ -32,7 +40,7 @@ export const hasJobs = ({ name, autoDelete }: Pick<QueueRecord, 'name' | 'autoDe
   !autoDelete && !name.startsWith(WILLS_PREFIX);
 
 /** Whether a switchover stops the deliveries of the queue, and waits for its consumers. */
-export const isLasting = (queue: QueueRecord): boolean => queue.home.kind === 'shard' && hasJobs(queue);
+export const isReplicatedJobQueue = (queue: QueueRecord): boolean => queue.home.kind === 'shard' && hasJobs(queue);
 
 /** The maximum number of names. Beyond it, the oldest are forgotten, and get messages again. */
 const NAMES_MAX = 1_000;
@@ -47,10 +55,10 @@ export const keyOfWorker = ({ vhost, worker, user, host }: WorkerName): string =
 export class SuspendedWorkers {
   readonly #monotonicMs: () => number;
   readonly #suspensions = new BriefMemory<{ readonly name: WorkerName; readonly untilMs: number }>(0, NAMES_MAX);
-  /** Whether no client gets messages from lasting queues, because a standby takes over. */
+  /** Whether no client gets messages from replicated queues with jobs, because a standby takes over. */
   areAll = false;
   /** Consumers that get nothing, with the names of their clients. */
-  readonly #consumers = new Map<ClientConsumer, WorkerName>();
+  readonly #consumers = new Map<Suspendable, WorkerName>();
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
@@ -64,14 +72,14 @@ export class SuspendedWorkers {
   }
 
   /** Called before the consumer asks for messages. */
-  began(consumer: ClientConsumer, name: WorkerName): void {
+  began(consumer: Suspendable, name: WorkerName): void {
     if (!this.isSuspended(name, consumer.queue)) return;
     this.#consumers.set(consumer, name);
     consumer.isSuspended = true;
   }
 
   /** The time for which the consumer still gets nothing. */
-  leftMs(consumer: ClientConsumer): number | undefined {
+  leftMs(consumer: Suspendable): number | undefined {
     const name = this.#consumers.get(consumer);
     return name && this.#leftMs(name);
   }
@@ -92,12 +100,12 @@ export class SuspendedWorkers {
       if (!consumer.isConsuming && !consumer.isFinished) continue;
       this.#consumers.delete(consumer);
       if (!consumer.isConsuming) continue;
-      consumer.goOn();
+      consumer.suspensionChanged();
     }
   }
 
   isSuspended(name: WorkerName, queue: QueueRecord): boolean {
-    return (this.areAll && isLasting(queue)) || this.#leftMs(name) !== undefined;
+    return (this.areAll && isReplicatedJobQueue(queue)) || this.#leftMs(name) !== undefined;
   }
 
   #leftMs(name: WorkerName): number | undefined {

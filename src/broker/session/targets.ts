@@ -105,7 +105,7 @@ export function neededPriority(lowest: number, properties: Uint8Array): number |
 /** The properties of a message that determine its part in a queue with `x-parts`. */
 export type Keyed = Pick<MessageFields, 'messageGroups' | 'ids' | 'producerSequence' | 'letter'>;
 
-/** This number of dead letters or marked publishes in a row goes to the same part, because each part remembers the numbers as ranges. */
+/** This number of dead letters or publishes with a producer sequence in a row goes to the same part, because each part remembers the numbers as ranges. */
 const NUMBERS_TOGETHER = 256;
 
 /**

@@ -1,6 +1,7 @@
 import { BriefMemory } from '../../lib/brief-memory.ts';
+import type { Route } from '../routing/router.ts';
 import { isDelayQueue } from '../topology/delay-queues.ts';
-import type { Session } from './session.ts';
+import type { Traffic } from './traffic.ts';
 
 /** A user whose clients publish to durable queues without confirms. */
 export interface UnconfirmedPublisher {
@@ -23,7 +24,7 @@ export class UnconfirmedPublishers {
 
   check(
     client: Omit<UnconfirmedPublisher, 'queue'>,
-    { traffic, lastRoute }: Pick<Session, 'traffic' | 'lastRoute'>,
+    { traffic, lastRoute }: { readonly traffic: Traffic; readonly lastRoute: Route },
     nowMs: number,
   ): void {
     if (traffic.published === traffic.toConfirm) return;

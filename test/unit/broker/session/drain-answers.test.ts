@@ -1,14 +1,18 @@
 import { expect, it } from 'vitest';
-import type { AheadWindow } from '../../../../src/broker/session/ahead-budget.ts';
 import { ClientCredit } from '../../../../src/broker/session/client-credit.ts';
 import { SocketCredit } from '../../../../src/broker/session/socket-credit.ts';
+import { SocketWindows } from '../../../../src/broker/session/socket-windows.ts';
+import { ManualClock } from '../../../harness/manual-clock.ts';
 
 it('ends a drain whose credit at the shard grew between a request and its answer', () => {
   const answers: ((last: number | undefined) => void)[] = [];
   /** The last delivery that other limits permit, such as the prefetch of the session. */
   let permitted = 0;
+  const limits = { messagesMax: 100, bytesMax: 5_000, bytesFirst: 5_000, nodeBytesMax: 5_000 };
+  const windows = new SocketWindows(limits, new ManualClock());
+  const window = windows.open(() => {});
   const credit: ClientCredit = new ClientCredit(
-    new SocketCredit({ messages: 100, bytes: 5_000 } as AheadWindow),
+    new SocketCredit(windows, window),
     {
       renew: () => void credit.limit(permitted),
       askForRest: onLast => {

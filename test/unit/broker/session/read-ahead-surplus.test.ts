@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
-import { ClientPace } from '../../../../src/broker/session/client-pace.ts';
+import { ParkedDeliveries, ReadAhead } from '../../../../src/broker/session/read-ahead.ts';
+import { queueId } from '../../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../../src/lib/random.ts';
 
 interface Load {
@@ -16,15 +17,16 @@ function minuteOf({ prefetch, perSecond, ownMs }: Load): number {
   let nowMs = 0;
   let nextMs = 0;
   let changes = 0;
-  const pace = new ClientPace(() => nowMs);
+  const node = new ParkedDeliveries({ monotonicMs: () => nowMs, after: () => {}, giveBackElsewhere: async () => true });
+  const readAhead = new ReadAhead(node, queueId(1), () => {});
   while (nowMs < 60_000) {
     nextMs += someMs(1_000 / perSecond);
     if (nextMs > nowMs) {
       nowMs = nextMs;
-      pace.resumed();
+      readAhead.sent();
     }
     nowMs += someMs(ownMs);
-    if (pace.acknowledged(1, prefetch, true, prefetch === 1)) changes++;
+    if (readAhead.acknowledged(1, prefetch, true, prefetch === 1)) changes++;
   }
   return changes;
 }
