@@ -158,6 +158,7 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
     'spans',
     'port',
   ],
+  'src/broker/session': ['consuming', 'publishing', 'declaring', 'listing', 'credit'],
   'src/cluster': [
     '.',
     'standby',

@@ -13,7 +13,7 @@ import type { BrokerSession, QueueOrder, Result } from '../broker/port/broker.ts
 import { failed } from '../broker/port/broker-error.ts';
 import type { Identity } from '../broker/port/identity.ts';
 import { type ExchangeRecord, partsOf, type QueueRecord } from '../broker/records/topology-records.ts';
-import type { ClientList, ClientRows, ConsumerRow } from '../broker/session/client-listing.ts';
+import type { ClientList, ClientRows, ConsumerRow } from '../broker/session/listing/client-listing.ts';
 import type { TopologyView } from '../broker/topology/topology.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { NodeId, QueueId } from '../lib/ids.ts';

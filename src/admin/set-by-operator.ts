@@ -1,6 +1,6 @@
 import type { Result } from '../broker/port/broker.ts';
 import type { QueueRecord } from '../broker/records/topology-records.ts';
-import { order } from '../broker/session/queue-orders.ts';
+import { order } from '../broker/session/declaring/queue-orders.ts';
 import { isRelease } from '../message/worker-release.ts';
 import type { Management } from './management.ts';
 

@@ -1,5 +1,5 @@
 import { DeadLetterCounts, type DeadLetterStrategy } from '../broker/operators/dead-letter-counts.ts';
-import { queueKind } from '../broker/session/traffic.ts';
+import { queueKind } from '../broker/session/listing/traffic.ts';
 import type { TopologyView } from '../broker/topology/topology.ts';
 import type { QueueId } from '../lib/ids.ts';
 import type { Logger } from '../lib/logger.ts';

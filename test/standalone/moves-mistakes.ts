@@ -39,7 +39,7 @@ const MISTAKES: Readonly<Record<string, readonly Patch[]>> = {
   ],
   'a publish after the end of the incarnation counts as unroutable': [
     {
-      file: 'src/broker/session/session-publisher.ts',
+      file: 'src/broker/session/publishing/session-publisher.ts',
       find: 'if (this.#deps.gateway.isEnded) return ENDED;',
       replace: '',
     },

@@ -1,5 +1,5 @@
 import type { NodeStart } from '../../broker/records/topology-records.ts';
-import type { HoldingConnection, OwnConsumer } from '../../broker/session/client-listing.ts';
+import type { HoldingConnection, OwnConsumer } from '../../broker/session/listing/client-listing.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ConsumerId, NodeId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';

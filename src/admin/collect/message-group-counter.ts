@@ -3,7 +3,7 @@ import type {
   LongMessageGroups,
   MessageGroupHolder,
 } from '../../broker/operators/long-message-groups.ts';
-import { messageGroupNameIn } from '../../broker/session/publish-ids.ts';
+import { messageGroupNameIn } from '../../broker/session/publishing/publish-ids.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { Clock } from '../../lib/clock.ts';

@@ -10,10 +10,10 @@ import {
   timeText,
 } from '../../broker/operators/problem.ts';
 import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
-import type { AutoAckClient } from '../../broker/session/auto-ack-clients.ts';
-import type { SilentClient } from '../../broker/session/silence.ts';
-import { keyOfWorker, type SuspendedWorker } from '../../broker/session/suspended-workers.ts';
-import type { UnconfirmedPublisher } from '../../broker/session/unconfirmed-publishers.ts';
+import { keyOfWorker, type SuspendedWorker } from '../../broker/session/consuming/suspended-workers.ts';
+import type { AutoAckClient } from '../../broker/session/listing/auto-ack-clients.ts';
+import type { SilentClient } from '../../broker/session/listing/silence.ts';
+import type { UnconfirmedPublisher } from '../../broker/session/listing/unconfirmed-publishers.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
 import { HELD_GROUPS_MAX, RATE_MAX } from '../../queue/commands/limits.ts';

@@ -8,7 +8,7 @@ import {
   type ExchangeRecord,
   type QueueRecord,
 } from '../../broker/records/topology-records.ts';
-import { queueKind } from '../../broker/session/traffic.ts';
+import { queueKind } from '../../broker/session/listing/traffic.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
 import { alike, patternOf } from './alike.ts';

@@ -1,6 +1,6 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
-import type { ClientList, ClientRows } from '../../broker/session/client-listing.ts';
+import type { ClientList, ClientRows } from '../../broker/session/listing/client-listing.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 

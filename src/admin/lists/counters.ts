@@ -1,4 +1,4 @@
-import type { ChannelTraffic } from '../../broker/session/traffic.ts';
+import type { ChannelTraffic } from '../../broker/session/listing/traffic.ts';
 
 /** Counters with the names in RabbitMQ's API. */
 export type Counters = Readonly<Record<string, number>>;

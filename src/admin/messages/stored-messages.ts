@@ -11,7 +11,7 @@ import type {
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, invalid } from '../../broker/port/broker-error.ts';
 import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
-import { seemsToNeedRelease } from '../../broker/session/needed-release.ts';
+import { seemsToNeedRelease } from '../../broker/session/publishing/needed-release.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
 import { isRestoredQueue } from '../../broker/topology/restored-letters.ts';
 import { ByteWriter, utf8Decode, utf8Encode } from '../../lib/bytes.ts';

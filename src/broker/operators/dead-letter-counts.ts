@@ -1,5 +1,5 @@
 import type { DeathReason } from '../../message/death-headers.ts';
-import type { QueueKind } from '../session/traffic.ts';
+import type { QueueKind } from '../session/listing/traffic.ts';
 
 /** RabbitMQ's names. `disabled`: the queue has no dead-letter exchange. */
 export const DEAD_LETTER_STRATEGIES = ['disabled', 'at_most_once', 'at_least_once'] as const;

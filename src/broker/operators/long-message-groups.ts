@@ -1,5 +1,5 @@
 import type { LongMessageGroup } from '../../queue/views/longest-message-groups.ts';
-import type { HoldingConnection } from '../session/client-listing.ts';
+import type { HoldingConnection } from '../session/listing/client-listing.ts';
 
 /** A group with many messages in a queue. */
 export interface LongMessageGroupRow extends Pick<LongMessageGroup, 'messages' | 'out' | 'first'> {

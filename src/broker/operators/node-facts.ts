@@ -1,5 +1,5 @@
 import type { LoginCounts } from '../service/login-attempts.ts';
-import type { ClientCounts } from '../session/client-listing.ts';
+import type { ClientCounts } from '../session/listing/client-listing.ts';
 import type { Numbers } from './samples.ts';
 import { goneInMs } from './trend.ts';
 

@@ -320,7 +320,7 @@ export interface Failure {
   readonly isRecorded?: boolean;
 }
 
-/** `order` in `broker/session/queue-orders.ts` makes them. */
+/** `order` in `broker/session/declaring/queue-orders.ts` makes them. */
 export interface QueueOrder {
   readonly name: string;
   readonly given: unknown;

@@ -23,8 +23,12 @@ import { CERTIFIED, type Credentials, type Identity, NO_IDENTITY, type NoCredent
 import { generatedQueueName } from '../port/names.ts';
 import { NO_EVENTS } from '../port/no-events.ts';
 import type { ConnectionOwner } from '../records/topology-records.ts';
-import { type AutoAckClient, autoAckClients } from '../session/auto-ack-clients.ts';
-import { Churn } from '../session/churn.ts';
+import { IsolatedDelivery } from '../session/consuming/isolated-delivery.ts';
+import { type NodeConsumers, nodeConsumers } from '../session/consuming/node-consumers.ts';
+import { isReplicatedJobQueue, type SuspendedWorkers } from '../session/consuming/suspended-workers.ts';
+import type { WindowLimits } from '../session/credit/socket-windows.ts';
+import { type AutoAckClient, autoAckClients } from '../session/listing/auto-ack-clients.ts';
+import { Churn } from '../session/listing/churn.ts';
 import {
   type ClientCounts,
   type ClientList,
@@ -38,15 +42,11 @@ import {
   type OwnConsumer,
   type QueueClient,
   type Taker,
-} from '../session/client-listing.ts';
-import { IsolatedDelivery } from '../session/isolated-delivery.ts';
-import { type NodeConsumers, nodeConsumers } from '../session/node-consumers.ts';
+} from '../session/listing/client-listing.ts';
+import type { SilentClient } from '../session/listing/silence.ts';
+import { Traffic } from '../session/listing/traffic.ts';
+import { type UnconfirmedPublisher, UnconfirmedPublishers } from '../session/listing/unconfirmed-publishers.ts';
 import { Session } from '../session/session.ts';
-import type { SilentClient } from '../session/silence.ts';
-import type { WindowLimits } from '../session/socket-windows.ts';
-import { isReplicatedJobQueue, type SuspendedWorkers } from '../session/suspended-workers.ts';
-import { Traffic } from '../session/traffic.ts';
-import { type UnconfirmedPublisher, UnconfirmedPublishers } from '../session/unconfirmed-publishers.ts';
 import type { Tracer } from '../spans/tracer.ts';
 import { Connection } from './connection.ts';
 import { type LoginDependencies, Logins } from './logins.ts';

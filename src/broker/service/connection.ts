@@ -17,13 +17,18 @@ import {
 import { type BrokerError, brokerErrorText } from '../port/broker-error.ts';
 import type { Permission } from '../port/identity.ts';
 import type { ConnectionOwner } from '../records/topology-records.ts';
-import type { Churn } from '../session/churn.ts';
-import { type ConnectionRow, type LinkRow, type ListedConnection, workerName } from '../session/client-listing.ts';
-import type { FlushListener } from '../session/consumer-options.ts';
-import type { IsolatedDelivery } from '../session/isolated-delivery.ts';
-import type { NodeConsumers } from '../session/node-consumers.ts';
+import type { FlushListener } from '../session/consuming/consumer-options.ts';
+import type { IsolatedDelivery } from '../session/consuming/isolated-delivery.ts';
+import type { NodeConsumers } from '../session/consuming/node-consumers.ts';
+import { nameOfWorker } from '../session/consuming/suspended-workers.ts';
+import type { Churn } from '../session/listing/churn.ts';
+import {
+  type ConnectionRow,
+  type LinkRow,
+  type ListedConnection,
+  workerName,
+} from '../session/listing/client-listing.ts';
 import { Session } from '../session/session.ts';
-import { nameOfWorker } from '../session/suspended-workers.ts';
 import { clientAttributes } from '../spans/client-attributes.ts';
 import type { Tracer } from '../spans/tracer.ts';
 import { type MessageTrace, SessionTrace } from './message-trace.ts';

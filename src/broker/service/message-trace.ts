@@ -10,8 +10,8 @@ import type { BrokerSession, Delivery, GetResult, Publish, PublishResult } from 
 import { TRACE_EXCHANGE } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import type { Route } from '../routing/router.ts';
-import { connectionName, type ListedConnection } from '../session/client-listing.ts';
-import type { DeliveryObserver } from '../session/consumer-options.ts';
+import type { DeliveryObserver } from '../session/consuming/consumer-options.ts';
+import { connectionName, type ListedConnection } from '../session/listing/client-listing.ts';
 import { isDelayQueue } from '../topology/delay-queues.ts';
 
 /** The client of traced messages. */

@@ -20,18 +20,28 @@ import { replyQueueName } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import type { Route } from '../routing/router.ts';
 import { checkNotStream } from '../topology/stream-requests.ts';
-import type { ClientConsumer } from './client-consumer.ts';
-import { type ChannelRow, type ListedSession, longest, QUEUES_NAMED_MAX, type Taker } from './client-listing.ts';
-import type { ClientOutput } from './consumer-options.ts';
-import type { NodeConsumers } from './node-consumers.ts';
-import { SessionConsumers, type SessionConsumersDependencies } from './session-consumers.ts';
-import { SessionGetters } from './session-getters.ts';
-import { SessionPublisher } from './session-publisher.ts';
-import { replyQueue } from './session-requests.ts';
-import { SessionTopology, type SessionTopologyDependencies, type SessionTopologyOptions } from './session-topology.ts';
-import { Silence } from './silence.ts';
-import type { WorkerName } from './suspended-workers.ts';
-import { queueKind, Traffic } from './traffic.ts';
+import type { ClientConsumer } from './consuming/client-consumer.ts';
+import type { ClientOutput } from './consuming/consumer-options.ts';
+import type { NodeConsumers } from './consuming/node-consumers.ts';
+import { SessionConsumers, type SessionConsumersDependencies } from './consuming/session-consumers.ts';
+import { SessionGetters } from './consuming/session-getters.ts';
+import type { WorkerName } from './consuming/suspended-workers.ts';
+import { replyQueue } from './declaring/session-requests.ts';
+import {
+  SessionTopology,
+  type SessionTopologyDependencies,
+  type SessionTopologyOptions,
+} from './declaring/session-topology.ts';
+import {
+  type ChannelRow,
+  type ListedSession,
+  longest,
+  QUEUES_NAMED_MAX,
+  type Taker,
+} from './listing/client-listing.ts';
+import { Silence } from './listing/silence.ts';
+import { queueKind, Traffic } from './listing/traffic.ts';
+import { SessionPublisher } from './publishing/session-publisher.ts';
 
 export interface SessionOptions extends SessionTopologyOptions {
   readonly bodyBytesMax: number;

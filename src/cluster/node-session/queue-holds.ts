@@ -1,7 +1,7 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { oneResult } from '../../broker/gateway/split-publish.ts';
 import { partsOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
-import { PartTargets } from '../../broker/session/targets.ts';
+import { PartTargets } from '../../broker/session/publishing/targets.ts';
 import { assert } from '../../lib/assert.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';

@@ -1,7 +1,7 @@
 import { type Counters, messageCounters } from '../../admin/lists/counters.ts';
 import type { BrokerService } from '../../broker/service/broker-service.ts';
-import { Churn } from '../../broker/session/churn.ts';
-import { Traffic } from '../../broker/session/traffic.ts';
+import { Churn } from '../../broker/session/listing/churn.ts';
+import { Traffic } from '../../broker/session/listing/traffic.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { heldMemory } from './process-memory.ts';
 

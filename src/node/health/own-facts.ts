@@ -9,7 +9,7 @@ import type {
   Trends,
 } from '../../broker/operators/node-facts.ts';
 import type { LoginCounts } from '../../broker/service/login-attempts.ts';
-import type { ClientCounts } from '../../broker/session/client-listing.ts';
+import type { ClientCounts } from '../../broker/session/listing/client-listing.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Config } from '../config/config.ts';
 import { VERSION } from '../config/version.ts';

@@ -6,7 +6,7 @@ import { type LinkRow, shownState } from '../../broker/operators/link-row.ts';
 import { FAILING_CLIENT, type Problem, STALLED } from '../../broker/operators/problem.ts';
 import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
-import { type QueueKind, TakenTraffic } from '../../broker/session/traffic.ts';
+import { type QueueKind, TakenTraffic } from '../../broker/session/listing/traffic.ts';
 import { Family } from './exposition.ts';
 import type { MonitorSources, PeerFacts } from './sources.ts';
 

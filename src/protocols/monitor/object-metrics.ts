@@ -3,7 +3,7 @@ import type { Slices } from '../../admin/lists/loop-share.ts';
 import type { Management } from '../../admin/management.ts';
 import type { LedQueue } from '../../admin/rows/cluster-questions.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../admin/rows/queue-numbers.ts';
-import type { ChannelRow, ConnectionRow } from '../../broker/session/client-listing.ts';
+import type { ChannelRow, ConnectionRow } from '../../broker/session/listing/client-listing.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import { Family, type Labels } from './exposition.ts';
 

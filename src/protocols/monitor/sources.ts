@@ -4,7 +4,7 @@ import type { LinkRow } from '../../broker/operators/link-row.ts';
 import type { NodeFacts } from '../../broker/operators/node-facts.ts';
 import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 import type { ServerInfo } from '../../broker/port/broker.ts';
-import type { Traffic } from '../../broker/session/traffic.ts';
+import type { Traffic } from '../../broker/session/listing/traffic.ts';
 
 /** One Raft group of this node. */
 export interface GroupFacts {

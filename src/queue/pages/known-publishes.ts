@@ -20,7 +20,7 @@ import { addNumber, addRanges, hasNumber, type NumberRanges } from './number-ran
  *
  * Clients of the gRPC API choose their ids at random. Links, database outboxes and MQTT sessions number their messages,
  * too (`message/publish-numbers.ts`), because they publish a refused message again until all of its queues have stored
- * it. Their session keeps the order of each message group (`broker/session/message-group-order.ts`), and another
+ * it. Their session keeps the order of each message group (`broker/session/publishing/message-group-order.ts`), and another
  * cluster receives the number in a header (`message/publish-header.ts`).
  */
 

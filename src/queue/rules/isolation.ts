@@ -15,7 +15,7 @@ import { noteDeadline } from './next-deadline.ts';
  *
  * - A suspect goes to a consumer that holds no other message, and that consumer gets no other one meanwhile.
  * - A process may have many consumers, so a queue has at most one suspect out. A connection holds at most one over all of its queues
- *   (`broker/session/isolated-delivery.ts`).
+ *   (`broker/session/consuming/isolated-delivery.ts`).
  * - Workers may keep messages for hours. So the isolation ends a minute after a message of the queue was last isolated or delivered alone
  *   (`endIsolation` in `delayed-messages.ts`).
  *

@@ -11,13 +11,15 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     file: 'src/queue/rules/isolation.ts',
     find: 'isolation.holder !== 0',
     replace: 'false',
-    also: [{ file: 'src/broker/session/isolated-delivery.ts', find: 'nowMs < this.#untilMs', replace: 'false' }],
+    also: [
+      { file: 'src/broker/session/consuming/isolated-delivery.ts', find: 'nowMs < this.#untilMs', replace: 'false' },
+    ],
     runsMax,
   },
   {
     name: 'suspects-of-two-queues',
     breaks: 'a connection holds the isolated jobs of two queues',
-    file: 'src/broker/session/isolated-delivery.ts',
+    file: 'src/broker/session/consuming/isolated-delivery.ts',
     find: 'nowMs < this.#untilMs',
     replace: 'false',
     runsMax,

@@ -100,7 +100,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
   {
     name: 'new-part-comes-too-early',
     breaks: 'consumers of a queue that has moved get new messages before those that it has left behind (R33)',
-    file: 'src/broker/session/closing-parts.ts',
+    file: 'src/broker/session/credit/closing-parts.ts',
     find: 'if (one.seen === received) void this.#leave(one);',
     replace: 'this.#turn(one, one.closing, one.open);',
     runsMax: 12,
@@ -124,7 +124,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
   {
     name: 'repeat-enters-another-part',
     breaks: 'a message that comes again enters another part of its queue, which does not know it (R34)',
-    file: 'src/broker/session/targets.ts',
+    file: 'src/broker/session/publishing/targets.ts',
     find: 'if (producerSequence !== undefined) {',
     replace: 'if (producerSequence !== undefined && producerSequence.number < 0) {',
     runsMax: 12,
@@ -148,7 +148,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
   {
     name: 'part-without-consumer',
     breaks: 'consumers do not come to new partitions of their queue (R34)',
-    file: 'src/broker/session/client-consumer.ts',
+    file: 'src/broker/session/consuming/client-consumer.ts',
     find: 'if (part.isNew) void this.#join(part);',
     replace: 'if (part.isNew && part.queue.partOf === undefined) void this.#join(part);',
     runsMax: 12,
@@ -227,7 +227,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'consumers-stay-behind',
     breaks: 'consumers of a queue that has moved wait in its old shard (R33)',
-    file: 'src/broker/session/client-consumer.ts',
+    file: 'src/broker/session/consuming/client-consumer.ts',
     find: 'if (!this.#isTaking) return;\n    if (!this.#arrange()) {',
     replace: 'if (this.handle !== undefined) return;\n    if (!this.#arrange()) {',
     runsMax: 12,

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { order } from '../../../src/broker/session/queue-orders.ts';
+import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import type { Obstacle } from '../../../src/cluster/membership/obstacles.ts';
 import { groupId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';

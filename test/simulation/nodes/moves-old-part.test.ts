@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { shardOf } from '../../../src/broker/records/topology-records.ts';
-import { order } from '../../../src/broker/session/queue-orders.ts';
+import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import type { FieldTable } from '../../../src/message/field-table.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { plainPublish } from '../../harness/broker/plain-publish.ts';

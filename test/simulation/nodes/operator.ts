@@ -1,7 +1,7 @@
 import { PlannedTakeOver } from '../../../src/admin/collect/hand-over.ts';
 import type { HandOverRequest } from '../../../src/broker/operators/standby-row.ts';
 import type { Result } from '../../../src/broker/port/broker.ts';
-import { hasJobs } from '../../../src/broker/session/suspended-workers.ts';
+import { hasJobs } from '../../../src/broker/session/consuming/suspended-workers.ts';
 import type { ShellCluster } from './shell-cluster.ts';
 import type { ShellNode } from './shell-node.ts';
 

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { changeParts } from '../../../src/admin/collect/queue-places.ts';
 import { StoredMessages } from '../../../src/admin/messages/stored-messages.ts';
 import { arePartsChanging, partsOf, type QueueRecord, shardOf } from '../../../src/broker/records/topology-records.ts';
-import { order } from '../../../src/broker/session/queue-orders.ts';
+import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import { groupId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';

@@ -4,7 +4,7 @@ import { claim, claimName } from '../../../src/broker/internal/claim.ts';
 import type { JsonObject } from '../../../src/broker/policies/json-value.ts';
 import type { Result } from '../../../src/broker/port/broker.ts';
 import type { QueueRecord } from '../../../src/broker/records/topology-records.ts';
-import { order } from '../../../src/broker/session/queue-orders.ts';
+import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { NEVER } from '../../../src/queue/commands/shard-time.ts';

@@ -1,7 +1,7 @@
 import { isStream } from '../../../broker/arguments/queue-type.ts';
 import { STREAM_OFFSET } from '../../../broker/arguments/stream-offset.ts';
 import type { ConsumerHandle } from '../../../broker/port/broker.ts';
-import { isReplyQueue } from '../../../broker/session/session-requests.ts';
+import { isReplyQueue } from '../../../broker/session/declaring/session-requests.ts';
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../../message/field-table.ts';
 import { SHORTSTR_BYTES_MAX } from '../../../message/primitives.ts';
 import { shortened } from '../../../message/text.ts';

@@ -5,7 +5,7 @@ import type { BrokerSession } from '../../../broker/port/broker.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import { tableKey } from '../../../broker/records/field-table-codec.ts';
 import { declaredArguments } from '../../../broker/records/topology-records.ts';
-import { queueKind } from '../../../broker/session/traffic.ts';
+import { queueKind } from '../../../broker/session/listing/traffic.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
 import { crc32 } from '../../../lib/crc32.ts';
 import { EMPTY_TABLE, type FieldTable } from '../../../message/field-table.ts';

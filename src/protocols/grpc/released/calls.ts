@@ -19,7 +19,7 @@ import type { MemberStanding } from '../../../broker/operators/member-row.ts';
 import { jsonText } from '../../../broker/policies/json-value.ts';
 import type { Result } from '../../../broker/port/broker.ts';
 import { failed } from '../../../broker/port/broker-error.ts';
-import { order } from '../../../broker/session/queue-orders.ts';
+import { order } from '../../../broker/session/declaring/queue-orders.ts';
 import {
   ChangeMemberRequest_Standing,
   ChangeShovelRequest_Change,

@@ -1,12 +1,12 @@
 import { connectionId } from '../../../admin/lists/connection-id.ts';
 import type { ConnectionOwner } from '../../../broker/records/topology-records.ts';
+import { keyOfWorker, nameOfWorker } from '../../../broker/session/consuming/suspended-workers.ts';
 import {
   type ChannelRow,
   type ConnectionRow,
   type ConsumerRow,
   connectionName,
-} from '../../../broker/session/client-listing.ts';
-import { keyOfWorker, nameOfWorker } from '../../../broker/session/suspended-workers.ts';
+} from '../../../broker/session/listing/client-listing.ts';
 import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import type { Json } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';

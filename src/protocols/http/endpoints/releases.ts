@@ -1,4 +1,4 @@
-import { order } from '../../../broker/session/queue-orders.ts';
+import { order } from '../../../broker/session/declaring/queue-orders.ts';
 import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
 import { fields, oneOf } from '../requests/fields.ts';
 import { findQueue, orderQueue } from './queues.ts';

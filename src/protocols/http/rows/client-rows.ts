@@ -8,7 +8,7 @@ import {
   type ConsumerRow,
   connectionName,
   type GotRow,
-} from '../../../broker/session/client-listing.ts';
+} from '../../../broker/session/listing/client-listing.ts';
 import { ByteReader } from '../../../lib/bytes.ts';
 import { getOrCreate } from '../../../lib/maps.ts';
 import type { Call } from '../requests/endpoint.ts';

@@ -4,7 +4,7 @@ import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../../admin/rows/queue-numbers.ts';
 import type { QueueNumbers, QueueStatistics } from '../../../broker/operators/queue-statistics.ts';
 import { declaredArguments } from '../../../broker/records/topology-records.ts';
-import { queueKind } from '../../../broker/session/traffic.ts';
+import { queueKind } from '../../../broker/session/listing/traffic.ts';
 import { type Json, type JsonObject, tableJson } from '../requests/json.ts';
 import type { Fields } from '../requests/list-query.ts';
 import { rabbitName } from './node-names.ts';

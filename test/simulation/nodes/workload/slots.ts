@@ -49,7 +49,7 @@ export class Slot {
 
   /**
    * Two clients consume from it. Messages that a node kept ready for its client and returned may reach the other client unmarked behind
-   * later ones (`src/broker/session/read-ahead.ts`). A queue with several parts has no order.
+   * later ones (`src/broker/session/credit/read-ahead.ts`). A queue with several parts has no order.
    */
   get hasRivals(): boolean {
     return this.name === SHARED || this.isDivided;

@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { FREE, SESSION_PERMISSIONS } from '../../../../src/broker/access/guarded-session.ts';
 import type { BrokerSession } from '../../../../src/broker/port/broker.ts';
-import { order } from '../../../../src/broker/session/queue-orders.ts';
+import { order } from '../../../../src/broker/session/declaring/queue-orders.ts';
 import { exchangeNamed } from '../../../harness/broker/metadata.ts';
 import { plainPublish } from '../../../harness/broker/plain-publish.ts';
 import { begin, Client, gateway } from '../../../harness/broker/session-client.ts';

@@ -1,6 +1,6 @@
 import { Metadata } from '@grpc/grpc-js';
 import { expect, it } from 'vitest';
-import { workerName } from '../../../../src/broker/session/client-listing.ts';
+import { workerName } from '../../../../src/broker/session/listing/client-listing.ts';
 import { clientNameOf } from '../../../../src/protocols/grpc/credentials.ts';
 
 it.each([

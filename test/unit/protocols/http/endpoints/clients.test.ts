@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { LoopShare } from '../../../../../src/admin/lists/loop-share.ts';
 import { RateMeter } from '../../../../../src/admin/lists/rate-meter.ts';
 import { NO_IDENTITY } from '../../../../../src/broker/port/identity.ts';
-import type { ConnectionRow } from '../../../../../src/broker/session/client-listing.ts';
+import type { ConnectionRow } from '../../../../../src/broker/session/listing/client-listing.ts';
 import { SystemClock } from '../../../../../src/lib/clock.ts';
 import { incarnation, nodeId } from '../../../../../src/lib/ids.ts';
 import { CLIENTS } from '../../../../../src/protocols/http/endpoints/clients.ts';

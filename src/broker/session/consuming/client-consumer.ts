@@ -1,0 +1,442 @@
+import { assert } from '../../../lib/assert.ts';
+import type { ConsumerId, QueueId } from '../../../lib/ids.ts';
+import { consumerTimeoutMs, isSingleActive } from '../../arguments/asked-settings.ts';
+import { consumerPriority } from '../../arguments/consumer-arguments.ts';
+import { isStream } from '../../arguments/queue-type.ts';
+import { streamOffset } from '../../arguments/stream-offset.ts';
+import type { ClusterGateway, Decision } from '../../gateway/gateway.ts';
+import type { ClientEnd, ConsumeRequest, ConsumerHandle, Failure, SettleHow } from '../../port/broker.ts';
+import { encodedTable } from '../../records/field-table-codec.ts';
+import type { QueueRecord } from '../../records/topology-records.ts';
+import type { CreditLeft } from '../credit/client-credit.ts';
+import { PartShares } from '../credit/part-shares.ts';
+import type { SharedPrefetch } from '../credit/shared-prefetch.ts';
+import { SocketCredit } from '../credit/socket-credit.ts';
+import type { SocketWindow } from '../credit/socket-windows.ts';
+import type { QueuePart, SessionQueues } from '../declaring/session-queues.ts';
+import { untilKnown } from '../declaring/until-known.ts';
+import { type ListedConsumer, longest, type Outcomes, type Taker } from '../listing/client-listing.ts';
+import type { Traffic } from '../listing/traffic.ts';
+import type { Holder } from '../publishing/session-publisher.ts';
+import { type ClientOutput, type ConsumerOptions, consumerOptions } from './consumer-options.ts';
+import { DeliveryNumbers } from './delivery-numbers.ts';
+import type { NodeConsumers } from './node-consumers.ts';
+import { PartConsumer, type PartListener } from './part-consumer.ts';
+
+export interface ClientConsumerDependencies extends ClientOutput {
+  readonly queues: SessionQueues;
+  readonly gateway: Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings' | 'version'>;
+  readonly node: NodeConsumers;
+  readonly traffic: Traffic;
+  /** See `SessionOptions`. */
+  readonly worker: string;
+}
+
+export interface ClientConsumerListener {
+  /** The queue has ended the consumer, which has lost its messages. */
+  lost(consumer: ClientConsumer): void;
+  /** The client has cancelled the consumer and settled all of its messages. */
+  finished(consumer: ClientConsumer): void;
+}
+
+/**
+ * A client's consumer. It has a consumer in each part of its queue, and numbers the deliveries of all. Nearly all queues have one part. When
+ * the queue moves or its parts change, the consumer follows.
+ */
+export class ClientConsumer implements ListedConsumer, PartListener {
+  readonly request: ConsumeRequest;
+  /** The id of the consumer for the shard of its queue. Those of further parts know it by others. */
+  readonly id: ConsumerId;
+  readonly outcomes = new ConsumerOutcomes();
+  readonly numbers: DeliveryNumbers<PartConsumer>;
+  readonly #deps: ClientConsumerDependencies;
+  readonly #options: ConsumerOptions;
+  readonly #listener: ClientConsumerListener;
+  readonly #shares: PartShares;
+  #queue: QueueRecord;
+  /** If the queue has moved, the closing part comes first. */
+  #parts: readonly PartConsumer[] = [];
+  /** How far the deliveries of each part may be ahead of the socket. Parts with the same id share a window, because they take turns. */
+  readonly #windows = new Map<QueueId, SocketWindow>();
+  /** Whether the client gets no messages: see `SuspendedWorkers`. */
+  isSuspended = false;
+  isWithheld = false;
+  #isTaking = false;
+  #isOver = false;
+
+  constructor(
+    queue: QueueRecord,
+    request: ConsumeRequest,
+    limits: { readonly prefetch: number; readonly session: SharedPrefetch | undefined },
+    deps: ClientConsumerDependencies,
+    listener: ClientConsumerListener,
+  ) {
+    this.id = deps.gateway.nextConsumerId();
+    this.request = request;
+    this.#queue = queue;
+    this.#deps = deps;
+    this.#options = consumerOptions(queue, request, deps);
+    this.#listener = listener;
+    const prefetch = request.autoAck ? 0 : limits.prefetch;
+    this.#shares = new PartShares(prefetch, limits.session, request.isCredited === true, deps.node.closingParts);
+    this.numbers = new DeliveryNumbers(request.autoAck);
+    this.#arrange();
+  }
+
+  get handle(): ConsumerHandle {
+    return this.request.consumer;
+  }
+  get autoAck(): boolean {
+    return this.request.autoAck;
+  }
+  get queue(): QueueRecord {
+    return this.#queue;
+  }
+  /** The number of deliveries that the client must acknowledge. */
+  get unacked(): number {
+    return this.#parts.reduce((sum, part) => sum + part.credit.unacked, 0);
+  }
+  /** See `ConsumerRow`. */
+  get heldForMs(): number | undefined {
+    return this.#parts.reduce<number | undefined>((most, part) => longest(most, part.heldForMs), undefined);
+  }
+  /** Whether the queue has accepted the consumer, and the client has not cancelled it. */
+  get isConsuming(): boolean {
+    return this.#isTaking;
+  }
+  /** Whether the consumer has ended, and the client has settled everything. */
+  get isFinished(): boolean {
+    return this.#parts.length === 0;
+  }
+
+  row(defaultTimeoutMs: number): ReturnType<ListedConsumer['row']> {
+    const { id, queue, request, unacked, heldForMs, outcomes } = this;
+    const { tag, autoAck, exclusive } = request;
+    return {
+      queue: queue.name,
+      consumer: id,
+      singleActiveOf: isSingleActive(queue.arguments) ? queue.id : undefined,
+      tag,
+      autoAck,
+      exclusive,
+      unacked,
+      heldForMs,
+      outcomes: { ...outcomes },
+      prefetch: this.#shares.prefetch,
+      delivered: this.numbers.last,
+      active: this.#isTaking,
+      restsForMs: this.#deps.node.suspendedWorkers.leftMs(this),
+      timeoutMs: this.#timeoutMs() ?? defaultTimeoutMs,
+      arguments: encodedTable(request.arguments),
+    };
+  }
+
+  /** The consumers of the parts, as their shards know them. */
+  takers(): readonly Taker[] {
+    const { outcomes, request } = this;
+    return this.#parts.map(part => ({
+      id: part.id,
+      outcomes,
+      setSuspended: isSuspended => part.setSuspended(isSuspended),
+      queue: part.queue.id,
+      tag: request.tag,
+      wait: part.credit.wait,
+    }));
+  }
+
+  // ---- The parts ----
+
+  /** Adds the consumer to the queue. Resolves with the decision of the first part. */
+  async begin(): Promise<Decision | undefined> {
+    const { queues } = this.#deps;
+    const outcome = await queues.whenThere(this.#queue, () => untilKnown(() => this.#ask()));
+    this.#isTaking = isAccepted(outcome) && !this.#isOver;
+    return outcome;
+  }
+
+  async #ask(): Promise<Decision | undefined> {
+    // The client knows that the consumer has ended in the meantime.
+    if (this.#isOver) return undefined;
+    if (!this.#arrange()) return { kind: 'no-such-queue' };
+    // The open part of a queue that has moved can wait, because the client begins with the closing one.
+    const asked = this.#parts.filter((part, i) => !part.isConsuming && (i === 0 || part.credit.hasShare));
+    const [first] = await Promise.all(asked.map(part => this.#askPart(part)));
+    return first;
+  }
+
+  #askPart(part: PartConsumer): Promise<Decision | undefined> {
+    const { tag, exclusive, arguments: table } = this.request;
+    const command = {
+      queue: part.queue.id,
+      tag,
+      exclusive,
+      priority: consumerPriority(table),
+      offset: streamOffset(table),
+      worker: this.#options.worker,
+    };
+    return new Promise(resolve =>
+      part.home.consume(part.id, { ...command, ...part.ask() }, part, outcome => {
+        part.answered(isAccepted(outcome));
+        resolve(outcome);
+      }),
+    );
+  }
+
+  /** Called when the queue has moved to another shard (R33), or when its parts have changed (R34). */
+  follow(): void {
+    if (!this.#isTaking) return;
+    if (!this.#arrange()) {
+      // The consumer may be only in a shard that the queue has left, and that shard does not report the deletion.
+      this.#lose();
+      return;
+    }
+    // An exclusive consumer needs the whole queue in one shard.
+    if (this.request.exclusive && this.#parts.some(({ credit }) => credit.hasShare)) this.lost(this.#parts[0]!);
+    else for (const part of this.#parts) if (part.isNew) void this.#join(part);
+  }
+
+  async #join(part: PartConsumer): Promise<void> {
+    const outcome = await untilKnown(() => this.#askPart(part));
+    if (isAccepted(outcome) || !this.#isTaking || !this.#parts.includes(part)) return;
+    if (outcome?.kind === 'exclusive-refused' && this.#parts.length > 1) {
+      // The part still knows an earlier exclusive consumer, which has ended in the closing part.
+      await this.#deps.gateway.changed();
+      if (this.#isTaking && this.#parts.includes(part)) void this.#join(part);
+    } else if (outcome?.kind !== 'moving') this.lost(part);
+  }
+
+  /** Has a consumer in each part that the queue has now. Returns false if the queue was deleted. */
+  #arrange(): boolean {
+    const { queues } = this.#deps;
+    const locations = queues.parts(this.#queue);
+    const before = this.#parts;
+    if (locations.length === 0) return false;
+    if (locations.length === before.length && locations.every((location, i) => before[i]!.isAt(location))) return true;
+    this.#queue = queues.current(this.#queue);
+    this.#parts = locations.map(
+      location => before.find(part => part.isAt(location)) ?? this.#newPart(location, before),
+    );
+    const gone = before.filter(part => !this.#parts.includes(part));
+    const credits = gone.map(part => part.credit.pause());
+    for (const part of gone) void this.#end(part);
+    this.#closeWindows(this.#parts);
+    this.#share(credits.find(credit => credit !== undefined));
+    return true;
+  }
+
+  /** `credit`: what a former part has left of the credit that the client grants. */
+  #share(credit?: CreditLeft): void {
+    const isInOrder = this.request.exclusive || this.#deps.gateway.settings.hasOneOrder(this.#queue);
+    const credits = this.#parts.map(part => part.credit);
+    this.#shares.setParts(credits, isInOrder, credit);
+  }
+
+  /** A queue that moves keeps the order of its consumers, which it knows by their ids (R33). */
+  #newPart(location: QueuePart, before: readonly PartConsumer[]): PartConsumer {
+    const { queues, gateway, node } = this.#deps;
+    const part: QueueId = location.record.id;
+    const known = part === this.#queue.id ? this.id : before.find(({ queue }) => queue.id === part)?.id;
+    queues.homes.add(location.home);
+    const window = this.#windows.get(part) ?? node.windows.open(() => this.#shrinkWindow(part));
+    this.#windows.set(part, window);
+    return new PartConsumer(
+      this.#options,
+      known ?? gateway.nextConsumerId(),
+      location,
+      new SocketCredit(node.windows, window),
+      this,
+    );
+  }
+
+  #shrinkWindow(of: QueueId): void {
+    for (const part of this.#parts) if (part.queue.id === of) part.credit.shrinkWindow();
+  }
+
+  /** Closes the windows of all parts except these. */
+  #closeWindows(except: readonly PartConsumer[]): void {
+    for (const [part, window] of this.#windows) {
+      if (except.some(({ queue }) => queue.id === part)) continue;
+      this.#deps.node.windows.close(window);
+      this.#windows.delete(part);
+    }
+  }
+
+  #end(part: PartConsumer, end?: ClientEnd): Promise<void> {
+    this.#deps.node.closingParts.remove(part.credit);
+    this.#deps.node.refused.forget(part);
+    return part.close(end);
+  }
+
+  // ---- Limits of the client ----
+
+  setPrefetch(prefetch: number): void {
+    if (!this.autoAck) this.#shares.setPrefetch(prefetch);
+  }
+
+  /** Tells the shards whether the client gets messages. */
+  suspensionChanged(): void {
+    for (const { credit } of this.#parts) credit.suspensionChanged();
+  }
+
+  /** See `BrokerSession.withholdCredit`. */
+  withholdCredit(isWithheld: boolean): void {
+    if (this.isWithheld === isWithheld) return;
+    this.isWithheld = isWithheld;
+    for (const { credit } of this.#parts) credit.endReadAhead();
+    if (!this.#isOver) this.suspensionChanged();
+  }
+
+  /** See `BrokerSession.setCredit`. */
+  setCredit(messages: number, onEmpty: (() => void) | undefined): void {
+    if (this.isSuspended && onEmpty !== undefined) {
+      // A suspended client finds the queue empty, as with `get`. No shard would answer its drain.
+      this.#shares.setCredit(0, undefined);
+      onEmpty();
+    } else this.#shares.setCredit(messages, onEmpty);
+  }
+
+  // ---- Deliveries ----
+
+  settle(first: number, last: number, how: SettleHow, failure?: Failure): void {
+    if (!this.autoAck) this.outcomes.settled(how, last - first + 1, failure?.reason);
+    for (let next = first; next <= last; ) {
+      const run = this.numbers.find(next);
+      assert(run !== undefined && next <= run.last, 'a delivery that the client does not have');
+      const end = Math.min(last, run.last);
+      this.numbers.settled(run, end - next + 1);
+      run.part.settle(next - run.ahead, end - run.ahead, how, failure);
+      next = end + 1;
+    }
+    if (this.#isTaking) this.#shares.settled();
+  }
+
+  /** Returns false if the client could not receive too many messages. */
+  refuse(number: number): boolean {
+    const { part, ahead } = this.numbers.find(number)!;
+    // A stream keeps its messages, and its readers continue after one that they cannot receive.
+    if (isStream(this.#queue.arguments)) {
+      part.credit.client?.setAside();
+      this.settle(number, number, 'settle');
+      return true;
+    }
+    if (!part.setAside(number - ahead)) return false;
+    this.numbers.settled(this.numbers.find(number)!, 1);
+    this.#shares.setAside();
+    this.#deps.node.refused.add(part);
+    return true;
+  }
+
+  defer(part: PartConsumer, number: number): boolean {
+    // The pause must not grow, or the isolation in the queue would end meanwhile.
+    this.#deps.node.refused.forget(part);
+    return this.refuse(number);
+  }
+
+  /** The consumer of a delivery, as its home knows it. */
+  holder(number: number): Holder | undefined {
+    const run = this.numbers.find(number);
+    if (run === undefined || this.#deps.queues.home(this.#queue) === undefined) return undefined;
+    const { part, ahead } = run;
+    return { home: part.home, queue: part.queue.id, consumer: part.id, number: number - ahead };
+  }
+
+  /** The client has shown that it works on messages of this consumer. */
+  worked(): void {
+    for (const part of this.#parts) part.worked();
+  }
+
+  /** Returns the timeout if the client has exceeded it with an unacknowledged message. `timeoutMs` is the default; 0 is unlimited. */
+  exceededMs(nowMs: number, timeoutMs: number): number | undefined {
+    const ownMs = this.#timeoutMs() ?? timeoutMs;
+    return this.#parts.filter(part => part.isOverdue(nowMs, ownMs)).length > 0 ? ownMs : undefined;
+  }
+
+  /** Undefined if neither the consumer nor its queue has an acknowledgement timeout. */
+  #timeoutMs(): number | undefined {
+    return consumerTimeoutMs(this.request.arguments) ?? this.#deps.gateway.settings.consumerTimeoutMs(this.#queue);
+  }
+
+  /** Must be called regularly: see `SharedPrefetch`. */
+  check(): void {
+    this.#shares.check();
+  }
+
+  // ---- The end ----
+
+  /** No deliveries follow. The consumer is finished when the client has settled its messages. */
+  async cancel(): Promise<void> {
+    this.#isTaking = false;
+    this.#isOver = true;
+    await Promise.all(this.#parts.map(part => part.cancel()));
+    this.#closeWindows([]);
+    for (const part of this.#parts) {
+      part.returnRefused();
+      this.#deps.node.refused.forget(part);
+      this.#deps.node.closingParts.remove(part.credit);
+      part.credit.shared?.leave(part.credit);
+    }
+    this.#shares.clear();
+  }
+
+  /** After `cancel`: ends the consumers of parts without messages. */
+  async closeFinished(): Promise<void> {
+    const finished = this.#parts.filter(part => part.isFinished);
+    this.#parts = this.#parts.filter(part => !part.isFinished);
+    await Promise.all(finished.map(part => this.#end(part)));
+  }
+
+  finished(part: PartConsumer): void {
+    void this.#end(part);
+    this.#parts = this.#parts.filter(one => one !== part);
+    if (this.isFinished) this.#listener.finished(this);
+  }
+
+  /** The queue ends with its first part. Another one may just have left it, which this node hears later. */
+  lost(part: PartConsumer): void {
+    if (part.queue.id === this.#queue.id) {
+      this.#lose();
+      return;
+    }
+    this.finished(part);
+    if (!this.#isTaking) return;
+    this.#closeWindows(this.#parts);
+    this.#share();
+    void this.#deps.queues.changed().then(() => this.follow());
+  }
+
+  /** Ends the consumer, and notifies the client. */
+  #lose(): void {
+    void this.close();
+    this.#listener.lost(this);
+  }
+
+  /** Returns all unsettled messages to the queue. Resolves when this is done. */
+  async close(end?: ClientEnd): Promise<void> {
+    this.#isTaking = false;
+    this.#isOver = true;
+    this.#shares.clear();
+    this.#closeWindows([]);
+    const parts = this.#parts;
+    this.#parts = [];
+    await Promise.all(parts.map(part => this.#end(part, end)));
+  }
+}
+
+const isAccepted = (outcome: Decision | undefined): boolean => outcome === undefined || outcome.kind === 'reading';
+
+const FAILED: ReadonlySet<SettleHow> = new Set(['return', 'fail', 'discard']);
+
+/** Counts how the messages of a consumer ended. */
+class ConsumerOutcomes implements Outcomes {
+  succeeded = 0;
+  failed = 0;
+  lastReason: string | undefined = undefined;
+
+  settled(how: SettleHow, count: number, reason: string | undefined): void {
+    const isFailure = how === 'settle' ? reason !== undefined : FAILED.has(how);
+    if (how === 'settle' && !isFailure) this.succeeded += count;
+    if (!isFailure) return;
+    this.failed += count;
+    this.lastReason = reason ?? this.lastReason;
+  }
+}

@@ -1,0 +1,16 @@
+import { ClosingParts } from '../credit/closing-parts.ts';
+import { type CreditDependencies, ParkedDeliveries } from '../credit/read-ahead.ts';
+import { SocketWindows, type WindowLimits } from '../credit/socket-windows.ts';
+import { RefusedDeliveries } from './refused-deliveries.ts';
+import { SuspendedWorkers } from './suspended-workers.ts';
+
+/** The state that all consumers of a node share. */
+export type NodeConsumers = Readonly<ReturnType<typeof nodeConsumers>>;
+
+export const nodeConsumers = (limits: WindowLimits, deps: CreditDependencies) => ({
+  windows: new SocketWindows(limits, deps),
+  parked: new ParkedDeliveries(deps),
+  closingParts: new ClosingParts(deps),
+  refused: new RefusedDeliveries(deps.monotonicMs),
+  suspendedWorkers: new SuspendedWorkers(deps.monotonicMs),
+});

@@ -1,0 +1,350 @@
+import type { ConsumerId } from '../../../lib/ids.ts';
+import { releaseIn } from '../../../message/worker-release.ts';
+import type { Credit } from '../../../queue/commands/command-table.ts';
+import { Settlement } from '../../../queue/commands/commands.ts';
+import { failuresIn, ISOLATED, releasesIn } from '../../../queue/commands/limits.ts';
+import type { ConsumerReceiver, Home, HomeDelivery } from '../../gateway/gateway.ts';
+import type { ClientEnd, Failure, SettleHow } from '../../port/broker.ts';
+import type { QueueRecord } from '../../records/topology-records.ts';
+import { type CreditedConsumer, PartCredit } from '../credit/part-credit.ts';
+import type { SocketCredit } from '../credit/socket-credit.ts';
+import type { QueuePart } from '../declaring/session-queues.ts';
+import type { ConsumerOptions } from './consumer-options.ts';
+import { DeliveryAges } from './delivery-ages.ts';
+import type { DeliveryNumbers } from './delivery-numbers.ts';
+
+/** The client's consumer, to which the consumers of all parts belong. */
+export interface PartListener {
+  /** Whether the client gets no messages: see `SuspendedWorkers`. */
+  readonly isSuspended: boolean;
+  /** Whether the client wants no messages: see `BrokerSession.withholdCredit`. */
+  readonly isWithheld: boolean;
+  /** The numbers by which the client knows the deliveries of all parts. */
+  readonly numbers: DeliveryNumbers<PartConsumer>;
+  /** Returns the last delivery to its queue after a second, unseen. Returns false if that is not possible. */
+  defer(part: PartConsumer, number: number): boolean;
+  /** The shard has ended the consumer, which has lost its messages. */
+  lost(part: PartConsumer): void;
+  /** The client has cancelled the consumer and settled all of its messages. */
+  finished(part: PartConsumer): void;
+}
+
+/**
+ * `new`: the shard does not know the consumer. `asked`: it has not answered yet. `ending`: the client has cancelled the consumer, and the shard
+ * may still deliver. `cancelled`: the client can only settle messages. `gone`: the consumer has no messages any more.
+ */
+type Stage = 'new' | 'asked' | 'taking' | 'ending' | 'cancelled' | 'gone';
+
+/** The consumer of a client in one part of its queue, and the messages that it has from there. */
+export class PartConsumer implements ConsumerReceiver, CreditedConsumer {
+  readonly id: ConsumerId;
+  readonly queue: QueueRecord;
+  readonly home: Home;
+  /** How much the shard may send. */
+  readonly credit: PartCredit;
+  readonly #options: ConsumerOptions;
+  readonly #client: PartListener;
+  #stage: Stage = 'new';
+  /** The ages of unsettled deliveries. */
+  readonly #ages = new DeliveryAges();
+  readonly #refused = new RefusedNumbers();
+
+  constructor(
+    options: ConsumerOptions,
+    id: ConsumerId,
+    { record, home }: QueuePart,
+    socket: SocketCredit,
+    client: PartListener,
+  ) {
+    this.id = id;
+    this.queue = record;
+    this.home = home;
+    this.#options = options;
+    this.#client = client;
+    this.credit = new PartCredit(this, socket, options.parked);
+  }
+
+  get gateway(): ConsumerOptions['gateway'] {
+    return this.#options.gateway;
+  }
+  get autoAck(): boolean {
+    return this.#options.request.autoAck;
+  }
+  /** The release of the client, which jobs can need; empty if it has none. */
+  get workerRelease(): string {
+    return releaseIn(this.#options.worker ?? '');
+  }
+  /** Whether the queue needs permits for its deliveries (R36). This is unrelated to a shared prefetch. */
+  get hasSharedLimit(): boolean {
+    return this.#options.isLimited();
+  }
+  /** The number of messages that are kept because the client cannot receive them. */
+  get refusedCount(): number {
+    return this.#refused.count;
+  }
+  get isNew(): boolean {
+    return this.#stage === 'new';
+  }
+  /** Whether the client gets no messages, because of an operator or at its own request (`isWithheld`). */
+  get isSuspended(): boolean {
+    return this.#client.isSuspended || this.#client.isWithheld;
+  }
+  get isWithheld(): boolean {
+    return this.#client.isWithheld;
+  }
+  /** Whether the shard has accepted the consumer, and the client has not cancelled it. */
+  get isConsuming(): boolean {
+    return this.#stage === 'taking';
+  }
+  get isEnding(): boolean {
+    return this.#stage === 'ending' || this.#hasEnded;
+  }
+  get #hasEnded(): boolean {
+    return this.#stage === 'cancelled' || this.#stage === 'gone';
+  }
+  /** Whether the client has cancelled the consumer and settled everything, so that the shard can forget it. */
+  get isFinished(): boolean {
+    const { flushed, delivered } = this.credit.socket;
+    return this.#stage === 'cancelled' && (this.autoAck ? flushed === delivered : this.credit.unsettled === 0);
+  }
+
+  isAt({ record, home }: QueuePart): boolean {
+    return home === this.home && record.id === this.queue.id && record.moves === this.queue.moves;
+  }
+
+  /** Returns the initial credit for the shard. */
+  ask(): Credit {
+    if (this.#stage === 'new') this.#stage = 'asked';
+    return this.credit.current();
+  }
+
+  /** Called with the answer of the shard. A consumer that was refused can ask again. */
+  answered(isAccepted: boolean): void {
+    if (this.#stage === 'asked') this.#stage = isAccepted ? 'taking' : 'new';
+    // The consumer has ended in the meantime.
+    if (this.#stage === 'gone' && isAccepted) this.home.closeConsumer(this.id);
+    if (this.isConsuming) this.credit.accepted();
+  }
+
+  // ---- Deliveries ----
+
+  /** Called for each delivery of the shard. */
+  deliver(delivery: HomeDelivery): void {
+    // After the end, the answer to the cancellation came first, and the delivery has been returned.
+    if (!this.#hasEnded) this.credit.arrived(delivery);
+  }
+
+  /** Called when the credit permits the client to have the delivery. */
+  sendToClient({ number, deliveryCount: count, offset, content, more }: HomeDelivery): void {
+    const { request, isCountShown, taken, justDelivered, observers, listener } = this.#options;
+    if (request.autoAck) taken.deliveredAutoAck++;
+    else taken.delivered++;
+    if (count > 0) taken.redelivered++;
+    justDelivered.add(this);
+    const sent = {
+      consumer: request.consumer,
+      number: this.#client.numbers.next(this, number),
+      redelivered: count > 0,
+      deliveryCount: failuresIn(count),
+      releases: releasesIn(count),
+      offset,
+      part: this.queue,
+      isCountShown,
+      content,
+      more,
+    };
+    if (count >= ISOLATED && !this.#admitsIsolated(number) && this.#client.defer(this, sent.number)) return;
+    for (const observer of observers) if (observer.isOn) observer.delivered(this, sent);
+    listener.deliver(sent);
+  }
+
+  /** The message is isolated while it is the only one of this consumer. */
+  #admitsIsolated(number: number): boolean {
+    const { credit } = this;
+    return (
+      this.autoAck || this.#options.isolated.admits(() => credit.unsettled > 0 && credit.socket.delivered === number)
+    );
+  }
+
+  /** Called when deliveries up to `number`, with `bytes` in total, are in the socket's buffer. Settles automatic ones, renews credit. */
+  flushedThrough(number: number, bytes: number): void {
+    const { socket } = this.credit;
+    const first = socket.flushed + 1;
+    if (number < first) return;
+    const isRenewed = socket.flushedThrough(number, bytes);
+    if (this.autoAck) for (const sent of this.#refused.sentIn(first, number)) this.settle(...sent, 'take');
+    if (isRenewed && !this.#hasEnded) this.credit.flushed();
+  }
+
+  settle(first: number, last: number, how: SettleHow, failure?: Failure): void {
+    if (this.#stage === 'gone') return;
+    const { credit } = this;
+    const count = last - first + 1;
+    const wasFull = !credit.isBelowPrefetch;
+    credit.unsettled -= count;
+    this.#ages.ended(first, last);
+    const { settlements, taken, hasGroups } = this.#options;
+    const isAcknowledged = how === 'settle' || how === 'neutral';
+    if (isAcknowledged && !this.autoAck) taken.acknowledged += count;
+    // With message groups or a shared limit, other messages wait for the acknowledgement.
+    const isAwaited = hasGroups || this.hasSharedLimit;
+    const mayDelay = (isAcknowledged || how === 'take') && !isAwaited && credit.mayDelayAcks(count);
+    const settlement = settlements.of(how, failure?.pauseMs);
+    this.home.settle(this.id, settlement, [first, last], mayDelay, settlements.termsOf(how, failure));
+    if (this.isFinished) this.#client.finished(this);
+    credit.settled(count, wasFull, isAcknowledged || how === 'discard' || how === 'move');
+  }
+
+  // ---- Messages that the client does not get ----
+
+  /** Keeps the last delivery, which the client cannot receive, until `returnRefused`. Returns false if there are too many. */
+  setAside(number: number): boolean {
+    if (!this.#refused.add(number, this.credit.socket.lastBytes, this.autoAck)) return false;
+    this.#ages.ended(number, number);
+    this.credit.setAside();
+    return true;
+  }
+
+  /** Returns the messages to the queue for other consumers. This one receives nothing until `setSuspended(false)`. */
+  returnRefused(): void {
+    if (this.#refused.count === 0) return;
+    const { ranges, bytes } = this.#refused.take();
+    this.credit.takenBackBytes += bytes;
+    if (!this.#hasEnded) {
+      this.credit.isYielding = true;
+      this.credit.renew();
+    }
+    this.home.settle(this.id, Settlement.unseen, ranges);
+  }
+
+  /** Stops and resumes the messages of the consumer. */
+  setSuspended(isSuspended: boolean): void {
+    if (this.credit.isYielding === isSuspended) return;
+    this.credit.isYielding = isSuspended;
+    if (this.#hasEnded) return;
+    if (isSuspended) this.credit.renew();
+    else this.credit.suspensionChanged();
+  }
+
+  // ---- Time ----
+
+  /** Whether the client has kept a delivery for this time without acknowledging it; 0 is unlimited. Must be called regularly. */
+  isOverdue(nowMs: number, timeoutMs: number): boolean {
+    const { unsettled, socket } = this.credit;
+    return !this.autoAck && this.#ages.isOverdue(nowMs, timeoutMs, unsettled, socket.delivered);
+  }
+
+  /** See `ConsumerRow`. */
+  get heldForMs(): number | undefined {
+    return this.credit.unacked === 0 ? undefined : this.#ages.oldestForMs;
+  }
+
+  /** The client has shown that it works: the timeout for its acknowledgements begins again. */
+  worked(): void {
+    this.#ages.renew();
+  }
+
+  // ---- The end ----
+
+  /** Resolves when the shard has stopped deliveries. As in RabbitMQ, messages for which earlier acknowledgements made room still come. */
+  cancel(): Promise<void> {
+    if (this.#stage === 'gone') return Promise.resolve();
+    this.#stage = 'ending';
+    this.credit.client?.close();
+    this.credit.endReadAhead();
+    return new Promise(resolve => {
+      this.home.cancel(this.id, () => {
+        if (this.#stage === 'ending') {
+          this.#giveBackComing();
+          this.#stage = 'cancelled';
+        }
+        resolve();
+      });
+    });
+  }
+
+  /**
+   * The answer to a cancellation can come before deliveries. They return before the client's next request, as `redelivered`, because
+   * other consumers may have later ones by now. Those from a grant are withdrawn.
+   */
+  #giveBackComing(): void {
+    const { credit } = this;
+    if (credit.grantedThrough !== undefined) credit.withdraw();
+    else if (credit.spare > 0) this.home.settle(this.id, Settlement.spared, [credit.received + 1, credit.askedThrough]);
+  }
+
+  /**
+   * Returns all unsettled messages to the queue, and resolves when this is done. Those that the client has not seen are withdrawn, unless it is
+   * dismissed: then it may get later messages at another node before these are back.
+   */
+  close(end: ClientEnd = 'failed'): Promise<void> {
+    if (this.#stage === 'gone') return Promise.resolve();
+    this.returnRefused();
+    const { credit } = this;
+    const ended = this.#options.settlements.atEnd(end);
+    if (ended === Settlement.spared && credit.askedThrough > 0)
+      this.home.settle(this.id, ended, [1, credit.askedThrough]);
+    if (ended !== undefined || credit.grantedThrough !== undefined || credit.isReadingAhead) credit.withdraw();
+    if (ended === Settlement.ended && credit.unsettled > 0) this.home.settle(this.id, ended, [1, credit.received]);
+    this.#forget();
+    return new Promise(resolve => this.home.closeConsumer(this.id, () => resolve()));
+  }
+
+  cancelled(): void {
+    if (this.#stage === 'gone') return;
+    this.#forget();
+    this.#client.lost(this);
+  }
+
+  /** The consumer has no messages any more. */
+  #forget(): void {
+    this.#stage = 'gone';
+    this.#refused.take();
+    this.credit.close();
+  }
+}
+
+/** The maximum number of messages that a consumer keeps although its client cannot receive them. */
+const REFUSED_MAX = 1_000;
+
+/** The deliveries of a consumer that its client cannot receive. */
+class RefusedNumbers {
+  /** Ascending. They do not count as unsettled, and increase the prefetch by their number. */
+  #numbers: number[] = [];
+  #bytes = 0;
+  /** Deliveries that the client never got. With automatic acknowledgement, they must not count as settled when later ones are sent. */
+  readonly #passedOver: number[] = [];
+
+  get count(): number {
+    return this.#numbers.length;
+  }
+
+  /** Returns false if there are too many. */
+  add(number: number, bytes: number, isAutoAck: boolean): boolean {
+    // Otherwise the delivery would count as sent together with earlier ones.
+    if (isAutoAck) this.#passedOver.push(number);
+    if (this.#numbers.length === REFUSED_MAX) return false;
+    this.#numbers.push(number);
+    this.#bytes += bytes;
+    return true;
+  }
+
+  /** Removes all deliveries. Returns them as ranges, and their size. */
+  take(): { readonly ranges: number[]; readonly bytes: number } {
+    const taken = { ranges: this.#numbers.flatMap(number => [number, number]), bytes: this.#bytes };
+    this.#numbers = [];
+    this.#bytes = 0;
+    return taken;
+  }
+
+  /** The parts of a range of sent deliveries without those that the client never got. */
+  *sentIn(first: number, last: number): Iterable<readonly [first: number, last: number]> {
+    let next = first;
+    while (this.#passedOver.length > 0 && this.#passedOver[0]! <= last) {
+      const number = this.#passedOver.shift()!;
+      if (number > next) yield [next, number - 1];
+      next = number + 1;
+    }
+    if (next <= last) yield [next, last];
+  }
+}

@@ -1,0 +1,251 @@
+import type { QueueId } from '../../../lib/ids.ts';
+import { checkConsumerArguments } from '../../arguments/consumer-arguments.ts';
+import { isStream } from '../../arguments/queue-type.ts';
+import type {
+  ClientEnd,
+  ConsumeRequest,
+  ConsumerHandle,
+  Consuming,
+  Failure,
+  Result,
+  ResultOfDelivery,
+  SettleHow,
+} from '../../port/broker.ts';
+import { type BrokerError, failed } from '../../port/broker-error.ts';
+import { checkNameLength } from '../../port/names.ts';
+import type { QueueRecord } from '../../records/topology-records.ts';
+import { checkMessageGroupConsumer } from '../../topology/message-group-requests.ts';
+import { checkOnePart } from '../../topology/queue-parts.ts';
+import { checkNotStream, checkReader, tooManyReaders } from '../../topology/stream-requests.ts';
+import { SharedPrefetch } from '../credit/shared-prefetch.ts';
+import { type ChannelRow, longest, QUEUES_NAMED_MAX, type Taker } from '../listing/client-listing.ts';
+import type { Holder } from '../publishing/session-publisher.ts';
+import { ClientConsumer, type ClientConsumerDependencies, type ClientConsumerListener } from './client-consumer.ts';
+import type { WorkerName } from './suspended-workers.ts';
+
+export interface SessionConsumersDependencies extends ClientConsumerDependencies {
+  readonly client: WorkerName;
+  /** Called when the consumer was cancelled and has lost its messages. */
+  readonly cancelled?: ((consumer: ConsumerHandle) => void) | undefined;
+}
+
+/** The consumers of a session, and the prefetch that they share. */
+export class SessionConsumers implements ClientConsumerListener {
+  readonly #deps: SessionConsumersDependencies;
+  readonly #prefetch = new SharedPrefetch();
+  readonly #consumers = new Map<ConsumerHandle, ClientConsumer>();
+  /** Consumers that the client has cancelled while messages were unsettled. */
+  readonly #lingering = new Map<ConsumerHandle, ClientConsumer>();
+  #prefetchOfConsumers = 0;
+  replyConsumer: ConsumerHandle | undefined;
+  #isClosed = false;
+
+  constructor(deps: SessionConsumersDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Returns the consumer, also a cancelled one that still has messages. */
+  #consumerOf(handle: ConsumerHandle): ClientConsumer | undefined {
+    return this.#consumers.get(handle) ?? this.#lingering.get(handle);
+  }
+
+  /** Consumers that the client has not cancelled. */
+  all(): Iterable<ClientConsumer> {
+    return this.#consumers.values();
+  }
+
+  /** All consumers that can have messages, including cancelled ones. */
+  *#holders(): Iterable<ClientConsumer> {
+    yield* this.#consumers.values();
+    yield* this.#lingering.values();
+  }
+
+  *takers(): Iterable<Taker> {
+    for (const consumer of this.#holders()) yield* consumer.takers();
+  }
+
+  row(): Pick<ChannelRow, 'consumers' | 'unacked' | 'prefetch' | 'globalPrefetch' | 'heldForMs'> & {
+    readonly queues: ReadonlySet<string>;
+  } {
+    let unacked = 0;
+    let heldForMs: number | undefined;
+    const queues = new Set<string>();
+    for (const consumer of this.#holders()) {
+      unacked += consumer.unacked;
+      heldForMs = longest(heldForMs, consumer.heldForMs);
+      if (queues.size < QUEUES_NAMED_MAX) queues.add(consumer.queue.name);
+    }
+    return {
+      consumers: this.#consumers.size,
+      queues,
+      unacked,
+      heldForMs,
+      prefetch: this.#prefetchOfConsumers,
+      globalPrefetch: this.#prefetch.limit,
+    };
+  }
+
+  async consume(request: ConsumeRequest): Promise<Result<Consuming>> {
+    const tooLong = checkNameLength('consumer tag', request.tag);
+    if (tooLong) return failed(tooLong);
+    const found = this.#deps.queues.find(request.queue);
+    if (!found.ok) return found;
+    const { vhost, name } = found.value;
+    const limits = {
+      prefetch: this.#prefetchOf(request),
+      sharedPrefetch: this.#prefetch.limit,
+      autoAck: request.autoAck,
+      isCredited: request.isCredited === true,
+    };
+    const wrong =
+      checkConsumerArguments({ kind: 'queue', vhost, name }, request.arguments, found.value.arguments) ??
+      checkReader(found.value, limits) ??
+      checkMessageGroupConsumer(found.value, request.autoAck) ??
+      (request.exclusive ? checkOnePart(found.value, 'an exclusive consumer') : undefined);
+    return wrong ? failed(wrong) : this.consumeFrom(found.value, request);
+  }
+
+  async consumeFrom(queue: QueueRecord, request: ConsumeRequest): Promise<Result<Consuming>> {
+    const { consumer: handle } = request;
+    // The prefetch does not apply to replies, which a client may need to settle its messages. Readers of streams have a prefetch of their own.
+    const isAlone = handle === this.replyConsumer || isStream(queue.arguments);
+    const limits = { prefetch: this.#prefetchOf(request), session: isAlone ? undefined : this.#prefetch };
+    const consumer = new ClientConsumer(queue, request, limits, this.#deps, this);
+    // The consumer must be known before the answer, because deliveries can arrive with it.
+    this.#consumers.set(handle, consumer);
+    this.#deps.node.suspendedWorkers.began(consumer, this.#deps.client);
+    const outcome = await consumer.begin();
+    if (outcome !== undefined && outcome.kind !== 'reading') {
+      if (this.#consumers.get(handle) === consumer) this.#consumers.delete(handle);
+      void consumer.close();
+      const { vhost, name } = queue;
+      if (outcome.kind === 'exclusive-refused') return failed({ code: 'exclusive-consumer', vhost, name });
+      return outcome.kind === 'too-many-readers'
+        ? failed(tooManyReaders(queue))
+        : this.#deps.queues.gone(queue, outcome);
+    }
+    // The session was closed, or the user lost the permission to read, before the shard accepted the consumer.
+    if (this.#isClosed || this.#consumerOf(handle) !== consumer) await consumer.close();
+    // The queue may have moved since then.
+    else consumer.follow();
+    return { ok: true, value: { offset: outcome?.offset } };
+  }
+
+  /** Called when the queue has moved to another shard (R33), or when its parts have changed (R34). */
+  queueMoved(id: QueueId): void {
+    for (const consumer of this.#consumers.values()) if (consumer.queue.id === id) consumer.follow();
+  }
+
+  async cancel(handle: ConsumerHandle): Promise<void> {
+    const consumer = this.#consumers.get(handle);
+    if (consumer === undefined) return;
+    await consumer.cancel();
+    if (!this.#consumers.delete(handle)) return;
+    this.#lingering.set(handle, consumer);
+    await consumer.closeFinished();
+    if (consumer.isFinished) this.finished(consumer);
+  }
+
+  /** Cancels the consumers of these queues, and notifies the client. Unacknowledged messages return to their queues. */
+  takeAway(isMeant: (queue: string) => boolean): void {
+    for (const consumer of [...this.#consumers.values()]) {
+      if (consumer.handle === this.replyConsumer || !isMeant(consumer.queue.name)) continue;
+      void consumer.close('dismissed');
+      this.lost(consumer);
+    }
+  }
+
+  setPrefetch(scope: 'consumer' | 'session', count: number): void {
+    if (scope === 'consumer') {
+      this.#prefetchOfConsumers = count;
+      // As in RabbitMQ, a prefetch for consumers ends that of the session.
+      if (this.#prefetch.limit > 0) this.setPrefetch('session', 0);
+      return;
+    }
+    let held = 0;
+    for (const { queue, unacked } of this.#holders()) if (!isStream(queue.arguments)) held += unacked;
+    this.#prefetch.setLimit(count, held);
+  }
+
+  setWindow(handle: ConsumerHandle, messages: number): BrokerError | undefined {
+    const consumer = this.#consumers.get(handle);
+    if (consumer === undefined) return undefined;
+    const limits = { prefetch: messages, sharedPrefetch: 0, autoAck: consumer.autoAck, isCredited: false };
+    const refusal = checkReader(consumer.queue, limits);
+    if (refusal === undefined) consumer.setPrefetch(messages);
+    return refusal;
+  }
+
+  withholdCredit(handle: ConsumerHandle, isWithheld: boolean): void {
+    this.#consumers.get(handle)?.withholdCredit(isWithheld);
+  }
+
+  setCredit(handle: ConsumerHandle, messages: number, onEmpty?: () => void): void {
+    this.#consumers.get(handle)?.setCredit(messages, onEmpty);
+  }
+
+  checkReturn(handle: ConsumerHandle, what: string): BrokerError | undefined {
+    const consumer = this.#consumerOf(handle);
+    return consumer && checkNotStream(consumer.queue, what);
+  }
+
+  /** Returns false if there is no such consumer. */
+  settle(handle: ConsumerHandle, first: number, last: number, how: SettleHow, failure?: Failure): boolean {
+    const consumer = this.#consumerOf(handle);
+    consumer?.settle(first, last, how, failure);
+    return consumer !== undefined;
+  }
+
+  /** The consumer of a delivery, as its home knows it. */
+  holder({ consumer: handle, number, note }: ResultOfDelivery): Holder | undefined {
+    const consumer = this.#consumerOf(handle);
+    if (note === 'progress') consumer?.worked();
+    return consumer?.holder(number);
+  }
+
+  refuse(handle: ConsumerHandle, number: number): boolean {
+    return this.#consumerOf(handle)?.refuse(number) ?? true;
+  }
+
+  lost(consumer: ClientConsumer): void {
+    const { handle } = consumer;
+    this.#deps.cancelled?.(handle);
+    if (this.#lingering.get(handle) === consumer) this.#lingering.delete(handle);
+    if (this.#consumers.get(handle) !== consumer) return;
+    this.#consumers.delete(handle);
+    if (!this.#isClosed) this.#deps.listener.consumerCancelled(handle);
+  }
+
+  finished({ handle }: ClientConsumer): void {
+    this.#lingering.delete(handle);
+  }
+
+  /** Must be called regularly: see `SharedPrefetch`. */
+  check(): void {
+    this.#prefetch.check();
+    for (const consumer of this.#consumers.values()) consumer.check();
+  }
+
+  /** Returns the timeout if the client has exceeded it with an unacknowledged message. `timeoutMs` is the default; 0 is unlimited. */
+  exceededMs(nowMs: number, timeoutMs: number): number | undefined {
+    for (const consumer of this.#holders()) {
+      const exceededMs = consumer.exceededMs(nowMs, timeoutMs);
+      if (exceededMs !== undefined) return exceededMs;
+    }
+    return undefined;
+  }
+
+  /** Ends all deliveries. Resolves when all unsettled messages are back in their queues. */
+  async close(end: ClientEnd): Promise<void> {
+    this.#isClosed = true;
+    this.#prefetch.clear();
+    const closed = Array.from(this.#holders(), consumer => consumer.close(end));
+    this.#consumers.clear();
+    this.#lingering.clear();
+    await Promise.all(closed);
+  }
+
+  #prefetchOf(request: ConsumeRequest): number {
+    return request.window ?? this.#prefetchOfConsumers;
+  }
+}

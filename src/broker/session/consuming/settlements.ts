@@ -1,0 +1,50 @@
+import { VERSIONS } from '../../../lib/versions.ts';
+import { Settlement } from '../../../queue/commands/commands.ts';
+import { NO_TERMS, type SettleTerms } from '../../../queue/commands/settle-terms.ts';
+import type { ClientEnd, Failure, SettleHow } from '../../port/broker.ts';
+
+const SETTLEMENTS: Readonly<Record<SettleHow, Settlement>> = {
+  settle: Settlement.settle,
+  neutral: Settlement.neutral,
+  take: Settlement.taken,
+  return: Settlement.return,
+  release: Settlement.released,
+  spare: Settlement.spared,
+  end: Settlement.ended,
+  fail: Settlement.failed,
+  discard: Settlement.discard,
+  move: Settlement.moved,
+};
+
+/** Translates settlements of clients for shards of a version. */
+export class Settlements {
+  readonly #version: number;
+  readonly #worker: string;
+
+  /** `worker`: see `SessionOptions`. */
+  constructor(version: number, worker: string) {
+    this.#version = version;
+    this.#worker = worker;
+  }
+
+  /** The settlement for all messages of a consumer that has this end. Undefined: each of them counts as lost. */
+  atEnd(end: ClientEnd): Settlement | undefined {
+    if (end === 'failed') return undefined;
+    return end === 'dismissed' ? Settlement.spared : Settlement.ended;
+  }
+
+  /** `pauseMs` is the delay that the client wants before the next delivery. */
+  of(how: SettleHow, pauseMs = 0): Settlement {
+    if (how === 'neutral' && this.#version < VERSIONS.v0_5_0) return Settlement.settle;
+    return how === 'fail' && pauseMs > 0 ? Settlement.postponed : SETTLEMENTS[how];
+  }
+
+  termsOf(how: SettleHow, failure: Failure | undefined): SettleTerms {
+    // An acknowledgement with a reason ends a message that has failed.
+    if (how === 'settle' && (failure?.reason === undefined || this.#version < VERSIONS.v0_5_0)) return NO_TERMS;
+    if (how === 'neutral' || how === 'take' || how === 'move' || how === 'spare' || how === 'end') return NO_TERMS;
+    const { pauseMs = 0, reason = '', isRecorded = how !== 'release' } = failure ?? {};
+    const isTold = isRecorded && this.#worker !== '';
+    return { pauseMs, attempt: isTold ? { worker: this.#worker, reason } : undefined };
+  }
+}

@@ -1,0 +1,224 @@
+import { VERSIONS } from '../../../lib/versions.ts';
+import type { Actor } from '../../audit/audit-trail.ts';
+import { bindingNotes, changeNotes, isPassing, queueEntry } from '../../audit/change-notes.ts';
+import { type DeclaredQueue, declareQueue } from '../../gateway/declare-queue.ts';
+import type { ClusterGateway, Decision } from '../../gateway/gateway.ts';
+import type {
+  BindingRequest,
+  BrokerSession,
+  ExchangeBindingRequest,
+  ExchangeDeclareRequest,
+  QueueDeclared,
+  QueueDeclareRequest,
+  QueueOrder,
+  Result,
+} from '../../port/broker.ts';
+import { type BrokerError, failed } from '../../port/broker-error.ts';
+import { LOG_EXCHANGE } from '../../port/names.ts';
+import type { QueueRecord } from '../../records/topology-records.ts';
+import { type BindRequest, logExchangeOf } from '../../topology/declarations.ts';
+import { checkNoHistory } from '../../topology/history-queues.ts';
+import { checkOnePart } from '../../topology/queue-parts.ts';
+import { checkNotStream, checkServerNamed } from '../../topology/stream-requests.ts';
+import type { ParkedDeliveries } from '../credit/read-ahead.ts';
+import type { Churn } from '../listing/churn.ts';
+import { carryOut } from './queue-orders.ts';
+import { SessionQueues } from './session-queues.ts';
+import { checkReplyQueue, exchangeBinding, isReplyQueue, queueBinding, type SessionScope } from './session-requests.ts';
+
+const DONE = { ok: true, value: undefined } as const;
+
+/** Results of commands without an effect although the queue exists. */
+const NOT_DECIDED: ReadonlySet<Decision['kind']> = new Set(['abandoned', 'stale-topology', 'moving']);
+
+export interface SessionTopologyOptions extends SessionScope {
+  readonly node: { readonly parked: ParkedDeliveries };
+  /** The actor for the audit trail. Undefined if changes are not recorded. */
+  readonly by?: Actor | undefined;
+}
+
+export interface SessionTopologyDependencies {
+  readonly gateway: ClusterGateway;
+  readonly churn: Churn;
+  /** Generates a queue name from 16 random bytes. */
+  readonly generateQueueName: () => string;
+  /** Called when the connection may have declared exclusive queues, which end with it. */
+  readonly exclusiveDeclared: () => void;
+}
+
+/** The part of a session that declares, binds, empties and deletes. */
+export class SessionTopology {
+  readonly #options: SessionTopologyOptions;
+  readonly #deps: SessionTopologyDependencies;
+  protected readonly queues: SessionQueues;
+  /** Pending declarations. The connection must not end before it is known which exclusive queues it has. */
+  protected readonly declaring = new Set<Promise<unknown>>();
+
+  constructor(options: SessionTopologyOptions, deps: SessionTopologyDependencies) {
+    this.#options = options;
+    this.#deps = deps;
+    this.queues = new SessionQueues(options, deps.gateway);
+  }
+
+  async declareExchange(request: ExchangeDeclareRequest): Promise<Result<void>> {
+    const { vhost, by } = this.#options;
+    if (!request.passive) return this.#deps.gateway.declareExchange({ ...request, vhost }, changeNotes(by));
+    const found = this.#deps.gateway.topology.checkExchange(vhost, request.name);
+    if (found.ok) return DONE;
+    const isLog = request.name === LOG_EXCHANGE && this.#deps.gateway.version >= VERSIONS.v0_5_0;
+    return isLog ? this.#deps.gateway.declareExchange(logExchangeOf(vhost), changeNotes(by)) : found;
+  }
+
+  deleteExchange(request: { readonly name: string; readonly ifUnused: boolean }): Promise<Result<void>> {
+    const { vhost, by } = this.#options;
+    return this.#deps.gateway.deleteExchange({ ...request, vhost }, changeNotes(by));
+  }
+
+  async declareQueue(request: QueueDeclareRequest): Promise<Result<QueueDeclared>> {
+    const { topology } = this.#deps.gateway;
+    if (isReplyQueue(request.name)) return checkReplyQueue(topology, this.#options.vhost, request.name);
+    if (request.passive) {
+      const found = this.queues.find(request.name);
+      return found.ok ? this.queues.count(found.value) : found;
+    }
+    const serverNamed = request.name === '';
+    const nameless = serverNamed ? checkServerNamed(request.arguments) : undefined;
+    if (nameless) return failed(nameless);
+    const name = serverNamed ? this.#deps.generateQueueName() : request.name;
+    const declared = await this.declare({ ...request, name }, serverNamed);
+    if (!declared.ok) return declared;
+    const { queue, created } = declared.value;
+    // The home of a queue that can expire must know it, because the time without use begins now.
+    if (created && !this.#deps.gateway.settings.endsUnused(queue))
+      return { ok: true, value: { name: queue.name, messageCount: 0, consumerCount: 0 } };
+    const counted = await this.queues.count(queue);
+    if (counted.ok || counted.error.code !== 'no-queue') return counted;
+    // The home has deleted the queue, which is about to leave the topology. The declaration creates a new one.
+    const removed = await this.#deps.gateway.removeQueue(queue.id);
+    return removed.ok ? this.declareQueue(request) : removed;
+  }
+
+  protected async declare(request: QueueDeclareRequest, serverNamed: boolean): Promise<Result<DeclaredQueue>> {
+    if (request.exclusive) this.#deps.exclusiveDeclared();
+    const { vhost, owner, by } = this.#options;
+    const declaring = declareQueue(this.#deps.gateway, { ...request, serverNamed, vhost, owner }, changeNotes(by));
+    this.declaring.add(declaring);
+    const declared = await declaring;
+    this.declaring.delete(declaring);
+    if (declared.ok) this.#deps.churn.queuesDeclared++;
+    if (declared.ok && declared.value.created) this.#deps.churn.queuesCreated++;
+    return declared;
+  }
+
+  async deleteQueue(request: Parameters<BrokerSession['deleteQueue']>[0]): Promise<Result<{ messageCount: number }>> {
+    const found = this.queues.find(request.name);
+    // Deleting a missing queue succeeds, as in RabbitMQ.
+    if (!found.ok) return found.error.code === 'no-queue' ? { ok: true, value: { messageCount: 0 } } : found;
+    const queue = found.value;
+    const refusal = checkNoHistory(queue.vhost, queue.name) ?? (request.ifEmpty && checkOnePart(queue, 'if-empty'));
+    if (refusal) return failed(refusal);
+    if (request.ifEmpty && !(await this.#readyAgain(queue))) {
+      return failed({
+        code: 'unavailable',
+        text: 'a node did not answer whether it holds messages of the queue for its clients',
+      });
+    }
+    const outcome = await this.queues.delete(queue, request);
+    const { vhost, name } = queue;
+    if (outcome?.kind === 'in-use') return failed({ code: 'in-use', kind: 'queue', vhost, name });
+    if (outcome?.kind === 'not-empty') return failed({ code: 'not-empty', vhost, name });
+    if (outcome !== undefined && NOT_DECIDED.has(outcome.kind)) return this.queues.gone(queue, outcome);
+    const messageCount = outcome?.kind === 'deleted' ? outcome.messages : 0;
+    if (outcome?.kind === 'deleted' && !isPassing(queue)) {
+      this.#options.by?.did({ ...queueEntry('queue.deleted', queue), messages: messageCount });
+    }
+    const removed = await this.#deps.gateway.removeQueue(queue.id);
+    if (!removed.ok) return removed;
+    this.#deps.churn.queuesDeleted++;
+    return { ok: true, value: { messageCount } };
+  }
+
+  async purgeQueue(name: string): Promise<Result<{ readonly messageCount: number }>> {
+    const found = this.queues.find(name);
+    if (!found.ok) return found;
+    const refusal = checkNotStream(found.value, 'queue.purge');
+    if (refusal) return failed(refusal);
+    await this.#readyAgain(found.value);
+    const outcome = await this.queues.purge(found.value);
+    if (outcome?.kind !== 'purged') return this.queues.gone(found.value, outcome);
+    this.#options.by?.did({ event: 'queue.purged', ...nameOf(found.value), messages: outcome.messages });
+    return { ok: true, value: { messageCount: outcome.messages } };
+  }
+
+  async orderQueue(name: string, order: QueueOrder): Promise<Result<void>> {
+    const told = await carryOut(order, name, {
+      queues: this.queues,
+      gateway: this.#deps.gateway,
+      by: this.#options.by,
+    });
+    if (!told.ok) return told;
+    if (order.name === 'pause' && order.given === true) await this.#readyAgain(told.value);
+    return DONE;
+  }
+
+  /** Messages that wait on nodes for their clients are ready for users, so they must be returned first. */
+  async #readyAgain({ id, home, siblings = [] }: QueueRecord): Promise<boolean> {
+    if (home.kind !== 'shard') return true;
+    const { parked } = this.#options.node;
+    const areBack = [id, ...siblings.map(part => part.id)].map(part => parked.giveBackEverywhere(part));
+    return (await Promise.all(areBack)).every(Boolean);
+  }
+
+  bindQueue(request: BindingRequest): Promise<Result<void>> {
+    return this.#hidden(request.queue) ?? this.#bind(queueBinding(this.#options, request));
+  }
+
+  unbindQueue(request: BindingRequest): Promise<Result<void>> {
+    return this.#hidden(request.queue) ?? this.#unbind(queueBinding(this.#options, request));
+  }
+
+  #bind(request: BindRequest): Promise<Result<void>> {
+    const { gateway } = this.#deps;
+    return gateway.bind(request, bindingNotes(this.#options.by, request, gateway.topology));
+  }
+
+  #unbind(request: BindRequest): Promise<Result<void>> {
+    const { gateway } = this.#deps;
+    return gateway.unbind(request, bindingNotes(this.#options.by, request, gateway.topology));
+  }
+
+  queuesNamed(prefix: string): readonly string[] {
+    return this.#deps.gateway.topology.queuesNamed(this.#options.vhost, prefix);
+  }
+
+  bindings(queue: string): Result<readonly BindingRequest[]> {
+    const found = this.queues.find(queue);
+    if (!found.ok) return found;
+    const { topology } = this.#deps.gateway;
+    const bindings = topology.bindingsOfQueue(found.value.id).map(binding => ({
+      queue,
+      exchange: topology.exchangeById(binding.source)!.name,
+      routingKey: binding.routingKey,
+      arguments: binding.arguments,
+    }));
+    return { ok: true, value: bindings };
+  }
+
+  bindExchange(request: ExchangeBindingRequest): Promise<Result<void>> {
+    return this.#bind(exchangeBinding(this.#options, request));
+  }
+
+  unbindExchange(request: ExchangeBindingRequest): Promise<Result<void>> {
+    return this.#unbind(exchangeBinding(this.#options, request));
+  }
+
+  #hidden(name: string): Promise<Result<void>> | undefined {
+    const { vhost } = this.#options;
+    const refusal: BrokerError | undefined = isReplyQueue(name)
+      ? { code: 'no-queue', vhost, name }
+      : checkNoHistory(vhost, name);
+    return refusal && Promise.resolve(failed(refusal));
+  }
+}
+
+const nameOf = ({ vhost, name: object }: QueueRecord) => ({ vhost, object });

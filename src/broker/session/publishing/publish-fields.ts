@@ -1,0 +1,147 @@
+/**
+ * The fields of a publish as its homes receive them. Shards never read headers, so the publisher's node finds what its queues need there:
+ * delivery times, priority, ids, message groups and the needed release.
+ */
+
+import { utf8Encode } from '../../../lib/bytes.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import { withBlindCopies, withBlindKeys } from '../../../message/delay-header.ts';
+import { AT_ONCE, type OwnTime, ownTimeOf, validTime } from '../../../message/delivery-time.ts';
+import { hasHeaders } from '../../../message/header-scan.ts';
+import { isLasting, type MessageFields, type ProducerSequence } from '../../../message/message-block.ts';
+import { publishTimeIn, withPublishTime } from '../../../message/publish-time.ts';
+import type { Publish } from '../../port/broker.ts';
+import type { BrokerError } from '../../port/broker-error.ts';
+import { checkNameLength } from '../../port/names.ts';
+import { faultyTime, withTimes } from './delivery-times.ts';
+import { askedRelease, withNeededRelease } from './needed-release.ts';
+import { isBarrier, messageGroupsOf, publishIdsOf } from './publish-ids.ts';
+import { neededPriority, type RoutePlan, type Target } from './targets.ts';
+
+/** The values of the headers that decide whether and when a message is passed on. */
+export interface Asked extends Pick<MessageFields, 'messageGroups'> {
+  readonly time: OwnTime;
+  readonly release: string | undefined;
+}
+
+const PLAIN: Asked = { time: AT_ONCE, release: undefined, messageGroups: undefined };
+const faultyHeader = (name: string): BrokerError => ({
+  code: 'invalid',
+  text: `the header ${name} must be a time in milliseconds since 1970, at most a year from now`,
+});
+
+/** Caches the encoded names of a session's last message, because encoding them takes a tenth of the time of a publish. */
+export class PublishFields {
+  readonly #wallMs: () => number;
+  #exchange = '';
+  #routingKey = '';
+  #exchangeBytes = new Uint8Array(0);
+  #routingKeyBytes = new Uint8Array(0);
+
+  constructor(wallMs: () => number) {
+    this.#wallMs = wallMs;
+  }
+
+  /** Checks the names, too, unless they are those of the previous message. */
+  encodeNames({ exchange, routingKey }: Publish): BrokerError | undefined {
+    if (exchange !== this.#exchange) {
+      const error = checkNameLength('exchange name', exchange);
+      if (error) return error;
+      this.#exchange = exchange;
+      this.#exchangeBytes = Uint8Array.from(utf8Encode(exchange));
+    }
+    if (routingKey !== this.#routingKey) {
+      const error = checkNameLength('routing key', routingKey);
+      if (error) return error;
+      this.#routingKey = routingKey;
+      this.#routingKeyBytes = Uint8Array.from(utf8Encode(routingKey));
+    }
+    return undefined;
+  }
+
+  checkTime(publish: Publish, version: number): BrokerError | undefined {
+    const time = this.#timeOf(publish, version);
+    return typeof time === 'string' ? faultyHeader(time) : undefined;
+  }
+
+  /** A string is the name of a header whose time is invalid, or more than a year from now. */
+  #timeOf({ properties, isForwarded }: Publish, version: number): OwnTime | string {
+    const time = ownTimeOf(properties, version, this.#wallMs);
+    return isForwarded === true ? validTime(time) : time;
+  }
+
+  /** Reads and checks the headers. Invalid ones have no effect in a message from another broker. Without `plan`, no queue matches. */
+  askedBy(publish: Publish, plan: RoutePlan | undefined, version: number): Asked | BrokerError {
+    if (plan?.groupHeaders.length === 0 && !plan.hasTimeHeaders && !hasHeaders(publish.properties)) return PLAIN;
+    const mayFail = publish.isForwarded !== true;
+    const time = this.#timeOf(publish, version);
+    if (typeof time === 'string') return faultyHeader(time);
+    const needed = askedRelease(publish, publish.properties);
+    if (typeof needed === 'object' && mayFail) return needed;
+    const isNamed = plan?.hasTimeHeaders && !time.isDeferred;
+    const faulty = isNamed && mayFail ? faultyTime(plan.targets, publish, this.#wallMs) : undefined;
+    if (faulty) return faulty;
+    return {
+      time,
+      release: typeof needed === 'string' ? needed : undefined,
+      messageGroups: plan?.groupHeaders.length ? messageGroupsOf(publish, plan.groupHeaders, version) : undefined,
+    };
+  }
+
+  /** The fields that all targets have in common. The names are those of the last call of `encodeNames`. */
+  of(publish: Publish, { time, messageGroups }: Asked, plan: RoutePlan, version: number): MessageFields {
+    const { moreRoutingKeys } = publish;
+    const hasKeys = moreRoutingKeys.length > 0 && version >= VERSIONS.v0_5_0;
+    const properties = hasKeys ? withBlindKeys(publish.properties, moreRoutingKeys) : publish.properties;
+    // A message with a given queue was in a queue before.
+    const isMoved = publish.into !== undefined || publish.again !== undefined;
+    const ids = plan.idHeaders.length > 0 ? publishIdsOf(publish, properties, plan.idHeaders) : undefined;
+    const producerSequence = publish.producerSequence ?? (plan.mayBeRefused ? publish.keep?.() : undefined);
+    const isDated = plan.keepsLast && ids !== undefined && !isMoved;
+    return {
+      exchange: this.#exchangeBytes,
+      routingKey: this.#routingKeyBytes,
+      properties: isDated ? withPublishTime(properties, this.#wallMs()) : properties,
+      body: publish.body,
+      ttlMs: publish.expirationMs,
+      priority: neededPriority(plan.lowestPriority, properties),
+      ids,
+      isMoved,
+      publishedMs: isMoved ? ids && publishTimeIn(publish.headers()) : undefined,
+      again: publish.again,
+      messageGroups,
+      isBarrier: messageGroups !== undefined && isBarrier(publish),
+      producerSequence,
+      isWhole: producerSequence?.isInOrder === true && !isLasting(producerSequence),
+      notBeforeMs: time.notBeforeMs,
+      isDeferred: time.isDeferred,
+      isReplayed: publish.isReplayed === true,
+    };
+  }
+}
+
+/** The message for the queues of one target. A plain message is the same for all. */
+export const forQueues = (
+  message: MessageFields,
+  target: Target,
+  publish: Publish,
+  { release }: Asked,
+): MessageFields =>
+  withNeededRelease(withTimes(message, target, publish), target, release, publish, publish.again && true);
+
+/** The message for delay queues. Its ids and groups count when the delay is over. */
+export const forDelay = (message: MessageFields, publish: Publish, delayMs: number): MessageFields => ({
+  ...message,
+  properties: withBlindCopies(publish.properties, publish.moreRoutingKeys),
+  ttlMs: delayMs,
+  isChecked: true,
+  producerSequence: message.producerSequence && delayedSequence(message.producerSequence),
+  ids: undefined,
+  messageGroups: undefined,
+});
+
+/** A shard can receive a message twice: for its queues, and to be delayed. The two have different publishers. */
+const delayedSequence = ({ publisher: [high, low], ...rest }: ProducerSequence): ProducerSequence => ({
+  publisher: [high % 2 === 0 ? high + 1 : high - 1, low],
+  ...rest,
+});

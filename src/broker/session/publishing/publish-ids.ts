@@ -1,0 +1,103 @@
+import { utf8Decode } from '../../../lib/bytes.ts';
+import { digestOf } from '../../../lib/digest.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
+import { type MessageGroup, type PublishId, TRACKED_ID } from '../../../message/message-block.ts';
+import { messageIdOf, trackedIdOf } from '../../../message/properties.ts';
+import { groupNumber, narrowGroup } from '../../../queue/commands/group-number.ts';
+import { PUBLISH_IDS_MAX } from '../../../queue/commands/limits.ts';
+import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
+import type { Routable } from '../../port/routable.ts';
+
+/** The name of a property. In protocols without it, a header can have this name. */
+const MESSAGE_ID = 'message-id';
+
+/** The headers in which these queues look for ids of messages. */
+export function idHeadersOf(configs: readonly QueueConfig[]): readonly string[] {
+  const headers = new Set(configs.flatMap(({ deduplication }) => deduplication?.header ?? []));
+  if (configs.some(({ track }) => track !== undefined)) headers.add(TRACKED_ID);
+  return [...headers].slice(0, PUBLISH_IDS_MAX);
+}
+
+/** The headers in which these queues find the groups of messages. */
+export function groupHeadersOf(configs: readonly QueueConfig[]): readonly string[] {
+  const headers = new Set(configs.flatMap(({ groupHeader }) => groupHeader ?? []));
+  return [...headers].slice(0, PUBLISH_IDS_MAX);
+}
+
+/** The groups of a message according to these headers. Undefined if it has none. */
+export function messageGroupsOf(
+  message: Pick<Routable, 'headers'>,
+  headers: readonly string[],
+  version: number,
+): MessageGroup[] | undefined {
+  const messageGroups: MessageGroup[] = [];
+  for (const header of headers) {
+    const field = message.headers()?.get(header);
+    const name = field && contentOf(field);
+    if (name === undefined) continue;
+    const [low, high] = digestOf(name);
+    const number = groupNumber(low, high);
+    messageGroups.push({ header, number: version >= VERSIONS.v0_5_0 ? number : narrowGroup(number) });
+  }
+  return messageGroups.length === 0 ? undefined : messageGroups;
+}
+
+/** With `true`, a message waits until no earlier message of its group is in the queue, and later ones wait for it. */
+const BARRIER = 'x-group-barrier';
+
+/** Whether a message is a barrier in its groups. */
+export const isBarrier = (message: Pick<Routable, 'headers'>): boolean => {
+  const field = message.headers()?.get(BARRIER);
+  // Some protocols only have texts.
+  return field !== undefined && 'value' in field && String(field.value) === 'true';
+};
+
+/** The group of a message according to this header, as a text for operators. */
+export function messageGroupNameIn(header: string, headers: FieldTable | undefined): string {
+  const field = headers?.get(header);
+  const name = field && contentOf(field);
+  return typeof name === 'object' ? utf8Decode(name) : (name ?? '');
+}
+
+const idIn = (
+  message: Pick<Routable, 'headers'>,
+  properties: Uint8Array,
+  header: string,
+): string | FieldValue | undefined =>
+  (header === MESSAGE_ID && messageIdOf(properties)) || message.headers()?.get(header);
+
+/** The ids of a message in these headers. Undefined if it has none. */
+export function publishIdsOf(
+  message: Pick<Routable, 'headers'>,
+  properties: Uint8Array,
+  headers: readonly string[],
+): PublishId[] | undefined {
+  const ids: PublishId[] = [];
+  for (const header of headers) {
+    const id = header === TRACKED_ID ? trackedIdOf(properties) : idIn(message, properties, header);
+    const content = typeof id === 'string' ? id : id && contentOf(id);
+    if (content !== undefined) ids.push({ header, digest: digestOf(content) });
+  }
+  return ids.length === 0 ? undefined : ids;
+}
+
+/**
+ * An id has the same bytes in all protocols, of which some only have texts. Lists and tables are no ids. An empty header counts as missing,
+ * because a publisher that sets it by mistake would otherwise lose all messages except one.
+ */
+function contentOf(field: FieldValue): string | Uint8Array | undefined {
+  switch (field.type) {
+    case 'array':
+    case 'table':
+    case 'void':
+      return undefined;
+    case 'string':
+    case 'bytes':
+      return field.value.length === 0 ? undefined : field.value;
+    case 'decimal':
+      return String(field.value / 10 ** field.scale);
+    default:
+      return String(field.value);
+  }
+}

@@ -1,0 +1,212 @@
+import type { QueueId } from '../../../lib/ids.ts';
+import type { MessageFields } from '../../../message/message-block.ts';
+import { priorityOf } from '../../../message/properties.ts';
+import { narrowGroup } from '../../../queue/commands/group-number.ts';
+import { keepsLast, mayRefuse, type QueueConfig } from '../../../queue/commands/queue-config.ts';
+import type { ClusterGateway, Home } from '../../gateway/gateway.ts';
+import { partsOf, type QueueRecord } from '../../records/topology-records.ts';
+import type { Route } from '../../routing/router.ts';
+import { dropsRetries } from '../../topology/celery.ts';
+import { isDelayQueue } from '../../topology/delay-queues.ts';
+import { groupHeadersOf, idHeadersOf } from './publish-ids.ts';
+
+/** Queues of a route with the same home, which receive the message with one command. */
+export interface Target {
+  readonly home: Home;
+  readonly queues: readonly QueueId[];
+  /** The settings of `queues`, in the same order. */
+  readonly configs: readonly QueueConfig[];
+  /** Whether they are delay queues. The router determines the delay. */
+  readonly delays: boolean;
+  /** The header in which each queue finds delivery times, besides `x-opt-delivery-time`. Undefined: none of them has one. */
+  readonly timeHeaders: readonly (string | undefined)[] | undefined;
+}
+
+/**
+ * The targets of a route, and what its queues need to know about each message. Publishers keep the plan of their last route.
+ *
+ * A plan follows from the route and from the settings of its queues, and is valid while both stay the same. A change of bindings, homes or
+ * parts results in another route, because a route never changes. A change of policies raises `QueueSettings.version`. The version of the
+ * cluster can rise without either, so a plan contains no decision that depends on it.
+ */
+export class RoutePlan {
+  readonly route: Route;
+  readonly #settingsVersion: number;
+  readonly targets: readonly Target[];
+  /** Chooses the targets of each message if the route has queues with `x-parts`. */
+  readonly parts: PartTargets | undefined;
+  readonly lowestPriority: number;
+  readonly hasTimeHeaders: boolean;
+  /** The headers in which the queues find ids and message groups. */
+  readonly idHeaders: readonly string[];
+  readonly groupHeaders: readonly string[];
+  /** Whether a queue may refuse messages. */
+  readonly mayBeRefused: boolean;
+  /** Whether a queue refuses messages when it is full. */
+  readonly mayBeFull: boolean;
+  /** Whether a queue keeps the last message with each id. */
+  readonly keepsLast: boolean;
+  /** Whether a queue would drop the retries of Celery's tasks. The publisher clears it when it has noted such a task. */
+  dropsRetries: boolean;
+
+  /** `turn` and `firstOfMany`: see `PartTargets`. */
+  constructor(route: Route, gateway: Pick<ClusterGateway, 'home' | 'settings'>, turn?: number, firstOfMany?: number) {
+    this.route = route;
+    this.#settingsVersion = gateway.settings.version;
+    this.targets = targetsOf(route, gateway);
+    const hasParts = route.some(({ siblings }) => siblings !== undefined);
+    this.parts = hasParts ? new PartTargets(route, gateway, turn, firstOfMany) : undefined;
+    this.hasTimeHeaders = this.targets.some(({ timeHeaders }) => timeHeaders !== undefined);
+    const all = this.targets.flatMap(({ configs }) => configs);
+    this.lowestPriority = all.reduce((min, one) => Math.min(min, lowestPriorityOf(one)), Number.POSITIVE_INFINITY);
+    this.idHeaders = idHeadersOf(all);
+    this.groupHeaders = groupHeadersOf(all);
+    this.mayBeRefused = all.some(mayRefuse);
+    this.mayBeFull = all.some(({ length }) => length !== undefined && length.overflow !== 'drop-head');
+    this.keepsLast = all.some(keepsLast);
+    this.dropsRetries = all.some(dropsRetries);
+  }
+
+  isFor(route: Route, { settings }: Pick<ClusterGateway, 'settings'>): boolean {
+    return route === this.route && settings.version === this.#settingsVersion;
+  }
+}
+
+/** Groups the queues of a route by home. Queues without a home are left out, because they are about to leave the topology. */
+function targetsOf(route: Route, gateway: Pick<ClusterGateway, 'home' | 'settings'>): Target[] {
+  const groups: { readonly home: Home; readonly delays: boolean; readonly records: QueueRecord[] }[] = [];
+  for (const record of route) {
+    const home = gateway.home(record.home);
+    if (home === undefined) continue;
+    const delays = isDelayQueue(record.id);
+    const group = groups.find(other => other.home === home && other.delays === delays);
+    if (group === undefined) groups.push({ home, delays, records: [record] });
+    else group.records.push(record);
+  }
+  return groups.map(({ home, delays, records }) => {
+    const configs = records.map(record => gateway.settings.of(record));
+    const headers = records.map(record => gateway.settings.deliveryTimeHeader(record));
+    const timeHeaders = headers.some(header => header !== undefined) ? headers : undefined;
+    return { home, queues: records.map(record => record.id), configs, delays, timeHeaders };
+  });
+}
+
+/** The lowest priority that the queue distinguishes from none: 0 or 1. Infinity: it has no priorities. */
+const lowestPriorityOf = ({ maxPriority, defaultPriority }: QueueConfig): number =>
+  maxPriority === undefined ? Number.POSITIVE_INFINITY : defaultPriority === undefined ? 1 : 0;
+
+/** The priority that the queues of these targets need to know. */
+export function neededPriority(lowest: number, properties: Uint8Array): number | undefined {
+  if (lowest === Number.POSITIVE_INFINITY) return undefined;
+  const priority = priorityOf(properties);
+  return priority === undefined || priority < lowest ? undefined : priority;
+}
+
+/** The properties of a message that determine its part in a queue with `x-parts`. */
+export type Keyed = Pick<MessageFields, 'messageGroups' | 'ids' | 'producerSequence' | 'letter'>;
+
+/** This number of dead letters or publishes with a producer sequence in a row goes to the same part, because each part remembers the numbers as ranges. */
+const NUMBERS_TOGETHER = 256;
+
+/**
+ * The number that determines the part of a message; undefined if any part may take it. A repeated message has the same one, on whichever node
+ * it arrives, so it enters the part that knows it (R34).
+ */
+export function partKeyOf(
+  { messageGroups, ids, producerSequence, letter }: Keyed,
+  { groupHeader, deduplication }: Pick<QueueConfig, 'groupHeader' | 'deduplication'>,
+): number | undefined {
+  const messageGroup =
+    groupHeader === undefined ? undefined : messageGroups?.find(({ header }) => header === groupHeader);
+  if (messageGroup !== undefined) return narrowGroup(messageGroup.number);
+  const id = deduplication === undefined ? undefined : ids?.find(({ header }) => header === deduplication.header);
+  if (id !== undefined) return id.digest[0];
+  // The two publishers of a message that is also delayed differ in the last bit.
+  if (producerSequence !== undefined) {
+    const { publisher, number, isTogether } = producerSequence;
+    // A replay counts its messages in the second half.
+    return Math.floor(publisher[0] / 2) + (isTogether ? 0 : Math.floor(number / NUMBERS_TOGETHER));
+  }
+  return letter && letter.source + Math.floor(letter.number / NUMBERS_TOGETHER);
+}
+
+/**
+ * The part for a key, of the first `count` parts. When the number of parts grows, keys only move to new parts, and when it falls, only from
+ * those that leave: jump consistent hashing (Lamping and Veach, 2014).
+ */
+export function partIndex(key: number, count: number): number {
+  let seed = mixed((key % 0x1_0000_0000) ^ (key / 0x1_0000_0000));
+  for (let part = 0; ; ) {
+    seed = mixed(seed + 0x9e37_79b9);
+    const next = Math.floor((part + 1) * (0x1_0000_0000 / (seed + 1)));
+    if (next >= count) return part;
+    part = next;
+  }
+}
+
+/** The part that takes the messages of a group, as `partKeyOf` determines it. */
+export const partOfGroup = (messageGroup: number, count: number): number => partIndex(narrowGroup(messageGroup), count);
+
+/** The finalizer of MurmurHash3: similar numbers become different ones. */
+export function mixed(number: number): number {
+  let hash = Math.imul(number ^ (number >>> 16), 0x85eb_ca6b);
+  hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
+  return (hash ^ (hash >>> 16)) >>> 0;
+}
+
+/** The number of messages in a row for the same part, if any may take them: nodes send, store and confirm them together. */
+const TOGETHER = 16;
+/** A publisher that has sent this many messages is a busy one. */
+const MANY = 1_024;
+/** The number of messages of a busy publisher in a row for the same part. */
+const MANY_TOGETHER = 256;
+
+/** The maximum number of combinations of parts whose targets are remembered. */
+const COMBINATIONS_MAX = 1_000;
+
+/** The targets of a route that may contain queues with `x-parts`: one part of each of them takes a message. */
+export class PartTargets {
+  readonly #route: Route;
+  readonly #gateway: Pick<ClusterGateway, 'home' | 'settings'>;
+  readonly #divided: readonly { readonly parts: readonly QueueRecord[]; readonly config: QueueConfig }[];
+  readonly #known = new Map<string | number, readonly Target[]>();
+  readonly #firstOfMany: number;
+  /** The number of earlier messages that any part could take. */
+  turn: number;
+
+  /** `firstOfMany`: the part after the first `MANY` messages. It should differ among publishers, or all would use the same part at once. */
+  constructor(route: Route, gateway: Pick<ClusterGateway, 'home' | 'settings'>, turn = 0, firstOfMany = 0) {
+    this.turn = turn;
+    this.#firstOfMany = firstOfMany;
+    this.#route = route;
+    this.#gateway = gateway;
+    this.#divided = route
+      .filter(({ siblings }) => siblings !== undefined)
+      .map(record => ({ parts: partsOf(record).slice(0, record.partCount), config: gateway.settings.of(record) }));
+  }
+
+  /** `turn` determines the part if any may take the message. */
+  of(message: Keyed, turn = this.turn++): readonly Target[] {
+    const chosen = this.#divided.map(({ parts, config }) => {
+      // With a length limit, single parts would be full sooner.
+      const next = config.length === undefined ? this.#placeOf(turn) : turn;
+      const key = partKeyOf(message, config);
+      return key === undefined ? next % parts.length : partIndex(key, parts.length);
+    });
+    const combination = chosen.length === 1 ? chosen[0]! : chosen.join();
+    let targets = this.#known.get(combination);
+    if (targets === undefined) {
+      if (this.#known.size >= COMBINATIONS_MAX) this.#known.clear();
+      let next = 0;
+      const partOf = (record: QueueRecord): QueueRecord =>
+        record.siblings === undefined ? record : this.#divided[next]!.parts[chosen[next++]!]!;
+      targets = targetsOf(this.#route.map(partOf), this.#gateway);
+      this.#known.set(combination, targets);
+    }
+    return targets;
+  }
+
+  #placeOf(turn: number): number {
+    return turn < MANY ? Math.floor(turn / TOGETHER) : this.#firstOfMany + Math.floor(turn / MANY_TOGETHER);
+  }
+}

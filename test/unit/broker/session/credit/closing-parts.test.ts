@@ -1,0 +1,162 @@
+import { expect, it } from 'vitest';
+import type { ConsumerReceiver, Home, OnOutcome } from '../../../../../src/broker/gateway/gateway.ts';
+import { NO_EVENTS } from '../../../../../src/broker/port/no-events.ts';
+import type { QueueRecord } from '../../../../../src/broker/records/topology-records.ts';
+import { DeliveryNumbers } from '../../../../../src/broker/session/consuming/delivery-numbers.ts';
+import { IsolatedDelivery } from '../../../../../src/broker/session/consuming/isolated-delivery.ts';
+import { PartConsumer } from '../../../../../src/broker/session/consuming/part-consumer.ts';
+import { Settlements } from '../../../../../src/broker/session/consuming/settlements.ts';
+import { ClosingParts } from '../../../../../src/broker/session/credit/closing-parts.ts';
+import { PartShares } from '../../../../../src/broker/session/credit/part-shares.ts';
+import { SocketCredit } from '../../../../../src/broker/session/credit/socket-credit.ts';
+import { SocketWindows } from '../../../../../src/broker/session/credit/socket-windows.ts';
+import { TakenTraffic } from '../../../../../src/broker/session/listing/traffic.ts';
+import { type ConsumerId, consumerId, groupId, queueId } from '../../../../../src/lib/ids.ts';
+import { NEWEST_VERSION } from '../../../../../src/lib/versions.ts';
+import type { Credit } from '../../../../../src/queue/commands/command-table.ts';
+import { ManualClock } from '../../../../harness/manual-clock.ts';
+
+/** A shard that may have a message for some consumers. */
+class PartHome implements Home {
+  readonly isFull = false;
+  readonly hasRoom = true;
+  readonly isShortOfMemory = false;
+  readonly mayServe = true;
+  readonly hasLeader = true;
+  readonly takers = new Set<ConsumerId>();
+  /** Questions without an answer. Grants are among them while the shard `isSlow`. */
+  readonly asked: OnOutcome[] = [];
+  isSlow = false;
+
+  grant(consumer: ConsumerId, { deliverThrough }: Credit, onOutcome: OnOutcome): void {
+    if (this.isSlow) this.asked.push(onOutcome);
+    else if (this.takers.has(consumer)) onOutcome({ kind: 'credit-held', last: 0, ready: 1 });
+    else onOutcome(deliverThrough > 0 ? { kind: 'credit-left', last: 0 } : undefined);
+  }
+  introduce(): void {}
+  request(_write: unknown, onOutcome: OnOutcome | undefined): void {
+    if (onOutcome !== undefined) this.asked.push(onOutcome);
+  }
+  async count(): Promise<undefined> {}
+  hasHeld(): boolean {
+    return false;
+  }
+  configure(): void {}
+  register(_consumer: ConsumerId, _receiver: ConsumerReceiver): void {}
+  publish(): void {}
+  consume(): void {}
+  credit(): void {}
+  withdraw(): void {}
+  settle(): void {}
+  cancel(): void {}
+  closeConsumer(): void {}
+}
+
+const RECORD: QueueRecord = {
+  id: queueId(1),
+  vhost: '/',
+  name: 'q',
+  durable: true,
+  autoDelete: false,
+  exclusiveOwner: undefined,
+  arguments: new Map(),
+  home: { kind: 'shard', group: groupId(1) },
+} as const;
+
+/** A consumer for each of these workers, of a queue that has messages in two shards. */
+function divided(workers: readonly string[], isInOrder: boolean) {
+  const clock = new ManualClock();
+  const closingParts = new ClosingParts(clock);
+  const limits = { messagesMax: 10, bytesMax: 1_000, bytesFirst: 1_000, nodeBytesMax: 100_000 };
+  const windows = new SocketWindows(limits, clock);
+  const homes = [new PartHome(), new PartHome()];
+  const consumers = workers.map((worker, i) => {
+    const base = { queue: 'q', tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: undefined };
+    const request = { ...base, consumer: i };
+    const options = {
+      request,
+      listener: NO_EVENTS,
+      observers: [],
+      justDelivered: new Set<PartConsumer>(),
+      isolated: new IsolatedDelivery(() => 0),
+      isCountShown: true,
+      worker,
+      settlements: new Settlements(NEWEST_VERSION, worker),
+      taken: new TakenTraffic(),
+      isLimited: () => false,
+      hasGroups: false,
+      // Only a drain uses it.
+      gateway: {} as PartConsumer['gateway'],
+      parked: undefined,
+    };
+    const client = {
+      isSuspended: false,
+      isWithheld: false,
+      numbers: new DeliveryNumbers<PartConsumer>(false),
+      defer: () => false,
+      lost: () => {},
+      finished: () => {},
+    };
+    const parts = homes.map(home => {
+      const part = new PartConsumer(
+        options,
+        consumerId(i),
+        { record: RECORD, home },
+        new SocketCredit(
+          windows,
+          windows.open(() => {}),
+        ),
+        client,
+      );
+      part.ask();
+      part.answered(true);
+      return part;
+    });
+    const shares = new PartShares(0, undefined, false, closingParts);
+    shares.setParts(
+      parts.map(part => part.credit),
+      isInOrder,
+      undefined,
+    );
+    return { closing: parts[0]!, open: parts[1]!, shares };
+  });
+  const run = async (): Promise<void> => {
+    for (let looks = 0; looks < 40; looks++) {
+      clock.advance(50);
+      await new Promise(resolve => setImmediate(resolve));
+    }
+  };
+  return { closingParts, home: homes[0]!, consumers, run };
+}
+
+it('a job in the closing part that needs a release gets the worker with it, although others are idle, too', async () => {
+  const { home, consumers, run } = divided(['shop@1.42', 'shop@1.43'], false);
+  const isInClosingPart = async (): Promise<boolean[]> => {
+    await run();
+    return consumers.map(({ closing }) => !closing.credit.isPaused);
+  };
+  expect(await isInClosingPart()).toEqual([false, false]);
+  home.takers.add(consumerId(1));
+  expect(await isInClosingPart()).toEqual([false, true]);
+});
+
+it.each([
+  { isInOrder: true, late: { kind: 'not-empty' } },
+  { isInOrder: false, late: { kind: 'credit-held', last: 0, ready: 1 } },
+] as const)(
+  'a consumer stays in the open part if the closing one has ended before its answer $late.kind',
+  async one => {
+    const { closingParts, home, consumers, run } = divided([''], one.isInOrder);
+    const { closing, open, shares } = consumers[0]!;
+    await run();
+    home.isSlow = true;
+    await run();
+    expect(home.asked).toHaveLength(1);
+    closing.credit.pause();
+    closingParts.remove(closing.credit);
+    shares.setParts([open.credit], one.isInOrder, undefined);
+    home.asked[0]!(one.late);
+    await run();
+    expect(open.credit.wait).toBeUndefined();
+  },
+);
