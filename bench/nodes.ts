@@ -6,7 +6,8 @@ import { processorSeconds } from '../test/harness/process/process-resources.ts';
 
 /**
  * Clusters of three, six and nine nodes, one after the other. Messages of 100 B go through two queues for each node, first at a fixed rate
- * and then as fast as possible, and at last through one queue with as many parts. All nodes and the load share this machine, so only the CPU time of a message can be compared.
+ * and then as fast as possible, and at last through one queue with as many partitions. All nodes and the load share this machine, so only the
+ * CPU time of a message can be compared.
  *
  *   npm run bench -- nodes [--sizes 3,6,9 --rate 2000 --seconds 10]
  */

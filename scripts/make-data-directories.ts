@@ -58,7 +58,7 @@ try {
   process.env.BROKER_PROGRAM = join(worktree, 'bin/warren.js');
   const { ServerCluster } = await import('../test/harness/nodes/warren-cluster.ts');
   const stored = await import('../test/harness/nodes/stored-data.ts');
-  const { DIRECTORIES, EARLIER_RELEASES, FIRST_RELEASE, WITHOUT_PARTS, WITHOUT_STANDBY, WITHOUT_TURNS, warren } =
+  const { DIRECTORIES, EARLIER_RELEASES, FIRST_RELEASE, WITHOUT_PARTITIONS, WITHOUT_STANDBY, WITHOUT_TURNS, warren } =
     stored;
   const cluster = await ServerCluster.start({
     nodesMax: 4,
@@ -75,9 +75,9 @@ try {
       await stored.storeNews(cluster);
       if (!EARLIER_RELEASES.includes(commit)) await stored.storeLatest(cluster);
       if (!WITHOUT_TURNS.includes(commit)) await stored.storeTurns(cluster);
-      if (!WITHOUT_PARTS.includes(commit)) {
+      if (!WITHOUT_PARTITIONS.includes(commit)) {
         await stored.storeJobs(cluster);
-        await stored.storeParts(cluster);
+        await stored.storePartitions(cluster);
       }
       if (!stored.WITHOUT_DEPLOYS.includes(commit)) {
         await stored.storeDeploys(cluster);

@@ -4,7 +4,7 @@ import { recordNodes } from '../test/simulation/nodes/recorded-nodes.ts';
 import { hasArrived, STATES_UNDER_WAY } from '../test/simulation/nodes/states-under-way.ts';
 
 /**
- * Records the disks of three simulated nodes that stop while a queue moves, or while its number of parts changes. A real cluster can hardly
+ * Records the disks of three simulated nodes that stop while a queue moves, or while its number of partitions changes. A real cluster can hardly
  * be stopped at these moments. `test/simulation/nodes/recorded-nodes.test.ts` opens them. For a release:
  *
  *   npm run record-nodes -- --name COMMIT

@@ -21,8 +21,8 @@ const CLUSTER_WORK = {
   relocateQueue: work<QueueRecord>({
     event: ({ vhost, name: object }) => ({ event: 'queue.relocated', vhost, object }),
   }),
-  /** Changes the number of parts of a queue while it is in use. */
-  changeParts: work<{ readonly queue: QueueRecord; readonly count: number }>({
+  /** Changes the number of partitions of a queue while it is in use. */
+  changePartitions: work<{ readonly queue: QueueRecord; readonly count: number }>({
     event: ({ queue: { vhost, name: object }, count }) => ({
       event: 'queue.parts.changed',
       vhost,

@@ -12,7 +12,7 @@ import type { Parameter, PolicyComponent } from '../broker/policies/parameter-re
 import type { BrokerSession, QueueOrder, Result } from '../broker/port/broker.ts';
 import { failed } from '../broker/port/broker-error.ts';
 import type { Identity } from '../broker/port/identity.ts';
-import { type ExchangeRecord, partsOf, type QueueRecord } from '../broker/records/topology-records.ts';
+import { type ExchangeRecord, partitionsOf, type QueueRecord } from '../broker/records/topology-records.ts';
 import type { ClientList, ClientRows, ConsumerRow } from '../broker/session/listing/client-listing.ts';
 import type { TopologyView } from '../broker/topology/topology.ts';
 import type { Clock } from '../lib/clock.ts';
@@ -176,7 +176,7 @@ export class Management {
     this.policyPreviews = new PolicyPreviews({
       ...deps,
       count: ids => this.#count(ids),
-      countParts: queue => deps.questions.lists.statisticsOfParts(queue),
+      countPartitions: queue => deps.questions.lists.statisticsOfPartitions(queue),
     });
     this.delays = new Delays(deps);
     this.leftLetters = new LeftLetters(deps);
@@ -345,12 +345,12 @@ export class Management {
     return record => this.#queueRow(record, counts.get(record.id));
   }
 
-  /** Returns a row for each part of a queue with `x-parts`. Other queues have none. */
-  async partRows(queue: QueueRecord): Promise<readonly QueueRow[]> {
+  /** Returns a row for each partition of a queue with `x-parts`. Other queues have none. */
+  async partitionRows(queue: QueueRecord): Promise<readonly QueueRow[]> {
     if (queue.siblings === undefined) return [];
-    const counts = await this.#deps.questions.lists.statisticsOfParts(queue);
-    return partsOf(queue).flatMap((record, i) => {
-      // The part may have left the queue in the meantime.
+    const counts = await this.#deps.questions.lists.statisticsOfPartitions(queue);
+    return partitionsOf(queue).flatMap((record, i) => {
+      // The partition may have left the queue in the meantime.
       if (this.#deps.gateway.topology.queueById(record.id) === undefined) return [];
       const node = counts[i]?.node;
       return { record, counts: counts[i], leader: node === undefined ? undefined : this.nodeName(node) };

@@ -48,7 +48,7 @@ export async function setAgain(
     ...(hasShares ? stoppedReleases.filter(isRelease).map(stop) : []),
     paused ? () => management.orderQueue(vhost, name, order('pause', true)) : undefined,
     rate === undefined ? undefined : () => management.orderQueue(vhost, name, order('rate', rate)),
-    parts === undefined ? undefined : () => management.work.changeParts({ queue, count: parts }),
+    parts === undefined ? undefined : () => management.work.changePartitions({ queue, count: parts }),
   ];
   for (const change of changes) {
     const changed = await change?.();

@@ -128,7 +128,7 @@ export interface ProducerSequence {
   readonly number: number;
   /** The publisher knows the outcomes of all publishes up to this number, and does not repeat them. */
   readonly settledTo: number;
-  /** One part of a queue with `x-parts` has all publishes, because the publisher continues after the last one. Not stored. */
+  /** One partition of a queue with `x-parts` has all publishes, because the publisher continues after the last one. Not stored. */
   readonly isTogether?: true;
   /** A later message of a group must not be stored before this one. Not stored. */
   readonly isInOrder?: true;

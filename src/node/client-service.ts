@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { PlannedTakeOver } from '../admin/collect/hand-over.ts';
-import { changeParts, relocateQueue } from '../admin/collect/queue-places.ts';
+import { changePartitions, relocateQueue } from '../admin/collect/queue-places.ts';
 import { Management } from '../admin/management.ts';
 import { type AccessAdministration, ClusterAccessAdministration } from '../broker/access/administration.ts';
 import type { IdentitySource } from '../broker/access/identity-source.ts';
@@ -110,7 +110,8 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
     refusal,
     work: {
       relocateQueue: queue => relocateQueue(cluster.members.queueMoves, queue),
-      changeParts: ({ queue, count }) => changeParts(cluster.members.partChanges, nodeSession, queue, count),
+      changePartitions: ({ queue, count }) =>
+        changePartitions(cluster.members.partitionChanges, nodeSession, queue, count),
       handOver: request => planned.begin(request),
       finishHandOver: name => planned.finish(name),
       cancelHandOver: () => planned.cancel(),

@@ -10,7 +10,7 @@ import type {
   NamedQueue,
   SequencedOutcome,
 } from './commands/effects.ts';
-import type { PartNumbers } from './commands/part-numbers.ts';
+import type { PartitionNumbers } from './commands/partition-numbers.ts';
 import type { QueueConfig } from './commands/queue-config.ts';
 import { NEVER } from './commands/shard-time.ts';
 import type { Notes } from './pages/notes.ts';
@@ -26,14 +26,14 @@ import { queueCounts } from './rules/queue-counts.ts';
 import { storedResult } from './rules/results.ts';
 import type { ClientSession } from './state/client-sessions.ts';
 import type { LetterBox } from './state/dead-letters.ts';
-import type { Departure, LeftPart } from './state/departures.ts';
+import type { Departure, LeftPartition } from './state/departures.ts';
 import type { Letter } from './state/letter.ts';
 import type { ShardState } from './state/shard-state.ts';
 import { QueueBrowser } from './views/browse.ts';
 import { type HistoryView, histories, historyBytes, oldestRemembered } from './views/history-view.ts';
 import { checkInvariants } from './views/invariants.ts';
 import { longestMessageGroups, type MessageGroupLengths } from './views/longest-message-groups.ts';
-import { PartView } from './views/part-view.ts';
+import { PartitionView } from './views/partition-view.ts';
 import {
   type ConsumerView,
   consumersOf,
@@ -152,7 +152,7 @@ export class ShardReader {
   }
 
   /** Queues that have moved and left messages here. `left`: whether some of these, or at least their dead letters, are still here. */
-  *leftParts(): IterableIterator<LeftPart> {
+  *leftPartitions(): IterableIterator<LeftPartition> {
     const { queues, departures } = this.state;
     for (const [queue, move] of departures.sealed) yield { queue, move, left: contentOf(queues.get(queue)!) };
   }
@@ -164,7 +164,7 @@ export class ShardReader {
   }
 
   /** The numbers of the messages that the queue has left in another shard. Undefined: it never left any. */
-  otherPart(id: QueueId): PartNumbers | undefined {
+  otherPartition(id: QueueId): PartitionNumbers | undefined {
     return this.state.queues.get(id)?.totals?.elsewhere;
   }
 
@@ -232,9 +232,9 @@ export class ShardReader {
     return new QueueBrowser(this.state);
   }
 
-  /** For parts of queues with `x-parts`, also valid until the next entry. */
-  get parts(): PartView {
-    return new PartView(this.state);
+  /** For partitions of queues with `x-parts`, also valid until the next entry. */
+  get parts(): PartitionView {
+    return new PartitionView(this.state);
   }
 
   /** The counts of a queue. Undefined: it was never used, or is gone. */

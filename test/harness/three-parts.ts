@@ -1,12 +1,12 @@
 import { beforeEach } from 'vitest';
-import { declared } from './clients/declared-parts.ts';
+import { declared } from './clients/declared-partitions.ts';
 
 declared.parts = 3;
 
 const ORDER = 'only messages of one group keep their order';
 const LENGTH = 'each part has an equal share of a length limit';
 
-/** Tests of what differs in a queue with parts (docs/use/queues.md#partitions). The project `shared-cluster` runs them. */
+/** Tests of what differs in a queue with partitions (docs/use/queues.md#partitions). The project `shared-cluster` runs them. */
 const DIFFERENT: ReadonlyMap<string, string> = new Map([
   ['have one message out each, whatever type their header has', ORDER],
   ['are listed with who holds them up, and for how long', ORDER],

@@ -231,7 +231,7 @@ async function faultsOf(command: Command, drawn: Drawn): Promise<string[]> {
     if (atMs < (earlier.rests_until ?? 0) - 1_000) faults.push(`${payload} comes too early`);
     if (state !== earlier.state) faults.push(`${payload} was ${earlier.state}, and is ${state}`);
   }
-  // The parts of a queue have no order among them.
+  // The partitions of a queue have no order among them.
   for (const one of 'x-parts' in drawn ? [] : [left, moved]) {
     const places = one
       .flatMap(({ payload }) => scene.before.findIndex(other => other.payload === payload))

@@ -36,7 +36,7 @@ async function seen(cluster: RunningCluster, queues: readonly string[]): Promise
     const { messages } = await http.get<{ readonly messages: readonly Record<string, unknown>[] }>(`${path}/messages`);
     const row = await http.get<Record<string, unknown>>(`/api/queues/%2F/${queue}`);
     const parts = (row.parts as readonly unknown[] | undefined)?.length;
-    // The messages of different parts have no order.
+    // The messages of different partitions have no order.
     const ordered = (parts ?? 1) > 1 ? messages.toSorted((a, b) => Number(a.payload) - Number(b.payload)) : messages;
     found[queue] = {
       messages: ordered.map(({ payload, state, rests_until, properties }) => ({
@@ -109,7 +109,7 @@ it(`restores queues with each argument from a backup under load (seed ${SEED})`,
       // A full queue may refuse the message.
       await new Promise<void>(resolve => channel.sendToQueue(queue, Buffer.from(`${n}`), options, () => resolve()));
     }
-    // Some of these are refused, for example a rate for a queue with parts.
+    // Some of these are refused, for example a rate for a queue with partitions.
     if (i % 3 === 0) await http.ask('PUT', `/api/queues/%2F/${queue}/pause`);
     if (i % 3 === 1) await http.ask('PUT', `/api/queues/%2F/${queue}/rate`, { rate: 2 });
   }

@@ -75,7 +75,7 @@ it('finds clients by their names, with their queues and what they hold', async (
   await page.close();
 });
 
-it('shows a queue of several parts once, and the parts on its page', async () => {
+it('shows a queue of several partitions once, and the partitions on its page', async () => {
   await test.asClient(async channel => {
     await channel.assertQueue('events', { arguments: { 'x-parts': 3 } });
     for (let i = 0; i < 30; i++) channel.sendToQueue('events', Buffer.from('x'));
@@ -87,8 +87,8 @@ it('shows a queue of several parts once, and the parts on its page', async () =>
   expect(await row.count()).toBe(1);
   await row.getByRole('link', { name: 'events' }).click();
   await page.getByText('3 partitions').waitFor();
-  const parts = page.getByRole('table', { name: 'Partitions' }).getByRole('row').filter({ hasText: 'warren-' });
-  await eventually('all parts to be shown', async () => (await parts.count()) === 3 || undefined);
+  const partitions = page.getByRole('table', { name: 'Partitions' }).getByRole('row').filter({ hasText: 'warren-' });
+  await eventually('all parts to be shown', async () => (await partitions.count()) === 3 || undefined);
   await page.close();
 });
 

@@ -141,7 +141,7 @@ class Run {
       case 'divide': {
         const { id, siblings } = gateway.topology.queue('/', 'later')!;
         if (siblings !== undefined) return;
-        gateway.topology.changeParts({
+        gateway.topology.changePartitions({
           queue: id,
           after: 0,
           wanted: 3,
@@ -180,7 +180,7 @@ class Run {
   }
 }
 
-it('each message is processed once, whatever limits, parts and consumers a client has', async () => {
+it('each message is processed once, whatever limits, partitions and consumers a client has', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(stepArb, { minLength: 5, maxLength: 40, size: 'max' }), async steps => {
       begin({ aheadBytesFirst: 100_000 });

@@ -17,7 +17,7 @@ import {
   EARLIER_RELEASES,
   FIRST_RELEASE,
   HELD,
-  IN_PARTS,
+  IN_PARTITIONS,
   isCircuitOpen,
   LARGE,
   LEFT_UNSETTLED,
@@ -34,7 +34,7 @@ import {
   WEBHOOK_SECRET,
   WITHOUT_ADDITIONS,
   WITHOUT_DEPLOYS,
-  WITHOUT_PARTS,
+  WITHOUT_PARTITIONS,
   WITHOUT_PRIORITIES,
   WITHOUT_STANDBY,
   WITHOUT_TURNS,
@@ -56,7 +56,7 @@ interface Found {
   readonly queue: string;
 }
 
-interface Part {
+interface Partition {
   readonly state: string;
   readonly messages: number;
 }
@@ -67,7 +67,7 @@ interface States {
 
 /** All of its lists, whatever their order; the rest is about the program that wrote it. */
 function contentOf(json: string): Definitions {
-  // When the upgrade is finished, a queue with one part becomes an ordinary one.
+  // When the upgrade is finished, a queue with one partition becomes an ordinary one.
   const parsed = JSON.parse(json, (name, value) => (name === 'x-parts' && value === 1 ? undefined : value));
   const lists = Object.entries(parsed as Definitions).filter(([, value]) => Array.isArray(value));
   const sorted = (list: unknown): unknown[] =>
@@ -274,7 +274,7 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
     await client.close();
   });
 
-  if (WITHOUT_PARTS.includes(release)) return;
+  if (WITHOUT_PARTITIONS.includes(release)) return;
 
   it('know how jobs ended, their results, and how far the others have come', async () => {
     const statesOf = (id: string): Promise<States> =>
@@ -330,34 +330,34 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
     await client.close();
   });
 
-  it('have the messages of all parts, and those of each group in order', async () => {
-    expect((await partsOf('in-parts')).map(({ state }) => state)).toEqual(['running', 'running', 'running']);
+  it('have the messages of all partitions, and those of each group in order', async () => {
+    expect((await partitionsOf('in-parts')).map(({ state }) => state)).toEqual(['running', 'running', 'running']);
     const { client, channel } = await open(cluster, 1);
     const found = (await drain(channel, 'in-parts')).map(({ body }) => body);
     const byAccount = (a: string, b: string): number => accountOf(a).localeCompare(accountOf(b));
-    expect(found.toSorted(byAccount)).toEqual(IN_PARTS.toSorted(byAccount));
+    expect(found.toSorted(byAccount)).toEqual(IN_PARTITIONS.toSorted(byAccount));
     await client.close();
   });
 
-  it('have the part that is closing until it is empty, and the queue whose number of parts has returned to one', async () => {
-    const parts = await partsOf('closing');
-    expect(parts.map(({ state, messages }) => [state, messages > 0])).toEqual([
+  it('have the partition that is closing until it is empty, and the queue whose number of partitions has returned to one', async () => {
+    const partitions = await partitionsOf('closing');
+    expect(partitions.map(({ state, messages }) => [state, messages > 0])).toEqual([
       ['running', true],
       ['running', true],
       ['leaving', true],
     ]);
     const { client, channel } = await open(cluster, 1);
     const found = (await drain(channel, 'closing')).map(({ body }) => body);
-    expect(found.toSorted()).toEqual(IN_PARTS.toSorted());
-    await eventually('two parts to be left', async () => (await partsOf('closing')).length === 2);
-    expect(await partsOf('whole-again')).toMatchObject([{ messages: 1 }]);
-    expect((await partsOf('whole-again', '2')).length).toBe(2);
+    expect(found.toSorted()).toEqual(IN_PARTITIONS.toSorted());
+    await eventually('two parts to be left', async () => (await partitionsOf('closing')).length === 2);
+    expect(await partitionsOf('whole-again')).toMatchObject([{ messages: 1 }]);
+    expect((await partitionsOf('whole-again', '2')).length).toBe(2);
     expect((await drain(channel, 'whole-again')).map(({ body }) => body)).toEqual(['in one part']);
     await client.close();
   });
 
-  async function partsOf(queue: string, ...count: readonly string[]): Promise<readonly Part[]> {
-    return JSON.parse(await warren(cluster, 'queues', 'parts', queue, ...count, '--json')) as readonly Part[];
+  async function partitionsOf(queue: string, ...count: readonly string[]): Promise<readonly Partition[]> {
+    return JSON.parse(await warren(cluster, 'queues', 'parts', queue, ...count, '--json')) as readonly Partition[];
   }
 
   if (WITHOUT_STANDBY.includes(release)) return;

@@ -5,7 +5,7 @@ import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 
 /**
  * Confirm times of a busy queue and of three others in alternating minutes: while the busy one moves between shards every three seconds, and
- * while it does not. With `--parts`, it gets three parts and then one again instead.
+ * while it does not. With `--parts`, it gets three partitions and then one again instead.
  *
  *   npm run long -- beside-moves [--per-second 250 --phase-seconds 60 --pairs 2 --every 3 --parts]
  */

@@ -9,7 +9,7 @@ import { FAULTS, type FaultWorld, writeShift } from '../harness/chaos/faults.ts'
 import { longestWaitMs } from '../harness/chaos/longest-wait.ts';
 import { OnceQueue, type OnceReport } from '../harness/chaos/once-queue.ts';
 import { type Episode, renderPage } from '../harness/chaos/page.ts';
-import { PartedQueues } from '../harness/chaos/parts-queues.ts';
+import { PartitionedQueues } from '../harness/chaos/partitioned-queues.ts';
 import { isNoticed } from '../harness/chaos/tampered-history.ts';
 import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
@@ -27,7 +27,7 @@ import { delay, eventually, nowMs } from '../harness/waiting.ts';
  *
  *   npm run long -- chaos --minutes 20 [--faults all|kill,isolated] [--seed N] [--per-second 200] [--page chaos.html] [--parts 6]
  *
- * The seed decides which faults come, whom they hit and for how long. `--parts 6`: there are also queues with one to six parts, whose number
+ * The seed decides which faults come, whom they hit and for how long. `--parts 6`: there are also queues with one to six partitions, whose number
  * changes again and again.
  */
 const { values } = parseArgs({
@@ -125,8 +125,9 @@ async function rage(world: FaultWorld): Promise<Criterion[]> {
   }
   const addresses = cluster.nodes.map(({ name, grpc }) => `${network.hostOf(name)}:${grpc}`);
   const once = await OnceQueue.start(addresses);
-  const parts = Number(values.parts);
-  const parted = parts > 0 ? await PartedQueues.start(cluster, addresses, parts, new SeededRandom(seed)) : undefined;
+  const partitions = Number(values.parts);
+  const partitioned =
+    partitions > 0 ? await PartitionedQueues.start(cluster, addresses, partitions, new SeededRandom(seed)) : undefined;
   const startMs = nowMs();
   const episodes: Episode[] = [];
   const deaths: string[] = [];
@@ -138,11 +139,11 @@ async function rage(world: FaultWorld): Promise<Criterion[]> {
   progress('no more faults: draining');
   for (const load of loads) await load.drain(HEALTHY_MAX_MS);
   const onceReport = await once.finish(HEALTHY_MAX_MS);
-  const ofParts = (await parted?.finish(HEALTHY_MAX_MS)) ?? [];
+  const ofPartitions = (await partitioned?.finish(HEALTHY_MAX_MS)) ?? [];
   const waits = loads.map(({ history }) => longestWaitMs(history, episodes, span));
   const criteria = [
     ...judge(loads, episodes, deaths, onceReport),
-    ...ofParts,
+    ...ofPartitions,
     noStalledWork(cluster),
     below('longest wait for a confirm while most nodes were well, s', Math.max(...waits) / 1_000, SERVED_MAX_S),
   ];

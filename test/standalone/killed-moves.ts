@@ -8,7 +8,8 @@ import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { delay, eventually, nowMs } from '../harness/waiting.ts';
 
 /**
- * Queues move between shards or change their number of parts all the time, while nodes are killed. When all nodes are back, each of these changes ends.
+ * Queues move between shards or change their number of partitions all the time, while nodes are killed. When all nodes are back, each of these
+ * changes ends.
  *
  *   npm run long -- killed-moves --changes 2000 [--minutes 30] [--seed N]
  */
@@ -21,7 +22,7 @@ const { values } = parseArgs({
 });
 const [wanted, seed] = [Number(values.changes), Number(values.seed)];
 
-/** Those with even numbers move, the others change their parts. */
+/** Those with even numbers move, the others change their partitions. */
 const QUEUES = 24;
 const SETTINGS: readonly QueueOptions[] = [
   {},
@@ -29,7 +30,7 @@ const SETTINGS: readonly QueueOptions[] = [
   { messageDeduplication: true, deduplicationHeader: 'message-id', cacheTtlMs: 60_000 },
   { deliveryLimit: 1_000, retryAfterMs: 100 },
 ];
-const PARTS_MAX = 5;
+const PARTITIONS_MAX = 5;
 /** Changes at the same time. */
 const OPERATORS = 6;
 const PUBLISH_PAUSE_MS = 150;
@@ -115,7 +116,7 @@ async function run(cluster: DevCluster, warren: Warren): Promise<Criterion[]> {
     while (!isOver()) {
       const nth = own.integer(0, QUEUES - 1);
       const isMove = nth % 2 === 0;
-      const changed = await change(cluster, names[nth]!, isMove ? undefined : own.integer(1, PARTS_MAX)).then(
+      const changed = await change(cluster, names[nth]!, isMove ? undefined : own.integer(1, PARTITIONS_MAX)).then(
         () => true,
         () => false,
       );
@@ -144,7 +145,7 @@ async function run(cluster: DevCluster, warren: Warren): Promise<Criterion[]> {
     eventually(`${name} to end its change`, async () => {
       await queues[i]!.publish();
       await change(cluster, name, i % 2 === 0 ? undefined : 1);
-      return i % 2 === 0 || (await partsOf(cluster, name)) === 1;
+      return i % 2 === 0 || (await partitionsOf(cluster, name)) === 1;
     }).catch((error: Error) => unfinished.push(error.message)),
   );
   await Promise.all(ends);
@@ -181,7 +182,7 @@ async function run(cluster: DevCluster, warren: Warren): Promise<Criterion[]> {
   ];
 }
 
-/** Moves the queue, or gives it this number of parts. Fails if it stays as it is. */
+/** Moves the queue, or gives it this number of partitions. Fails if it stays as it is. */
 function change(cluster: DevCluster, name: string, parts: number | undefined): Promise<unknown> {
   const path = at`queues/${'/'}/${name}`;
   return cluster.ask(client =>
@@ -189,7 +190,7 @@ function change(cluster: DevCluster, name: string, parts: number | undefined): P
   );
 }
 
-async function partsOf(cluster: DevCluster, name: string): Promise<number> {
+async function partitionsOf(cluster: DevCluster, name: string): Promise<number> {
   const path = at`queues/${'/'}/${name}`;
   const row = await cluster.ask(client => client.api<{ readonly parts?: readonly unknown[] }>('GET', path));
   return row.parts?.length ?? 1;

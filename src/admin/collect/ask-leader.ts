@@ -10,7 +10,7 @@ import { placesOf, type QueueHome } from '../../broker/records/topology-records.
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { ANSWERS_OF_MOVED, ANSWERS_OF_PARTS } from './ask-parts.ts';
+import { ANSWERS_OF_MOVED, ANSWERS_OF_PARTITIONS } from './ask-partitions.ts';
 
 /** `queue` is missing in questions about all queues of a shard. */
 export type Received<Name extends LeaderQuestion> = RequestOf<Name> &
@@ -57,12 +57,13 @@ export function askLeader(node: ClusterNode, answers: LeaderAnswers): AskLeader 
     const { topology } = replicas.metadata.machine;
     // The queue may have moved to another shard since the caller found it.
     const current = of.isPart || of.id === undefined ? undefined : topology.queueById(of.id);
-    const whole = current && (current.siblings ? ANSWERS_OF_PARTS : current.previous && ANSWERS_OF_MOVED)?.[name];
+    const whole = current && (current.siblings ? ANSWERS_OF_PARTITIONS : current.previous && ANSWERS_OF_MOVED)?.[name];
     if (whole === undefined) return askOne(name, current === undefined ? of : { ...of, home: current.home }, request);
-    const parts = placesOf(current!);
-    const ask = (part: number, asked: typeof request) => askOne(name, { ...parts[part]!, isPart: true }, asked);
-    const answer = await whole(parts.length, request, ask);
-    // A part may have ended meanwhile. Its messages would be missing.
+    const partitions = placesOf(current!);
+    const ask = (partition: number, asked: typeof request) =>
+      askOne(name, { ...partitions[partition]!, isPart: true }, asked);
+    const answer = await whole(partitions.length, request, ask);
+    // A partition may have ended meanwhile. Its messages would be missing.
     return topology.queueById(current!.id) === current ? answer : undefined;
   };
 }

@@ -1,6 +1,6 @@
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { combined } from '../../lib/maps.ts';
-import { withPart } from '../../queue/commands/part-numbers.ts';
+import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import type { ConsumerPlace, Holders } from './holders.ts';
 
 /** Consumers are too slow if the queue has grown by this number of messages within this time. */
@@ -32,7 +32,7 @@ interface LedBacklog extends Omit<Backlog, 'holder'> {
   readonly holder?: ConsumerPlace | undefined;
 }
 
-/** Adds up the backlogs of the parts of each queue (R34), and adds the names of clients, which only their own nodes know. */
+/** Adds up the backlogs of the partitions of each queue (R34), and adds the names of clients, which only their own nodes know. */
 export async function withHolders(reports: readonly LedBacklog[], holders: Pick<Holders, 'of'>): Promise<Backlog[]> {
   const found = combined(
     reports,
@@ -60,7 +60,7 @@ export function backlogsOf(node: ClusterNode, max: number): LedBacklog[] {
     const record = topology.queueById(id);
     const machine = record && node.leaderOf(record.home)?.machine;
     const here = machine?.queueCounts(id);
-    const counts = here && withPart(here, machine!.otherPart(id));
+    const counts = here && withPartition(here, machine!.otherPartition(id));
     if (record === undefined || counts === undefined) continue;
     const { messageTtlMs, deadLetter, stream, rate } = settings.of(record);
     // Streams keep their messages, and queues that only delay messages have no consumer on purpose.

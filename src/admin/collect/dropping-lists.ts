@@ -3,7 +3,7 @@ import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { DropReason } from '../../cluster/dropping-queues.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { combined } from '../../lib/maps.ts';
-import { withPart } from '../../queue/commands/part-numbers.ts';
+import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import type { QueueEndings } from '../../queue/views/shard-view.ts';
 
 /** A queue that has dropped messages while this node led it. */
@@ -22,7 +22,7 @@ export function droppingQueuesOf({ deadLetters, replicas, volatileMachine }: Clu
       const { home } = topology.queueById(drops.id)!;
       const machine = home.kind === 'shard' ? replicas.shard(home.group)?.machine : volatileMachine;
       const endings = machine?.queueEndings(drops.id);
-      const total = endings && totalOf(withPart(endings, machine!.otherPart(drops.id)), why);
+      const total = endings && totalOf(withPartition(endings, machine!.otherPartition(drops.id)), why);
       return { ...drops, total };
     });
 }
@@ -49,7 +49,7 @@ export function togetherDropped(reports: readonly DropReport[]): DroppingQueue[]
       total: Math.max(known.total ?? 0, next.total ?? 0),
     }),
   );
-  // The parts of a queue have different ids (R34).
+  // The partitions of a queue have different ids (R34).
   return combined<DroppingQueue>(
     byId.map(({ id: _, total, dropped, ...about }) => ({ ...about, dropped: total || dropped })),
     ({ vhost, queue, reason }) => JSON.stringify([vhost, queue, reason]),

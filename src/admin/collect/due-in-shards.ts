@@ -72,14 +72,14 @@ function* dueMoves(
   { machine }: ShardLeaderRole,
   recordOf: (id: QueueId) => QueueRecord | undefined,
 ): Generator<DueWork> {
-  const emptied = [...machine.leftParts()].filter(({ left }) => left === undefined);
+  const emptied = [...machine.leftPartitions()].filter(({ left }) => left === undefined);
   for (const { queue: id } of [...machine.departures(), ...emptied]) {
     const record = recordOf(id);
     if (record !== undefined) yield { kind: 'move', vhost: record.vhost, name: record.name, id, done: record.moves };
   }
 }
 
-/** A change of the number of parts waits on purpose for a task, for earlier messages to leave, and while an operator has set a rate. */
+/** A change of the number of partitions waits on purpose for a task, for earlier messages to leave, and while an operator has set a rate. */
 const AWAITED: ReadonlySet<Obstacle | undefined> = new Set([
   'task',
   'moved',
@@ -95,7 +95,7 @@ async function* duePartitions(node: ClusterNode): AsyncGenerator<DueWork> {
   const changing = node.replicas.metadata.machine.topology.changingQueues();
   for (const { id, vhost, name, home, partCount = 1, siblings = [] } of changing) {
     if (node.leaderOf(home) === undefined) continue;
-    const obstacle = await node.members.partChanges.obstacleOf(id);
+    const obstacle = await node.members.partitionChanges.obstacleOf(id);
     if (AWAITED.has(obstacle)) continue;
     const reason = obstacle && OBSTACLES[obstacle];
     yield { kind: 'partitions', vhost, name, done: partCount + siblings.length, reason };
@@ -109,17 +109,17 @@ export const waitsForRoom = ({ waiting, consumers }: QueueExplanation): boolean 
 
 export const hasUnacked = ({ consumers }: QueueExplanation): boolean => consumers.some(({ unacked }) => unacked > 0);
 
-const hasOnlyDelayed = (part: QueueExplanation): boolean =>
-  part.waiting.every(({ reason }) => reason === 'delay' || reason === 'group-pause') && !hasUnacked(part);
+const hasOnlyDelayed = (partition: QueueExplanation): boolean =>
+  partition.waiting.every(({ reason }) => reason === 'delay' || reason === 'group-pause') && !hasUnacked(partition);
 
 /** If a moved queue has one order or one count, idle consumers stay in the former shard while it has other than delayed messages. */
-const keepsConsumers = (part: QueueExplanation): boolean =>
-  hasUnacked(part) || part.waiting.some(({ reason }) => reason !== 'delay');
+const keepsConsumers = (partition: QueueExplanation): boolean =>
+  hasUnacked(partition) || partition.waiting.some(({ reason }) => reason !== 'delay');
 
 const hasIdleConsumer = ({ consumers }: QueueExplanation): boolean =>
   consumers.some(({ reason, unacked }) => reason === 'none' && unacked === 0);
 
-/** Deliveries are due if a message is ready and a consumer has room for it, here or in another part of the queue. */
+/** Deliveries are due if a message is ready and a consumer has room for it, here or in another partition of the queue. */
 async function dueDeliveries(
   leader: ShardLeaderRole,
   queue: QueueId,
@@ -146,7 +146,7 @@ async function dueDeliveries(
       .filter(place => place.id !== queue || node.leaderOf(place.home) !== leader)
       .map(place => questions.ask('explanation', { ...place, isPart: true }, {})),
   );
-  // New messages wait on purpose while consumers work on the earlier ones in another part.
+  // New messages wait on purpose while consumers work on the earlier ones in another partition.
   if (isHeld) return others.every(other => other !== undefined && hasOnlyDelayed(other)) ? work : undefined;
   const isMoved = whole.previous !== undefined;
   if (others.some(other => other && hasIdleConsumer(other) && !(isMoved && keepsConsumers(other)))) return work;

@@ -135,11 +135,11 @@ export class DueServices {
     const asked = placesOf(source).map(place =>
       this.#deps.questions.ask('explanation', { ...place, isPart: true }, {}),
     );
-    const parts = await Promise.all(asked);
+    const partitions = await Promise.all(asked);
     // New messages of a moved queue may wait until consumers have finished the earlier ones.
-    if (source.previous !== undefined && parts.some(part => part && hasUnacked(part))) return false;
-    const waiting = parts.filter(part => !part?.waiting.every(({ reason }) => reason === 'delay'));
-    return waiting.length > 0 && waiting.every(part => part !== undefined && waitsForRoom(part));
+    if (source.previous !== undefined && partitions.some(partition => partition && hasUnacked(partition))) return false;
+    const waiting = partitions.filter(partition => !partition?.waiting.every(({ reason }) => reason === 'delay'));
+    return waiting.length > 0 && waiting.every(partition => partition !== undefined && waitsForRoom(partition));
   }
 
   /** The messages in an upstream queue wait on purpose until consumers here need them. Those of an upstream exchange do not. */

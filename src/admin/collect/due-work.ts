@@ -5,7 +5,7 @@ export interface DueWork {
   readonly kind: keyof typeof KINDS;
   readonly vhost: string;
   readonly name: string;
-  /** Tells apart work with the same name, such as the parts of a queue. */
+  /** Tells apart work with the same name, such as the partitions of a queue. */
   readonly id?: number | string;
   /** A counter that changes with each step of the work. Undefined: no node reports the work. */
   readonly done: number | undefined;
@@ -63,7 +63,7 @@ export const aboutOf = ({ kind, vhost, name }: Pick<DueWork, 'kind' | 'vhost' | 
   name,
 });
 
-/** Keeps one report for work that several nodes see, such as the parts of a queue. Leaves out the kinds of later releases. */
+/** Keeps one report for work that several nodes see, such as the partitions of a queue. Leaves out the kinds of later releases. */
 export const oncePerWork = (found: readonly StalledWork[]): StalledWork[] =>
   [...new Map(found.map(one => [JSON.stringify([one.kind, one.vhost, one.name]), one])).values()].filter(({ kind }) =>
     Object.hasOwn(KINDS, kind),

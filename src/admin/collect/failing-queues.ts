@@ -1,5 +1,5 @@
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { withPart } from '../../queue/commands/part-numbers.ts';
+import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { UNUSED } from '../../queue/rules/queue-counts.ts';
 import type { ConsumerPlace, Holders } from './holders.ts';
 
@@ -27,7 +27,7 @@ export function failingQueuesOf(node: ClusterNode, max: number): LedFailing[] {
     const machine = record && node.leaderOf(record.home)?.machine;
     if (record === undefined || machine === undefined) return [];
     const about = { vhost: record.vhost, queue: record.name };
-    const sinceMs = withPart(machine.queueCounts(id) ?? UNUSED, machine.otherPart(id)).circuitOpenSinceMs;
+    const sinceMs = withPartition(machine.queueCounts(id) ?? UNUSED, machine.otherPartition(id)).circuitOpenSinceMs;
     if (sinceMs !== undefined) return [{ ...about, sinceMs, reason: machine.frequentReason(id) }];
     return machine.consumersOnTrial(id).map(consumer => ({ ...about, consumer }));
   });
@@ -63,7 +63,7 @@ export async function withClients(found: readonly LedFailing[], holders: Pick<Ho
     const { name, clientName, lastReason: reason } = connection;
     return [{ ...queue, reason, client: { connection: name, clientName } }];
   });
-  // The parts of a queue have several leaders, which may all report the same (R34).
+  // The partitions of a queue have several leaders, which may all report the same (R34).
   const keyOf = ({ vhost, queue, client }: Failing): string => JSON.stringify([vhost, queue, client?.connection]);
   return [...new Map(named.map(one => [keyOf(one), one])).values()];
 }

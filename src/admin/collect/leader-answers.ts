@@ -7,11 +7,11 @@ import { troubleOf } from '../../cluster/dead-letter-trouble.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { withPart } from '../../queue/commands/part-numbers.ts';
+import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { shifted } from '../../queue/rules/remembered-ids.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { LeaderAnswers, Received } from './ask-leader.ts';
-import { AFTER_ALL } from './ask-parts.ts';
+import { AFTER_ALL } from './ask-partitions.ts';
 import { letterPage } from './letter-pages.ts';
 import { MessageGroupCounter, type MessageGroupCounterDependencies } from './message-group-counter.ts';
 import { MessageReader, streamPlaces } from './message-reader.ts';
@@ -71,13 +71,13 @@ async function pageHere<
   read: (request: Request) => Promise<Page | undefined>,
 ): Promise<Page | undefined> {
   const { queue, from } = request;
-  const end = machine.browser.partEnd(queue);
+  const end = machine.browser.partitionEnd(queue);
   if (end !== undefined) {
     if (from !== undefined && from.position >= end) return read({ ...request, from: AFTER_ALL });
     const page = await read(request);
     return page && { ...page, next: page.next ?? { priority: 0, position: end } };
   }
-  const begins = from !== undefined && from.position <= (machine.otherPart(queue)?.end ?? -1);
+  const begins = from !== undefined && from.position <= (machine.otherPartition(queue)?.end ?? -1);
   return read(begins ? { ...request, from: undefined } : request);
 }
 
@@ -87,10 +87,10 @@ function queueMark(machine: ShardMachine, { queue, after, isPart }: Received<'qu
     return undefined;
   }
   const counts = { ...machine.queueCounts(queue), ...machine.queueEndings(queue) };
-  const other = isPart ? undefined : machine.otherPart(queue);
-  const { ready = 0, pausedSinceMs, moved = 0, purged = 0 } = withPart(counts, other);
+  const other = isPart ? undefined : machine.otherPartition(queue);
+  const { ready = 0, pausedSinceMs, moved = 0, purged = 0 } = withPartition(counts, other);
   const lastConsumers = machine.lastConsumers(queue);
-  const end = machine.browser.partEnd(queue);
+  const end = machine.browser.partitionEnd(queue);
   const left = end === undefined ? undefined : { ready, end };
   const stoppedReleases = machine.browser.releasesStoppedIn(queue);
   const orders = { isPaused: pausedSinceMs !== undefined, ...(stoppedReleases.length > 0 && { stoppedReleases }) };

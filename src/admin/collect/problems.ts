@@ -75,7 +75,7 @@ interface ProblemKind<Found, Row = Found> {
 
 const problemKind = <Found, Row = Found>(row: ProblemKind<Found, Row>): ProblemKind<Found, Row> => row;
 
-/** Keeps one report for each queue. Several leaders may know a queue: one for each of its parts (R34). */
+/** Keeps one report for each queue. Several leaders may know a queue: one for each of its partitions (R34). */
 const oncePerQueue = <Found extends { readonly vhost: string; readonly queue: string }>(
   found: readonly Found[],
 ): readonly Found[] => [...new Map(found.map(one => [JSON.stringify([one.vhost, one.queue]), one])).values()];

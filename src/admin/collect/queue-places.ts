@@ -1,13 +1,13 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { policyParts } from '../../broker/policies/effective-settings.ts';
+import { policyPartitions } from '../../broker/policies/effective-settings.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, invalid } from '../../broker/port/broker-error.ts';
 import { described } from '../../broker/port/names.ts';
-import { arePartsChanging, isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
-import { partsObstacle } from '../../broker/topology/parts-obstacle.ts';
+import { arePartitionsChanging, isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { partitionsRefusal } from '../../broker/topology/partition-refusals.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { OBSTACLES, type Obstacle } from '../../cluster/membership/obstacles.ts';
-import type { PartChanges } from '../../cluster/queue-moves/part-changes.ts';
+import type { PartitionChanges } from '../../cluster/queue-moves/partition-changes.ts';
 import type { QueueMoves } from '../../cluster/queue-moves/queue-moves.ts';
 
 /** Moves a queue to the shard with the least work, for an operator. */
@@ -23,25 +23,28 @@ export async function relocateQueue(
 }
 
 /**
- * Changes the number of parts of a queue, for an operator (R34). Succeeds when new messages use the new parts. Parts that leave the queue may
- * still have messages then.
+ * Changes the number of partitions of a queue, for an operator (R34). Succeeds when new messages use the new partitions. Partitions that leave
+ * the queue may still have messages then.
  */
-export async function changeParts(
-  changes: Pick<PartChanges, 'change' | 'lastingObstacle' | 'obstacleOf' | 'until'>,
+export async function changePartitions(
+  changes: Pick<PartitionChanges, 'change' | 'lastingObstacle' | 'obstacleOf' | 'until'>,
   gateway: Pick<ClusterGateway, 'topology' | 'settings'>,
   queue: QueueRecord,
   count: number,
 ): Promise<Result<void>> {
   const { vhost, name, id } = queue;
-  const fixed = partsObstacle(queue, gateway.settings, count) ?? (await changes.lastingObstacle(queue, count));
+  const fixed = partitionsRefusal(queue, gateway.settings, count) ?? (await changes.lastingObstacle(queue, count));
   const what = described('queue', vhost, name);
   if (fixed !== undefined) return invalid(`${what} keeps its number of partitions: ${fixed}`);
-  const policy = policyParts(gateway.settings.policies.ofQueue(queue));
+  const policy = policyPartitions(gateway.settings.policies.ofQueue(queue));
   if (policy !== undefined) return invalid(`a policy sets the number of partitions of ${what}: ${policy}`);
   await changes.until(id, now => !isInFormerShard(now));
   const asked = await changes.change(queue, count);
   if (!asked.ok) return asked;
-  const isDone = await changes.until(id, now => !arePartsChanging(now) || now.partCount === now.partsChange?.wanted);
+  const isDone = await changes.until(
+    id,
+    now => !arePartitionsChanging(now) || now.partCount === now.partsChange?.wanted,
+  );
   if (gateway.topology.isRemoved(id)) return failed({ code: 'no-queue', vhost, name });
   if (isDone) return { ok: true, value: undefined };
   const obstacle = await changes.obstacleOf(id);
@@ -53,7 +56,7 @@ export async function changeParts(
 }
 
 /** Obstacles to a move that only the shard of the queue knows, and that also keep it from getting partitions. */
-const PREVENT_PARTS: ReadonlySet<Obstacle> = new Set(['rate', 'delayed']);
+const PREVENT_PARTITIONS: ReadonlySet<Obstacle> = new Set(['rate', 'delayed']);
 
 /** Returns queues that this node leads and could not move to a shard with less work. They matter only if the node has too much to do. */
 export function immovableQueuesOf(
@@ -70,7 +73,7 @@ export function immovableQueuesOf(
       const record = topology.queueById(queue);
       if (record === undefined) return [];
       const { settings } = nodeSession;
-      const mayDivide = !PREVENT_PARTS.has(refusal) && partsObstacle(record, settings) === undefined;
+      const mayDivide = !PREVENT_PARTITIONS.has(refusal) && partitionsRefusal(record, settings) === undefined;
       return [{ vhost: record.vhost, queue: record.name, reason: OBSTACLES[refusal], mayDivide }];
     });
 }

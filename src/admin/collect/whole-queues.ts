@@ -2,10 +2,10 @@ import type { QueueNumbers, QueueRates, QueueStatistics } from '../../broker/ope
 import type { Samples } from '../../broker/operators/samples.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../rows/queue-numbers.ts';
 
-/** Adds up the numbers of the parts of a queue with `x-parts` (R34). A part that was never used has no totals, and does not count. */
-export function wholeNumbers(parts: readonly QueueNumbers[]): QueueNumbers {
-  const used = parts.filter(({ published }) => published !== undefined);
-  if (used.length <= 1) return used[0] ?? parts[0]!;
+/** Adds up the numbers of the partitions of a queue with `x-parts` (R34). A partition that was never used has no totals, and does not count. */
+export function wholeNumbers(partitions: readonly QueueNumbers[]): QueueNumbers {
+  const used = partitions.filter(({ published }) => published !== undefined);
+  if (used.length <= 1) return used[0] ?? partitions[0]!;
   const whole: Record<string, number | undefined> = {};
   for (const name of QUEUE_NUMBER_NAMES) {
     const known = used.flatMap(numbers => numbers[name] ?? []);
@@ -16,15 +16,19 @@ export function wholeNumbers(parts: readonly QueueNumbers[]): QueueNumbers {
   return whole as unknown as QueueNumbers;
 }
 
-/** Combines a number of all parts: the smallest time or share, the largest number of consumers (each is in all parts), or the sum. */
+/** Combines a number of all partitions: the smallest time or share, the largest number of consumers (each is in all partitions), or the sum. */
 function joined(unit: (typeof QUEUE_NUMBERS)[keyof QueueNumbers]['unit'], numbers: readonly number[]): number {
   if (unit === 'time' || unit === 'share') return Math.min(...numbers);
   return unit === 'consumers' ? Math.max(...numbers) : sumOf(numbers);
 }
 
-export function wholeStatistics(parts: readonly QueueStatistics[]): QueueStatistics {
-  const rates = parts.flatMap(part => part.rates ?? []);
-  return { ...wholeNumbers(parts), node: parts[0]!.node, rates: rates.length === 0 ? undefined : sumOfRates(rates) };
+export function wholeStatistics(partitions: readonly QueueStatistics[]): QueueStatistics {
+  const rates = partitions.flatMap(partition => partition.rates ?? []);
+  return {
+    ...wholeNumbers(partitions),
+    node: partitions[0]!.node,
+    rates: rates.length === 0 ? undefined : sumOfRates(rates),
+  };
 }
 
 const sumOfRates = (all: readonly QueueRates[]): QueueRates =>
@@ -33,25 +37,26 @@ const sumOfRates = (all: readonly QueueRates[]): QueueRates =>
   ) as unknown as QueueRates;
 
 /**
- * Adds up the samples of the parts, which are of the same times. Before its first sample, a part has the numbers of that sample. The peaks of
- * parts may be at different moments, so their sum is an upper bound.
+ * Adds up the samples of the partitions, which are of the same times. Before its first sample, a partition has the numbers of that sample. The
+ * peaks of partitions may be at different moments, so their sum is an upper bound.
  */
-export function sumOfSamples(parts: readonly Samples[]): Samples {
-  const newestMs = Math.min(...parts.flatMap(({ timesMs }) => timesMs[0] ?? []));
-  const starts = parts.map(({ timesMs }) =>
+export function sumOfSamples(partitions: readonly Samples[]): Samples {
+  const newestMs = Math.min(...partitions.flatMap(({ timesMs }) => timesMs[0] ?? []));
+  const starts = partitions.map(({ timesMs }) =>
     Math.max(
       0,
       timesMs.findIndex(timeMs => timeMs <= newestMs),
     ),
   );
-  const [longest] = parts.toSorted((a, b) => b.timesMs.length - a.timesMs.length);
+  const [longest] = partitions.toSorted((a, b) => b.timesMs.length - a.timesMs.length);
   const timesMs = longest!.timesMs.filter(timeMs => timeMs <= newestMs);
   const summed = (field: 'numbers' | 'peaks' | 'rates'): Samples['numbers'] => {
-    const valueAt = (name: string, part: number, i: number): number => {
-      const values = parts[part]![field]?.[name] ?? [];
-      return values[starts[part]! + i] ?? (field === 'rates' ? 0 : (values.at(-1) ?? 0));
+    const valueAt = (name: string, partition: number, i: number): number => {
+      const values = partitions[partition]![field]?.[name] ?? [];
+      return values[starts[partition]! + i] ?? (field === 'rates' ? 0 : (values.at(-1) ?? 0));
     };
-    const sumAt = (name: string, i: number): number => sumOf(parts.map((_, part) => valueAt(name, part, i)));
+    const sumAt = (name: string, i: number): number =>
+      sumOf(partitions.map((_, partition) => valueAt(name, partition, i)));
     const names = Object.keys(longest![field] ?? {});
     return Object.fromEntries(names.map(name => [name, timesMs.map((_, i) => sumAt(name, i))]));
   };

@@ -66,7 +66,7 @@ export function queuesWithoutReleaseOf(node: ClusterNode, max: number): Waiting[
     });
 }
 
-/** Adds up the parts of each queue (R33, R34). */
+/** Adds up the partitions of each queue (R33, R34). */
 export const togetherWithoutRelease = (found: readonly Waiting[]): Waiting[] =>
   combined(
     found,
@@ -74,14 +74,14 @@ export const togetherWithoutRelease = (found: readonly Waiting[]): Waiting[] =>
     (known, next) => ({ ...next, messages: known.messages + next.messages }),
   );
 
-/** The releases of the parts of a queue that this node leads. */
+/** The releases of the partitions of a queue that this node leads. */
 export const releasesHere = (node: ClusterNode, queue: QueueRecord): readonly ReleaseCounts[][] =>
   placesOf(queue).map(({ id, home }) => [...(node.leaderOf(home)?.machine.browser.releasesOf(id) ?? [])]);
 
-/** Combines the answers of all parts, in each of which a worker has a consumer. */
-export const wholeReleases = (parts: readonly (readonly ReleaseCounts[])[]): ReleaseCounts[] =>
+/** Combines the answers of all partitions, in each of which a worker has a consumer. */
+export const wholeReleases = (partitions: readonly (readonly ReleaseCounts[])[]): ReleaseCounts[] =>
   combined(
-    parts.flat(),
+    partitions.flat(),
     ({ release }) => release,
     (known, next) => ({
       ...known,

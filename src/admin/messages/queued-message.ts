@@ -1,4 +1,4 @@
-import type { MessagePlace } from '../../broker/operators/part-positions.ts';
+import type { MessagePlace } from '../../broker/operators/partition-positions.ts';
 import type { QueuedMessageRow, QueuePlace } from '../../broker/operators/queued-message.ts';
 import type { StreamRange } from '../../broker/operators/stream-search.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';

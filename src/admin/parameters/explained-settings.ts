@@ -1,13 +1,13 @@
 import { whyIdle } from '../../broker/arguments/idle-arguments.ts';
 import { whyIgnored } from '../../broker/arguments/ignored-arguments.ts';
-import { askedParts, obstacleInParts, PARTS } from '../../broker/arguments/part-arguments.ts';
+import { askedPartitions, PARTITIONS, refusalOfPartitions } from '../../broker/arguments/partition-arguments.ts';
 import { QUORUM_PRIORITIES } from '../../broker/arguments/quorum-priorities.ts';
 import type { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import { allSettings, effectiveDefinition, type SettingSource } from '../../broker/policies/effective-settings.ts';
 import { argumentField, POLICY_KEYS } from '../../broker/policies/policy-keys.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { historyObstacle } from '../../broker/topology/history-queues.ts';
-import { onePartObstacle, partsObstacle } from '../../broker/topology/parts-obstacle.ts';
+import { onePartitionRefusal, partitionsRefusal } from '../../broker/topology/partition-refusals.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 
 /** A value for a setting, and its origin. */
@@ -65,7 +65,7 @@ export function explainSettings(settings: QueueSettings, queue: QueueRecord): Ma
     add(name, winner?.source === source ? winner : { value, source }, obstacle);
   }
   for (const [name, winner] of winners) {
-    if (!effective.has(name)) add(name, winner, obstacleInParts(queue.arguments, name));
+    if (!effective.has(name)) add(name, winner, refusalOfPartitions(queue.arguments, name));
   }
   for (const [name, value] of queue.ignoredArguments ?? []) {
     if (!found.has(name)) add(name, { value, source: 'argument' }, whyIgnored(queue, name));
@@ -90,7 +90,7 @@ function obstacleIn(settings: QueueSettings, queue: QueueRecord, name: string, s
     const obstacle = historyObstacle(queue);
     return obstacle && `the queue can have no history: ${obstacle}`;
   }
-  if (name !== PARTS) return undefined;
-  if (askedParts(queue.arguments) > 1) return onePartObstacle(queue, settings.of(queue));
-  return source === 'argument' ? undefined : partsObstacle(queue, settings);
+  if (name !== PARTITIONS) return undefined;
+  if (askedPartitions(queue.arguments) > 1) return onePartitionRefusal(queue, settings.of(queue));
+  return source === 'argument' ? undefined : partitionsRefusal(queue, settings);
 }

@@ -43,7 +43,7 @@ export interface EffectDependencies {
     };
   };
   readonly count: (queues: readonly QueueId[]) => Promise<ReadonlyMap<QueueId, QueueStatistics>>;
-  readonly countParts: (queue: QueueRecord) => Promise<readonly (QueueStatistics | undefined)[]>;
+  readonly countPartitions: (queue: QueueRecord) => Promise<readonly (QueueStatistics | undefined)[]>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly nextTurn: () => Promise<void>;
 }
@@ -117,17 +117,17 @@ async function lossesIn(
 ) {
   const { partCount = 1 } = queue;
   const tables = [next, ...between];
-  // One part can exceed its share of a limit that the whole queue keeps.
+  // One partition can exceed its share of a limit that the whole queue keeps.
   const isDivided = partCount > 1 && counts !== undefined && tables.some(table => isLimitLowered(old, table));
-  const parts = isDivided ? (await deps.countParts(queue)).slice(0, partCount) : [counts];
-  const losses = lossesBy(old, next, counts, parts);
+  const partitions = isDivided ? (await deps.countPartitions(queue)).slice(0, partCount) : [counts];
+  const losses = lossesBy(old, next, counts, partitions);
   const passing = new Map<Loss['kind'], Loss>();
-  for (const loss of between.flatMap(table => lossesBy(old, table, counts, parts))) {
+  for (const loss of between.flatMap(table => lossesBy(old, table, counts, partitions))) {
     const known = passing.get(loss.kind) ?? losses.find(({ kind }) => kind === loss.kind);
     const isWorse = known === undefined || loss.messages > known.messages || (loss.isWhole && !known.isWhole);
     if (isWorse) passing.set(loss.kind, loss);
   }
-  const isLengthUnknown = parts.includes(undefined) && tables.some(table => mayDrop(old, table));
+  const isLengthUnknown = partitions.includes(undefined) && tables.some(table => mayDrop(old, table));
   return { losses, passingLosses: [...passing.values()], isLengthUnknown };
 }
 

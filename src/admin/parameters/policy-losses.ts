@@ -1,5 +1,5 @@
 import { askedSettings } from '../../broker/arguments/asked-settings.ts';
-import { lengthOfPart } from '../../broker/gateway/queue-settings.ts';
+import { lengthOfPartition } from '../../broker/gateway/queue-settings.ts';
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import { isSame } from '../../lib/same.ts';
@@ -53,12 +53,12 @@ export interface Loss {
 
 type Counts = QueueStatistics | undefined;
 
-/** Returns the messages that a queue loses when its settings change. `parts` has the counts of each part. */
+/** Returns the messages that a queue loses when its settings change. `partitions` has the counts of each partition. */
 export function lossesBy(
   before: FieldTable,
   after: FieldTable,
   counts: Counts,
-  parts: readonly Counts[] = [counts],
+  partitions: readonly Counts[] = [counts],
 ): Loss[] {
   const [old, next] = [askedSettings(before), askedSettings(after)];
   const { ready = 0, unacked = 0, resting = 0, consumers = 0 } = counts ?? {};
@@ -67,7 +67,7 @@ export function lossesBy(
   if (isLess(next.expiresMs, old.expiresMs)) {
     losses.push({ kind: consumers > 0 ? 'deleted-after-use' : 'deleted', messages, ms: next.expiresMs! });
   }
-  losses.push(...surplus(next, parts));
+  losses.push(...surplus(next, partitions));
   if (next.deadLetter?.atMostOnce && !old.deadLetter?.atMostOnce && counts?.deadLetters !== 0) {
     losses.push({ kind: 'waiting-letters', messages: counts?.deadLetters ?? 0 });
   }
@@ -151,11 +151,11 @@ const isLessKept = (next: Retention, old: Retention): boolean =>
   isLess(next.maxMessages, old.maxMessages);
 
 /** Returns the messages beyond the limits of the queue, if it removes them. */
-function surplus({ length, stream, deadLetter }: Settings, parts: readonly Counts[]): Loss[] {
-  if (stream !== undefined) return found('dropped', excess(stream, parts[0]));
+function surplus({ length, stream, deadLetter }: Settings, partitions: readonly Counts[]): Loss[] {
+  if (stream !== undefined) return found('dropped', excess(stream, partitions[0]));
   if (length?.overflow !== 'drop-head') return [];
-  const share = lengthOfPart(length, { partCount: parts.length });
-  const messages = parts.reduce((sum, counts) => sum + excess(share, counts), 0);
+  const share = lengthOfPartition(length, { partCount: partitions.length });
+  const messages = partitions.reduce((sum, counts) => sum + excess(share, counts), 0);
   if (deadLetter === undefined) return found('dropped', messages);
   const { exchange, routingKey } = deadLetter;
   const to = exchange === DEFAULT_EXCHANGE ? (routingKey ?? '') : exchange;

@@ -1,5 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { type MessagePlace, placesAt } from '../../broker/operators/part-positions.ts';
+import { type MessagePlace, placesAt } from '../../broker/operators/partition-positions.ts';
 import { QueueTaker, type TakeAnswer } from '../../broker/operators/queue-taker.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { MessageOrigin } from '../../message/message-block.ts';

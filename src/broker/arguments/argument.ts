@@ -32,7 +32,8 @@ export interface Argument {
 
 /**
  * What an argument with an effect concerns: single messages, the messages of a `group`, the `order` or the `pace` of all deliveries, the whole
- * `queue`, or what it has `shared` with others. Its value decides whether the queue can have parts and move with messages, and whether nodes may read ahead.
+ * `queue`, or what it has `shared` with others. Its value decides whether the queue can have partitions and move with messages, and whether
+ * nodes may read ahead.
  */
 export type Scope = 'message' | 'group' | 'order' | 'pace' | 'queue' | 'shared';
 

@@ -23,8 +23,8 @@ import {
   text,
 } from './argument-values.ts';
 
-/** The maximum number of parts that a queue asks for. A declaration with more is refused. */
-export const PARTS_MAX = 64;
+/** The maximum number of partitions that a queue asks for. A declaration with more is refused. */
+export const PARTITIONS_MAX = 64;
 
 const RATE = quantity(RATE_MIN, RATE_MAX);
 
@@ -211,7 +211,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     meaning:
       'The number of partitions, 1 to 64. Each is in another shard, so the throughput can exceed that of one node. Only messages of one group keep their order.',
     more: 'use/queues.md#partitions',
-    value: integerWithin(1, PARTS_MAX),
+    value: integerWithin(1, PARTITIONS_MAX),
     queues: 'message',
     streams: 'of-others',
     since: VERSIONS.parts,

@@ -7,7 +7,7 @@ import type { QueueArgument } from './argument.ts';
 import { checkKind, checkValues, invalidArgument, kindOf, wordsOf } from './argument-checks.ts';
 import { isName } from './argument-values.ts';
 import { splitArguments } from './ignored-arguments.ts';
-import { PARTS, undividable } from './part-arguments.ts';
+import { PARTITIONS, undividable } from './partition-arguments.ts';
 import { QUEUE_ARGUMENTS } from './queue-arguments.ts';
 import { QUEUE_TYPE, type QueueType, queueType } from './queue-type.ts';
 
@@ -30,7 +30,7 @@ export function checkQueueArguments(
     checkValues(declared, received, always) ??
     checkKind(declared, received, known, received) ??
     checkValues(declared, received, later) ??
-    (version >= VERSIONS.parts ? checkParts(declared, received) : undefined) ??
+    (version >= VERSIONS.parts ? checkPartitions(declared, received) : undefined) ??
     (version >= VERSIONS.deadLetters ? checkNames(declared, received) : undefined) ??
     checkOutcomes(declared, received, version)
   );
@@ -44,10 +44,10 @@ function checkDeadLetterExchange(declared: Declared, received: FieldTable): Brok
   return { code: 'invalid', text };
 }
 
-/** Refuses parts for a queue with an argument that concerns all of its messages together. */
-function checkParts(declared: Declared, received: FieldTable): BrokerError | undefined {
-  const reason = received.has(PARTS) ? undividable(received) : undefined;
-  return reason === undefined ? undefined : invalidArgument(declared, PARTS, `"${reason}"`);
+/** Refuses partitions for a queue with an argument that concerns all of its messages together. */
+function checkPartitions(declared: Declared, received: FieldTable): BrokerError | undefined {
+  const reason = received.has(PARTITIONS) ? undividable(received) : undefined;
+  return reason === undefined ? undefined : invalidArgument(declared, PARTITIONS, `"${reason}"`);
 }
 
 /** Refuses names that are too long for an exchange or a message. RabbitMQ accepts them, and its connections fail on the dead letters. */

@@ -2,8 +2,8 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { type Command, type CommandOf, writeCommand } from '../../queue/commands/command-table.ts';
 import type { Decision, Home } from './gateway.ts';
 
-/** A command to a part of a queue, without its id. */
-export type PartCommand = { readonly [Kind in Command['kind']]: Omit<CommandOf<Kind>, 'queue'> }[Command['kind']];
+/** A command to a partition of a queue, without its id. */
+export type PartitionCommand = { readonly [Kind in Command['kind']]: Omit<CommandOf<Kind>, 'queue'> }[Command['kind']];
 
 /** Sends a command. Resolves with the decision, which is undefined for most commands. `bytes`: see `Home.request`. */
 export const ask = (home: Home, command: Command, bytes?: number): Promise<Decision | undefined> =>

@@ -3,7 +3,7 @@ import type { DeadLetterTarget, LengthLimit, QueueConfig } from '../../queue/com
 import type { Scope } from '../arguments/argument.ts';
 import { askedSettings, consumerTimeoutMs, deliveryTimeHeader, expiresMs } from '../arguments/asked-settings.ts';
 import { declaredLetterArguments, letterArgumentsOf } from '../arguments/letter-arguments.ts';
-import { scopesOf } from '../arguments/part-arguments.ts';
+import { scopesOf } from '../arguments/partition-arguments.ts';
 import { isQuorumQueue, isStream } from '../arguments/queue-type.ts';
 import { QUORUM_PRIORITIES } from '../arguments/quorum-priorities.ts';
 import type { ParametersView } from '../policies/parameters.ts';
@@ -150,7 +150,7 @@ export class QueueSettings {
       ...asked,
       ...(queue.hasPriorities && QUORUM_PRIORITIES),
       deadLetter: deadLetter && this.#withDeclared(deadLetter, queue),
-      length: length && lengthOfPart(length, queue),
+      length: length && lengthOfPartition(length, queue),
       // A policy can ask for a history for a queue that cannot have one.
       ...(history !== undefined && historyObstacle(queue) === undefined && { history }),
       ...(revision > 0 && { revision }),
@@ -160,8 +160,8 @@ export class QueueSettings {
   }
 }
 
-/** Each part of a queue with `x-parts` has an equal share of the limits (R34). */
-export function lengthOfPart(length: LengthLimit, { partCount }: Pick<QueueRecord, 'partCount'>): LengthLimit {
+/** Each partition of a queue with `x-parts` has an equal share of the limits (R34). */
+export function lengthOfPartition(length: LengthLimit, { partCount }: Pick<QueueRecord, 'partCount'>): LengthLimit {
   if (partCount === undefined) return length;
   const shareOf = (limit: number | undefined): number | undefined => limit && Math.ceil(limit / partCount);
   return { ...length, maxMessages: shareOf(length.maxMessages), maxBytes: shareOf(length.maxBytes) };

@@ -28,7 +28,7 @@ export interface LongMessageGroups {
 }
 
 /**
- * Adds up the groups of both parts of a queue that has messages in two shards (R33). A group in both is counted once if both list it, so the
+ * Adds up the groups of both partitions of a queue that has messages in two shards (R33). A group in both is counted once if both list it, so the
  * caller asks for long lists.
  */
 export function joinedMessageGroups(old: LongMessageGroups, young: LongMessageGroups): LongMessageGroups {

@@ -32,7 +32,7 @@ export interface Problem {
     readonly name: string;
     /** The routing key of a message that the exchange could not route. */
     readonly key?: string;
-    /** The part of the queue to look at. Undefined for the whole queue. */
+    /** The partition of the queue to look at. Undefined for the whole queue. */
     readonly part?: 'messages';
   };
 }

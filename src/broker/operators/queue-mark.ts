@@ -17,21 +17,22 @@ export interface QueueMark {
   readonly lastConsumers: number;
   /** The releases of workers that operators have stopped. Missing if there are none. */
   readonly stoppedReleases?: readonly string[];
-  /** The part of a queue that has messages in two shards, in the earlier one (R33). The other numbers include it. */
-  readonly left?: LeftPart | undefined;
-  /** The marks of the parts of a queue with `x-parts`, in their order. `entry` above is that of the first part. */
+  /** The partition of a queue that has messages in two shards, in the earlier one (R33). The other numbers include it. */
+  readonly left?: LeftPartition | undefined;
+  /** The marks of the partitions of a queue with `x-parts`, in their order. `entry` above is that of the first partition. */
   readonly parts?: readonly Pick<QueueMark, 'entry' | 'ready'>[] | undefined;
 }
 
-export interface LeftPart {
+export interface LeftPartition {
   readonly ready: number;
   /** The position after its last message. */
   readonly end: number;
 }
 
-/** Adds up the marks of the parts of a queue with `x-parts` (R34). All consumers are in all parts. */
-export function markOfParts(parts: readonly QueueMark[]): QueueMark {
-  const sumOf = (name: 'ready' | 'moved' | 'purged'): number => parts.reduce((sum, part) => sum + part[name], 0);
+/** Adds up the marks of the partitions of a queue with `x-parts` (R34). All consumers are in all partitions. */
+export function markOfPartitions(parts: readonly QueueMark[]): QueueMark {
+  const sumOf = (name: 'ready' | 'moved' | 'purged'): number =>
+    parts.reduce((sum, partition) => sum + partition[name], 0);
   const sums = { ready: sumOf('ready'), moved: sumOf('moved'), purged: sumOf('purged') };
   return { ...parts[0]!, ...sums, isPaused: parts.some(({ isPaused }) => isPaused), parts };
 }

@@ -1,4 +1,4 @@
-/** What a queue uses of its shared limit, with all of its parts. */
+/** What a queue uses of its shared limit, with all of its partitions. */
 export interface SharedLimitUse {
   readonly vhost: string;
   readonly limit: string;

@@ -78,8 +78,8 @@ export function effectiveDefinition(matched: Matched): ReadonlyMap<string, Setti
   return settings;
 }
 
-/** The number of parts that policies ask for (R34). */
-export function policyParts(matched: Matched): number | undefined {
+/** The number of partitions that policies ask for (R34). */
+export function policyPartitions(matched: Matched): number | undefined {
   const count = Number(effectiveDefinition(matched).get('parts')?.value);
   return count > 0 ? count : undefined;
 }

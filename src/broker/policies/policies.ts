@@ -1,4 +1,4 @@
-import { ofParts } from '../arguments/part-arguments.ts';
+import { argumentsOfPartitions } from '../arguments/partition-arguments.ts';
 import { type QueueType, queueType } from '../arguments/queue-type.ts';
 import { isClaim } from '../internal/claim.ts';
 import { LONG_RETAINED_PREFIX, RETAINED_PREFIX, WILLS_PREFIX } from '../internal/mqtt-queues.ts';
@@ -120,7 +120,10 @@ export class Policies {
   /** The arguments that result from the declaration and the current policies; see `effectiveArguments`. */
   argumentsOf(queue: PolicyTarget, sources?: Map<string, SettingSource>): QueueRecord['arguments'] {
     const { vhost, name, arguments: declared } = queue;
-    const found = ofParts(declared, effectiveArguments(queueType(declared), declared, this.ofQueue(queue), sources));
+    const found = argumentsOfPartitions(
+      declared,
+      effectiveArguments(queueType(declared), declared, this.ofQueue(queue), sources),
+    );
     const own = this.#parameters.get({ vhost, component: QUEUE_SETTINGS, name });
     return own === undefined ? found : withQueueSettings(found, own, sources);
   }

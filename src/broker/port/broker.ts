@@ -266,7 +266,7 @@ export interface Delivery {
   readonly releases: number;
   /** The offset in a stream, or for a webhook the position in `part`; otherwise `NO_OFFSET`. */
   readonly offset: number;
-  /** The part of the queue that has the message. Undefined for `get`. */
+  /** The partition of the queue that has the message. Undefined for `get`. */
   readonly part?: { readonly id: number; readonly moves?: number | undefined };
   /** Whether clients find the count in a header, as with RabbitMQ's quorum queues. */
   readonly isCountShown: boolean;

@@ -21,18 +21,18 @@ export type QueueHome =
   | { readonly kind: 'shard'; readonly group: GroupId }
   | ({ readonly kind: 'volatile' } & NodeStart);
 
-/** A change of the number of parts while the queue is in use (R34). */
-export interface PartsChange {
+/** A change of the number of partitions while the queue is in use (R34). */
+export interface PartitionChange {
   /** Counts the steps of all changes of the queue, so that a late step has no effect. */
   readonly step: number;
-  /** The number of parts that the queue shall have. */
+  /** The number of partitions that the queue shall have. */
   readonly wanted: number;
   /** Whether all nodes hold their publishes to the queue. */
   readonly isHeld: boolean;
 }
 
 /**
- * A declared queue, or a part of one. The record only changes when the queue moves to another shard (R33), or when its parts change (R34).
+ * A declared queue, or a partition of one. The record only changes when the queue moves to another shard (R33), or when its partitions change (R34).
  * The optional fields depend on the state of the queue. An ordinary queue, whose messages are all in one place, has none of them except
  * `ignoredArguments`, `hasPriorities` and `moves`.
  */
@@ -62,22 +62,22 @@ export interface QueueRecord {
   /** After a move, when `previous` has ended: true while the former shard still has dead letters of the queue. */
   readonly leftLetters?: boolean | undefined;
   /**
-   * In a queue with `x-parts`: its further parts, in other shards. All parts take messages at once (R34). They have the name and the arguments
-   * of the queue, and ids of their own. Parts that leave the queue come last, until they are empty. An empty list is left for a moment before
-   * the queue becomes an ordinary one.
+   * In a queue with `x-parts`: its further partitions, in other shards. All partitions take messages at once (R34). They have the name and the
+   * arguments of the queue, and ids of their own. Partitions that leave the queue come last, until they are empty. An empty list is left for a
+   * moment before the queue becomes an ordinary one.
    */
   readonly siblings?: readonly QueueRecord[] | undefined;
   /** In the records of `siblings`: the id of the queue. */
   readonly partOf?: QueueId | undefined;
   /**
-   * In the records of `siblings` and `previous`. `new`: the part takes no messages yet, but consumers come to it. `closing`: it takes no more
+   * In the records of `siblings` and `previous`. `new`: the partition takes no messages yet, but consumers come to it. `closing`: it takes no more
    * messages, and ends when consumers have taken those that it has. Undefined: it takes messages.
    */
   readonly state?: 'new' | 'closing' | undefined;
-  /** In a queue with `x-parts`, and in its `siblings`: the number of parts that take new messages. They are the first ones of `partsOf`. */
+  /** In a queue with `x-parts`, and in its `siblings`: the number of partitions that take new messages. They are the first ones of `partitionsOf`. */
   readonly partCount?: number | undefined;
-  /** In a queue with `x-parts`: the last change of the number of its parts. Undefined: it has never changed. */
-  readonly partsChange?: PartsChange | undefined;
+  /** In a queue with `x-parts`: the last change of the number of its partitions. Undefined: it has never changed. */
+  readonly partsChange?: PartitionChange | undefined;
 }
 
 export type QueueArguments = Pick<QueueRecord, 'arguments' | 'ignoredArguments'>;
@@ -87,10 +87,10 @@ export const declaredArguments = ({ arguments: used, ignoredArguments }: QueueAr
   ignoredArguments === undefined ? used : new Map([...used, ...ignoredArguments]);
 
 /**
- * Whether the number of parts is still changing, parts that have left the queue remain to be removed, or the last one remains to become an
+ * Whether the number of partitions is still changing, partitions that have left the queue remain to be removed, or the last one remains to become an
  * ordinary queue.
  */
-export const arePartsChanging = ({ siblings, partCount, partsChange }: QueueRecord): boolean =>
+export const arePartitionsChanging = ({ siblings, partCount, partsChange }: QueueRecord): boolean =>
   partsChange !== undefined &&
   (partsChange.isHeld ||
     partsChange.wanted !== partCount ||
@@ -98,21 +98,23 @@ export const arePartsChanging = ({ siblings, partCount, partsChange }: QueueReco
     siblings!.length >= partsChange.wanted);
 
 /**
- * The parts of a queue that has moved, the one with the earlier messages first. They have the same id in different shards, and the last one
- * takes the new messages (R33). The parts of a queue with `x-parts` have different ids, and the record of the queue is the first one (R34).
- * Nearly all queues have one part.
+ * The partitions of a queue that has moved, the one with the earlier messages first. They have the same id in different shards, and the last one
+ * takes the new messages (R33). The partitions of a queue with `x-parts` have different ids, and the record of the queue is the first one (R34).
+ * Nearly all queues have one partition.
  */
-export function partsOf(queue: QueueRecord): readonly QueueRecord[] {
+export function partitionsOf(queue: QueueRecord): readonly QueueRecord[] {
   if (queue.siblings !== undefined) return [queue, ...queue.siblings];
   return queue.previous === undefined ? [queue] : [queue.previous, queue];
 }
 
 /**
- * All places of a queue's messages. They differ from `partsOf` if a queue has got further parts while it moved: its first part then has
- * messages in two shards, and the former one comes last here.
+ * All places of a queue's messages. They differ from `partitionsOf` if a queue has got further partitions while it moved: its first partition
+ * then has messages in two shards, and the former one comes last here.
  */
 export const placesOf = (queue: QueueRecord): readonly QueueRecord[] =>
-  queue.siblings === undefined || queue.previous === undefined ? partsOf(queue) : [...partsOf(queue), queue.previous];
+  queue.siblings === undefined || queue.previous === undefined
+    ? partitionsOf(queue)
+    : [...partitionsOf(queue), queue.previous];
 
 /** Undefined: the messages are in the memory of one node. */
 export const shardOf = ({ home }: Pick<QueueRecord, 'home'>): GroupId | undefined =>
@@ -122,18 +124,18 @@ export const shardOf = ({ home }: Pick<QueueRecord, 'home'>): GroupId | undefine
 export const isInFormerShard = (queue: QueueRecord | undefined): boolean =>
   queue?.previous !== undefined || queue?.leftLetters === true;
 
-/** The id and the shard of a further part. */
-export interface PartPlace {
+/** The id and the shard of a further partition. */
+export interface PartitionHome {
   readonly id: QueueId;
   readonly group: GroupId;
 }
 
-/** The record of a queue with these further parts. By default, all parts take new messages. */
+/** The record of a queue with these further partitions. By default, all partitions take new messages. */
 export function withSiblings(
   queue: QueueRecord,
-  places: readonly PartPlace[],
+  places: readonly PartitionHome[],
   partCount = places.length + 1,
-  partsChange?: PartsChange,
+  partsChange?: PartitionChange,
 ): QueueRecord {
   const own = alone(queue);
   const siblings = places.map(({ id, group }, i): QueueRecord => {
@@ -153,24 +155,24 @@ export function withSiblings(
   return { ...own, siblings, partCount, ...(partsChange && { partsChange }) };
 }
 
-/** The record without further parts. */
+/** The record without further partitions. */
 export const alone = ({ siblings: _, partCount: __, partsChange: ___, ...own }: QueueRecord): QueueRecord => own;
 
 const queue = number<QueueId>('u48');
 const group = number<GroupId>('u32');
 
-/** One step of a change of parts. Has no effect if another step came first. */
-export const partsStep = {
+/** One step of a change of partitions. Has no effect if another step came first. */
+export const partitionStep = {
   queue,
   /** The number of the last step that the sender knows; 0: there was none. */
   after: number('u32'),
   wanted: number('u8'),
   partCount: number('u8'),
   isHeld: flag,
-  /** The shards of all further parts. Known parts keep their places, new ones come last, and missing ones are removed. */
+  /** The shards of all further partitions. Known partitions keep their places, new ones come last, and missing ones are removed. */
   groups: list('u8', group),
 };
-export type PartsStep = RecordOf<typeof partsStep>;
+export type PartitionStep = RecordOf<typeof partitionStep>;
 
 /** The queue has left the shard `from` for `to` (R33). Has no effect if that is known already. */
 export const queueMoved = {
@@ -185,13 +187,13 @@ export const queueMoved = {
 export type QueueMoved = RecordOf<typeof queueMoved>;
 
 /** The shard that the queue has left with its move `number` has no message of it any more. */
-export const partEnded = {
+export const partitionEnded = {
   queue,
   number: number('u32'),
   /** Whether the shard still has dead letters of the queue. */
   leavesLetters: flag,
 };
-export type PartEnded = RecordOf<typeof partEnded>;
+export type PartitionEnded = RecordOf<typeof partitionEnded>;
 
 export interface ExchangeRecord {
   /** Ids are never reused: a redeclared exchange has another one. */
@@ -245,7 +247,7 @@ export type TopologyChange =
   | { readonly kind: 'vhost-declared' | 'vhost-removed'; readonly vhost: string }
   | { readonly kind: 'exchange-declared' | 'exchange-removed'; readonly exchange: ExchangeRecord }
   | { readonly kind: 'queue-declared' | 'queue-removed'; readonly queue: QueueRecord }
-  /** The queue has moved (R33), or its parts have changed (R34). `queue` is the record before the change. */
+  /** The queue has moved (R33), or its partitions have changed (R34). `queue` is the record before the change. */
   | { readonly kind: 'queue-changed'; readonly queue: QueueRecord; readonly now: QueueRecord }
   | { readonly kind: 'bound' | 'unbound'; readonly binding: BindingRecord };
 

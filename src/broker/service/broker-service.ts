@@ -438,7 +438,7 @@ export class BrokerService implements InternalBroker {
     return found;
   }
 
-  /** The first `max` consumers of these queues, or parts of a queue. */
+  /** The first `max` consumers of these queues, or partitions of a queue. */
   clientsOf(queues: readonly QueueId[], max: number): QueueClient[] {
     const { incarnation } = this.#deps.gateway.self;
     const found: QueueClient[] = [];

@@ -9,7 +9,7 @@ import { checkNameLength, described, LOG_EXCHANGE } from '../port/names.ts';
 import { checkArgument, checkProperty, type Declared } from '../records/argument-equivalence.ts';
 import type { ConnectionOwner, ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
 import { checkHistory } from './history-queues.ts';
-import { checkParts } from './queue-parts.ts';
+import { checkPartitions } from './queue-partitions.ts';
 import { checkStreamProperties, type QueueProperties } from './stream-requests.ts';
 
 export interface ExchangeDeclaration extends Omit<ExchangeDeclareRequest, 'passive'> {
@@ -149,7 +149,7 @@ export function checkNewQueue(
     checkQueueArguments(declared, request.arguments, version) ??
     checkStreamProperties(declared, request) ??
     checkHistory(declared, request) ??
-    checkParts(declared, request)
+    checkPartitions(declared, request)
   );
 }
 

@@ -1,18 +1,18 @@
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { withoutParts, withParts } from '../arguments/part-arguments.ts';
+import { withoutPartitions, withPartitions } from '../arguments/partition-arguments.ts';
 import type { Result } from '../port/broker.ts';
 import { failed } from '../port/broker-error.ts';
 import {
   alone,
   isInFormerShard,
-  type PartEnded,
-  type PartsStep,
+  type PartitionEnded,
+  type PartitionStep,
   type QueueMoved,
   type QueueRecord,
   withSiblings,
 } from '../records/topology-records.ts';
-import { checkDividable } from './parts-obstacle.ts';
+import { checkDividable } from './partition-refusals.ts';
 
 /** The record of a queue after a move to the shard `to` (R33). Undefined: the move is known already, and the queue may have moved again. */
 export function movedQueue(
@@ -21,15 +21,15 @@ export function movedQueue(
 ): QueueRecord | undefined {
   const { home, moves = 0 } = record ?? {};
   if (home?.kind !== 'shard' || home.group !== from || (number ?? 1) !== moves + 1) return undefined;
-  // The queue may have been asked to get further parts since it left its shard. They stay where they are.
+  // The queue may have been asked to get further partitions since it left its shard. They stay where they are.
   const previous = leavesMessages === true ? ({ ...alone(record!), state: 'closing' } as const) : undefined;
   return { ...record!, home: { kind: 'shard', group: to }, ...(number && { moves: number }), previous };
 }
 
 /** The record of a queue whose old shard has no message of it any more (R33). Undefined: this is known already. */
-export function withoutPart(
+export function withoutPartition(
   record: QueueRecord | undefined,
-  { number, leavesLetters }: PartEnded,
+  { number, leavesLetters }: PartitionEnded,
 ): QueueRecord | undefined {
   if (record?.home.kind !== 'shard' || record.moves !== number) return undefined;
   const isKnown = record.previous === undefined && (leavesLetters || record.leftLetters !== true);
@@ -37,15 +37,15 @@ export function withoutPart(
 }
 
 /**
- * The record of a queue after a step of a change of its parts (R34). New parts get the ids from `nextQueue` on. Undefined: another step came
- * first. Refuses the first parts of a queue for the reason for which its declaration with parts would be refused.
+ * The record of a queue after a step of a change of its partitions (R34). New partitions get the ids from `nextQueue` on. Undefined: another
+ * step came first. Refuses the first partitions of a queue for the reason for which its declaration with partitions would be refused.
  *
- * `entry`: the index of the step in the log of group 0, which is its number. A queue can become an ordinary one and get parts again; if the
+ * `entry`: the index of the step in the log of group 0, which is its number. A queue can become an ordinary one and get partitions again; if the
  * numbers began again, a late step of the first change would fit the second one.
  */
-export function steppedParts(
+export function steppedPartitions(
   record: QueueRecord | undefined,
-  { after, wanted, partCount, isHeld, groups }: PartsStep,
+  { after, wanted, partCount, isHeld, groups }: PartitionStep,
   nextQueue: QueueId,
   version: number,
   entry = 0,
@@ -53,7 +53,7 @@ export function steppedParts(
   if (record === undefined || record.partOf !== undefined || (record.partsChange?.step ?? 0) !== after)
     return { ok: true, value: undefined };
   const { name, siblings = [], partsChange } = record;
-  const queue = { ...record, arguments: withParts(record.arguments, wanted) };
+  const queue = { ...record, arguments: withPartitions(record.arguments, wanted) };
   const error = checkDividable(record, wanted, version);
   if (error) return failed(error);
   const isGivenUp = partsChange?.isHeld === true && !isHeld && partCount === record.partCount;
@@ -63,10 +63,10 @@ export function steppedParts(
   }
   const isOver = wanted === 1 && partCount === 1 && !isHeld && siblings.length === 0;
   if (isOver && version >= VERSIONS.wholeAgain) {
-    const now = { ...alone(record), arguments: withoutParts(record.arguments) };
+    const now = { ...alone(record), arguments: withoutPartitions(record.arguments) };
     return { ok: true, value: { now, nextQueue } };
   }
-  const kept = siblings.slice(0, groups.length).map((part, i) => ({ id: part.id, group: groups[i]! }));
+  const kept = siblings.slice(0, groups.length).map((partition, i) => ({ id: partition.id, group: groups[i]! }));
   const added = groups.slice(kept.length).map((group, i) => ({ id: queueId(nextQueue + i), group }));
   const change = { step: version >= VERSIONS.wholeAgain ? Math.max(entry, after + 1) : after + 1, wanted, isHeld };
   const now = withSiblings(queue, [...kept, ...added], partCount, change);

@@ -3,7 +3,12 @@ import type { QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { isClaim } from '../internal/claim.ts';
 import { REPLY_QUEUE_PREFIX } from '../port/names.ts';
-import { arePartsChanging, type BindingRecord, type NodeStart, type QueueRecord } from '../records/topology-records.ts';
+import {
+  arePartitionsChanging,
+  type BindingRecord,
+  type NodeStart,
+  type QueueRecord,
+} from '../records/topology-records.ts';
 
 /** A queue with its bindings. */
 export interface QueueEntry {
@@ -16,9 +21,9 @@ export interface QueueEntry {
 /** Queues by id and by name. Volatile queues also by the incarnation and connection with which they end. */
 export class QueueDirectory {
   readonly #byId = new Map<QueueId, QueueEntry>();
-  /** The further parts of queues with `x-parts`, which only their ids find (R34). */
+  /** The further partitions of queues with `x-parts`, which only their ids find (R34). */
   readonly #siblings = new Map<QueueId, QueueRecord>();
-  /** Queues whose number of parts is changing (R34). */
+  /** Queues whose number of partitions is changing (R34). */
   readonly changing = new Set<QueueId>();
   readonly #byName = new Map<string, Map<string, QueueEntry>>();
   /** The number of queues in each virtual host that only reserve work for a node. */
@@ -45,7 +50,7 @@ export class QueueDirectory {
     return this.#byId.get(id);
   }
 
-  /** The record of a queue, or of a part. */
+  /** The record of a queue, or of a partition. */
   record(id: QueueId): QueueRecord | undefined {
     return this.#byId.get(id)?.record ?? this.#siblings.get(id);
   }
@@ -96,15 +101,15 @@ export class QueueDirectory {
     const { bindings, record: before } = this.#byId.get(record.id)!;
     const entry = { record, route: [record], bindings };
     this.#byId.set(record.id, entry);
-    this.#forgetParts(before);
-    this.#addParts(record);
+    this.#forgetPartitions(before);
+    this.#addPartitions(record);
     this.#byName.get(record.vhost)!.set(record.name, entry);
   }
 
   add(record: QueueRecord): void {
     const entry: QueueEntry = { record, route: [record], bindings: new Set() };
     this.#byId.set(record.id, entry);
-    this.#addParts(record);
+    this.#addPartitions(record);
     this.#count(record, 1);
     getOrCreate(this.#byName, record.vhost, () => new Map<string, QueueEntry>()).set(record.name, entry);
     if (record.home.kind !== 'volatile') return;
@@ -112,13 +117,13 @@ export class QueueDirectory {
     getOrCreate(byConnection, connectionOf(record), () => new Set<QueueEntry>()).add(entry);
   }
 
-  #addParts(record: QueueRecord): void {
-    for (const part of record.siblings ?? []) this.#siblings.set(part.id, part);
-    if (arePartsChanging(record)) this.changing.add(record.id);
+  #addPartitions(record: QueueRecord): void {
+    for (const partition of record.siblings ?? []) this.#siblings.set(partition.id, partition);
+    if (arePartitionsChanging(record)) this.changing.add(record.id);
   }
 
-  #forgetParts({ id, siblings = [] }: QueueRecord): void {
-    for (const part of siblings) this.#siblings.delete(part.id);
+  #forgetPartitions({ id, siblings = [] }: QueueRecord): void {
+    for (const partition of siblings) this.#siblings.delete(partition.id);
     this.changing.delete(id);
   }
 
@@ -137,7 +142,7 @@ export class QueueDirectory {
     if (entry === undefined) return;
     const { record } = entry;
     this.#byId.delete(id);
-    this.#forgetParts(record);
+    this.#forgetPartitions(record);
     this.#count(record, -1);
     this.#byName.get(record.vhost)!.delete(record.name);
     if (record.home.kind !== 'volatile') return;

@@ -81,7 +81,7 @@ export class TopologyView {
     return this.state.queues.named(vhost, name)?.record;
   }
 
-  /** The record of a queue, or of a part of a queue with `x-parts`. */
+  /** The record of a queue, or of a partition of a queue with `x-parts`. */
   queueById(id: QueueId): QueueRecord | undefined {
     return this.state.queues.record(id);
   }
@@ -139,7 +139,7 @@ export class TopologyView {
     return this.state.queues.withPrefix(vhost, prefix);
   }
 
-  /** Queues whose number of parts is changing (R34). */
+  /** Queues whose number of partitions is changing (R34). */
   changingQueues(): QueueRecord[] {
     return Array.from(this.state.queues.changing, id => this.queueById(id)!);
   }

@@ -20,8 +20,8 @@ import {
 import type { Declared } from '../records/argument-equivalence.ts';
 import {
   type ExchangeRecord,
-  type PartEnded,
-  type PartsStep,
+  type PartitionEnded,
+  type PartitionStep,
   type QueueHome,
   type QueueMoved,
   type QueueRecord,
@@ -43,9 +43,9 @@ import {
 } from './declarations.ts';
 import { Exchange } from './exchange.ts';
 import { ExchangeDirectory } from './exchange-directory.ts';
-import { movedQueue, steppedParts, withoutPart } from './queue-changes.ts';
+import { movedQueue, steppedPartitions, withoutPartition } from './queue-changes.ts';
 import { QueueDirectory } from './queue-directory.ts';
-import { furtherShards } from './queue-parts.ts';
+import { furtherShards } from './queue-partitions.ts';
 import { TopologyBindings } from './topology-bindings.ts';
 import { TopologyView } from './topology-view.ts';
 
@@ -143,7 +143,7 @@ export class Topology extends TopologyView {
 
   /**
    * `chooseHome` is called only for new replicated queues. Exclusive and non-durable queues are on the node of the client (R4). `version`
-   * is the version of the cluster (R22). `shards` can have the further parts of a queue with `x-parts` (R34).
+   * is the version of the cluster (R22). `shards` can have the further partitions of a queue with `x-parts` (R34).
    */
   declareQueue(
     request: QueueDeclaration,
@@ -201,13 +201,13 @@ export class Topology extends TopologyView {
   }
 
   /** Called when the shard that the queue has left has no message of it any more (R33). */
-  endPart(ended: PartEnded): void {
-    this.#replaceQueue(withoutPart(this.queueById(ended.queue), ended));
+  endPartition(ended: PartitionEnded): void {
+    this.#replaceQueue(withoutPartition(this.queueById(ended.queue), ended));
   }
 
-  /** Takes a step of a change of parts (R34): see `steppedParts`. */
-  changeParts(step: PartsStep, version = NEWEST_VERSION, entry?: number): Result<void> {
-    const stepped = steppedParts(this.queueById(step.queue), step, this.state.counters.nextQueue, version, entry);
+  /** Takes a step of a change of partitions (R34): see `steppedPartitions`. */
+  changePartitions(step: PartitionStep, version = NEWEST_VERSION, entry?: number): Result<void> {
+    const stepped = steppedPartitions(this.queueById(step.queue), step, this.state.counters.nextQueue, version, entry);
     if (!stepped.ok || stepped.value === undefined) return stepped.ok ? DONE : stepped;
     const { now, nextQueue } = stepped.value;
     this.#replaceQueue(now);

@@ -133,8 +133,8 @@ function summaryOf(result: LoadResult): string {
   );
   const latency = (name: string, histogram: PeriodCounts['confirms']): string => {
     if (histogram.count === 0) return '';
-    const parts = PERCENTILES.map(percentile => `p${percentile}${shown(histogram.percentile(percentile))}`);
-    return `${name.padEnd(10)} ${parts.join('   ')}   max${shown(histogram.max)}\n`;
+    const partitions = PERCENTILES.map(percentile => `p${percentile}${shown(histogram.percentile(percentile))}`);
+    return `${name.padEnd(10)} ${partitions.join('   ')}   max${shown(histogram.max)}\n`;
   };
   const busy = `The load generator was busy for ${Math.round(ownLoad * 100)} % of the time: the broker may be faster than this.\n`;
   return [

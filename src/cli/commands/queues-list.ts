@@ -49,7 +49,7 @@ const [READY, ...OTHERS] = QUEUE_NUMBER_NAMES.map((name): Column<Queue> => {
 const availableCell = ({ messages_ready: ready, messages_behind: behind }: Queue): number | undefined =>
   ready === undefined || behind === undefined ? undefined : ready - behind;
 
-/** Whether the queue has parts in several shards. `queues parts` lists them. */
+/** Whether the queue has partitions in several shards. `queues parts` lists them. */
 const isDivided = (queue: Queue): boolean => 'x-parts' in queue.arguments;
 
 function homeCell(queue: Queue): string {

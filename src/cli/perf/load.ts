@@ -8,7 +8,7 @@ export interface Workload {
   readonly consumers: number;
   readonly queues: number;
   readonly type: QueueType;
-  /** The number of parts of each queue; 1 by default. */
+  /** The number of partitions of each queue; 1 by default. */
   readonly parts?: number;
   readonly bytes: number;
   /** The rate of all publishers together. 0 for the maximum. */
@@ -69,7 +69,7 @@ export async function runLoad(
   try {
     for (const name of names) await target.declare(name, { type, parts });
     for (let i = 0; i < consumers; i++) {
-      // Only a single consumer of a queue in one part sees the messages of each publisher in order.
+      // Only a single consumer of a queue in one partition sees the messages of each publisher in order.
       const latest: number[] | undefined = consumers <= queues && parts === 1 ? [] : undefined;
       const take = (body: Uint8Array, again: boolean): void => tally.received(body, again, latest, clock.monotonicMs());
       await target.consume(names[i % queues]!, reading, take, lost);

@@ -7,7 +7,7 @@ import {
 import type { BrokerError } from '../../broker/port/broker-error.ts';
 import { checkNameLength } from '../../broker/port/names.ts';
 import { checkTable, readTable, writeTable } from '../../broker/records/field-table-codec.ts';
-import { type NodeStart, partEnded, partsStep, queueMoved } from '../../broker/records/topology-records.ts';
+import { type NodeStart, partitionEnded, partitionStep, queueMoved } from '../../broker/records/topology-records.ts';
 import type { NamedDestination } from '../../broker/topology/declarations.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, groupId, type Incarnation, type NodeId, type QueueId } from '../../lib/ids.ts';
@@ -142,8 +142,8 @@ const COMMANDS = new Variants({
   /** Reports the zone of a member. */
   'set-zone': [20, { node, zone: text() }],
   'move-queue': [21, queueMoved],
-  'end-part': [22, partEnded],
-  'change-parts': [23, partsStep],
+  'end-part': [22, partitionEnded],
+  'change-parts': [23, partitionStep],
   /** Written by an operator's command to the log of the only node that is left: it continues the cluster without the others. */
   'take-over': [24, { node }],
   /**
@@ -197,8 +197,8 @@ export const bind = make('bind');
 export const unbind = make('unbind');
 export const removeQueue = (queue: QueueId) => make('remove-queue')({ queue });
 export const moveQueue = make('move-queue');
-export const endPart = make('end-part');
-export const changeParts = make('change-parts');
+export const endPartition = make('end-part');
+export const changePartitions = make('change-parts');
 export const connectionClosed = make('connection-closed');
 export const raiseVersion = (version: number) => make('raise-version')({ version });
 

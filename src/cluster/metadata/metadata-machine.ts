@@ -286,10 +286,10 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
         topology.moveQueue(command);
         return DONE;
       case 'end-part':
-        topology.endPart(command);
+        topology.endPartition(command);
         return DONE;
       case 'change-parts':
-        return replyTo(topology.changeParts(command, this.version, this.#applied));
+        return replyTo(topology.changePartitions(command, this.version, this.#applied));
       case 'connection-closed':
         for (const queue of topology.queuesOf(command, command.connection)) topology.removeQueue(queue.id);
         return DONE;
@@ -304,7 +304,7 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
       if (state.clusterId === clusterId) return DONE;
       return refused({ code: 'access-refused', text: `this is cluster ${state.clusterId} already` });
     }
-    for (const part of ['cluster', 'members', 'shards'] as const) this.#pages.beforeClusterChange(part);
+    for (const page of ['cluster', 'members', 'shards'] as const) this.#pages.beforeClusterChange(page);
     state.clusterId = clusterId;
     for (const member of members) state.members.add(member, member.id);
     for (const shard of shards) state.shards.set(shard);
@@ -378,12 +378,12 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     if (change.kind === 'queue-declared') this.#countQueue(change.queue, 1);
     if (change.kind !== 'queue-changed') return;
     this.#countQueue(change.now, 1);
-    // The settings of the parts depend on their number.
+    // The settings of the partitions depend on their number.
     if (change.now.partCount !== change.queue.partCount) this.#state.parameters.settingsChanged(change.queue.vhost);
   }
 
   #countQueue({ home: own, siblings = [] }: QueueRecord, by: 1 | -1): void {
-    for (const home of [own, ...siblings.map(part => part.home)]) {
+    for (const home of [own, ...siblings.map(partition => partition.home)]) {
       if (home.kind === 'shard') this.#queuesInShard.set(home.group, this.queuesInShard(home.group) + by);
     }
   }

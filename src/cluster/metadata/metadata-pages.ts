@@ -170,7 +170,7 @@ export class MetadataPages {
         this.#beforeAdded('queues', change.queue.id);
         break;
       case 'queue-changed':
-        // New parts need ids, and the counters are on the page of the cluster.
+        // New partitions need ids, and the counters are on the page of the cluster.
         this.beforeClusterChange('cluster');
         this.#tracker.touch(this.#recordPage('queues', Math.floor(change.queue.id / RECORDS_PER_PAGE)).page);
         break;

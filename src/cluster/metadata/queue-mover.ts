@@ -2,32 +2,32 @@ import { ask } from '../../broker/gateway/ask-home.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
-import { shardsAfter } from '../../broker/topology/queue-parts.ts';
+import { shardsAfter } from '../../broker/topology/queue-partitions.ts';
 import { assert } from '../../lib/assert.ts';
 import type { GroupId, LogIndex, QueueId } from '../../lib/ids.ts';
-import type { PartNumbers } from '../../queue/commands/part-numbers.ts';
+import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts';
 import { moveNumberOf } from '../../queue/rules/moving.ts';
-import type { Departure, LeftPart } from '../../queue/state/departures.ts';
-import type { PartEnd } from '../shard/shard-departures.ts';
-import { endPart, moveQueue, type PlaceChange } from './metadata-commands.ts';
+import type { Departure, LeftPartition } from '../../queue/state/departures.ts';
+import type { PartitionEnd } from '../shard/shard-departures.ts';
+import { endPartition, moveQueue, type PlaceChange } from './metadata-commands.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 
 /**
- * A queue that has moved with messages has two parts with the same id, and its record in group 0 names both shards
+ * A queue that has moved with messages has two partitions with the same id, and its record in group 0 names both shards
  * (R33). No shard can read the state of the other one, so the leader of the old shard reports to the new one, until the
- * old part has ended:
+ * old partition has ended:
  *
  * 1. `bring` makes the new shard adopt the queue, and group 0 change its record.
- * 2. While messages are left, `endPart` tells the new shard their numbers whenever they have changed, and a last time
+ * 2. While messages are left, `endPartition` tells the new shard their numbers whenever they have changed, and a last time
  *    before the end. So the new shard knows the numbers of the whole queue, and its counters go on.
- * 3. When the old part has no more messages, group 0 removes it from the record, and the consumers leave it.
+ * 3. When the old partition has no more messages, group 0 removes it from the record, and the consumers leave it.
  * 4. The old shard forgets the queue when its dead letters have arrived. Until then, the queue does not move again.
  *
- * A report also lists the message groups with messages in the old part. These wait in the new part, and no others do.
- * The list only shrinks, so an outdated one holds back too much, but never too little. While the old part has more than
+ * A report also lists the message groups with messages in the old partition. These wait in the new partition, and no others do.
+ * The list only shrinks, so an outdated one holds back too much, but never too little. While the old partition has more than
  * 5,000 message groups, the new one delivers nothing.
  *
- * Counts, purges and conditions such as `if-empty` include both parts. A node that does not know the second part yet
+ * Counts, purges and conditions such as `if-empty` include both partitions. A node that does not know the second partition yet
  * gets no answer about the first one, because it would take that for the whole queue.
  */
 
@@ -57,7 +57,7 @@ interface Told {
 /** Moves queues that have left their shard to the other one, and tells group 0. Each step may be repeated. */
 export class QueueMover {
   readonly #deps: QueueMoverDependencies;
-  /** By queue with two parts, of which this node leads or has led the old one. */
+  /** By queue with two partitions, of which this node leads or has led the old one. */
   readonly #told = new Map<QueueId, Told>();
 
   constructor(deps: QueueMoverDependencies) {
@@ -96,24 +96,27 @@ export class QueueMover {
   }
 
   /**
-   * Ends the part of a queue that has moved in its old shard, when nothing is `left` there. Resolves with undefined if
-   * something is, or if this node does not know of the move yet. Consumers leave the part when it has no more messages, even if dead
-   * letters are on their way. The new shard gets the numbers of the part.
+   * Ends the partition of a queue that has moved in its old shard, when nothing is `left` there. Resolves with undefined if
+   * something is, or if this node does not know of the move yet. Consumers leave the partition when it has no more messages, even if dead
+   * letters are on their way. The new shard gets the numbers of the partition.
    */
-  async endPart({ queue, move, left }: LeftPart, numbers: PartNumbers): Promise<PartEnd | undefined> {
+  async endPartition(
+    { queue, move, left }: LeftPartition,
+    numbers: PartitionNumbers,
+  ): Promise<PartitionEnd | undefined> {
     const gateway = this.#gateway();
     const { machine, driver } = this.#deps.metadata();
     const { topology } = machine;
-    // Another leader may have ended the part.
+    // Another leader may have ended the partition.
     for (const known of this.#told.keys()) if (!isInFormerShard(topology.queueById(known))) this.#told.delete(known);
     const record = topology.queueById(queue);
-    const end = (): PartEnd => ({ topologyIndex: driver.applied.index, isDeleted: record === undefined });
-    // This node has not applied the move yet, so its record says nothing about this part. Leaders of earlier releases may not wait for it.
+    const end = (): PartitionEnd => ({ topologyIndex: driver.applied.index, isDeleted: record === undefined });
+    // This node has not applied the move yet, so its record says nothing about this partition. Leaders of earlier releases may not wait for it.
     if (record !== undefined && (record.moves ?? 0) < move) return undefined;
-    // Group 0 has ended this part before, and an earlier leader did not hear the answer. The new shard has heard the last numbers, and may be
+    // Group 0 has ended this partition before, and an earlier leader did not hear the answer. The new shard has heard the last numbers, and may be
     // waiting for this one to take the queue back.
     if (record === undefined || (record.moves ?? 0) > move || !isInFormerShard(record)) return end();
-    assert(record.moves === move, 'only the part of the last move tells its numbers');
+    assert(record.moves === move, 'only the partition of the last move tells its numbers');
     const told = this.#told.get(queue);
     const isEarly = left === 'messages' && told !== undefined && told.checksLeft-- > 0;
     const text = isEarly ? told.text : JSON.stringify({ ...numbers, entry: 0 });
@@ -123,20 +126,24 @@ export class QueueMover {
     }
     if (left === 'messages' || (left === 'letters' && record.previous === undefined)) return undefined;
     const { ready, unacked, resting } = numbers;
-    assert(ready + unacked + resting === 0, 'consumers leave a part only when it has no messages');
-    const ended = await gateway.changePlaces(endPart({ queue, number: move, leavesLetters: left === 'letters' }));
-    if (!ended.ok) throw new Error(`group 0 has not ended the old part of queue ${queue}`);
+    assert(ready + unacked + resting === 0, 'consumers leave a partition only when it has no messages');
+    const ended = await gateway.changePlaces(endPartition({ queue, number: move, leavesLetters: left === 'letters' }));
+    if (!ended.ok) throw new Error(`group 0 has not ended the old partition of queue ${queue}`);
     if (left === 'letters') return undefined;
     this.#told.delete(queue);
     return end();
   }
 
-  async #tell(gateway: MoverGateway, { id: queue, home, moves }: QueueRecord, numbers: PartNumbers): Promise<void> {
-    assert(moves !== undefined, 'a queue with an old part has moved');
+  async #tell(
+    gateway: MoverGateway,
+    { id: queue, home, moves }: QueueRecord,
+    numbers: PartitionNumbers,
+  ): Promise<void> {
+    assert(moves !== undefined, 'a queue with an old partition has moved');
     const shard = gateway.home(home);
     if (shard === undefined) throw new Error('this node has no place in the cluster');
     const outcome = await ask(shard, { kind: 'part-numbers', queue, move: moves, numbers });
-    // The new shard would hold back groups for ever if it missed the end of the part.
+    // The new shard would hold back groups for ever if it missed the end of the partition.
     if (outcome !== undefined)
       throw new Error(`the shard of queue ${queue} has not heard the numbers: ${outcome.kind}`);
   }

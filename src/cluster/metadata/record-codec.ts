@@ -31,10 +31,10 @@ const Flag = {
 /** In place of the shard of `previous`: only dead letters are left there. */
 const ONLY_LETTERS = 0;
 
-const partPlaces = list('u8', record({ id: number<QueueId>('u48'), group: number<GroupId>('u32') }));
+const partitionHomes = list('u8', record({ id: number<QueueId>('u48'), group: number<GroupId>('u32') }));
 
 function readSiblings(reader: ByteReader, queue: QueueRecord): QueueRecord {
-  const places = partPlaces.read(reader);
+  const places = partitionHomes.read(reader);
   const partCount = reader.u8();
   const step = reader.u32();
   const change = step === 0 ? undefined : { step, wanted: reader.u8(), isHeld: reader.u8() === 1 };
@@ -87,9 +87,9 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
   else if (queue.leftLetters) out.u32(ONLY_LETTERS);
   if (queue.siblings === undefined) return;
   const { siblings, partCount, partsChange } = queue;
-  partPlaces.write(
+  partitionHomes.write(
     out,
-    siblings.map(part => ({ id: part.id, group: shardOf(part)! })),
+    siblings.map(partition => ({ id: partition.id, group: shardOf(partition)! })),
   );
   out.u8(partCount!);
   out.u32(partsChange?.step ?? 0);

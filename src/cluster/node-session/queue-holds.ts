@@ -1,7 +1,7 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { oneResult } from '../../broker/gateway/split-publish.ts';
-import { partsOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
-import { PartTargets } from '../../broker/session/publishing/targets.ts';
+import { partitionsOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
+import { PartitionTargets } from '../../broker/session/publishing/targets.ts';
 import { assert } from '../../lib/assert.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
@@ -32,11 +32,11 @@ interface MoveHold {
   untilMs: number;
 }
 
-/** This node holds its publishes to queues that are about to leave their shards (R33), and to those whose parts change (R34). */
+/** This node holds its publishes to queues that are about to leave their shards (R33), and to those whose partitions change (R34). */
 export class QueueHolds {
   readonly #deps: QueueHoldsDependencies;
   readonly #moving = new Map<QueueId, MoveHold>();
-  /** By part. */
+  /** By partition. */
   readonly #changing = new Map<QueueId, Pick<MoveHold, 'client'>>();
 
   constructor(deps: QueueHoldsDependencies) {
@@ -47,7 +47,7 @@ export class QueueHolds {
     return this.#moving.size + this.#changing.size;
   }
 
-  /** The queues and parts whose publishes are held. */
+  /** The queues and partitions whose publishes are held. */
   *queues(): Iterable<QueueId> {
     yield* this.#moving.keys();
     yield* this.#changing.keys();
@@ -64,18 +64,18 @@ export class QueueHolds {
     return client.sendBuffer.lastSequence;
   }
 
-  #hold(part: QueueId, home: QueueRecord['home']): ShardClient | undefined {
+  #hold(partition: QueueId, home: QueueRecord['home']): ShardClient | undefined {
     const client = this.#deps.client(home);
     if (client === undefined) return undefined;
-    client.held.hold(part);
+    client.held.hold(partition);
     client.isAwaited = true;
     this.#deps.wakeClient(client);
     return client;
   }
 
-  /** Holds the publishes to all parts of a queue until the change of their number is decided, or sends them to the parts of now. */
-  partsChanged(queue: QueueRecord): void {
-    for (const { id, home } of partsOf(queue)) {
+  /** Holds the publishes to all partitions of a queue until the change of their number is decided, or sends them to the partitions of now. */
+  partitionsChanged(queue: QueueRecord): void {
+    for (const { id, home } of partitionsOf(queue)) {
       const before = this.#changing.get(id);
       const client = queue.partsChange?.isHeld === true ? this.#hold(id, home) : undefined;
       if (client === undefined) this.#changing.delete(id);
@@ -84,13 +84,13 @@ export class QueueHolds {
     }
   }
 
-  /** The queue has moved, or its parts have changed. */
+  /** The queue has moved, or its partitions have changed. */
   changed(before: QueueRecord, now: QueueRecord): void {
-    this.partsChanged(now);
+    this.partitionsChanged(now);
     if (shardOf(before) !== shardOf(now)) this.release(now.id);
   }
 
-  /** The queue has moved, or could not. Sends the held publishes to its current home, unless its parts are changing. */
+  /** The queue has moved, or could not. Sends the held publishes to its current home, unless its partitions are changing. */
   release(queue: QueueId): void {
     const client = this.#moving.get(queue)?.client;
     this.#moving.delete(queue);
@@ -103,7 +103,7 @@ export class QueueHolds {
     if (hold !== undefined && hold.client === this.#deps.client(home) && hold.term <= term) this.release(queue);
   }
 
-  /** The queue or part is gone. */
+  /** The queue or partition is gone. */
   forget(queue: QueueId): void {
     const client = this.#changing.get(queue)?.client;
     this.#changing.delete(queue);
@@ -135,14 +135,15 @@ export class QueueHolds {
       origin?.published(number, number, { kind: route.length > 0 ? 'abandoned' : 'no-such-queue' });
       return;
     }
-    const targets = new PartTargets(route, gateway).of(message, number);
+    const targets = new PartitionTargets(route, gateway).of(message, number);
     const sent = targets.reduce((sum, { queues }) => sum + queues.length, 0);
     assert(sent === route.length, 'a held publish goes to each of its queues that still exists');
     const { notBeforeEachMs: times } = message;
     const split = oneResult(origin, targets.length);
     for (const { home, queues, configs } of targets) {
       for (let i = 0; i < queues.length; i++) home.introduce(queues[i]!, configs[i]!);
-      const timeOf = (part: QueueId): number => times?.[held.indexOf(topology.queueById(part)?.partOf ?? part)] ?? 0;
+      const timeOf = (partition: QueueId): number =>
+        times?.[held.indexOf(topology.queueById(partition)?.partOf ?? partition)] ?? 0;
       const notBeforeEachMs = times && queues.map(timeOf);
       home.publish(queues, { ...message, notBeforeEachMs }, split, number);
     }

@@ -73,7 +73,7 @@ export interface ReplicasDependencies extends Omit<ReplicaDependencies, 'wake' |
   readonly fenced: () => readonly { readonly node: NodeId; readonly through: number }[];
   readonly removeName: (queue: QueueId) => Promise<number>;
   readonly bringQueue: ReplicatedShardDependencies['bringQueue'];
-  readonly endPart: ReplicatedShardDependencies['endPart'];
+  readonly endPartition: ReplicatedShardDependencies['endPartition'];
   readonly letters: ShardLeaderRoleDependencies['letters'];
   readonly settings: ShardLeaderRoleDependencies['settings'];
   readonly tellLimits: ReplicatedShardDependencies['tellLimits'];

@@ -3,7 +3,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import type { NodeSession } from '../node-session/node-session.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 
-/** Publishes to a queue that moves or changes its parts usually wait for some milliseconds. Operators hear of those that wait for this time. */
+/** Publishes to a queue that moves or changes its partitions usually wait for some milliseconds. Operators hear of those that wait for this time. */
 const LONG_MS = 10_000;
 
 export interface HeldQueue {
@@ -11,7 +11,7 @@ export interface HeldQueue {
   readonly forMs: number;
 }
 
-/** Knows since when publishes to queues wait, because the queues leave their shards (R33) or change their parts (R34). */
+/** Knows since when publishes to queues wait, because the queues leave their shards (R33) or change their partitions (R34). */
 export class HeldQueues {
   readonly #replicas: Replicas;
   readonly #nodeSession: () => NodeSession | undefined;
@@ -34,7 +34,7 @@ export class HeldQueues {
     for (const queue of held) if (!this.#sinceMs.has(queue)) this.#sinceMs.set(queue, nowMs);
   }
 
-  /** The queues and parts whose publishes have waited for a long time. */
+  /** The queues and partitions whose publishes have waited for a long time. */
   *waiting(): Generator<HeldQueue> {
     const { topology } = this.#replicas.metadata.machine;
     for (const [id, sinceMs] of this.#sinceMs) {

@@ -1,9 +1,9 @@
-import { PARTS } from '../../broker/arguments/part-arguments.ts';
+import { PARTITIONS } from '../../broker/arguments/partition-arguments.ts';
 import { beginUnusedTime } from '../../broker/gateway/declare-queue.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { policyParts } from '../../broker/policies/effective-settings.ts';
+import { policyPartitions } from '../../broker/policies/effective-settings.ts';
 import { isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
-import { partsObstacle } from '../../broker/topology/parts-obstacle.ts';
+import { partitionsRefusal } from '../../broker/topology/partition-refusals.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 
 /** The maximum number of queues that one tick checks, and the maximum time for it: names are matched with patterns (R10). */
@@ -13,13 +13,13 @@ const TICK_MS_MAX = 4;
 type Gateway = Pick<ClusterGateway, 'topology' | 'settings' | 'parameters' | 'home'>;
 
 export interface PolicyRoundsDependencies {
-  readonly changeParts: (queue: QueueRecord, wanted: number) => void;
+  readonly changePartitions: (queue: QueueRecord, wanted: number) => void;
   readonly monotonicMs: () => number;
 }
 
 /**
  * Goes through all queues after each change of a policy, and then through those that are declared later, on the node that leads group 0.
- * Tells homes about unused queues that expire, and gives queues the number of parts that policies ask for (R34).
+ * Tells homes about unused queues that expire, and gives queues the number of partitions that policies ask for (R34).
  */
 export class PolicyRounds {
   readonly #deps: PolicyRoundsDependencies;
@@ -28,7 +28,7 @@ export class PolicyRounds {
   #version = 0;
   /** Queues from this id on were declared after the round had begun. */
   #firstNew = queueId(1);
-  /** Queues that have just moved. Their number of parts can change when their former shards have nothing of them any more. */
+  /** Queues that have just moved. Their number of partitions can change when their former shards have nothing of them any more. */
   readonly #moved = new Set<QueueId>();
 
   constructor(deps: PolicyRoundsDependencies) {
@@ -66,11 +66,11 @@ export class PolicyRounds {
 
   #divide({ settings, parameters }: Gateway, queue: QueueRecord): void {
     if (!parameters.hasPolicies(queue.vhost)) return;
-    const wanted = policyParts(settings.policies.ofQueue(queue));
-    if (wanted === undefined || (wanted === 1 && !queue.arguments.has(PARTS))) return;
-    if (partsObstacle(queue, settings, wanted) !== undefined) return;
+    const wanted = policyPartitions(settings.policies.ofQueue(queue));
+    if (wanted === undefined || (wanted === 1 && !queue.arguments.has(PARTITIONS))) return;
+    if (partitionsRefusal(queue, settings, wanted) !== undefined) return;
     if (isInFormerShard(queue)) this.#moved.add(queue.id);
-    else this.#deps.changeParts(queue, wanted);
+    else this.#deps.changePartitions(queue, wanted);
   }
 }
 

@@ -15,10 +15,10 @@ export const PATIENCE_MS = 5_000;
 const BACKOFF_FACTOR = 20;
 /** The maximum of that time. An attempt lasts longer than two seconds if it waits for a node that has failed, which says nothing about the next one. */
 const BACKOFF_MS_MAX = 40_000;
-/** The maximum number of queues that back off. A policy can change the parts of all queues at once. Beyond it, the oldest are tried again too early. */
+/** The maximum number of queues that back off. A policy can change the partitions of all queues at once. Beyond it, the oldest are tried again too early. */
 const BACKING_OFF_MAX = 100_000;
 
-/** The steps with which a queue gets another shard (R33), or another number of parts (R34). */
+/** The steps with which a queue gets another shard (R33), or another number of partitions (R34). */
 export interface Replacement<Mark> {
   readonly queue: QueueId;
   /** Looks for an obstacle while publishes go on. */
@@ -98,7 +98,7 @@ export class Replacer {
     return (await this.insist(check, () => true, forMs)) === undefined;
   }
 
-  /** The shard of a queue or part, if this node leads it. */
+  /** The shard of a queue or partition, if this node leads it. */
   ledShard(queue: QueueId): ReplicatedShard | undefined {
     const { replicas } = this.#deps;
     const record = replicas.metadata.machine.topology.queueById(queue);

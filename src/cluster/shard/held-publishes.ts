@@ -8,7 +8,7 @@ const HELD_BYTES_MAX = 16 * 1024 * 1024;
 const HELD_HEAD_BYTES = 512;
 
 export interface HeldPublish {
-  /** Queues, never their parts (R34): a part may be gone before the publish is sent, but its queue is not. */
+  /** Queues, never their partitions (R34): a partition may be gone before the publish is sent, but its queue is not. */
   readonly queues: readonly QueueId[];
   readonly message: MessageFields;
   readonly origin: PublishOrigin | undefined;
@@ -19,12 +19,12 @@ export interface HeldPublish {
 export class HeldPublishes {
   /** Queues that are about to leave, and queues that have a held publish in common with them. */
   readonly #queues = new Set<QueueId>();
-  readonly #wholeOf: (part: QueueId) => QueueId;
+  readonly #wholeOf: (partition: QueueId) => QueueId;
   #line: HeldPublish[] = [];
   #bytes = 0;
 
-  /** `wholeOf`: the queue of a part, or the queue itself. */
-  constructor(wholeOf: (part: QueueId) => QueueId) {
+  /** `wholeOf`: the queue of a partition, or the queue itself. */
+  constructor(wholeOf: (partition: QueueId) => QueueId) {
     this.#wholeOf = wholeOf;
   }
 
@@ -48,7 +48,7 @@ export class HeldPublishes {
     this.#queues.add(queue);
   }
 
-  /** Whether a publish to the queue, or to the queue of this part, is held. */
+  /** Whether a publish to the queue, or to the queue of this partition, is held. */
   has(queue: QueueId): boolean {
     const whole = this.#wholeOf(queue);
     return this.#line.some(({ queues }) => queues.includes(whole));

@@ -7,14 +7,14 @@ export interface QueueEndsDependencies {
   /** All queues of the shard. */
   readonly queues: () => Iterable<QueueId>;
   readonly has: (queue: QueueId) => boolean;
-  /** Whether the exchange of the delay queue, or the queue of the part, was deleted, as far as this node knows. */
+  /** Whether the exchange of the delay queue, or the queue of the partition, was deleted, as far as this node knows. */
   readonly isOver: (queue: QueueId) => boolean;
   /** Asks the shard to delete the queue, if that can be proposed now. */
   readonly remove: (queue: QueueId) => void;
 }
 
 /**
- * Deletes delay queues whose exchange was deleted, and further parts of deleted queues (R34). No client asks for it, so the shard's leader
+ * Deletes delay queues whose exchange was deleted, and further partitions of deleted queues (R34). No client asks for it, so the shard's leader
  * looks for them when it begins to lead, and when an exchange or such a queue is deleted.
  */
 export class QueueEnds {
@@ -60,8 +60,8 @@ type Shards = Iterable<{ readonly group: GroupId; readonly leaderRole: { readonl
 /** Deletes what the changes leave behind in the shards that this node leads. */
 export function endLeftQueues(changes: readonly TopologyChange[], shards: () => Shards): void {
   for (const change of changes) {
-    if (change.kind === 'queue-removed') endParts(change.queue, undefined, shards());
-    if (change.kind === 'queue-changed') endParts(change.queue, change.now, shards());
+    if (change.kind === 'queue-removed') endPartitions(change.queue, undefined, shards());
+    if (change.kind === 'queue-changed') endPartitions(change.queue, change.now, shards());
     if (change.kind === 'exchange-removed') endDelays(change.exchange, shards());
   }
 }
@@ -72,11 +72,12 @@ function endDelays({ id, type }: ExchangeRecord, shards: Shards): void {
   for (const { group, leaderRole } of shards) leaderRole.queueEnds.ended(delayQueueId(id, group));
 }
 
-/** Deletes parts that the queue has lost, in all shards that this node leads. `now`: its record, if it still exists. */
-function endParts({ siblings = [] }: QueueRecord, now: QueueRecord | undefined, shards: Shards): void {
-  const parts = siblings.slice(now?.siblings?.length ?? 0);
-  if (parts.length === 0) return;
+/** Deletes partitions that the queue has lost, in all shards that this node leads. `now`: its record, if it still exists. */
+function endPartitions({ siblings = [] }: QueueRecord, now: QueueRecord | undefined, shards: Shards): void {
+  const partitions = siblings.slice(now?.siblings?.length ?? 0);
+  if (partitions.length === 0) return;
   for (const { group, leaderRole } of shards) {
-    for (const { id, home } of parts) if (home.kind === 'shard' && home.group === group) leaderRole.queueEnds.ended(id);
+    for (const { id, home } of partitions)
+      if (home.kind === 'shard' && home.group === group) leaderRole.queueEnds.ended(id);
   }
 }

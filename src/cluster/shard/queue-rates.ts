@@ -2,7 +2,7 @@ import type { QueueRates } from '../../broker/operators/queue-statistics.ts';
 import type { SampleRange, Samples } from '../../broker/operators/samples.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { withPart } from '../../queue/commands/part-numbers.ts';
+import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { UNUSED } from '../../queue/rules/queue-counts.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { QueueSample } from './queue-curve.ts';
@@ -187,7 +187,7 @@ export class QueueRateSampler {
       let load = 0;
       if (!this.#since.has(machine)) this.#since.set(machine, beganMs);
       for (const queue of [...machine.queueIds()]) {
-        // The queue's new shard knows the numbers of both parts. Its nodes may still need the history.
+        // The queue's new shard knows the numbers of both partitions. Its nodes may still need the history.
         if (machine.isSealed(queue)) {
           const track = this.#tracks.get(queue);
           if (track !== undefined) track.round = this.#round;
@@ -196,9 +196,9 @@ export class QueueRateSampler {
         this.#addSample(machine, queue);
         if (isWritten) this.#write(machine, queue);
         this.#sampleConsumers(machine, queue);
-        const { pausedSinceMs, circuitOpenSinceMs, consumersOnTrial } = withPart(
+        const { pausedSinceMs, circuitOpenSinceMs, consumersOnTrial } = withPartition(
           machine.queueCounts(queue) ?? UNUSED,
-          machine.otherPart(queue),
+          machine.otherPartition(queue),
         );
         if (pausedSinceMs !== undefined && clock.wallMs() - pausedSinceMs > PAUSED_MS) paused.push(queue);
         const isOpen = circuitOpenSinceMs !== undefined || machine.fullWindow(queue) !== undefined;
@@ -228,7 +228,7 @@ export class QueueRateSampler {
     const { consumers = 0, ready = 0, behind = 0, withoutRelease = 0 } = machine.queueCounts(queue) ?? {};
     if (track === undefined) return;
     track.samples = consumers === 0 ? 0 : Math.min(track.samples + 1, CAPACITY_SAMPLES);
-    const isFree = ready === behind + withoutRelease && (machine.otherPart(queue)?.ready ?? 0) === 0;
+    const isFree = ready === behind + withoutRelease && (machine.otherPartition(queue)?.ready ?? 0) === 0;
     track.free = ((track.free << 1) | Number(isFree)) & ((1 << track.samples) - 1);
   }
 
@@ -238,7 +238,7 @@ export class QueueRateSampler {
     if (traffic === undefined || counts === undefined) return undefined;
     const { ready, unacked, resting } = counts;
     const sample = { ...traffic, ready, unacked, resting, atMs: this.#deps.clock.monotonicMs() };
-    return withPart(sample, machine.otherPart(queue));
+    return withPartition(sample, machine.otherPartition(queue));
   }
 
   #addSample(machine: ShardMachine, queue: QueueId): void {

@@ -8,10 +8,10 @@ import { writeCommand } from '../../queue/commands/command-table.ts';
 import type { Divergence, ShardEffects } from '../../queue/commands/effects.ts';
 import { PAYLOAD_HEADER_BYTES, writeLeaderBatch } from '../../queue/commands/entry-codec.ts';
 import type { StepShares } from '../../queue/commands/limits.ts';
-import type { PartNumbers } from '../../queue/commands/part-numbers.ts';
+import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
 import { type RestoringShard, ShardMachine } from '../../queue/shard-machine.ts';
-import type { Departure, LeftPart } from '../../queue/state/departures.ts';
+import type { Departure, LeftPartition } from '../../queue/state/departures.ts';
 import { epochOf } from '../../raft/epochs.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { SoftState } from '../../raft/ready.ts';
@@ -23,7 +23,7 @@ import { BodyReader } from './body-reader.ts';
 import { LateEntries } from './late-entries.ts';
 import type { HomeReport } from './limit-reporter.ts';
 import { writePayloadHead } from './payload-head.ts';
-import { type PartEnd, ShardDepartures } from './shard-departures.ts';
+import { type PartitionEnd, ShardDepartures } from './shard-departures.ts';
 import { ShardLeaderRole, type ShardLeaderRoleDependencies } from './shard-leader-role.ts';
 import { ShardTime } from './shard-time.ts';
 
@@ -56,8 +56,8 @@ export interface ReplicatedShardDependencies
   readonly leaderChanged: (group: GroupId, leader: NodeId | undefined) => void;
   /** Moves a queue that has left this shard to its new one: see `QueueMover`. */
   readonly bringQueue: (departure: Departure, from: GroupId, leavesMessages: boolean) => Promise<number>;
-  /** Ends this shard's part of a queue that has moved: see `QueueMover`. */
-  readonly endPart: (part: LeftPart, numbers: PartNumbers) => Promise<PartEnd | undefined>;
+  /** Ends this shard's partition of a queue that has moved: see `QueueMover`. */
+  readonly endPartition: (partition: LeftPartition, numbers: PartitionNumbers) => Promise<PartitionEnd | undefined>;
   /** Called when this replica's state differs from the leader's. Without it, a difference is a broken invariant. */
   readonly diverged?: (divergence: Divergence) => void;
 }
@@ -116,7 +116,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       isRecovered: () => this.leaderRole.epoch > 0,
       propose: write => this.#propose(write),
       bring: departure => deps.bringQueue(departure, group, machine.isSealed(departure.queue)),
-      endPart: part => deps.endPart(part, machine.browser.partNumbers(part.queue)),
+      endPartition: partition => deps.endPartition(partition, machine.browser.partitionNumbers(partition.queue)),
     });
     this.leaderRole = new ShardLeaderRole({
       machine,
@@ -156,7 +156,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
    */
   async count(queue: QueueId): Promise<QueueCount | undefined> {
     const { machine } = this;
-    // Only a command shows whether the caller knows that the queue has another part.
+    // Only a command shows whether the caller knows that the queue has another partition.
     const isCurrent = !machine.isSealed(queue) && (await this.isCurrent()) && !machine.isSealed(queue);
     const counts = isCurrent ? machine.queueCounts(queue) : undefined;
     return counts && { ready: counts.ready, consumers: counts.consumers };

@@ -71,8 +71,8 @@ export interface ShardClientDependencies {
   readonly leader: () => ShardLeaderPort | undefined;
   /** Whether the queue has another home according to group 0. */
   readonly isElsewhere?: ((queue: QueueId) => boolean) | undefined;
-  /** The queue of a part (R34), or the queue itself. */
-  readonly wholeOf?: ((part: QueueId) => QueueId) | undefined;
+  /** The queue of a partition (R34), or the queue itself. */
+  readonly wholeOf?: ((partition: QueueId) => QueueId) | undefined;
   /** Asks the leader for the number of messages in a queue; without it, only commands can count them. */
   readonly count?: (queue: QueueId) => Promise<QueueCount | undefined>;
   readonly isShortOfMemory: () => boolean;

@@ -5,16 +5,16 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { type CommandOf, writeCommand } from '../../queue/commands/command-table.ts';
 import type { MoveObstacle, ShardEffects } from '../../queue/commands/effects.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { Departure, LeftPart } from '../../queue/state/departures.ts';
+import type { Departure, LeftPartition } from '../../queue/state/departures.ts';
 
-/** Since `topologyIndex` of group 0's log, no node needs the part that a queue has left in this shard. */
-export interface PartEnd {
+/** Since `topologyIndex` of group 0's log, no node needs the partition that a queue has left in this shard. */
+export interface PartitionEnd {
   readonly topologyIndex: number;
   readonly isDeleted: boolean;
 }
 
 export interface ShardDeparturesDependencies {
-  readonly machine: Pick<ShardMachine, 'departures' | 'isDeparting' | 'isSealed' | 'leftParts' | 'version'>;
+  readonly machine: Pick<ShardMachine, 'departures' | 'isDeparting' | 'isSealed' | 'leftPartitions' | 'version'>;
   /** Whether the shard has continued from one replica after the loss of its majority. */
   readonly isRecovered: () => boolean;
   readonly propose: (write: (out: ByteWriter) => void) => boolean;
@@ -24,7 +24,7 @@ export interface ShardDeparturesDependencies {
    * Has group 0 tell all nodes that no message of the queue is left here. Resolves with undefined if the queue exists and something of it is
    * still here, or this node does not know of its move yet.
    */
-  readonly endPart: (part: LeftPart) => Promise<PartEnd | undefined>;
+  readonly endPartition: (partition: LeftPartition) => Promise<PartitionEnd | undefined>;
 }
 
 /** What the shard stores when group 0 has answered. */
@@ -35,7 +35,7 @@ export class ShardDepartures {
   readonly #deps: ShardDeparturesDependencies;
   /** While this is false, proposals are dropped without an answer. */
   #isLeading = false;
-  /** By queue: the request that moves it to its new shard, or ends its part here. */
+  /** By queue: the request that moves it to its new shard, or ends its partition here. */
   readonly #bringing = new Map<QueueId, Promise<Step | undefined>>();
   /** The callers that asked for a queue to leave. */
   readonly #asked = new Map<QueueId, (obstacle: MoveObstacle | undefined) => void>();
@@ -70,8 +70,8 @@ export class ShardDepartures {
     this.#isLeading = true;
     const { machine } = this.#deps;
     for (const departure of machine.departures()) this.#tell(departure.queue, () => this.#bring(departure));
-    for (const part of machine.leftParts()) {
-      if (!machine.isDeparting(part.queue)) this.#tell(part.queue, () => this.#endPart(part));
+    for (const partition of machine.leftPartitions()) {
+      if (!machine.isDeparting(partition.queue)) this.#tell(partition.queue, () => this.#endPartition(partition));
     }
   }
 
@@ -79,11 +79,11 @@ export class ShardDepartures {
     return { kind: 'departed', topologyIndex: await this.#deps.bring(departure) };
   }
 
-  async #endPart(part: LeftPart): Promise<Step | undefined> {
-    const end = await this.#deps.endPart(part);
+  async #endPartition(partition: LeftPartition): Promise<Step | undefined> {
+    const end = await this.#deps.endPartition(partition);
     if (end === undefined) return undefined;
-    // A recovery can bring back messages that had left the part. No consumer would take them, and the queue could never return here.
-    const hasReturned = part.left === 'messages' && this.#deps.isRecovered();
+    // A recovery can bring back messages that had left the partition. No consumer would take them, and the queue could never return here.
+    const hasReturned = partition.left === 'messages' && this.#deps.isRecovered();
     const isDropped = (end.isDeleted || hasReturned) && this.#deps.machine.version >= VERSIONS.v0_5_0;
     return { kind: isDropped ? 'drop-part' : 'end-part', topologyIndex: end.topologyIndex };
   }

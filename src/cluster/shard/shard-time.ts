@@ -15,7 +15,7 @@
  *
  * After clocks were wrong, the times of two shards can differ by hours. So a node converts the delivery time of a
  * message to the time of its shard (`cluster/peers/shard-clocks.ts`). A shard that hands over a queue, or ids to
- * another part, also tells its time, and the next shard converts the times in it.
+ * another partition, also tells its time, and the next shard converts the times in it.
  */
 
 /** Shard time runs slower than the monotonic clock by this factor while it is ahead of the wall clocks (R28). */

@@ -123,7 +123,7 @@ async function* metricsOf<Item>(
   }
 }
 
-/** The parts of a queue have metrics of their own: a sum would fall when a part leaves the node, as if the node had started again. */
+/** The partitions of a queue have metrics of their own: a sum would fall when a partition leaves the node, as if the node had started again. */
 function labelsOfQueue({ record: { vhost, name, home, partCount } }: LedQueue): Labels {
   const labels = { vhost, queue: name };
   return partCount === undefined || home.kind !== 'shard' ? labels : { ...labels, shard: `${home.group}` };

@@ -30,7 +30,7 @@ import { InPlaceKind, type LetterEnd } from './commands.ts';
 import { storedGroup } from './group-number.ts';
 import { MOVED_STATE_BYTES_MAX, RATE_MAX, REMEMBERED_MAX, REMOVED_MAX } from './limits.ts';
 import { storedEnds } from './message-status.ts';
-import { type PartNumbers, storedHeldGroups, storedPartNumbers } from './part-numbers.ts';
+import { type PartitionNumbers, storedHeldGroups, storedPartitionNumbers } from './partition-numbers.ts';
 import { NAME_BYTES_MAX, type QueueConfig } from './queue-config.ts';
 import { readQueueConfig, writeQueueConfig } from './queue-config-codec.ts';
 import { WORKER_BYTES_MAX } from './settle-terms.ts';
@@ -112,7 +112,7 @@ interface KnownRepeats {
   /** The time of the shard of `from`, to which the times of the ids refer. Undefined: no ids, or an earlier version. */
   readonly timeMs?: number | undefined;
   /** The numbers of `from`, which has ended. Undefined: it has not, or in an earlier version. */
-  readonly ended?: PartNumbers | undefined;
+  readonly ended?: PartitionNumbers | undefined;
 }
 /** Added to the number of ids if the time of their shard follows them. */
 const TIME_FOLLOWS = 0x4000_0000;
@@ -124,7 +124,7 @@ const knownRepeats: Shared<KnownRepeats> = shared(
       out.u32(ids.length | (timeMs === undefined ? 0 : TIME_FOLLOWS) | (ended === undefined ? 0 : NUMBERS_FOLLOW));
       for (const id of ids) knownId.write(out, id);
       if (timeMs !== undefined) out.f64(timeMs);
-      if (ended !== undefined) storedPartNumbers.write(out, ended);
+      if (ended !== undefined) storedPartitionNumbers.write(out, ended);
     },
     from => {
       const count = from.u32();
@@ -132,7 +132,7 @@ const knownRepeats: Shared<KnownRepeats> = shared(
       return {
         ids: Array.from({ length }, () => knownId.read(from)),
         timeMs: (count & TIME_FOLLOWS) === 0 ? undefined : from.f64(),
-        ended: (count & NUMBERS_FOLLOW) === 0 ? undefined : storedPartNumbers.read(from),
+        ended: (count & NUMBERS_FOLLOW) === 0 ? undefined : storedPartitionNumbers.read(from),
       };
     },
   ),
@@ -237,8 +237,8 @@ const COMMANDS = new Variants({
   /** Asks for the state of a message by its id, and cancels the message first if `isCancelled`. */
   'message-status': [24, { queue, id: digest, isCancelled: flag }],
   /** Tells the new shard of a queue the numbers of the messages that are still in the old one since its move number `move` (R33). */
-  'part-numbers': [25, { queue, move: number('u32'), numbers: storedPartNumbers }],
-  /** A part of a queue with `x-parts` takes over new messages from the part `from` (R34). */
+  'part-numbers': [25, { queue, move: number('u32'), numbers: storedPartitionNumbers }],
+  /** A partition of a queue with `x-parts` takes over new messages from the partition `from` (R34). */
   'take-over': [
     26,
     {
@@ -248,11 +248,11 @@ const COMMANDS = new Variants({
       step: number('u32'),
       /** The last entry of the log of `from` that the list of message groups includes. */
       entry: number('u48'),
-      /** The number of parts with which messages of these groups come here. */
+      /** The number of partitions with which messages of these groups come here. */
       partCount: number('u8'),
       /** The groups that have messages in `from`, for which new ones wait. Undefined: more than `HELD_GROUPS_MAX`. */
       groups: storedHeldGroups,
-      /** The messages that `from` would recognise if they came again; empty: none, or this part has been told. */
+      /** The messages that `from` would recognise if they came again; empty: none, or this partition has been told. */
       repeats: block(MOVED_STATE_BYTES_MAX),
       knownRepeats,
     },
@@ -312,7 +312,7 @@ const COMMANDS = new Variants({
   'end-part': [75, { queue, topologyIndex }],
   /** Like `depart`, but the queue need not be empty, because it may leave its messages behind. */
   divide: [76, departure],
-  /** Like `end-part`, but the part may still have messages: the queue was deleted, or a recovery has brought them back. */
+  /** Like `end-part`, but the partition may still have messages: the queue was deleted, or a recovery has brought them back. */
   'drop-part': [77, { queue, topologyIndex }],
   /** Like `keep-queues`, for a node that a failover or an operator has removed. Its `fence` follows. */
   'keep-queues-of': [81, { node: number<NodeId>('u32') }],

@@ -54,7 +54,7 @@ export interface QueueConfig {
   readonly history?: Retention | undefined;
   /** The queue remembers how messages with an id ended, within these limits. */
   readonly track?: IdWindowLimits | undefined;
-  /** The queue is a part of a queue with `x-parts`. */
+  /** The queue is a partition of a queue with `x-parts`. */
   readonly isPart?: boolean | undefined;
 }
 

@@ -12,7 +12,7 @@ import { restoreExpiries } from './expiry-tracking.ts';
 import { changeHistory } from './history.ts';
 import { lineUpAll } from './message-group-turns.ts';
 import { noteDeadline, noteUse } from './next-deadline.ts';
-import { useOwnRepeats } from './part-changes.ts';
+import { useOwnRepeats } from './partition-changes.ts';
 import { changeLimit } from './permits.ts';
 import { regroup } from './regroup.ts';
 import { noteRelease } from './release-start.ts';

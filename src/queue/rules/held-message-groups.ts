@@ -13,7 +13,7 @@ import { takeTurnOf } from './waiting.ts';
 /**
  * The rules for groups of a queue that has moved and left messages behind (R33). A group with messages in the old shard waits in the new one
  * until these are gone. The old shard takes no new messages, so the list of these groups only shrinks. The same applies to groups whose new
- * messages go to another part of a queue with `x-parts` (R34).
+ * messages go to another partition of a queue with `x-parts` (R34).
  */
 
 /** The message groups that the queue would leave behind. Undefined: more than the maximum. */
@@ -39,7 +39,7 @@ export function holdMessageGroups(state: ShardState, queue: QueueState): void {
   if (now === undefined) return;
   reached(before === undefined ? 'shard.groups-held' : 'shard.held-groups-told');
   // Until now, nothing was delivered, and the first message of each group was ready.
-  // The list of another part grows when a deferred message joins its group there.
+  // The list of another partition grows when a deferred message joins its group there.
   const told = state.version >= VERSIONS.v0_5_0 ? new Set([...(before ?? []), ...now]) : (before ?? now);
   for (const messageGroup of [...told].flatMap(held => grouped!.groupsOf(held))) {
     const isHeld = hasGroup(now, messageGroup);

@@ -8,7 +8,7 @@ import { dropUpload } from './enqueue.ts';
 import { raiseVersion } from './expiry-tracking.ts';
 import { cutHistories } from './history.ts';
 import { lettersAside, lettersDone } from './letters.ts';
-import { depart, departed, endPart } from './moving.ts';
+import { depart, departed, endPartition } from './moving.ts';
 import { deliveredLate } from './pace.ts';
 import { deleteQueueIf } from './queue-commands.ts';
 import { closeConsumer, closeSession } from './settlement.ts';
@@ -54,7 +54,7 @@ export function applyLeaderCommand(state: ShardState, command: Command): void {
       return;
     case 'end-part':
     case 'drop-part':
-      endPart(state, command);
+      endPartition(state, command);
       return;
     case 'cut-histories':
       cutHistories(state, command);

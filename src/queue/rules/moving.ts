@@ -9,7 +9,7 @@ import type { MoveObstacle } from '../commands/effects.ts';
 import { historyId, resultsId } from '../commands/histories.ts';
 import { FOLLOW_MS_MAX, MOVED_STATE_BYTES_MAX } from '../commands/limits.ts';
 import type { Outcome } from '../commands/outcomes.ts';
-import { partNumbers } from '../commands/part-numbers.ts';
+import { partitionNumbers } from '../commands/partition-numbers.ts';
 import { areUrgentFirst, type QueueConfig } from '../commands/queue-config.ts';
 import type { ClientSession } from '../state/client-sessions.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
@@ -26,7 +26,7 @@ import { raiseVersion } from './expiry-tracking.ts';
 import { noteFollower } from './following.ts';
 import { groupsLeft, holdMessageGroups } from './held-message-groups.ts';
 import { noteDeadline, noteUse } from './next-deadline.ts';
-import { useOwnRepeats } from './part-changes.ts';
+import { useOwnRepeats } from './partition-changes.ts';
 import { changeLimit } from './permits.ts';
 import { queueCounts } from './queue-counts.ts';
 import { allIds, rememberIds, shifted } from './remembered-ids.ts';
@@ -35,7 +35,7 @@ import { reviveQueue } from './restore.ts';
 /**
  * The shards' side of a queue's move (R33). After `depart`, the old shard keeps the state of the queue until the new
  * shard has taken it (`adopt`) and group 0 knows that (`departed`). If the queue has messages, they stay in a sealed
- * part until `endPart`, and the new shard gets an empty queue.
+ * partition until `endPartition`, and the new shard gets an empty queue.
  *
  * The state that moves contains:
  *
@@ -47,8 +47,8 @@ import { reviveQueue } from './restore.ts';
  *   repeat that one queue of a shard has received need not have reached another one that was elsewhere at that time.
  * - The number of the move, which group 0 has, too. So a mover that was replaced cannot report an old move after the
  *   queue has returned, and a node that receives a snapshot of group 0 notices that a queue has left and come back.
- * - The next position and the next number of a dead letter, both above all that the old part can use. So a position
- *   names one message, and lists, searches and tasks go through the old part first.
+ * - The next position and the next number of a dead letter, both above all that the old partition can use. So a position
+ *   names one message, and lists, searches and tasks go through the old partition first.
  *
  * Some queues cannot leave messages behind, and move only while they are empty:
  *
@@ -58,15 +58,15 @@ import { reviveQueue } from './restore.ts';
  * - A queue whose rate an operator has set: only the shard knows that rate.
  * - A queue in which more than 5,000 groups have delayed messages: the new shard would deliver nothing until they are due.
  *
- * Priorities, and a length limit that drops messages, apply to each part alone. Such a queue leaves messages behind
+ * Priorities, and a length limit that drops messages, apply to each partition alone. Such a queue leaves messages behind
  * only if its consumers take them within a second, at the rate of the last seconds. A limit that refuses publishes
  * includes the messages in the old shard.
  *
  * An assertion about a command would stop all replicas, so the shard refuses a command that would break one of these invariants:
  *
  * - A queue leaves only when each publish to it has arrived, and all nodes hold further ones.
- * - A queue has messages in at most two shards, so it leaves only when its last old part is empty.
- * - A part ends only after its move, and only without messages unless the leader drops it (`drop-part`).
+ * - A queue has messages in at most two shards, so it leaves only when its last old partition is empty.
+ * - A partition ends only after its move, and only without messages unless the leader drops it (`drop-part`).
  */
 
 /** Gives a queue up for another shard, when all nodes hold their publishes to it. */
@@ -111,7 +111,7 @@ function successorOf(state: ShardState, queue: QueueState): QueueState {
   const counts = queueCounts(queue);
   const published = counts.ready + counts.resting + counts.unacked;
   const numbers = { ...counts, published, entry: state.applied, end: messages.end };
-  const left = partNumbers(numbers, groupsLeft(queue));
+  const left = partitionNumbers(numbers, groupsLeft(queue));
   const successor = Object.assign(new QueueState(id, config), {
     totals: totals.divided(left, numbered + published),
     consumers,
@@ -129,7 +129,7 @@ function successorOf(state: ShardState, queue: QueueState): QueueState {
 }
 
 /** Called regularly while the queue has messages in its old shard, and when the last one has left. */
-export function notePart(state: ShardState, { queue: id, move, numbers }: CommandOf<'part-numbers'>): void {
+export function notePartition(state: ShardState, { queue: id, move, numbers }: CommandOf<'part-numbers'>): void {
   const queue = state.queues.get(id);
   if (queue?.totals === undefined) return;
   const { moves, elsewhere } = queue.totals;
@@ -148,7 +148,7 @@ export function notePart(state: ShardState, { queue: id, move, numbers }: Comman
 }
 
 /** Called when the last message of a sealed queue has left, or when the queue was deleted in its new shard. */
-export function endPart(state: ShardState, command: CommandOf<'end-part' | 'drop-part'>): void {
+export function endPartition(state: ShardState, command: CommandOf<'end-part' | 'drop-part'>): void {
   const { kind, queue: id, topologyIndex } = command;
   const queue = state.queues.get(id);
   if (queue?.isSealed !== true) return;
@@ -192,7 +192,7 @@ function indivisible(queue: QueueState, version: number): MoveObstacle | undefin
 
 /**
  * The price of leaving messages behind. `in-order`: new ones wait until all of them are gone. `surplus`: until consumers have taken them, the
- * priorities and the length limit apply to each part alone, so this may take only a moment.
+ * priorities and the length limit apply to each partition alone, so this may take only a moment.
  */
 export type Division = 'free' | 'in-order' | 'surplus';
 

@@ -14,9 +14,9 @@ import { purge } from './drop-reference.ts';
 import { raiseVersion } from './expiry-tracking.ts';
 import { removeReady } from './give-up.ts';
 import { lettersOver } from './letters.ts';
-import { adopt, followed, notePart } from './moving.ts';
+import { adopt, followed, notePartition } from './moving.ts';
 import { forgetRelease, isStranded } from './needed-releases.ts';
-import { takeOver } from './part-changes.ts';
+import { takeOver } from './partition-changes.ts';
 import { dropPermits, givePermits } from './permits.ts';
 import { countQueue, deleteQueueIf, ensureQueue, LOOK_AT_READY, pauseQueue } from './queue-commands.ts';
 import { shareRelease } from './release-start.ts';
@@ -24,13 +24,13 @@ import { rememberEnds } from './remembered-ends.ts';
 import { rememberIds } from './remembered-ids.ts';
 import { setRate } from './set-rate.ts';
 
-/** Commands that concern only this shard's part of a queue that has moved. */
-const FOR_A_PART: ReadonlySet<Command['kind']> = new Set(['ensure-queue', 'consume', 'followed', 'adopt']);
+/** Commands that concern only this shard's partition of a queue that has moved. */
+const FOR_A_PARTITION: ReadonlySet<Command['kind']> = new Set(['ensure-queue', 'consume', 'followed', 'adopt']);
 
 /** Executes a node's command that was decoded into an object. Undefined: the default outcome (accepted, done). */
 export function executeCommand(state: ShardState, session: ClientSession, command: Command): Outcome | undefined {
-  if (state.departures.sealed.size > 0 && 'queue' in command && !FOR_A_PART.has(command.kind)) {
-    // The client session takes this part for the whole queue, so it would miss messages in the new shard.
+  if (state.departures.sealed.size > 0 && 'queue' in command && !FOR_A_PARTITION.has(command.kind)) {
+    // The client session takes this partition for the whole queue, so it would miss messages in the new shard.
     if (isHidden(state, session, command.queue)) return { kind: 'moving' };
   }
   const outcome = execute(state, session, command);
@@ -92,7 +92,7 @@ function execute(state: ShardState, session: ClientSession, command: Command): O
       followed(state, session, command);
       return undefined;
     case 'part-numbers':
-      notePart(state, command);
+      notePartition(state, command);
       return undefined;
     case 'letters-over':
       lettersOver(state, command);

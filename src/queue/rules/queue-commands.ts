@@ -10,7 +10,7 @@ import { changeTracking } from './change-tracking.ts';
 import { deleteQueue } from './deletion.ts';
 import { changeHistory } from './history.ts';
 import { noteUse } from './next-deadline.ts';
-import { useOwnRepeats } from './part-changes.ts';
+import { useOwnRepeats } from './partition-changes.ts';
 
 /** Commands whose outcome depends on the ready messages. */
 export const LOOK_AT_READY: ReadonlySet<Command['kind']> = new Set([
@@ -84,7 +84,7 @@ export function deleteQueueIf(state: ShardState, command: CommandOf<'delete-queu
   if (!queue) return { kind: 'no-such-queue' };
   if (command.ifUnused && queue.consumerCount > 0) return { kind: 'in-use' };
   if (command.ifEmpty && queue.messages.waiting + queue.messages.delayed > 0) return { kind: 'not-empty' };
-  // The new shard deletes the queue, and then the leader of this one ends its part.
+  // The new shard deletes the queue, and then the leader of this one ends its partition.
   if (queue.isSealed) return { kind: 'deleted', messages: queue.messages.waiting + queue.messages.delayed };
   return { kind: 'deleted', messages: deleteQueue(state, queue) };
 }

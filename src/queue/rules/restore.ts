@@ -37,7 +37,7 @@ import { restoreFailures } from './failures.ts';
 import { restoreHeldMessageGroups } from './held-message-groups.ts';
 import { restoreMessageGroups } from './message-groups.ts';
 import { noteDeadline } from './next-deadline.ts';
-import { noteHolder } from './part-changes.ts';
+import { noteHolder } from './partition-changes.ts';
 import { joinLine } from './single-active.ts';
 import { restoreTracking } from './tracking.ts';
 

@@ -19,9 +19,9 @@ const page = record({
 });
 
 /** The messages and dead letters that a queue has left in this shard. */
-export interface LeftPart {
+export interface LeftPartition {
   readonly queue: QueueId;
-  /** The number of the move. The queue may have moved again since group 0 has ended this part. */
+  /** The number of the move. The queue may have moved again since group 0 has ended this partition. */
   readonly move: number;
   readonly left: 'messages' | 'letters' | undefined;
 }

@@ -2,7 +2,12 @@ import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { map, number, record, type ValueOf } from '../../lib/layout.ts';
 import type { DeathReason } from '../../message/death-headers.ts';
-import { COUNTED, type PartNumbers, storedHeldGroups, storedPartNumbers } from '../commands/part-numbers.ts';
+import {
+  COUNTED,
+  type PartitionNumbers,
+  storedHeldGroups,
+  storedPartitionNumbers,
+} from '../commands/partition-numbers.ts';
 
 /** The wait is over, but messages that arrived during it were not delivered yet. */
 export const WAIT_OVER = 1;
@@ -44,13 +49,13 @@ const FORMER = 1 << 28;
 const heldGroups = record({
   /** The number of the step in group 0 that has begun the change. */
   step: number('u32'),
-  /** The last entry of the log of the other part that is included. */
+  /** The last entry of the log of the other partition that is included. */
   entry: number('u48'),
-  /** The number of parts with which messages of these groups come here. */
+  /** The number of partitions with which messages of these groups come here. */
   partCount: number('u8'),
   groups: storedHeldGroups,
 });
-/** Groups that have messages in another part of a queue with `x-parts`, for which new ones wait (R34). */
+/** Groups that have messages in another partition of a queue with `x-parts`, for which new ones wait (R34). */
 export type HeldMessageGroups = ValueOf<typeof heldGroups>;
 const storedHeldFrom = map('u8', number<QueueId>('u48'), heldGroups);
 
@@ -76,7 +81,7 @@ export class QueueTotals {
   moved = 0;
   /** Messages that were deleted by a purge. */
   purged = 0;
-  /** Messages that were cancelled by their ids. Those of a part that the queue has left in another shard count as purged. */
+  /** Messages that were cancelled by their ids. Those of a partition that the queue has left in another shard count as purged. */
   cancelled = 0;
   /** In a stream: messages that were dropped because of its limits. 0 in other queues. */
   truncated = 0;
@@ -131,15 +136,15 @@ export class QueueTotals {
    * After a move that left messages in another shard: the numbers of the queue there. They stay when these messages are gone, and the next
    * such move adds them to the totals above.
    */
-  elsewhere: PartNumbers | undefined = undefined;
+  elsewhere: PartitionNumbers | undefined = undefined;
 
   /**
-   * In the first part of a queue with `x-parts`: the numbers of parts that have left it (R34). The totals above do not include them. They stay
-   * when the queue becomes an ordinary one.
+   * In the first partition of a queue with `x-parts`: the numbers of partitions that have left it (R34). The totals above do not include them.
+   * They stay when the queue becomes an ordinary one.
    */
-  former: PartNumbers | undefined = undefined;
+  former: PartitionNumbers | undefined = undefined;
 
-  /** In a part of a queue with `x-parts`: the groups that have messages in another part and wait for it. Undefined: none ever did. */
+  /** In a partition of a queue with `x-parts`: the groups that have messages in another partition and wait for it. Undefined: none ever did. */
   heldFrom: Map<QueueId, HeldMessageGroups> | undefined = undefined;
 
   /** Whether the totals are part of the state. Otherwise, the shard has an earlier version, and they count from this replica's start. */
@@ -155,9 +160,9 @@ export class QueueTotals {
   }
 
   /** Continues the totals in another shard, while `left` stays in this one. */
-  divided(left: PartNumbers, lettersBefore: number): QueueTotals {
+  divided(left: PartitionNumbers, lettersBefore: number): QueueTotals {
     const all = Object.assign(new QueueTotals(this.isKept), this, { lettersBefore, elsewhere: left });
-    // The part that an earlier move left has ended.
+    // The partition that an earlier move left has ended.
     if (this.elsewhere !== undefined) for (const name of COUNTED) all[name] += this.elsewhere[name];
     return all;
   }
@@ -169,8 +174,8 @@ export class QueueTotals {
     const first = parted | (held === undefined ? 0 : HELD);
     out.u32(used.reduce((bits, name) => bits | (1 << TOTALS.indexOf(name)), first));
     for (const name of used) out.u48(this[name]);
-    if (this.elsewhere !== undefined) storedPartNumbers.write(out, this.elsewhere);
-    if (this.former !== undefined) storedPartNumbers.write(out, this.former);
+    if (this.elsewhere !== undefined) storedPartitionNumbers.write(out, this.elsewhere);
+    if (this.former !== undefined) storedPartitionNumbers.write(out, this.former);
     if (held !== undefined) storedHeldFrom.write(out, held);
   }
 
@@ -178,8 +183,8 @@ export class QueueTotals {
     const totals = new QueueTotals(true);
     const used = from.u32();
     for (const [bit, name] of TOTALS.entries()) if ((used & (1 << bit)) !== 0) totals[name] = from.u48();
-    if ((used & ELSEWHERE) !== 0) totals.elsewhere = storedPartNumbers.read(from);
-    if ((used & FORMER) !== 0) totals.former = storedPartNumbers.read(from);
+    if ((used & ELSEWHERE) !== 0) totals.elsewhere = storedPartitionNumbers.read(from);
+    if ((used & FORMER) !== 0) totals.former = storedPartitionNumbers.read(from);
     if ((used & HELD) !== 0) totals.heldFrom = new Map(storedHeldFrom.read(from));
     return totals;
   }

@@ -118,9 +118,9 @@ export class ShardState extends StatePage {
   readonly letterBoxes = new Map<QueueId, LetterBox>();
   /** Used by the queues without tables of their own. */
   readonly repeats: KnownRepeats = { letters: new KnownLetters(), publishes: new KnownPublishes() };
-  /** Queues from other shards, and parts of queues with `x-parts`, which have tables of their own. */
+  /** Queues from other shards, and partitions of queues with `x-parts`, which have tables of their own. */
   readonly movedHere = new Set<QueueState>();
-  /** Parts of queues with `x-parts` in which groups wait for messages of other parts (R34). */
+  /** Partitions of queues with `x-parts` in which groups wait for messages of other partitions (R34). */
   readonly holders = new Set<QueueState>();
   /** Queues that are moving to other shards, or have arrived there. */
   readonly departures = new Departures();

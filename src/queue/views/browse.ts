@@ -9,7 +9,7 @@ import {
   markOf,
   type SavedProgress,
 } from '../commands/message-status.ts';
-import { type PartNumbers, partNumbers } from '../commands/part-numbers.ts';
+import { type PartitionNumbers, partitionNumbers } from '../commands/partition-numbers.ts';
 import type { QueueConfig } from '../commands/queue-config.ts';
 import { keepsLast } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
@@ -261,7 +261,7 @@ export class QueueBrowser {
   }
 
   /** The numbers of the messages that a queue has left here, for its new shard. */
-  partNumbers(id: QueueId): PartNumbers {
+  partitionNumbers(id: QueueId): PartitionNumbers {
     const queue = this.#state.queues.get(id)!;
     const { deadLetters, ...counts } = queueCounts(queue);
     // The new shard keeps the last numbers. They must not tell of consumers that no longer take from this one, or of a circuit breaker.
@@ -273,11 +273,11 @@ export class QueueBrowser {
     const endings = queueEndings(queue);
     const purged = endings.purged + endings.cancelled;
     const numbers = { ...present, deadLetters, ...queueTraffic(queue), ...endings, purged, entry, end };
-    return partNumbers(numbers, groupsLeft(queue));
+    return partitionNumbers(numbers, groupsLeft(queue));
   }
 
   /** The position after the messages that a queue has left here. Undefined: the queue is here, or has left none. */
-  partEnd(id: QueueId): number | undefined {
+  partitionEnd(id: QueueId): number | undefined {
     const queue = this.#state.queues.get(id);
     return queue?.isSealed ? queue.messages.end : undefined;
   }

@@ -1,5 +1,5 @@
 import type { MessageSearch } from '../../broker/operators/message-search.ts';
-import type { MessagePlace } from '../../broker/operators/part-positions.ts';
+import type { MessagePlace } from '../../broker/operators/partition-positions.ts';
 
 /** `move` keeps messages unchanged; `redrive` restores them as published. */
 export type RedriveKind = 'redrive' | 'move' | 'delete';
@@ -24,7 +24,7 @@ export interface RedriveRequest extends MessageSearch {
   readonly rate?: number | undefined;
   /** The index of the queue's log at the start. Later messages stay. */
   readonly through: number;
-  /** For a queue with `x-parts`: the last log entry of each part whose messages are meant. */
+  /** For a queue with `x-parts`: the last log entry of each partition whose messages are meant. */
   readonly throughParts?: readonly number[] | undefined;
   /** The number of messages that operators had moved or purged before the start. */
   readonly leftBefore: number;

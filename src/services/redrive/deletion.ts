@@ -1,6 +1,6 @@
-import { type MessagePlace, positionInQueue } from '../../broker/operators/part-positions.ts';
+import { type MessagePlace, positionInQueue } from '../../broker/operators/partition-positions.ts';
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
-import { removeFromParts } from '../../broker/operators/remove-messages.ts';
+import { removeFromPartitions } from '../../broker/operators/remove-messages.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { RedriveRequest } from '../../service-definitions/requests/redrive-request.ts';
 import type { TakenMessage } from '../pump/ends.ts';
@@ -8,7 +8,7 @@ import type { PumpState } from '../pump/pump-options.ts';
 import { TaskRun, type WantedTask } from '../task/task-run.ts';
 import type { RedriveDependencies } from './redrive.ts';
 import { missedRemark } from './redrive-selection.ts';
-import { wantedParts } from './wanted-parts.ts';
+import { wantedPartitions } from './wanted-partitions.ts';
 import { wantedPlaces } from './wanted-places.ts';
 
 /** Deletes selected or matching messages of a queue. Repeated deletions have no effect, so the next worker starts again. */
@@ -57,7 +57,7 @@ export class Deletion extends TaskRun<TakenMessage> {
     for await (const places of this.#placesIn(queue, mark)) {
       const left = count - this.done!;
       if (left <= 0) break;
-      const removed = await this.answerTo(() => removeFromParts(this.gateway, queue, places.slice(0, left)));
+      const removed = await this.answerTo(() => removeFromPartitions(this.gateway, queue, places.slice(0, left)));
       if (removed === undefined) return false;
       this.#removed += removed;
     }
@@ -67,8 +67,8 @@ export class Deletion extends TaskRun<TakenMessage> {
   async *#placesIn(queue: QueueRecord, mark: QueueMark): AsyncGenerator<readonly MessagePlace[]> {
     const answerTo = <Answer>(ask: () => Promise<Answer | undefined>) => this.answerTo(ask);
     const deps = { ask: this.#deps.ask, answerTo };
-    for (const [i, { queue: part, isPart, request }] of wantedParts(queue, mark, this.#request).entries()) {
-      for await (const places of wantedPlaces({ ...part, isPart }, request, deps)) {
+    for (const [i, { queue: partition, isPart, request }] of wantedPartitions(queue, mark, this.#request).entries()) {
+      for await (const places of wantedPlaces({ ...partition, isPart }, request, deps)) {
         yield queue.siblings === undefined
           ? places
           : places.map(place => ({ ...place, position: positionInQueue(i, place.position) }));

@@ -1,6 +1,6 @@
 import type { Asked, AskLeader } from '../../broker/operators/leader-questions.ts';
 import { searchIn } from '../../broker/operators/message-search.ts';
-import type { MessagePlace } from '../../broker/operators/part-positions.ts';
+import type { MessagePlace } from '../../broker/operators/partition-positions.ts';
 import type { FoundPage, SearchRequest } from '../../broker/operators/queued-message.ts';
 import type { PlacedRequest } from '../../service-definitions/requests/redrive-request.ts';
 

@@ -130,7 +130,7 @@ export class Replay extends TaskRun<KeptMessage> {
 
   /**
    * Whether each message waits for the result of the previous one. If the target may refuse messages, none may overtake a refused one. If
-   * groups or ids determine the parts (R34), the last message that has arrived would otherwise not prove that the earlier ones have.
+   * groups or ids determine the partitions (R34), the last message that has arrived would otherwise not prove that the earlier ones have.
    */
   #isOneByOne(target: QueueRecord): boolean {
     const { length, groupHeader, deduplication } = this.gateway.settings.of(target);

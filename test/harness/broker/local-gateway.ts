@@ -228,7 +228,7 @@ export class LocalGateway implements ClusterGateway {
   async declareQueue(request: QueueDeclaration): Promise<Result<{ queue: QueueRecord; created: boolean }>> {
     await new Promise<void>(resolve => setImmediate(resolve));
     const home = { kind: 'shard', group: groupId(1) } as const;
-    // The further parts of a queue with `x-parts` are in the same home.
+    // The further partitions of a queue with `x-parts` are in the same home.
     return this.topology.declareQueue(request, () => ({ ok: true, value: home }), this.version, [1, 2, 3].map(groupId));
   }
 

@@ -1,5 +1,5 @@
 import { generate_uuid, type Message, message, string_to_uuid, types } from 'rhea';
-import { declaredParts } from './declared-parts.ts';
+import { declaredPartitions } from './declared-partitions.ts';
 import type { RheaClient, RheaReceiver, RheaSender } from './rhea-client.ts';
 
 export interface ManagementAnswer {
@@ -16,11 +16,11 @@ const head = (id: unknown, method: string, path: string): Omit<Message, 'body'> 
   reply_to: '$me',
 });
 
-/** The body of a request, which declares a queue with parts if the tests run in that way. */
-function withParts(method: string, path: string, body: unknown): unknown {
+/** The body of a request, which declares a queue with partitions if the tests run in that way. */
+function withPartitions(method: string, path: string, body: unknown): unknown {
   if (method !== 'PUT' || !path.startsWith('/queues/') || body === null) return body;
   const { arguments: given = {} } = body as { readonly arguments?: object };
-  return { ...(body as object), arguments: { ...given, ...declaredParts(body as object, given) } };
+  return { ...(body as object), arguments: { ...given, ...declaredPartitions(body as object, given) } };
 }
 
 /** Manages queues as RabbitMQ's clients for AMQP 1.0 do: requests on one link, responses on another of the same name. */
@@ -44,7 +44,7 @@ export class RheaManagement {
     const id = string_to_uuid(generate_uuid());
     this.#requests.link.send({
       ...head(id, method, path),
-      body: body instanceof Map ? types.wrap_map(Object.fromEntries(body)) : withParts(method, path, body),
+      body: body instanceof Map ? types.wrap_map(Object.fromEntries(body)) : withPartitions(method, path, body),
     });
     return this.#answerTo(id);
   }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { FrameParser } from '../../../src/protocols/stomp/frame-parser.ts';
-import { declaredParts } from './declared-parts.ts';
+import { declaredPartitions } from './declared-partitions.ts';
 
 interface ReceivedFrame {
   readonly command: string;
@@ -61,7 +61,7 @@ export class RawStompClient {
 
   send(command: string, headers: object = {}, body = ''): void {
     const isDeclared = 'destination' in headers && `${headers.destination}`.startsWith('/queue/');
-    const all = { ...headers, ...(isDeclared && declaredParts(headers)) };
+    const all = { ...headers, ...(isDeclared && declaredPartitions(headers)) };
     const lines = Object.entries(all).map(([name, value]) => `${name}:${value}\n`);
     this.#socket.write(`${command}\n${lines.join('')}\n${body}\0`);
   }

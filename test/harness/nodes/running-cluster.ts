@@ -6,7 +6,7 @@ import type { AccessAdministration } from '../../../src/broker/access/administra
 import { SystemClock } from '../../../src/lib/clock.ts';
 import { parseConfig } from '../../../src/node/config/config.ts';
 import { type NodePorts, RunningNode } from '../../../src/node/node.ts';
-import { declareParts } from '../clients/declared-parts.ts';
+import { declarePartitions } from '../clients/declared-partitions.ts';
 import { left } from '../clients/left.ts';
 import { freePortOffset, releasePorts } from './free-ports.ts';
 import { SetMemory } from './set-memory.ts';
@@ -108,7 +108,7 @@ export class RunningCluster {
     const clientProperties = name === '' ? {} : { connection_name: name };
     const client = await connect(`amqp://${user}:${password}@${address}`, { noDelay: true, clientProperties });
     client.on('error', () => {});
-    declareParts(client);
+    declarePartitions(client);
     this.#clients.push(client);
     return client;
   }

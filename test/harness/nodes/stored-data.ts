@@ -248,8 +248,8 @@ export async function storeTurns(cluster: ServerCluster): Promise<void> {
   await channel.waitForConfirms();
 }
 
-/** Releases whose directories have nothing of `storeJobs` and `storeParts`. */
-export const WITHOUT_PARTS: readonly string[] = [...WITHOUT_TURNS, '59e303f2'];
+/** Releases whose directories have nothing of `storeJobs` and `storePartitions`. */
+export const WITHOUT_PARTITIONS: readonly string[] = [...WITHOUT_TURNS, '59e303f2'];
 
 /** Stores jobs with results and progress, a queue that keeps the last message with each id, and one whose circuit is open. */
 export async function storeJobs(cluster: ServerCluster): Promise<void> {
@@ -297,12 +297,12 @@ export async function isCircuitOpen(cluster: WarrenCluster): Promise<boolean> {
   return found!.circuitOpenSince !== null;
 }
 
-/** The messages of queues with parts, ten for each of six accounts. */
-export const IN_PARTS: readonly string[] = Array.from({ length: 60 }, (_, i) => `account ${i % 6}, job ${i}`);
+/** The messages of queues with partitions, ten for each of six accounts. */
+export const IN_PARTITIONS: readonly string[] = Array.from({ length: 60 }, (_, i) => `account ${i % 6}, job ${i}`);
 export const accountOf = (body: string): string => body.slice(0, 'account 0'.length);
 
-/** Stores a queue that has moved without its messages, and queues whose number of parts has changed or is changing. */
-export async function storeParts(cluster: ServerCluster): Promise<void> {
+/** Stores a queue that has moved without its messages, and queues whose number of partitions has changed or is changing. */
+export async function storePartitions(cluster: ServerCluster): Promise<void> {
   const { channel } = await open(cluster, 0);
   const send = async (queue: string, bodies: readonly string[]): Promise<void> => {
     for (const body of bodies) channel.sendToQueue(queue, Buffer.from(body), { headers: { account: accountOf(body) } });
@@ -316,15 +316,15 @@ export async function storeParts(cluster: ServerCluster): Promise<void> {
   await channel.assertQueue('in-parts', { arguments: { 'x-parts': 3, 'x-group-header': 'account' } });
   await channel.assertQueue('closing', { arguments: { 'x-parts': 3 } });
   await channel.assertQueue('whole-again', { arguments: { 'x-parts': 3 } });
-  await send('in-parts', IN_PARTS);
-  await send('closing', IN_PARTS);
+  await send('in-parts', IN_PARTITIONS);
+  await send('closing', IN_PARTITIONS);
   await warren(cluster, 'queues', 'parts', 'closing', '2');
   await warren(cluster, 'queues', 'parts', 'whole-again', '1');
   await send('whole-again', ['in one part']);
 }
 
 /** Releases whose quorum queues have no priorities. */
-export const WITHOUT_PRIORITIES: readonly string[] = [...WITHOUT_PARTS, '40a97abc'];
+export const WITHOUT_PRIORITIES: readonly string[] = [...WITHOUT_PARTITIONS, '40a97abc'];
 /** Releases whose directories have no standby. */
 export const WITHOUT_STANDBY: readonly string[] = [...WITHOUT_PRIORITIES, '9d97a566'];
 

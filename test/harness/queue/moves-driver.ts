@@ -65,7 +65,12 @@ export const followed: Write = out => writeCommand(out, { kind: 'followed', queu
 export const told =
   (shard: ShardDriver, move = 1): Write =>
   out =>
-    writeCommand(out, { kind: 'part-numbers', queue: QUEUE, move, numbers: shard.machine.browser.partNumbers(QUEUE) });
+    writeCommand(out, {
+      kind: 'part-numbers',
+      queue: QUEUE,
+      move,
+      numbers: shard.machine.browser.partitionNumbers(QUEUE),
+    });
 
 export const readyOf = (shard: ShardDriver, queue = QUEUE): number | undefined =>
   shard.machine.queueCounts(queue)?.ready;

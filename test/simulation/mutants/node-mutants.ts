@@ -100,7 +100,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
   {
     name: 'new-part-comes-too-early',
     breaks: 'consumers of a queue that has moved get new messages before those that it has left behind (R33)',
-    file: 'src/broker/session/credit/closing-parts.ts',
+    file: 'src/broker/session/credit/closing-partitions.ts',
     find: 'if (one.seen === received) void this.#leave(one);',
     replace: 'this.#turn(one, one.closing, one.open);',
     runsMax: 12,
@@ -123,7 +123,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'repeat-enters-another-part',
-    breaks: 'a message that comes again enters another part of its queue, which does not know it (R34)',
+    breaks: 'a message that comes again enters another partition of its queue, which does not know it (R34)',
     file: 'src/broker/session/publishing/targets.ts',
     find: 'if (producerSequence !== undefined) {',
     replace: 'if (producerSequence !== undefined && producerSequence.number < 0) {',
@@ -131,16 +131,16 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'group-in-two-parts',
-    breaks: 'a part delivers messages of a group that has earlier ones in another part (R34)',
-    file: 'src/cluster/queue-moves/part-handover.ts',
-    find: 'const left = view.groups(part.id, group => partOfGroup(group, wanted) === place);',
-    replace: 'const left = view.groups(part.id, () => false);',
+    breaks: 'a partition delivers messages of a group that has earlier ones in another partition (R34)',
+    file: 'src/cluster/queue-moves/partition-handover.ts',
+    find: 'const left = view.groups(partition.id, group => partitionOfGroup(group, wanted) === place);',
+    replace: 'const left = view.groups(partition.id, () => false);',
     runsMax: 12,
   },
   {
     name: 'group-waits-for-ended-part',
-    breaks: 'a group waits for another part, which has none of its messages any more (R34)',
-    file: 'src/cluster/queue-moves/part-handover.ts',
+    breaks: 'a group waits for another partition, which has none of its messages any more (R34)',
+    file: 'src/cluster/queue-moves/partition-handover.ts',
     find: 'if (hasChanged) await',
     replace: 'if (hasChanged && left.groups?.length !== 0) await',
     runsMax: 20,
@@ -149,8 +149,8 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     name: 'part-without-consumer',
     breaks: 'consumers do not come to new partitions of their queue (R34)',
     file: 'src/broker/session/consuming/client-consumer.ts',
-    find: 'if (part.isNew) void this.#join(part);',
-    replace: 'if (part.isNew && part.queue.partOf === undefined) void this.#join(part);',
+    find: 'if (partition.isNew) void this.#join(partition);',
+    replace: 'if (partition.isNew && partition.queue.partOf === undefined) void this.#join(partition);',
     runsMax: 12,
   },
 ];
@@ -234,7 +234,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'parts-hide-former-shard',
-    breaks: 'nodes cannot read the record of a queue that got parts while it moved (R33, R34)',
+    breaks: 'nodes cannot read the record of a queue that got partitions while it moved (R33, R34)',
     file: 'src/cluster/metadata/record-codec.ts',
     find: 'const moved = (flags & Flag.parted) === 0 ? queue',
     replace: 'const moved = (flags & Flag.parted) === 0 || (flags & Flag.divided) !== 0 ? queue',
@@ -242,7 +242,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'held-publish-names-its-part',
-    breaks: 'a node that was cut off confirms publishes to parts that are gone (R34)',
+    breaks: 'a node that was cut off confirms publishes to partitions that are gone (R34)',
     file: 'src/cluster/shard/held-publishes.ts',
     find: 'queues: queues.map(this.#wholeOf)',
     replace: 'queues',
@@ -258,7 +258,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'former-shard-forgets-messages',
-    breaks: 'the shard that a queue has left ends its part while it still has messages (R33)',
+    breaks: 'the shard that a queue has left ends its partition while it still has messages (R33)',
     file: 'src/cluster/metadata/queue-mover.ts',
     find: "if (left === 'messages' || (left",
     replace: 'if ((left',
@@ -266,8 +266,8 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'part-leaves-with-messages',
-    breaks: 'a queue loses a part that still has messages (R34)',
-    file: 'src/cluster/queue-moves/part-changes.ts',
+    breaks: 'a queue loses a partition that still has messages (R34)',
+    file: 'src/cluster/queue-moves/partition-changes.ts',
     find: "if (!isLast && states.some(state => state!.left !== undefined)) return 'messages';",
     replace: '',
     runsMax: 20,
@@ -290,7 +290,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'held-publishes-not-sent',
-    breaks: 'publishes that a node has held during a move or a change of parts are never sent (R33, R34)',
+    breaks: 'publishes that a node has held during a move or a change of partitions are never sent (R33, R34)',
     file: 'src/cluster/node-session/queue-holds.ts',
     find: 'for (const publish of publishes) this.#forward(publish);',
     replace: 'for (const publish of publishes.slice(1)) this.#forward(publish);',

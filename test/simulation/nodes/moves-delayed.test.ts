@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { changeParts, relocateQueue, shutQueuesOf } from '../../../src/admin/collect/queue-places.ts';
+import { changePartitions, relocateQueue, shutQueuesOf } from '../../../src/admin/collect/queue-places.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -43,7 +43,7 @@ async function started(settings: Record<string, FieldValue>, version?: number) {
     },
     relocate: () => world.answer('an answer', relocateQueue(members.queueMoves, record())),
     parts: (count: number) =>
-      world.answer('an answer', changeParts(members.partChanges, nodeSession!, record(), count)),
+      world.answer('an answer', changePartitions(members.partitionChanges, nodeSession!, record(), count)),
     policy: (definition: Parameters<typeof policySet>[1]) =>
       world.answer('an answer', nodeSession!.changeParameter(policySet('p', definition, { pattern: '^q$' }))),
     shut: () => cluster.running().flatMap(node => shutQueuesOf(node.cluster!, 10)),

@@ -53,7 +53,7 @@ it('a queue moves with its messages, which consumers get before later ones', asy
   expect(consumer.received.map(({ body }) => Number(body))).toEqual(ascending(1_020));
 });
 
-it('a client gets, counts and purges the messages of both parts', async () => {
+it('a client gets, counts and purges the messages of both partitions', async () => {
   const cluster = await ShellCluster.formed();
   const client = await cluster.client('node-0');
   await client.declare('q');
@@ -77,7 +77,7 @@ it('a client gets, counts and purges the messages of both parts', async () => {
   expect(await client.count('q')).toBe(0);
 });
 
-it('a queue that is deleted while it has two parts is deleted in both', async () => {
+it('a queue that is deleted while it has two partitions is deleted in both', async () => {
   const cluster = await ShellCluster.formed();
   const client = await cluster.client('node-0');
   await client.declare('q');
@@ -97,7 +97,7 @@ it('a queue that is deleted while it has two parts is deleted in both', async ()
   expect(await client.count('q')).toBe(0);
 });
 
-it('the prefetch of a consumer applies to both parts together', async () => {
+it('the prefetch of a consumer applies to both partitions together', async () => {
   const cluster = await ShellCluster.formed();
   const publisher = await cluster.client('node-0');
   await publisher.declare('q');
@@ -109,11 +109,11 @@ it('the prefetch of a consumer applies to both parts together', async () => {
   await publish(cluster, publisher, 4, 10);
   await cluster.world.run(1_000);
   expect(consumer.bodies).toEqual(['0', '1', '2', '3', '4']);
-  // One of each part makes room for two.
+  // One of each partition makes room for two.
   for (const i of [0, 4]) consumer.settle(consumer.received[i]!);
   await cluster.world.run(1_000);
   expect(consumer.bodies.slice(5)).toEqual(['5', '6']);
-  // A message that returns to the old part comes again before the next one of the new part.
+  // A message that returns to the old partition comes again before the next one of the new partition.
   consumer.settle(consumer.received[1]!, 'return');
   await cluster.world.run(1_000);
   expect(consumer.bodies.slice(7)).toEqual(['7']);
@@ -328,7 +328,7 @@ it('a queue whose rate an operator has set never delivers twice as much, and mov
   expect(await relocate()).toBeUndefined();
 });
 
-it('a rate that an operator sets after a move applies to both parts of the queue together', async () => {
+it('a rate that an operator sets after a move applies to both partitions of the queue together', async () => {
   const cluster = await ShellCluster.formed();
   const client = await cluster.client('node-0');
   await client.declare('q');
@@ -341,7 +341,7 @@ it('a rate that an operator sets after a move applies to both parts of the queue
   expect(await client.count('q')).toBe(0);
 });
 
-it('a rate applies to both parts of a queue together while different consumers take from them', async () => {
+it('a rate applies to both partitions of a queue together while different consumers take from them', async () => {
   const cluster = await ShellCluster.formed();
   const client = await cluster.client('node-0');
   await client.declare('q');

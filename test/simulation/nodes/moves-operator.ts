@@ -1,4 +1,4 @@
-import { changeParts } from '../../../src/admin/collect/queue-places.ts';
+import { changePartitions } from '../../../src/admin/collect/queue-places.ts';
 import { isInFormerShard, placesOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
 import { type GroupId, METADATA_GROUP } from '../../../src/lib/ids.ts';
 import type { Random } from '../../../src/lib/random.ts';
@@ -27,7 +27,7 @@ const MOVE_MS = 20;
 /** The maximum time between that moment and the fault. */
 const LATE_MS_MAX = 60;
 
-/** Moves queues, changes their parts and policies, and breaks what they need. It waits for none of these. */
+/** Moves queues, changes their partitions and policies, and breaks what they need. It waits for none of these. */
 export class RestlessOperator {
   readonly #cluster: ShellCluster;
   readonly #random: Random;
@@ -56,14 +56,14 @@ export class RestlessOperator {
     if (draw < 0.1) this.#setPolicy(queue);
     else if (draw < 0.5) void this.#move(queue);
     else if (draw < 0.7) this.#return(queue);
-    else this.#changeParts(queue);
+    else this.#changePartitions(queue);
     if (this.#random.next() < 0.5) return;
     const interfere = (): void => this.#soon(() => this.#interfere(queue));
     if (this.#random.next() < 0.5) this.#when(() => this.#isHeld(queue), interfere);
     else interfere();
   }
 
-  /** Whether a node holds publishes to the queue, because it moves or changes its parts. */
+  /** Whether a node holds publishes to the queue, because it moves or changes its partitions. */
   #isHeld({ id }: QueueRecord): boolean {
     return this.#cluster
       .running()
@@ -85,7 +85,7 @@ export class RestlessOperator {
     const draw = this.#random.next();
     if (draw < 0.5) this.#changeLeader(queue);
     else if (draw < 0.7) this.#cutLink();
-    else if (draw < 0.87) this.#changeParts(queue);
+    else if (draw < 0.87) this.#changePartitions(queue);
     else if (draw < 0.95) this.#cutOff();
     else this.#kill();
     if (this.#random.next() < 0.5) this.#soon(() => this.#interfere(queue));
@@ -129,19 +129,19 @@ export class RestlessOperator {
     void this.#move(queue).then(hasMoved => hasMoved && this.#when(mayReturn, goBack));
   }
 
-  #changeParts(queue: QueueRecord): void {
+  #changePartitions(queue: QueueRecord): void {
     if (!this.#mayDivide(queue)) return;
     const { cluster } = pick(this.#random, this.#cluster.running())!;
     const count = this.#random.integer(1, 5);
     const ask = (): void => {
       if (cluster?.nodeSession !== undefined)
-        void changeParts(cluster.members.partChanges, cluster.nodeSession, queue, count);
+        void changePartitions(cluster.members.partitionChanges, cluster.nodeSession, queue, count);
     };
     if (queue.partCount !== undefined) {
       ask();
       return;
     }
-    // Queues get their first parts while they move.
+    // Queues get their first partitions while they move.
     void this.#move(queue);
     const askNow = (): void => {
       if (this.#isHeld(queue)) ask();
@@ -152,7 +152,7 @@ export class RestlessOperator {
     );
   }
 
-  /** Queues with several parts do not move any more, so each gets its first ones at another time, and the last one none. */
+  /** Queues with several partitions do not move any more, so each gets its first ones at another time, and the last one none. */
   #mayDivide({ name }: QueueRecord): boolean {
     return (Number(name.slice(1)) * this.#workMs) / 3 < this.#cluster.world.nowMs - this.#sinceMs;
   }

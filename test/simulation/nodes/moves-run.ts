@@ -9,7 +9,7 @@ const LAST_WORK_MS = 500;
 const STEP_MS_MAX = 150;
 /** The time between two looks at what is still missing. */
 const CHECK_MS = 20;
-/** When all nodes are back, each move and each change of parts ends within this time. */
+/** When all nodes are back, each move and each change of partitions ends within this time. */
 const END_MS = 30_000;
 const DRAIN_MS = 60_000;
 
@@ -18,15 +18,15 @@ export interface RestlessReport {
   readonly violation: string | undefined;
   readonly sent: number;
   readonly moved: number;
-  /** Queues that had several parts, or two shards, at the end of the work. */
+  /** Queues that had several partitions, or two shards, at the end of the work. */
   readonly divided: number;
   readonly kills: number;
   readonly refusals: Readonly<Record<string, number>>;
 }
 
 /**
- * Queues with random settings move, change their parts and get policies, all at the same time, while shards get other leaders and nodes are killed or
- * cut off. Some have messages that are due long after the run. No message may be lost, doubled or out of order, each one that is due
+ * Queues with random settings move, change their partitions and get policies, all at the same time, while shards get other leaders and nodes
+ * are killed or cut off. Some have messages that are due long after the run. No message may be lost, doubled or out of order, each one that is due
  * is delivered, and everything that was begun ends.
  */
 export async function runRestless(seed: number): Promise<RestlessReport> {

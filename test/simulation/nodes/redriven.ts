@@ -19,7 +19,7 @@ const properties = encodeProperties({ headers: table({ 'x-first-death-queue': te
 interface Options {
   readonly request?: Partial<RedriveRequest>;
   readonly settings?: FieldTable;
-  /** Whether the queue has moved with half of the messages, so that it has two parts. */
+  /** Whether the queue has moved with half of the messages, so that it has two partitions. */
   readonly hasMoved?: boolean;
 }
 

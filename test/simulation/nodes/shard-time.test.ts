@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { leaderAnswers } from '../../../src/admin/collect/leader-answers.ts';
 import { encodeIds, rememberIds } from '../../../src/admin/rows/known-ids.ts';
-import { arePartsChanging } from '../../../src/broker/records/topology-records.ts';
+import { arePartitionsChanging } from '../../../src/broker/records/topology-records.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { ShellCluster } from './shell-cluster.ts';
@@ -129,19 +129,19 @@ it('a queue keeps its ids and its rate when it moves between shards with differe
   }
 });
 
-it('parts of a queue know the ids of each other although their times differ', async () => {
+it('partitions of a queue know the ids of each other although their times differ', async () => {
   const { cluster, client, publish, right } = await withTwoTimes();
   await client.declare('q', { arguments: table(KNOWN) });
   expect(cluster.homeOf('q')).toBe(right);
   await client.consume('q', 1);
   const ids = Array.from({ length: 20 }, (_, i) => `message ${i}`);
   await publish(ids);
-  for (const parts of [4, 1]) {
+  for (const partitions of [4, 1]) {
     const { members } = client.node.cluster!;
-    await cluster.world.answer('an answer', members.partChanges.change(recordOf(client.node), parts));
-    await cluster.world.until('the parts have changed', () => !arePartsChanging(recordOf(client.node)), 60_000);
+    await cluster.world.answer('an answer', members.partitionChanges.change(recordOf(client.node), partitions));
+    await cluster.world.until('the parts have changed', () => !arePartitionsChanging(recordOf(client.node)), 60_000);
     await publish(ids);
-    expect([recordOf(client.node).partCount ?? 1, client.received.length]).toEqual([parts, ids.length]);
+    expect([recordOf(client.node).partCount ?? 1, client.received.length]).toEqual([partitions, ids.length]);
   }
 });
 

@@ -165,13 +165,13 @@ const FREEZES: Record<string, (scene: Scene) => Promise<void>> = {
     await scene.queue('moved');
     await scene.publish('moved', 3);
     await scene.move('moved');
-    for (const { cluster } of scene.watched.nodes) cluster.members.queueMover.endPart = async () => undefined;
+    for (const { cluster } of scene.watched.nodes) cluster.members.queueMover.endPartition = async () => undefined;
     await scene.worker('moved');
   },
   [`the change of the partitions of queue parted ${NO_PROGRESS}`]: async scene => {
     await scene.queue('parted');
-    for (const { cluster } of scene.watched.nodes) cluster.members.partChanges.tick = () => {};
-    await scene.done(scene.watched.nodes[0]!.cluster.members.partChanges.change(scene.recordOf('parted'), 2));
+    for (const { cluster } of scene.watched.nodes) cluster.members.partitionChanges.tick = () => {};
+    await scene.done(scene.watched.nodes[0]!.cluster.members.partitionChanges.change(scene.recordOf('parted'), 2));
   },
   [`dead-lettering from queue failing ${NO_PROGRESS}`]: async scene => {
     for (const { cluster } of scene.watched.nodes) for (const { letters } of cluster.shardLeaders()) letters.stop();
@@ -329,7 +329,7 @@ it('reports no work that is slow, waits on purpose, or runs on a node of 0.4.0',
 it('reports no moved queue and no change of partitions that waits for its consumers', async () => {
   const scene = await Scene.begin();
   const { shell, watched } = scene;
-  const { partChanges } = watched.nodes[0]!.cluster.members;
+  const { partitionChanges } = watched.nodes[0]!.cluster.members;
   const breaker = { 'x-circuit-breaker': int(5) };
   const groupRate = {
     'x-group-header': text('customer'),
@@ -347,13 +347,13 @@ it('reports no moved queue and no change of partitions that waits for its consum
   }
   await scene.queue('ids', { 'x-message-deduplication': { type: 'boolean', value: true } });
   await scene.publish('ids', 1);
-  await scene.done(partChanges.change(scene.recordOf('ids'), 2));
+  await scene.done(partitionChanges.change(scene.recordOf('ids'), 2));
 
   await shell.world.run(80_000);
   expect(watched.logged).toEqual([]);
   for (const name of ['breaker', 'shovelled']) expect(await scene.client.count(name)).toBe(3);
   expect(await scene.client.count('groupRate')).toBe(4);
-  expect(await scene.client.answer('the obstacle', partChanges.obstacleOf(scene.recordOf('ids').id))).toBe('ids');
+  expect(await scene.client.answer('the obstacle', partitionChanges.obstacleOf(scene.recordOf('ids').id))).toBe('ids');
 });
 
 it('shows only the known problem that explains a standstill', async () => {

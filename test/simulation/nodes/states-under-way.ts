@@ -1,4 +1,4 @@
-import { partsOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
+import { partitionsOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
 import { type GroupId, groupId, type QueueId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
@@ -49,8 +49,8 @@ async function moving(
   return cluster;
 }
 
-/** A queue that gets five parts instead of three, while all nodes hold their publishes back. It had one part at first. */
-async function changingParts(): Promise<ShellCluster> {
+/** A queue that gets five partitions instead of three, while all nodes hold their publishes back. It had one partition at first. */
+async function changingPartitions(): Promise<ShellCluster> {
   const cluster = await ShellCluster.formed({
     change: options => ({ ...options, metadata: { ...options.metadata, shardsPerNode: 2 } }),
   });
@@ -60,7 +60,7 @@ async function changingParts(): Promise<ShellCluster> {
   await client.declare('q', { arguments: table(known) });
   const change = (count: number) => {
     const { members } = cluster.node('node-1').cluster!;
-    return world.answer('the request is taken', members.partChanges.change(recordOn(cluster, 'node-1'), count));
+    return world.answer('the request is taken', members.partitionChanges.change(recordOn(cluster, 'node-1'), count));
   };
   await publish(cluster, client, MESSAGES.slice(0, 30));
   await change(3);
@@ -81,15 +81,15 @@ async function changingParts(): Promise<ShellCluster> {
 export const STATES_UNDER_WAY: Readonly<Record<string, () => Promise<ShellCluster>>> = {
   'queue-leaves': () => moving((machine, queue) => machine.isDeparting(queue), groupId(1)),
   'queue-arrives': () => moving((machine, queue) => machine.queueCounts(queue) !== undefined, groupId(2)),
-  'parts-change': changingParts,
+  'parts-change': changingPartitions,
 };
 
-/** Whether the queue has its new place, or its new parts. */
+/** Whether the queue has its new place, or its new partitions. */
 export function hasArrived(cluster: ShellCluster, state: string): boolean {
   if (cluster.leaderOf() === undefined) return false;
   return cluster.names.every(name => {
     const record = recordOn(cluster, name);
-    if (state === 'parts-change') return partsOf(record).length === 5 && !record.partsChange!.isHeld;
+    if (state === 'parts-change') return partitionsOf(record).length === 5 && !record.partsChange!.isHeld;
     return record.home.kind === 'shard' && record.home.group === groupId(2);
   });
 }

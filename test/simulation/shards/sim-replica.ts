@@ -252,7 +252,7 @@ export class SimReplica implements HostedGroup {
         fenced: () => cluster.fencing.knownTo(node),
         removeName: queue => cluster.workload.removeName(node, queue),
         bringQueue: () => new Promise(() => {}),
-        endPart: () => new Promise(() => {}),
+        endPartition: () => new Promise(() => {}),
         settings: cluster.workload.part(Policies).sourceOf(node),
         tellLimits: NO_LIMITS,
         letters: {

@@ -60,7 +60,7 @@ describe('an unused queue', () => {
       await reconcile();
     }
   }
-  const rounds = new PolicyRounds({ changeParts: () => {}, monotonicMs: () => 0 });
+  const rounds = new PolicyRounds({ changePartitions: () => {}, monotonicMs: () => 0 });
   /** To their home. */
   const known = () =>
     gateway

@@ -34,11 +34,11 @@ export function rateOf(counters: Counters | undefined, name: string): number | u
 export const samplesOf = (counters: Counters | undefined, name: string) =>
   (counters?.[`${name}_details`] as Sampled | undefined)?.samples;
 
-/** A part of a queue with `x-parts`. */
-export interface PartRow {
+/** A partition of a queue with `x-parts`. */
+export interface PartitionRow {
   readonly shard: number;
   readonly state: string;
-  /** Missing while the part has no leader. */
+  /** Missing while the partition has no leader. */
   readonly node?: string;
   readonly messages_ready?: number;
   readonly messages_unacknowledged?: number;
@@ -91,7 +91,7 @@ export interface QueueRow {
   /** Clients that hold messages without a consumer, because they used `basic.get`. */
   readonly getter_details?: readonly HolderRow[];
   /** Only for queues with `x-parts`. */
-  readonly parts?: readonly PartRow[];
+  readonly parts?: readonly PartitionRow[];
 }
 
 export interface ExchangeRow {

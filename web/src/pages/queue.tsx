@@ -22,7 +22,7 @@ import { History } from './queue/history.tsx';
 import { RedriveMessages } from './queue/message-tasks.tsx';
 import { Messages } from './queue/messages.tsx';
 import { Numbers } from './queue/numbers.tsx';
-import { Parts } from './queue/parts.tsx';
+import { Partitions } from './queue/partitions.tsx';
 import { Publish } from './queue/publish.tsx';
 import { SetRate } from './queue/rate.tsx';
 import { Releases } from './queue/releases.tsx';
@@ -133,7 +133,7 @@ export function QueuePage({ vhost, name }: QueueProps) {
           <PeriodChoice period={period} ageMax={HISTORY_SECONDS} />
           <QueueCharts queue={queue} period={period} />
           <Numbers queue={queue} />
-          {queue.parts !== undefined && <Parts parts={queue.parts} />}
+          {queue.parts !== undefined && <Partitions parts={queue.parts} />}
           {'x-group-header' in queue.arguments && may.look && <LongestGroups vhost={vhost} name={name} />}
           {may.look && !isStream && <Releases vhost={vhost} name={name} mayChange={may.configure} />}
           <Consumers of={queue} />

@@ -9,11 +9,11 @@ import type { ClientEnd, ConsumeRequest, ConsumerHandle, Failure, SettleHow } fr
 import { encodedTable } from '../../records/field-table-codec.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import type { CreditLeft } from '../credit/client-credit.ts';
-import { PartShares } from '../credit/part-shares.ts';
+import { PartitionShares } from '../credit/partition-shares.ts';
 import type { SharedPrefetch } from '../credit/shared-prefetch.ts';
 import { SocketCredit } from '../credit/socket-credit.ts';
 import type { SocketWindow } from '../credit/socket-windows.ts';
-import type { QueuePart, SessionQueues } from '../declaring/session-queues.ts';
+import type { QueuePartition, SessionQueues } from '../declaring/session-queues.ts';
 import { untilKnown } from '../declaring/until-known.ts';
 import { type ListedConsumer, longest, type Outcomes, type Taker } from '../listing/client-listing.ts';
 import type { Traffic } from '../listing/traffic.ts';
@@ -21,7 +21,7 @@ import type { Holder } from '../publishing/session-publisher.ts';
 import { type ClientOutput, type ConsumerOptions, consumerOptions } from './consumer-options.ts';
 import { DeliveryNumbers } from './delivery-numbers.ts';
 import type { NodeConsumers } from './node-consumers.ts';
-import { PartConsumer, type PartListener } from './part-consumer.ts';
+import { PartitionConsumer, type PartitionListener } from './partition-consumer.ts';
 
 export interface ClientConsumerDependencies extends ClientOutput {
   readonly queues: SessionQueues;
@@ -40,23 +40,23 @@ export interface ClientConsumerListener {
 }
 
 /**
- * A client's consumer. It has a consumer in each part of its queue, and numbers the deliveries of all. Nearly all queues have one part. When
- * the queue moves or its parts change, the consumer follows.
+ * A client's consumer. It has a consumer in each partition of its queue, and numbers the deliveries of all. Nearly all queues have one
+ * partition. When the queue moves or its partitions change, the consumer follows.
  */
-export class ClientConsumer implements ListedConsumer, PartListener {
+export class ClientConsumer implements ListedConsumer, PartitionListener {
   readonly request: ConsumeRequest;
-  /** The id of the consumer for the shard of its queue. Those of further parts know it by others. */
+  /** The id of the consumer for the shard of its queue. Those of further partitions know it by others. */
   readonly id: ConsumerId;
   readonly outcomes = new ConsumerOutcomes();
-  readonly numbers: DeliveryNumbers<PartConsumer>;
+  readonly numbers: DeliveryNumbers<PartitionConsumer>;
   readonly #deps: ClientConsumerDependencies;
   readonly #options: ConsumerOptions;
   readonly #listener: ClientConsumerListener;
-  readonly #shares: PartShares;
+  readonly #shares: PartitionShares;
   #queue: QueueRecord;
-  /** If the queue has moved, the closing part comes first. */
-  #parts: readonly PartConsumer[] = [];
-  /** How far the deliveries of each part may be ahead of the socket. Parts with the same id share a window, because they take turns. */
+  /** If the queue has moved, the closing partition comes first. */
+  #partitions: readonly PartitionConsumer[] = [];
+  /** How far the deliveries of each partition may be ahead of the socket. Partitions with the same id share a window, because they take turns. */
   readonly #windows = new Map<QueueId, SocketWindow>();
   /** Whether the client gets no messages: see `SuspendedWorkers`. */
   isSuspended = false;
@@ -78,7 +78,12 @@ export class ClientConsumer implements ListedConsumer, PartListener {
     this.#options = consumerOptions(queue, request, deps);
     this.#listener = listener;
     const prefetch = request.autoAck ? 0 : limits.prefetch;
-    this.#shares = new PartShares(prefetch, limits.session, request.isCredited === true, deps.node.closingParts);
+    this.#shares = new PartitionShares(
+      prefetch,
+      limits.session,
+      request.isCredited === true,
+      deps.node.closingPartitions,
+    );
     this.numbers = new DeliveryNumbers(request.autoAck);
     this.#arrange();
   }
@@ -94,11 +99,14 @@ export class ClientConsumer implements ListedConsumer, PartListener {
   }
   /** The number of deliveries that the client must acknowledge. */
   get unacked(): number {
-    return this.#parts.reduce((sum, part) => sum + part.credit.unacked, 0);
+    return this.#partitions.reduce((sum, partition) => sum + partition.credit.unacked, 0);
   }
   /** See `ConsumerRow`. */
   get heldForMs(): number | undefined {
-    return this.#parts.reduce<number | undefined>((most, part) => longest(most, part.heldForMs), undefined);
+    return this.#partitions.reduce<number | undefined>(
+      (most, partition) => longest(most, partition.heldForMs),
+      undefined,
+    );
   }
   /** Whether the queue has accepted the consumer, and the client has not cancelled it. */
   get isConsuming(): boolean {
@@ -106,7 +114,7 @@ export class ClientConsumer implements ListedConsumer, PartListener {
   }
   /** Whether the consumer has ended, and the client has settled everything. */
   get isFinished(): boolean {
-    return this.#parts.length === 0;
+    return this.#partitions.length === 0;
   }
 
   row(defaultTimeoutMs: number): ReturnType<ListedConsumer['row']> {
@@ -131,22 +139,22 @@ export class ClientConsumer implements ListedConsumer, PartListener {
     };
   }
 
-  /** The consumers of the parts, as their shards know them. */
+  /** The consumers of the partitions, as their shards know them. */
   takers(): readonly Taker[] {
     const { outcomes, request } = this;
-    return this.#parts.map(part => ({
-      id: part.id,
+    return this.#partitions.map(partition => ({
+      id: partition.id,
       outcomes,
-      setSuspended: isSuspended => part.setSuspended(isSuspended),
-      queue: part.queue.id,
+      setSuspended: isSuspended => partition.setSuspended(isSuspended),
+      queue: partition.queue.id,
       tag: request.tag,
-      wait: part.credit.wait,
+      wait: partition.credit.wait,
     }));
   }
 
-  // ---- The parts ----
+  // ---- The partitions ----
 
-  /** Adds the consumer to the queue. Resolves with the decision of the first part. */
+  /** Adds the consumer to the queue. Resolves with the decision of the first partition. */
   async begin(): Promise<Decision | undefined> {
     const { queues } = this.#deps;
     const outcome = await queues.whenThere(this.#queue, () => untilKnown(() => this.#ask()));
@@ -158,16 +166,18 @@ export class ClientConsumer implements ListedConsumer, PartListener {
     // The client knows that the consumer has ended in the meantime.
     if (this.#isOver) return undefined;
     if (!this.#arrange()) return { kind: 'no-such-queue' };
-    // The open part of a queue that has moved can wait, because the client begins with the closing one.
-    const asked = this.#parts.filter((part, i) => !part.isConsuming && (i === 0 || part.credit.hasShare));
-    const [first] = await Promise.all(asked.map(part => this.#askPart(part)));
+    // The open partition of a queue that has moved can wait, because the client begins with the closing one.
+    const asked = this.#partitions.filter(
+      (partition, i) => !partition.isConsuming && (i === 0 || partition.credit.hasShare),
+    );
+    const [first] = await Promise.all(asked.map(partition => this.#askPartition(partition)));
     return first;
   }
 
-  #askPart(part: PartConsumer): Promise<Decision | undefined> {
+  #askPartition(partition: PartitionConsumer): Promise<Decision | undefined> {
     const { tag, exclusive, arguments: table } = this.request;
     const command = {
-      queue: part.queue.id,
+      queue: partition.queue.id,
       tag,
       exclusive,
       priority: consumerPriority(table),
@@ -175,14 +185,14 @@ export class ClientConsumer implements ListedConsumer, PartListener {
       worker: this.#options.worker,
     };
     return new Promise(resolve =>
-      part.home.consume(part.id, { ...command, ...part.ask() }, part, outcome => {
-        part.answered(isAccepted(outcome));
+      partition.home.consume(partition.id, { ...command, ...partition.ask() }, partition, outcome => {
+        partition.answered(isAccepted(outcome));
         resolve(outcome);
       }),
     );
   }
 
-  /** Called when the queue has moved to another shard (R33), or when its parts have changed (R34). */
+  /** Called when the queue has moved to another shard (R33), or when its partitions have changed (R34). */
   follow(): void {
     if (!this.#isTaking) return;
     if (!this.#arrange()) {
@@ -191,55 +201,56 @@ export class ClientConsumer implements ListedConsumer, PartListener {
       return;
     }
     // An exclusive consumer needs the whole queue in one shard.
-    if (this.request.exclusive && this.#parts.some(({ credit }) => credit.hasShare)) this.lost(this.#parts[0]!);
-    else for (const part of this.#parts) if (part.isNew) void this.#join(part);
+    if (this.request.exclusive && this.#partitions.some(({ credit }) => credit.hasShare))
+      this.lost(this.#partitions[0]!);
+    else for (const partition of this.#partitions) if (partition.isNew) void this.#join(partition);
   }
 
-  async #join(part: PartConsumer): Promise<void> {
-    const outcome = await untilKnown(() => this.#askPart(part));
-    if (isAccepted(outcome) || !this.#isTaking || !this.#parts.includes(part)) return;
-    if (outcome?.kind === 'exclusive-refused' && this.#parts.length > 1) {
-      // The part still knows an earlier exclusive consumer, which has ended in the closing part.
+  async #join(partition: PartitionConsumer): Promise<void> {
+    const outcome = await untilKnown(() => this.#askPartition(partition));
+    if (isAccepted(outcome) || !this.#isTaking || !this.#partitions.includes(partition)) return;
+    if (outcome?.kind === 'exclusive-refused' && this.#partitions.length > 1) {
+      // The partition still knows an earlier exclusive consumer, which has ended in the closing partition.
       await this.#deps.gateway.changed();
-      if (this.#isTaking && this.#parts.includes(part)) void this.#join(part);
-    } else if (outcome?.kind !== 'moving') this.lost(part);
+      if (this.#isTaking && this.#partitions.includes(partition)) void this.#join(partition);
+    } else if (outcome?.kind !== 'moving') this.lost(partition);
   }
 
-  /** Has a consumer in each part that the queue has now. Returns false if the queue was deleted. */
+  /** Has a consumer in each partition that the queue has now. Returns false if the queue was deleted. */
   #arrange(): boolean {
     const { queues } = this.#deps;
-    const locations = queues.parts(this.#queue);
-    const before = this.#parts;
+    const locations = queues.partitions(this.#queue);
+    const before = this.#partitions;
     if (locations.length === 0) return false;
     if (locations.length === before.length && locations.every((location, i) => before[i]!.isAt(location))) return true;
     this.#queue = queues.current(this.#queue);
-    this.#parts = locations.map(
-      location => before.find(part => part.isAt(location)) ?? this.#newPart(location, before),
+    this.#partitions = locations.map(
+      location => before.find(partition => partition.isAt(location)) ?? this.#newPartition(location, before),
     );
-    const gone = before.filter(part => !this.#parts.includes(part));
-    const credits = gone.map(part => part.credit.pause());
-    for (const part of gone) void this.#end(part);
-    this.#closeWindows(this.#parts);
+    const gone = before.filter(partition => !this.#partitions.includes(partition));
+    const credits = gone.map(partition => partition.credit.pause());
+    for (const partition of gone) void this.#end(partition);
+    this.#closeWindows(this.#partitions);
     this.#share(credits.find(credit => credit !== undefined));
     return true;
   }
 
-  /** `credit`: what a former part has left of the credit that the client grants. */
+  /** `credit`: what a former partition has left of the credit that the client grants. */
   #share(credit?: CreditLeft): void {
     const isInOrder = this.request.exclusive || this.#deps.gateway.settings.hasOneOrder(this.#queue);
-    const credits = this.#parts.map(part => part.credit);
-    this.#shares.setParts(credits, isInOrder, credit);
+    const credits = this.#partitions.map(partition => partition.credit);
+    this.#shares.setPartitions(credits, isInOrder, credit);
   }
 
   /** A queue that moves keeps the order of its consumers, which it knows by their ids (R33). */
-  #newPart(location: QueuePart, before: readonly PartConsumer[]): PartConsumer {
+  #newPartition(location: QueuePartition, before: readonly PartitionConsumer[]): PartitionConsumer {
     const { queues, gateway, node } = this.#deps;
-    const part: QueueId = location.record.id;
-    const known = part === this.#queue.id ? this.id : before.find(({ queue }) => queue.id === part)?.id;
+    const partition: QueueId = location.record.id;
+    const known = partition === this.#queue.id ? this.id : before.find(({ queue }) => queue.id === partition)?.id;
     queues.homes.add(location.home);
-    const window = this.#windows.get(part) ?? node.windows.open(() => this.#shrinkWindow(part));
-    this.#windows.set(part, window);
-    return new PartConsumer(
+    const window = this.#windows.get(partition) ?? node.windows.open(() => this.#shrinkWindow(partition));
+    this.#windows.set(partition, window);
+    return new PartitionConsumer(
       this.#options,
       known ?? gateway.nextConsumerId(),
       location,
@@ -249,22 +260,22 @@ export class ClientConsumer implements ListedConsumer, PartListener {
   }
 
   #shrinkWindow(of: QueueId): void {
-    for (const part of this.#parts) if (part.queue.id === of) part.credit.shrinkWindow();
+    for (const partition of this.#partitions) if (partition.queue.id === of) partition.credit.shrinkWindow();
   }
 
-  /** Closes the windows of all parts except these. */
-  #closeWindows(except: readonly PartConsumer[]): void {
-    for (const [part, window] of this.#windows) {
-      if (except.some(({ queue }) => queue.id === part)) continue;
+  /** Closes the windows of all partitions except these. */
+  #closeWindows(except: readonly PartitionConsumer[]): void {
+    for (const [partition, window] of this.#windows) {
+      if (except.some(({ queue }) => queue.id === partition)) continue;
       this.#deps.node.windows.close(window);
-      this.#windows.delete(part);
+      this.#windows.delete(partition);
     }
   }
 
-  #end(part: PartConsumer, end?: ClientEnd): Promise<void> {
-    this.#deps.node.closingParts.remove(part.credit);
-    this.#deps.node.refused.forget(part);
-    return part.close(end);
+  #end(partition: PartitionConsumer, end?: ClientEnd): Promise<void> {
+    this.#deps.node.closingPartitions.remove(partition.credit);
+    this.#deps.node.refused.forget(partition);
+    return partition.close(end);
   }
 
   // ---- Limits of the client ----
@@ -275,14 +286,14 @@ export class ClientConsumer implements ListedConsumer, PartListener {
 
   /** Tells the shards whether the client gets messages. */
   suspensionChanged(): void {
-    for (const { credit } of this.#parts) credit.suspensionChanged();
+    for (const { credit } of this.#partitions) credit.suspensionChanged();
   }
 
   /** See `BrokerSession.withholdCredit`. */
   withholdCredit(isWithheld: boolean): void {
     if (this.isWithheld === isWithheld) return;
     this.isWithheld = isWithheld;
-    for (const { credit } of this.#parts) credit.endReadAhead();
+    for (const { credit } of this.#partitions) credit.endReadAhead();
     if (!this.#isOver) this.suspensionChanged();
   }
 
@@ -326,9 +337,9 @@ export class ClientConsumer implements ListedConsumer, PartListener {
     return true;
   }
 
-  defer(part: PartConsumer, number: number): boolean {
+  defer(partition: PartitionConsumer, number: number): boolean {
     // The pause must not grow, or the isolation in the queue would end meanwhile.
-    this.#deps.node.refused.forget(part);
+    this.#deps.node.refused.forget(partition);
     return this.refuse(number);
   }
 
@@ -342,13 +353,13 @@ export class ClientConsumer implements ListedConsumer, PartListener {
 
   /** The client has shown that it works on messages of this consumer. */
   worked(): void {
-    for (const part of this.#parts) part.worked();
+    for (const partition of this.#partitions) partition.worked();
   }
 
   /** Returns the timeout if the client has exceeded it with an unacknowledged message. `timeoutMs` is the default; 0 is unlimited. */
   exceededMs(nowMs: number, timeoutMs: number): number | undefined {
     const ownMs = this.#timeoutMs() ?? timeoutMs;
-    return this.#parts.filter(part => part.isOverdue(nowMs, ownMs)).length > 0 ? ownMs : undefined;
+    return this.#partitions.filter(partition => partition.isOverdue(nowMs, ownMs)).length > 0 ? ownMs : undefined;
   }
 
   /** Undefined if neither the consumer nor its queue has an acknowledgement timeout. */
@@ -367,39 +378,39 @@ export class ClientConsumer implements ListedConsumer, PartListener {
   async cancel(): Promise<void> {
     this.#isTaking = false;
     this.#isOver = true;
-    await Promise.all(this.#parts.map(part => part.cancel()));
+    await Promise.all(this.#partitions.map(partition => partition.cancel()));
     this.#closeWindows([]);
-    for (const part of this.#parts) {
-      part.returnRefused();
-      this.#deps.node.refused.forget(part);
-      this.#deps.node.closingParts.remove(part.credit);
-      part.credit.shared?.leave(part.credit);
+    for (const partition of this.#partitions) {
+      partition.returnRefused();
+      this.#deps.node.refused.forget(partition);
+      this.#deps.node.closingPartitions.remove(partition.credit);
+      partition.credit.shared?.leave(partition.credit);
     }
     this.#shares.clear();
   }
 
-  /** After `cancel`: ends the consumers of parts without messages. */
+  /** After `cancel`: ends the consumers of partitions without messages. */
   async closeFinished(): Promise<void> {
-    const finished = this.#parts.filter(part => part.isFinished);
-    this.#parts = this.#parts.filter(part => !part.isFinished);
-    await Promise.all(finished.map(part => this.#end(part)));
+    const finished = this.#partitions.filter(partition => partition.isFinished);
+    this.#partitions = this.#partitions.filter(partition => !partition.isFinished);
+    await Promise.all(finished.map(partition => this.#end(partition)));
   }
 
-  finished(part: PartConsumer): void {
-    void this.#end(part);
-    this.#parts = this.#parts.filter(one => one !== part);
+  finished(partition: PartitionConsumer): void {
+    void this.#end(partition);
+    this.#partitions = this.#partitions.filter(one => one !== partition);
     if (this.isFinished) this.#listener.finished(this);
   }
 
-  /** The queue ends with its first part. Another one may just have left it, which this node hears later. */
-  lost(part: PartConsumer): void {
-    if (part.queue.id === this.#queue.id) {
+  /** The queue ends with its first partition. Another one may just have left it, which this node hears later. */
+  lost(partition: PartitionConsumer): void {
+    if (partition.queue.id === this.#queue.id) {
       this.#lose();
       return;
     }
-    this.finished(part);
+    this.finished(partition);
     if (!this.#isTaking) return;
-    this.#closeWindows(this.#parts);
+    this.#closeWindows(this.#partitions);
     this.#share();
     void this.#deps.queues.changed().then(() => this.follow());
   }
@@ -416,9 +427,9 @@ export class ClientConsumer implements ListedConsumer, PartListener {
     this.#isOver = true;
     this.#shares.clear();
     this.#closeWindows([]);
-    const parts = this.#parts;
-    this.#parts = [];
-    await Promise.all(parts.map(part => this.#end(part, end)));
+    const partitions = this.#partitions;
+    this.#partitions = [];
+    await Promise.all(partitions.map(partition => this.#end(partition, end)));
   }
 }
 

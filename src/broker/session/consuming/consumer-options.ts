@@ -30,7 +30,7 @@ export interface ClientOutput {
   readonly isolated: IsolatedDelivery;
 }
 
-/** What the parts of a client's consumer have in common: it follows from the request, the queue and the session. */
+/** What the partitions of a client's consumer have in common: it follows from the request, the queue and the session. */
 export interface ConsumerOptions extends ClientOutput {
   readonly request: ConsumeRequest;
   readonly gateway: Pick<ClusterGateway, 'changed' | 'settings'>;

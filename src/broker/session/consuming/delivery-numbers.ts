@@ -1,23 +1,23 @@
-/** Consecutive deliveries from one part of a queue. Their numbers there and those that the client knows differ by a constant. */
-export interface DeliveryRun<Part> {
-  readonly part: Part;
+/** Consecutive deliveries from one partition of a queue. Their numbers there and those that the client knows differ by a constant. */
+export interface DeliveryRun<Partition> {
+  readonly part: Partition;
   /** The first and the last delivery, as the client counts them. */
   readonly first: number;
   last: number;
-  /** The difference between the client's numbers and those of the part. */
+  /** The difference between the client's numbers and those of the partition. */
   readonly ahead: number;
   /** The number of unsettled deliveries. */
   held: number;
 }
 
 /**
- * The numbers by which a client knows its deliveries. They ascend over all parts of its queue. While there is one part, there is one run, so
- * a number costs one addition.
+ * The numbers by which a client knows its deliveries. They ascend over all partitions of its queue. While there is one partition, there is one
+ * run, so a number costs one addition.
  */
-export class DeliveryNumbers<Part> {
+export class DeliveryNumbers<Partition> {
   /** Ascending. */
-  #runs: DeliveryRun<Part>[] = [];
-  #newest: DeliveryRun<Part> | undefined;
+  #runs: DeliveryRun<Partition>[] = [];
+  #newest: DeliveryRun<Partition> | undefined;
   /** The number of earlier runs without unsettled deliveries. */
   #settledRuns = 0;
   readonly #isAutoAck: boolean;
@@ -36,16 +36,16 @@ export class DeliveryNumbers<Part> {
     return this.#runs.length;
   }
 
-  /** Returns the client's number of the next delivery, which has this number in its part. */
-  next(part: Part, number: number): number {
+  /** Returns the client's number of the next delivery, which has this number in its partition. */
+  next(partition: Partition, number: number): number {
     let run = this.#newest;
-    if (run?.part !== part) run = this.#begin(part, number);
+    if (run?.part !== partition) run = this.#begin(partition, number);
     run.held++;
     run.last = number + run.ahead;
     return run.last;
   }
 
-  #begin(part: Part, number: number): DeliveryRun<Part> {
+  #begin(part: Partition, number: number): DeliveryRun<Partition> {
     if (this.#isAutoAck) this.#runs = [];
     else if (this.#newest?.held === 0) this.#settledRuns++;
     if (this.#settledRuns * 2 > this.#runs.length) {
@@ -60,7 +60,7 @@ export class DeliveryNumbers<Part> {
   }
 
   /** The run of an unsettled delivery. */
-  find(number: number): DeliveryRun<Part> | undefined {
+  find(number: number): DeliveryRun<Partition> | undefined {
     if (this.#newest === undefined || number >= this.#newest.first) return this.#newest;
     let low = 0;
     let high = this.#runs.length - 1;
@@ -72,7 +72,7 @@ export class DeliveryNumbers<Part> {
     return this.#runs[low];
   }
 
-  settled(run: DeliveryRun<Part>, count: number): void {
+  settled(run: DeliveryRun<Partition>, count: number): void {
     run.held -= count;
     if (run.held === 0 && run !== this.#newest) this.#settledRuns++;
   }

@@ -1,4 +1,4 @@
-import { ClosingParts } from '../credit/closing-parts.ts';
+import { ClosingPartitions } from '../credit/closing-partitions.ts';
 import { type CreditDependencies, ParkedDeliveries } from '../credit/read-ahead.ts';
 import { SocketWindows, type WindowLimits } from '../credit/socket-windows.ts';
 import { RefusedDeliveries } from './refused-deliveries.ts';
@@ -10,7 +10,7 @@ export type NodeConsumers = Readonly<ReturnType<typeof nodeConsumers>>;
 export const nodeConsumers = (limits: WindowLimits, deps: CreditDependencies) => ({
   windows: new SocketWindows(limits, deps),
   parked: new ParkedDeliveries(deps),
-  closingParts: new ClosingParts(deps),
+  closingPartitions: new ClosingPartitions(deps),
   refused: new RefusedDeliveries(deps.monotonicMs),
   suspendedWorkers: new SuspendedWorkers(deps.monotonicMs),
 });

@@ -1,4 +1,4 @@
-import type { PartConsumer } from './part-consumer.ts';
+import type { PartitionConsumer } from './partition-consumer.ts';
 
 /**
  * A client cannot receive a message whose header or size is too large for it. If the message were returned at once, a
@@ -21,14 +21,14 @@ interface Pause {
 /** The pauses of consumers whose clients could not receive a message. */
 export class RefusedDeliveries {
   readonly #monotonicMs: () => number;
-  readonly #pauses = new Map<PartConsumer, Pause>();
+  readonly #pauses = new Map<PartitionConsumer, Pause>();
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
   }
 
   /** Called when the consumer has another such message. */
-  add(consumer: PartConsumer): void {
+  add(consumer: PartitionConsumer): void {
     const now = this.#monotonicMs();
     const last = this.#pauses.get(consumer);
     if (last !== undefined && now < last.endsMs) return;
@@ -37,7 +37,7 @@ export class RefusedDeliveries {
   }
 
   /** Called when the messages have been returned to their queue. */
-  forget(consumer: PartConsumer): void {
+  forget(consumer: PartitionConsumer): void {
     this.#pauses.delete(consumer);
   }
 

@@ -15,7 +15,7 @@ import { type BrokerError, failed } from '../../port/broker-error.ts';
 import { checkNameLength } from '../../port/names.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { checkMessageGroupConsumer } from '../../topology/message-group-requests.ts';
-import { checkOnePart } from '../../topology/queue-parts.ts';
+import { checkOnePartition } from '../../topology/queue-partitions.ts';
 import { checkNotStream, checkReader, tooManyReaders } from '../../topology/stream-requests.ts';
 import { SharedPrefetch } from '../credit/shared-prefetch.ts';
 import { type ChannelRow, longest, QUEUES_NAMED_MAX, type Taker } from '../listing/client-listing.ts';
@@ -101,7 +101,7 @@ export class SessionConsumers implements ClientConsumerListener {
       checkConsumerArguments({ kind: 'queue', vhost, name }, request.arguments, found.value.arguments) ??
       checkReader(found.value, limits) ??
       checkMessageGroupConsumer(found.value, request.autoAck) ??
-      (request.exclusive ? checkOnePart(found.value, 'an exclusive consumer') : undefined);
+      (request.exclusive ? checkOnePartition(found.value, 'an exclusive consumer') : undefined);
     return wrong ? failed(wrong) : this.consumeFrom(found.value, request);
   }
 
@@ -131,7 +131,7 @@ export class SessionConsumers implements ClientConsumerListener {
     return { ok: true, value: { offset: outcome?.offset } };
   }
 
-  /** Called when the queue has moved to another shard (R33), or when its parts have changed (R34). */
+  /** Called when the queue has moved to another shard (R33), or when its partitions have changed (R34). */
   queueMoved(id: QueueId): void {
     for (const consumer of this.#consumers.values()) if (consumer.queue.id === id) consumer.follow();
   }

@@ -9,8 +9,8 @@ import { isStream } from '../../arguments/queue-type.ts';
 import type { ClusterGateway, ConsumerReceiver, Decision, Home } from '../../gateway/gateway.ts';
 import type { ClientEnd, ConsumerHandle, Failure, GetResult, ResultOfDelivery, SettleHow } from '../../port/broker.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
-import { isStranded } from '../credit/closing-parts.ts';
-import { PERMIT_TRIES } from '../credit/part-credit.ts';
+import { isStranded } from '../credit/closing-partitions.ts';
+import { PERMIT_TRIES } from '../credit/partition-credit.ts';
 import type { SessionQueues } from '../declaring/session-queues.ts';
 import { type GotRow, longest } from '../listing/client-listing.ts';
 import type { Holder } from '../publishing/session-publisher.ts';
@@ -78,7 +78,7 @@ export class SessionGetters {
     return this.#got.size;
   }
 
-  /** The unacknowledged messages from each queue, with those of all its parts. */
+  /** The unacknowledged messages from each queue, with those of all its partitions. */
   rows(): GotRow[] {
     const rows = new Map<string, GotRow>();
     for (const [{ name: queue }, { held, ages }] of this.#byQueue) {
@@ -94,30 +94,30 @@ export class SessionGetters {
     for (const { consumer } of this.#byQueue.values()) yield consumer;
   }
 
-  /** Returns the message, or that all parts of the queue are empty, or else the decision of a home. */
+  /** Returns the message, or that all partitions of the queue are empty, or else the decision of a home. */
   async takeFirst(queues: SessionQueues, queue: QueueRecord, request: GetRequest): Promise<GetResult | Decision> {
-    const isWhole = queues.parts(queue).length <= 1;
+    const isWhole = queues.partitions(queue).length <= 1;
     // Clients that poll find nothing most of the time. That needs no entry in the log.
     const { hasFound = false, isCounted = false } = this.#byQueue.get(queue) ?? {};
     const mayBeEmpty = isWhole && !isStream(queue.arguments) && !hasFound && (isCounted || !this.#hasShares(queue));
     if (mayBeEmpty && (await queues.inspect(queue))?.ready === 0) return { empty: true };
     // The queue is counted first, because a message with automatic acknowledgement is lost if its client disconnects while it waits for
-    // another answer. The count also tells the other parts that the queue is in use, so that it does not expire.
+    // another answer. The count also tells the other partitions that the queue is in use, so that it does not expire.
     const before = isWhole ? undefined : await queues.count(queue);
-    const parts = queues.parts(queue);
-    const areInOrder = parts[0]?.record.siblings === undefined && this.#gateway.settings.hasOneOrder(queue);
-    // No part of several that take messages at once comes first.
-    const from = areInOrder || queue.siblings === undefined ? 0 : this.#lastNumber % parts.length;
+    const partitions = queues.partitions(queue);
+    const areInOrder = partitions[0]?.record.siblings === undefined && this.#gateway.settings.hasOneOrder(queue);
+    // No partition of several that take messages at once comes first.
+    const from = areInOrder || queue.siblings === undefined ? 0 : this.#lastNumber % partitions.length;
     let taken: GetResult | Decision = { kind: 'no-such-queue' };
-    for (const { record, home } of [...parts.slice(from), ...parts.slice(0, from)]) {
+    for (const { record, home } of [...partitions.slice(from), ...partitions.slice(0, from)]) {
       queues.homes.add(home);
       taken = await this.take(home, record, request);
-      // An empty part has just left the queue (R34).
+      // An empty partition has just left the queue (R34).
       if (record.partOf !== undefined && 'kind' in taken && taken.kind === 'no-such-queue') taken = { empty: true };
       // The rate holds back a message in the former shard, and applies to both shards together.
       if ('kind' in taken && taken.kind === 'not-empty') return { empty: true };
       if (!('empty' in taken && taken.empty)) break;
-      const mayAsk = record === parts[0]!.record && !isWhole;
+      const mayAsk = record === partitions[0]!.record && !isWhole;
       if (areInOrder && !(mayAsk && (await isStranded(home, record.id)))) break;
     }
     if (before?.ok !== true || !('empty' in taken) || taken.empty) return taken;
@@ -312,7 +312,7 @@ function takeFrom(
     const receiver: ConsumerReceiver = {
       deliver(delivery) {
         content = delivery.content.slice();
-        more = delivery.more.map(part => part.slice());
+        more = delivery.more.map(partition => partition.slice());
         finish();
       },
       cancelled() {

@@ -6,7 +6,7 @@ export interface CreditLeft {
   readonly onEmpty: (() => void) | undefined;
 }
 
-/** Sends the consumer's credit to its shard: see `PartCredit`. */
+/** Sends the consumer's credit to its shard: see `PartitionCredit`. */
 interface CreditSender {
   renew(): void;
   askForRest(onLast: (last: number | undefined) => void, mayWait: boolean): void;

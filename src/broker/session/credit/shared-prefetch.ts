@@ -12,7 +12,7 @@
  * A sole consumer needs none of this: the node delegates the prefetch to its shard. Messages with automatic
  * acknowledgement fill no slot, but wait like the others while none is free, as in RabbitMQ.
  *
- * The parts of a queue with `x-parts` share the prefetch of one consumer by the same steps (`part-shares.ts`). That of
+ * The partitions of a queue with `x-parts` share the prefetch of one consumer by the same steps (`partition-shares.ts`). That of
  * the channel is then its parent, and both apply. They also share credit that the client grants, as in AMQP 1.0: then
  * each delivery fills a slot for good, and the client adds new slots.
  *
@@ -26,7 +26,7 @@ import type { CreditLeft } from './client-credit.ts';
 /** The maximum number of consumers that lose unused credit at once when the prefetch is used up. The others return messages that arrive. */
 const WITHDRAWN_AT_ONCE_MAX = 8;
 
-/** The credit of a consumer that shares the prefetch. `PartCredit` implements it, and explains the counts. */
+/** The credit of a consumer that shares the prefetch. `PartitionCredit` implements it, and explains the counts. */
 export interface PrefetchMember {
   readonly autoAck: boolean;
   readonly unacked: number;
@@ -55,7 +55,7 @@ interface Member {
   isIdle: boolean;
   /** The last delivery at the time of the last check, if more were expected. */
   waitedAt: number | undefined;
-  /** Whether the next grant is the first one of a drain: see `PartCredit.askForRest`. */
+  /** Whether the next grant is the first one of a drain: see `PartitionCredit.askForRest`. */
   mayWait?: boolean;
 }
 

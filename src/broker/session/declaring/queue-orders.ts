@@ -1,13 +1,13 @@
 import { shortened } from '../../../message/text.ts';
 import { isRelease, isReleaseNumber, RELEASE_BYTES_MAX } from '../../../message/worker-release.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
-import type { PartCommand } from '../../gateway/ask-home.ts';
+import type { PartitionCommand } from '../../gateway/ask-home.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { QueueOrder, Result } from '../../port/broker.ts';
 import { type BrokerError, failed } from '../../port/broker-error.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { checkNoHistory } from '../../topology/history-queues.ts';
-import { checkOnePart } from '../../topology/queue-parts.ts';
+import { checkOnePartition } from '../../topology/queue-partitions.ts';
 import { checkNotStream } from '../../topology/stream-requests.ts';
 import type { SessionQueues } from './session-queues.ts';
 import { checkRate } from './session-requests.ts';
@@ -18,7 +18,7 @@ interface Order<Given> {
   /** Why the queue cannot have it. */
   readonly refusal: (queue: QueueRecord, given: Given, gateway: Gateway) => BrokerError | undefined;
   readonly event: (given: Given) => Parameters<Actor['did']>[0];
-  readonly command: (given: Given) => PartCommand;
+  readonly command: (given: Given) => PartitionCommand;
 }
 
 const row = <Given>(order: Order<Given>): Order<Given> => order;
@@ -47,7 +47,7 @@ export const QUEUE_ORDERS = {
       checkNotStream(queue, 'a rate') ??
       (perSecond === undefined
         ? undefined
-        : (checkOnePart(queue, 'a rate') ?? checkRate(perSecond, settings.rateMaxOf(queue)))),
+        : (checkOnePartition(queue, 'a rate') ?? checkRate(perSecond, settings.rateMaxOf(queue)))),
     event: perSecond => ({ event: 'queue.rate.changed', after: `${perSecond ?? 'no rate'}` }),
     command: perSecond => ({ kind: 'set-rate', perSecond: perSecond ?? 0 }),
   }),
@@ -81,7 +81,7 @@ export const order = <Name extends keyof Orders>(
   given: Parameters<Orders[Name]['event']>[0],
 ): QueueOrder => ({ name, given });
 
-/** Carries an order out in all parts of the queue. Returns the queue. */
+/** Carries an order out in all partitions of the queue. Returns the queue. */
 export async function carryOut(
   { name: order, given }: QueueOrder,
   name: string,

@@ -1,10 +1,10 @@
 import type { Command, CommandOf } from '../../../queue/commands/command-table.ts';
 import { isHistory, queueOfHistory } from '../../../queue/commands/histories.ts';
-import { ask, type PartCommand } from '../../gateway/ask-home.ts';
+import { ask, type PartitionCommand } from '../../gateway/ask-home.ts';
 import type { ClusterGateway, Decision, Home, QueueCount } from '../../gateway/gateway.ts';
 import type { QueueDeclared, Result } from '../../port/broker.ts';
 import { type BrokerError, failed } from '../../port/broker-error.ts';
-import { type ConnectionOwner, partsOf, type QueueRecord } from '../../records/topology-records.ts';
+import { type ConnectionOwner, partitionsOf, type QueueRecord } from '../../records/topology-records.ts';
 import { keeperName } from '../../topology/history-queues.ts';
 import { isReplyQueue } from './session-requests.ts';
 import { untilKnown } from './until-known.ts';
@@ -13,14 +13,14 @@ import { untilKnown } from './until-known.ts';
 const MOVING_TRIES_MAX = 200;
 const MOVING = { kind: 'moving' } as const;
 
-export interface QueuePart {
+export interface QueuePartition {
   readonly record: QueueRecord;
   readonly home: Home;
 }
 
-const request = async ({ record, home }: QueuePart, command: PartCommand): Promise<Decision | undefined> => {
+const request = async ({ record, home }: QueuePartition, command: PartitionCommand): Promise<Decision | undefined> => {
   const decided = await ask(home, { ...command, queue: record.id } as Command);
-  // This node hears later that an empty part has left its queue (R34).
+  // This node hears later that an empty partition has left its queue (R34).
   return decided?.kind === 'no-such-queue' && record.partOf !== undefined ? MOVING : decided;
 };
 
@@ -75,12 +75,12 @@ export class SessionQueues {
     return this.#gateway.changed();
   }
 
-  /** The parts of the queue with their homes, the one with the earlier messages first (R33, R34). Empty if the queue was deleted. */
-  parts(queue: QueueRecord): readonly QueuePart[] {
+  /** The partitions of the queue with their homes, the one with the earlier messages first (R33, R34). Empty if the queue was deleted. */
+  partitions(queue: QueueRecord): readonly QueuePartition[] {
     if (this.home(queue) === undefined) return [];
     const current = this.current(queue);
     const { previous, siblings } = current;
-    const records = siblings && previous ? [previous, ...partsOf(current)] : partsOf(current);
+    const records = siblings && previous ? [previous, ...partitionsOf(current)] : partitionsOf(current);
     return records.flatMap(record => {
       const home = record === previous ? this.#gateway.home(record.home) : this.home(record);
       return home === undefined ? [] : [{ record, home }];
@@ -88,31 +88,31 @@ export class SessionQueues {
   }
 
   /**
-   * Sends a request to the queue. If it has several parts, they are asked one after the other, and `before` receives all decisions except the
-   * last one. If `before` returns a decision, this is the answer. All parts are asked again if one of them was not there: `isFirst` is then
+   * Sends a request to the queue. If it has several partitions, they are asked one after the other, and `before` receives all decisions except the
+   * last one. If `before` returns a decision, this is the answer. All partitions are asked again if one of them was not there: `isFirst` is then
    * true again.
    */
   #ask(
     queue: QueueRecord,
-    command: PartCommand,
+    command: PartitionCommand,
     before: (earlier: Decision | undefined, isFirst: boolean) => Decision | undefined,
-    partsOfQueue: () => readonly QueuePart[] = () => this.parts(queue),
+    partitionsOfQueue: () => readonly QueuePartition[] = () => this.partitions(queue),
   ): Promise<Decision | undefined> {
     const attempt = async (): Promise<Decision | undefined> => {
-      const parts = partsOfQueue();
-      const last = parts.at(-1);
+      const partitions = partitionsOfQueue();
+      const last = partitions.at(-1);
       if (last === undefined) return { kind: 'no-such-queue' };
-      for (const [i, part] of parts.slice(0, -1).entries()) {
-        const decided = before(await request(part, command), i === 0);
+      for (const [i, partition] of partitions.slice(0, -1).entries()) {
+        const decided = before(await request(partition, command), i === 0);
         if (decided !== undefined) return decided;
       }
-      return parts.length === 1 || this.current(last.record) === last.record ? request(last, command) : MOVING;
+      return partitions.length === 1 || this.current(last.record) === last.record ? request(last, command) : MOVING;
     };
     return this.whenThere(queue, () => untilKnown(attempt));
   }
 
-  /** Sends the same request to all parts of the queue. */
-  askAll(queue: QueueRecord, command: PartCommand): Promise<Decision | undefined> {
+  /** Sends the same request to all partitions of the queue. */
+  askAll(queue: QueueRecord, command: PartitionCommand): Promise<Decision | undefined> {
     return this.#ask(queue, command, earlier => earlier);
   }
 
@@ -131,26 +131,26 @@ export class SessionQueues {
     conditions: Pick<CommandOf<'delete-queue'>, 'ifUnused' | 'ifEmpty'>,
   ): Promise<Decision | undefined> {
     const { siblings } = this.current(queue);
-    // Without further parts, the request must not wait here, or later publishes would overtake it (R1).
+    // Without further partitions, the request must not wait here, or later publishes would overtake it (R1).
     const others = siblings === undefined ? 0 : await this.#readyIn(siblings);
     let left = 0;
     const deleted = await this.#ask(
       queue,
       { kind: 'delete-queue', ...conditions },
       earlier => {
-        // The shard that the queue has left only checks the conditions, and deletes its part later.
+        // The shard that the queue has left only checks the conditions, and deletes its partition later.
         if (earlier?.kind !== 'deleted') return earlier;
         left = earlier.messages;
         return undefined;
       },
-      // All consumers are in all parts, so the first one decides. The others are deleted when the queue has lost its name (R34).
-      () => this.parts(queue).filter(({ record }) => record.partOf === undefined),
+      // All consumers are in all partitions, so the first one decides. The others are deleted when the queue has lost its name (R34).
+      () => this.partitions(queue).filter(({ record }) => record.partOf === undefined),
     );
     return deleted?.kind === 'deleted' ? { ...deleted, messages: others + left + deleted.messages } : deleted;
   }
 
-  async #readyIn(parts: readonly QueueRecord[]): Promise<number> {
-    const counts = await Promise.all(parts.map(part => this.count(part)));
+  async #readyIn(partitions: readonly QueueRecord[]): Promise<number> {
+    const counts = await Promise.all(partitions.map(partition => this.count(partition)));
     return counts.reduce((sum, counted) => sum + (counted.ok ? counted.value.messageCount : 0), 0);
   }
 
@@ -162,8 +162,8 @@ export class SessionQueues {
     for (let tries = 1; ; tries++) {
       // The request must not overtake earlier publishes of its channel (R1).
       const { home, siblings = [] } = this.current(queue);
-      const isHeld = [{ id: queue.id, home }, ...siblings].some(part =>
-        this.#gateway.home(part.home)?.hasHeld(part.id),
+      const isHeld = [{ id: queue.id, home }, ...siblings].some(partition =>
+        this.#gateway.home(partition.home)?.hasHeld(partition.id),
       );
       const answer = isHeld ? MOVING : await ask();
       const isMoving = answer !== undefined && 'kind' in answer && answer.kind === 'moving';

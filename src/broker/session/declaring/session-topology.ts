@@ -18,7 +18,7 @@ import { LOG_EXCHANGE } from '../../port/names.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { type BindRequest, logExchangeOf } from '../../topology/declarations.ts';
 import { checkNoHistory } from '../../topology/history-queues.ts';
-import { checkOnePart } from '../../topology/queue-parts.ts';
+import { checkOnePartition } from '../../topology/queue-partitions.ts';
 import { checkNotStream, checkServerNamed } from '../../topology/stream-requests.ts';
 import type { ParkedDeliveries } from '../credit/read-ahead.ts';
 import type { Churn } from '../listing/churn.ts';
@@ -115,7 +115,8 @@ export class SessionTopology {
     // Deleting a missing queue succeeds, as in RabbitMQ.
     if (!found.ok) return found.error.code === 'no-queue' ? { ok: true, value: { messageCount: 0 } } : found;
     const queue = found.value;
-    const refusal = checkNoHistory(queue.vhost, queue.name) ?? (request.ifEmpty && checkOnePart(queue, 'if-empty'));
+    const refusal =
+      checkNoHistory(queue.vhost, queue.name) ?? (request.ifEmpty && checkOnePartition(queue, 'if-empty'));
     if (refusal) return failed(refusal);
     if (request.ifEmpty && !(await this.#readyAgain(queue))) {
       return failed({
@@ -165,7 +166,9 @@ export class SessionTopology {
   async #readyAgain({ id, home, siblings = [] }: QueueRecord): Promise<boolean> {
     if (home.kind !== 'shard') return true;
     const { parked } = this.#options.node;
-    const areBack = [id, ...siblings.map(part => part.id)].map(part => parked.giveBackEverywhere(part));
+    const areBack = [id, ...siblings.map(partition => partition.id)].map(partition =>
+      parked.giveBackEverywhere(partition),
+    );
     return (await Promise.all(areBack)).every(Boolean);
   }
 

@@ -4,7 +4,7 @@ import { WORKER_BYTES_MAX } from '../../../queue/commands/settle-terms.ts';
 import type { ConnectionDetails } from '../../port/broker.ts';
 import type { ConnectionLink, PacketCounts } from '../../port/connection-link.ts';
 import type { ConnectionOwner } from '../../records/topology-records.ts';
-import type { ClientWait } from '../credit/part-credit.ts';
+import type { ClientWait } from '../credit/partition-credit.ts';
 import type { ChannelTraffic } from './traffic.ts';
 
 /** The maximum rows and estimated bytes of a page. A page must be created within a slice of the event loop (R10). */
@@ -94,7 +94,7 @@ export interface Taker {
   readonly outcomes?: Outcomes;
   /** Stops and resumes the messages of a consumer. */
   setSuspended?(isSuspended: boolean): void;
-  /** The queue, or the part of a queue, of a consumer. */
+  /** The queue, or the partition of a queue, of a consumer. */
   readonly queue?: QueueId;
   readonly tag?: string;
   readonly wait?: ClientWait | undefined;

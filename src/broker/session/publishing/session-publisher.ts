@@ -76,7 +76,7 @@ export class SessionPublisher implements PublishOrigin {
   readonly #fields: PublishFields;
   /** The plan of the last route that had queues. */
   #plan: RoutePlan | undefined;
-  /** By earlier route: `PartTargets.turn`, because a publisher may alternate between queues. */
+  /** By earlier route: `PartitionTargets.turn`, because a publisher may alternate between queues. */
   readonly #turns = new WeakMap<Route, number>();
   /** Undefined before the first message whose group keeps its order despite refusals. */
   #order: MessageGroupOrder | undefined;
@@ -140,7 +140,7 @@ export class SessionPublisher implements PublishOrigin {
     const { gateway } = this.#deps;
     const last = this.#plan;
     if (last?.isFor(route, gateway)) return last;
-    if (last?.parts !== undefined) this.#turns.set(last.route, last.parts.turn);
+    if (last?.partitions !== undefined) this.#turns.set(last.route, last.partitions.turn);
     this.#plan = new RoutePlan(route, gateway, this.#turns.get(route), mixed(this.#options.wallMs()));
     return this.#plan;
   }
@@ -150,7 +150,7 @@ export class SessionPublisher implements PublishOrigin {
     // The acknowledgement of an earlier message with the same id must reach the queue first.
     if (message.ids !== undefined) this.#deps.listener.settlementsWanted?.();
     if (plan.dropsRetries && !message.isMoved) this.#noteRetryDroppers(publish, plan);
-    const targets = plan.parts?.of(message) ?? plan.targets;
+    const targets = plan.partitions?.of(message) ?? plan.targets;
     const origin = oneResult(this.#originOf(publish, ended, plan.route), targets.length);
     const { sequence } = publish;
     if (sequence > 0) this.#unanswered++;

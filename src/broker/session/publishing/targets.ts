@@ -4,7 +4,7 @@ import { priorityOf } from '../../../message/properties.ts';
 import { narrowGroup } from '../../../queue/commands/group-number.ts';
 import { keepsLast, mayRefuse, type QueueConfig } from '../../../queue/commands/queue-config.ts';
 import type { ClusterGateway, Home } from '../../gateway/gateway.ts';
-import { partsOf, type QueueRecord } from '../../records/topology-records.ts';
+import { partitionsOf, type QueueRecord } from '../../records/topology-records.ts';
 import type { Route } from '../../routing/router.ts';
 import { dropsRetries } from '../../topology/celery.ts';
 import { isDelayQueue } from '../../topology/delay-queues.ts';
@@ -26,7 +26,7 @@ export interface Target {
  * The targets of a route, and what its queues need to know about each message. Publishers keep the plan of their last route.
  *
  * A plan follows from the route and from the settings of its queues, and is valid while both stay the same. A change of bindings, homes or
- * parts results in another route, because a route never changes. A change of policies raises `QueueSettings.version`. The version of the
+ * partitions results in another route, because a route never changes. A change of policies raises `QueueSettings.version`. The version of the
  * cluster can rise without either, so a plan contains no decision that depends on it.
  */
 export class RoutePlan {
@@ -34,7 +34,7 @@ export class RoutePlan {
   readonly #settingsVersion: number;
   readonly targets: readonly Target[];
   /** Chooses the targets of each message if the route has queues with `x-parts`. */
-  readonly parts: PartTargets | undefined;
+  readonly partitions: PartitionTargets | undefined;
   readonly lowestPriority: number;
   readonly hasTimeHeaders: boolean;
   /** The headers in which the queues find ids and message groups. */
@@ -49,13 +49,13 @@ export class RoutePlan {
   /** Whether a queue would drop the retries of Celery's tasks. The publisher clears it when it has noted such a task. */
   dropsRetries: boolean;
 
-  /** `turn` and `firstOfMany`: see `PartTargets`. */
+  /** `turn` and `firstOfMany`: see `PartitionTargets`. */
   constructor(route: Route, gateway: Pick<ClusterGateway, 'home' | 'settings'>, turn?: number, firstOfMany?: number) {
     this.route = route;
     this.#settingsVersion = gateway.settings.version;
     this.targets = targetsOf(route, gateway);
-    const hasParts = route.some(({ siblings }) => siblings !== undefined);
-    this.parts = hasParts ? new PartTargets(route, gateway, turn, firstOfMany) : undefined;
+    const hasPartitions = route.some(({ siblings }) => siblings !== undefined);
+    this.partitions = hasPartitions ? new PartitionTargets(route, gateway, turn, firstOfMany) : undefined;
     this.hasTimeHeaders = this.targets.some(({ timeHeaders }) => timeHeaders !== undefined);
     const all = this.targets.flatMap(({ configs }) => configs);
     this.lowestPriority = all.reduce((min, one) => Math.min(min, lowestPriorityOf(one)), Number.POSITIVE_INFINITY);
@@ -102,17 +102,20 @@ export function neededPriority(lowest: number, properties: Uint8Array): number |
   return priority === undefined || priority < lowest ? undefined : priority;
 }
 
-/** The properties of a message that determine its part in a queue with `x-parts`. */
+/** The properties of a message that determine its partition in a queue with `x-parts`. */
 export type Keyed = Pick<MessageFields, 'messageGroups' | 'ids' | 'producerSequence' | 'letter'>;
 
-/** This number of dead letters or publishes with a producer sequence in a row goes to the same part, because each part remembers the numbers as ranges. */
+/**
+ * This number of dead letters or publishes with a producer sequence in a row goes to the same partition, because each partition remembers the
+ * numbers as ranges.
+ */
 const NUMBERS_TOGETHER = 256;
 
 /**
- * The number that determines the part of a message; undefined if any part may take it. A repeated message has the same one, on whichever node
- * it arrives, so it enters the part that knows it (R34).
+ * The number that determines the partition of a message; undefined if any partition may take it. A repeated message has the same one, on
+ * whichever node it arrives, so it enters the partition that knows it (R34).
  */
-export function partKeyOf(
+export function partitionKeyOf(
   { messageGroups, ids, producerSequence, letter }: Keyed,
   { groupHeader, deduplication }: Pick<QueueConfig, 'groupHeader' | 'deduplication'>,
 ): number | undefined {
@@ -131,21 +134,22 @@ export function partKeyOf(
 }
 
 /**
- * The part for a key, of the first `count` parts. When the number of parts grows, keys only move to new parts, and when it falls, only from
- * those that leave: jump consistent hashing (Lamping and Veach, 2014).
+ * The partition for a key, of the first `count` partitions. When the number of partitions grows, keys only move to new partitions, and when it
+ * falls, only from those that leave: jump consistent hashing (Lamping and Veach, 2014).
  */
-export function partIndex(key: number, count: number): number {
+export function partitionIndex(key: number, count: number): number {
   let seed = mixed((key % 0x1_0000_0000) ^ (key / 0x1_0000_0000));
-  for (let part = 0; ; ) {
+  for (let partition = 0; ; ) {
     seed = mixed(seed + 0x9e37_79b9);
-    const next = Math.floor((part + 1) * (0x1_0000_0000 / (seed + 1)));
-    if (next >= count) return part;
-    part = next;
+    const next = Math.floor((partition + 1) * (0x1_0000_0000 / (seed + 1)));
+    if (next >= count) return partition;
+    partition = next;
   }
 }
 
-/** The part that takes the messages of a group, as `partKeyOf` determines it. */
-export const partOfGroup = (messageGroup: number, count: number): number => partIndex(narrowGroup(messageGroup), count);
+/** The partition that takes the messages of a group, as `partitionKeyOf` determines it. */
+export const partitionOfGroup = (messageGroup: number, count: number): number =>
+  partitionIndex(narrowGroup(messageGroup), count);
 
 /** The finalizer of MurmurHash3: similar numbers become different ones. */
 export function mixed(number: number): number {
@@ -154,27 +158,27 @@ export function mixed(number: number): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/** The number of messages in a row for the same part, if any may take them: nodes send, store and confirm them together. */
+/** The number of messages in a row for the same partition, if any may take them: nodes send, store and confirm them together. */
 const TOGETHER = 16;
 /** A publisher that has sent this many messages is a busy one. */
 const MANY = 1_024;
-/** The number of messages of a busy publisher in a row for the same part. */
+/** The number of messages of a busy publisher in a row for the same partition. */
 const MANY_TOGETHER = 256;
 
-/** The maximum number of combinations of parts whose targets are remembered. */
+/** The maximum number of combinations of partitions whose targets are remembered. */
 const COMBINATIONS_MAX = 1_000;
 
-/** The targets of a route that may contain queues with `x-parts`: one part of each of them takes a message. */
-export class PartTargets {
+/** The targets of a route that may contain queues with `x-parts`: one partition of each of them takes a message. */
+export class PartitionTargets {
   readonly #route: Route;
   readonly #gateway: Pick<ClusterGateway, 'home' | 'settings'>;
   readonly #divided: readonly { readonly parts: readonly QueueRecord[]; readonly config: QueueConfig }[];
   readonly #known = new Map<string | number, readonly Target[]>();
   readonly #firstOfMany: number;
-  /** The number of earlier messages that any part could take. */
+  /** The number of earlier messages that any partition could take. */
   turn: number;
 
-  /** `firstOfMany`: the part after the first `MANY` messages. It should differ among publishers, or all would use the same part at once. */
+  /** `firstOfMany`: the partition after the first `MANY` messages. It should differ among publishers, or all would use the same partition at once. */
   constructor(route: Route, gateway: Pick<ClusterGateway, 'home' | 'settings'>, turn = 0, firstOfMany = 0) {
     this.turn = turn;
     this.#firstOfMany = firstOfMany;
@@ -182,25 +186,25 @@ export class PartTargets {
     this.#gateway = gateway;
     this.#divided = route
       .filter(({ siblings }) => siblings !== undefined)
-      .map(record => ({ parts: partsOf(record).slice(0, record.partCount), config: gateway.settings.of(record) }));
+      .map(record => ({ parts: partitionsOf(record).slice(0, record.partCount), config: gateway.settings.of(record) }));
   }
 
-  /** `turn` determines the part if any may take the message. */
+  /** `turn` determines the partition if any may take the message. */
   of(message: Keyed, turn = this.turn++): readonly Target[] {
     const chosen = this.#divided.map(({ parts, config }) => {
-      // With a length limit, single parts would be full sooner.
+      // With a length limit, single partitions would be full sooner.
       const next = config.length === undefined ? this.#placeOf(turn) : turn;
-      const key = partKeyOf(message, config);
-      return key === undefined ? next % parts.length : partIndex(key, parts.length);
+      const key = partitionKeyOf(message, config);
+      return key === undefined ? next % parts.length : partitionIndex(key, parts.length);
     });
     const combination = chosen.length === 1 ? chosen[0]! : chosen.join();
     let targets = this.#known.get(combination);
     if (targets === undefined) {
       if (this.#known.size >= COMBINATIONS_MAX) this.#known.clear();
       let next = 0;
-      const partOf = (record: QueueRecord): QueueRecord =>
+      const partitionOf = (record: QueueRecord): QueueRecord =>
         record.siblings === undefined ? record : this.#divided[next]!.parts[chosen[next++]!]!;
-      targets = targetsOf(this.#route.map(partOf), this.#gateway);
+      targets = targetsOf(this.#route.map(partitionOf), this.#gateway);
       this.#known.set(combination, targets);
     }
     return targets;

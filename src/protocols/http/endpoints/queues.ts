@@ -1,7 +1,7 @@
 import { connectionId } from '../../../admin/lists/connection-id.ts';
 import { bindingRowsOfQueue } from '../../../admin/lists/topology-rows.ts';
 import type { QueueRow } from '../../../admin/rows/cluster-questions.ts';
-import { PARTS_MAX } from '../../../broker/arguments/own-queue-arguments.ts';
+import { PARTITIONS_MAX } from '../../../broker/arguments/own-queue-arguments.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import type { QueueOrder } from '../../../broker/port/broker.ts';
 import { placesOf, type QueueRecord } from '../../../broker/records/topology-records.ts';
@@ -22,7 +22,7 @@ import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { consumerJson, deliveriesJson } from '../rows/client-rows.ts';
 import { withSamples } from '../rows/counter-fields.ts';
 import { rabbitName } from '../rows/node-names.ts';
-import { partJson, queueJson } from '../rows/queue-row.ts';
+import { partitionJson, queueJson } from '../rows/queue-row.ts';
 import { answerBindings } from './bindings.ts';
 import { allConsumers, gettersOf } from './clients.ts';
 import { GET_MESSAGES } from './messages.ts';
@@ -97,7 +97,7 @@ const showQueue = action('management', async (call: Call) => {
     head_message_timestamp: isTimed ? await headTimestamp(call, record, rowOf(record).counts?.ready) : null,
     ...replicasOf(await call.management.state(), rowOf(record)),
     ...(await consumersOf(call, record, rowOf(record).counts)),
-    ...(record.siblings && { parts: (await call.management.partRows(record)).map(partJson) }),
+    ...(record.siblings && { parts: (await call.management.partitionRows(record)).map(partitionJson) }),
   };
   return ok(columns === undefined ? row : picked(row, columns));
 });
@@ -115,7 +115,9 @@ async function headTimestamp({ management }: Call, { vhost, name }: QueueRecord,
 function replicasOf({ nodes, shards }: ClusterState, { record: queue, leader }: QueueRow): JsonObject {
   if (queue.home.kind !== 'shard') return {};
   // Earlier messages may still be in another shard.
-  const own: number[] = placesOf(queue).flatMap(part => (part.home.kind === 'shard' ? part.home.group : []));
+  const own: number[] = placesOf(queue).flatMap(partition =>
+    partition.home.kind === 'shard' ? partition.home.group : [],
+  );
   const replicas = [...new Set(shards.flatMap(shard => (own.includes(shard.id) ? shard.replicas : [])))];
   const online = replicas.filter(name => nodes.some(node => node.up && node.name === name));
   return { leader: leader && rabbitName(leader), members: replicas.map(rabbitName), online: online.map(rabbitName) };
@@ -229,13 +231,13 @@ const relocateQueue = action('administrator', async (call: Call) => {
   return NO_CONTENT;
 });
 
-const putParts = action(
+const putPartitions = action(
   'administrator',
   async (call: Call<{ readonly parts: number }>) => {
-    orRefuse(await call.management.work.changeParts({ queue: findQueue(call), count: call.body.parts }));
+    orRefuse(await call.management.work.changePartitions({ queue: findQueue(call), count: call.body.parts }));
     return NO_CONTENT;
   },
-  fields({ parts: whole(1, PARTS_MAX) }),
+  fields({ parts: whole(1, PARTITIONS_MAX) }),
 );
 
 const putRate = action(
@@ -316,7 +318,7 @@ export const QUEUES: Endpoints = {
   },
   '/queues/:vhost/:queue/parts': {
     about: 'Changes the number of [partitions](use/queues.md#partitions) of a queue',
-    PUT: putParts,
+    PUT: putPartitions,
   },
   '/queues/:vhost/:queue/rate': {
     about:

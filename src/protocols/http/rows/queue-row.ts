@@ -69,8 +69,8 @@ export function queueJson(
   };
 }
 
-/** A part of a queue. A `new` part takes no messages yet; one that is `leaving` takes no new ones, and is removed when it is empty. */
-export function partJson({ record: { home, state }, counts, leader }: QueueRow): JsonObject {
+/** A partition of a queue. A `new` partition takes no messages yet; one that is `leaving` takes no new ones, and is removed when it is empty. */
+export function partitionJson({ record: { home, state }, counts, leader }: QueueRow): JsonObject {
   const { ready, unacked, resting, bytes } = counts ?? {};
   return {
     shard: home.kind === 'shard' ? home.group : undefined,

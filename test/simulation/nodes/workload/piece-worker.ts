@@ -17,7 +17,7 @@ export class PieceWork {
   /** By group: the last job that was made, the last one that came, and whether that is done. */
   readonly #groups: { made: number; job: number; isDone: boolean }[] = [];
 
-  /** `isDivided`: the queue has several parts. */
+  /** `isDivided`: the queue has several partitions. */
   constructor(name: string, isDivided: boolean) {
     this.slot = new Slot(name, 'durable', isDivided);
   }

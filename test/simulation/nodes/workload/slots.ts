@@ -5,15 +5,15 @@ import type { ShellCluster } from '../shell-cluster.ts';
 /** The queue with two consumers. */
 export const SHARED = 'd0';
 
-/** A queue with several parts that stores each id once, in half of the runs. */
+/** A queue with several partitions that stores each id once, in half of the runs. */
 export const KNOWING = 'i0';
 
-/** Queues with several parts, in half of the runs. */
+/** Queues with several partitions, in half of the runs. */
 const DIVIDED: ReadonlySet<string> = new Set([SHARED, 'd1', 'c0', KNOWING]);
-/** One of them gets its parts while it is in use. */
+/** One of them gets its partitions while it is in use. */
 const WHOLE_AT_FIRST = 'd2';
 
-const PARTS = { 'x-parts': int(3) };
+const PARTITIONS = { 'x-parts': int(3) };
 /** Ids are known until the end of a run, although the time of a shard jumps by a day when most clocks do (R28). */
 const KNOWN_MS = 7 * 24 * 3_600_000;
 const KNOWN = { 'x-message-deduplication': { type: 'boolean', value: true } as const, 'x-cache-ttl': int(KNOWN_MS) };
@@ -38,7 +38,7 @@ export class Slot {
   movesSinceMs: number | undefined;
   /** The node of a volatile queue. */
   host: string | undefined;
-  /** Whether the queue has several parts. */
+  /** Whether the queue has several partitions. */
   readonly isDivided: boolean;
 
   constructor(name: string, kind: SlotKind, isDivided = false) {
@@ -49,7 +49,7 @@ export class Slot {
 
   /**
    * Two clients consume from it. Messages that a node kept ready for its client and returned may reach the other client unmarked behind
-   * later ones (`src/broker/session/credit/read-ahead.ts`). A queue with several parts has no order.
+   * later ones (`src/broker/session/credit/read-ahead.ts`). A queue with several partitions has no order.
    */
   get hasRivals(): boolean {
     return this.name === SHARED || this.isDivided;
@@ -61,8 +61,8 @@ export class Slot {
 
   get declaration() {
     const { kind, isDurable, isDivided } = this;
-    const hasParts = isDivided && this.name !== WHOLE_AT_FIRST;
-    const more = hasParts ? table({ ...PARTS, ...(this.name === KNOWING && KNOWN) }) : EMPTY_TABLE;
+    const hasPartitions = isDivided && this.name !== WHOLE_AT_FIRST;
+    const more = hasPartitions ? table({ ...PARTITIONS, ...(this.name === KNOWING && KNOWN) }) : EMPTY_TABLE;
     return { durable: isDurable, exclusive: false, autoDelete: kind === 'auto-delete', arguments: more };
   }
 

@@ -48,10 +48,10 @@ it('advises how to empty a queue that grows', async () => {
   expect(found.at(-1)?.text).toBe('client mailer holds up queue mail: 9,000 messages, 4,000 more than 5 minutes ago');
 });
 
-it('names a queue once, although its parts have several leaders', async () => {
+it('names a queue once, although its partitions have several leaders', async () => {
   const about = { vhost: '/', queue: 'mail', sinceMs: 0 };
-  const part = { backlogs: [BACKLOG], pausedQueues: [about], failingQueues: [about] };
-  expect(await textsOf(part, part)).toEqual([
+  const partition = { backlogs: [BACKLOG], pausedQueues: [about], failingQueues: [about] };
+  expect(await textsOf(partition, partition)).toEqual([
     expect.stringContaining('queue mail has been paused'),
     expect.stringContaining('the circuit of queue mail is open'),
     expect.stringContaining('18,000 messages, 8,000 more than 5 minutes ago'),

@@ -6,25 +6,28 @@ import { UNUSED } from '../../../../src/queue/rules/queue-counts.ts';
 
 const NUMBERS: QueueNumbers = { ...UNUSED, capacity: 0, waitingSinceMs: undefined, idleSinceMs: undefined };
 
-it('the numbers of a queue are the sums of its parts, with the earliest times', () => {
-  const parts = [
+it('the numbers of a queue are the sums of its partitions, with the earliest times', () => {
+  const partitions = [
     { ...NUMBERS, published: 10, ready: 4, consumers: 2, capacity: 1, waitingSinceMs: 500, idleSinceMs: 800 },
     { ...NUMBERS, published: 20, ready: 5, consumers: 2, capacity: 0.5, waitingSinceMs: 300, idleSinceMs: 900 },
-    // This part was never used.
+    // This partition was never used.
     NUMBERS,
   ];
   const whole = { published: 30, ready: 9, consumers: 2, capacity: 0.5, waitingSinceMs: 300, idleSinceMs: 900 };
-  expect(wholeNumbers(parts)).toMatchObject(whole);
-  const active = { ...parts[0]!, idleSinceMs: undefined };
-  expect(wholeNumbers([active, parts[1]!]).idleSinceMs).toBeUndefined();
+  expect(wholeNumbers(partitions)).toMatchObject(whole);
+  const active = { ...partitions[0]!, idleSinceMs: undefined };
+  expect(wholeNumbers([active, partitions[1]!]).idleSinceMs).toBeUndefined();
   expect(wholeNumbers([NUMBERS, NUMBERS])).toEqual(NUMBERS);
 });
 
-it('idle parts have no rates', () => {
+it('idle partitions have no rates', () => {
   const rates = { published: 1, delivered: 2, got: 0, returned: 0, settled: 2, ready: -1, unacked: 0, resting: 0 };
-  const part = (own: QueueStatistics['rates']): QueueStatistics => ({ ...NUMBERS, node: nodeId(1), rates: own });
-  expect(wholeStatistics([part(undefined), part(undefined)]).rates).toBeUndefined();
-  expect(wholeStatistics([part(rates), part(undefined), part(rates)]).rates).toMatchObject({ published: 2, ready: -2 });
+  const partition = (own: QueueStatistics['rates']): QueueStatistics => ({ ...NUMBERS, node: nodeId(1), rates: own });
+  expect(wholeStatistics([partition(undefined), partition(undefined)]).rates).toBeUndefined();
+  expect(wholeStatistics([partition(rates), partition(undefined), partition(rates)]).rates).toMatchObject({
+    published: 2,
+    ready: -2,
+  });
 });
 
 it('samples of the same time are added up', () => {

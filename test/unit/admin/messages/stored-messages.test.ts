@@ -6,7 +6,7 @@ import { encodeProperties } from '../../../../src/message/properties.ts';
 import { int, table } from '../../../harness/broker/metadata.ts';
 import { begin, Client, clock, countOf, gateway } from '../../../harness/broker/session-client.ts';
 
-it('a backup is restored into all parts of a queue, whose length limit then drops nothing', async () => {
+it('a backup is restored into all partitions of a queue, whose length limit then drops nothing', async () => {
   begin();
   const client = await Client.connect();
   await client.declare('q', { arguments: table({ 'x-parts': int(3), 'x-max-length': int(30) }) });

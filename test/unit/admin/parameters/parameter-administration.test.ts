@@ -104,7 +104,7 @@ it('tells what holds for a queue, and who says so', async () => {
   expect(parameters.ofExchange(gateway.topology.exchange('/', 'amq.topic')!.record).policy).toBe('a');
 });
 
-it('tells why a policy has no effect on a queue with parts', async () => {
+it('tells why a policy has no effect on a queue with partitions', async () => {
   const queue = declareQueueIn(gateway.topology, 'q', { durable: true, arguments: table({ 'x-parts': int(3) }) });
   await set('a', { 'max-length': 10, expires: 5 });
   const obstacle = 'a queue with x-parts has no queue expiry, which concerns all of its messages';
@@ -116,15 +116,15 @@ it('tells why a policy has no effect on a queue with parts', async () => {
   expect(gateway.settings.endsUnused(queue)).toBe(false);
 });
 
-it('tells why a queue with a circuit breaker has one part', () => {
+it('tells why a queue with a circuit breaker has one partition', () => {
   const both = table({ 'x-parts': int(3), 'x-circuit-breaker': int(10) });
   const obstacle = 'it has a circuit breaker, which would only see the failures of its own partition';
-  const partsOf = (name: string, queueArguments: typeof both) =>
+  const partitionsOf = (name: string, queueArguments: typeof both) =>
     parameters
       .settingsOf(declareQueueIn(gateway.topology, name, { durable: true, arguments: queueArguments }), undefined)
       .find(setting => setting.name === 'x-parts');
-  expect(partsOf('both', both)).toEqual({ name: 'x-parts', value: int(3), source: 'argument', obstacle });
-  expect(partsOf('one', new Map([...both, ['x-parts', int(1)]]))).not.toHaveProperty('obstacle');
+  expect(partitionsOf('both', both)).toEqual({ name: 'x-parts', value: int(3), source: 'argument', obstacle });
+  expect(partitionsOf('one', new Map([...both, ['x-parts', int(1)]]))).not.toHaveProperty('obstacle');
 });
 
 it('tells the rate that an operator has set, not the one of the arguments', () => {

@@ -46,8 +46,8 @@ it('distinguishes a queue in use from an unused one', () => {
 });
 
 it('compares each partition with its share of the limit', () => {
-  const parts = [FULL, { ...FULL, ready: 0, resting: 0 }] as QueueStatistics[];
-  const losses = lossesBy(table({}), table({ 'max-length': 1_000 }), FULL as QueueStatistics, parts);
+  const partitions = [FULL, { ...FULL, ready: 0, resting: 0 }] as QueueStatistics[];
+  const losses = lossesBy(table({}), table({ 'max-length': 1_000 }), FULL as QueueStatistics, partitions);
   expect(losses).toEqual([{ kind: 'dropped', messages: 410 }]);
 });
 

@@ -63,7 +63,7 @@ it('warns of a lower limit also if the length of the queue is unknown', async ()
   const previews = new PolicyPreviews({
     gateway,
     count: async () => new Map(),
-    countParts: async () => [],
+    countPartitions: async () => [],
     clock: gateway.clock,
     nextTurn: async () => {},
   });

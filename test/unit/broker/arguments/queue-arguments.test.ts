@@ -104,7 +104,7 @@ describe('the table of arguments', () => {
     expect(Math.max(...formats)).toBe(15);
   });
 
-  // The parts of a queue have the same settings, and group 0 has their shards.
+  // The partitions of a queue have the same settings, and group 0 has their shards.
   it.each(ofKinds(OF_KINDS).filter(([name, outcome]) => outcome === 'effective' && name !== 'x-parts'))(
     'calls %s %s for %s, and a queue with it has other settings',
     (name, _, kind, argument) => {

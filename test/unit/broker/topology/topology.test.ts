@@ -370,7 +370,7 @@ describe('queue.bind and queue.unbind', () => {
   });
 });
 
-it('a new queue with a circuit breaker has one part, and one of an earlier version keeps its parts', () => {
+it('a new queue with a circuit breaker has one partition, and one of an earlier version keeps its partitions', () => {
   const both = table({ 'x-parts': int(3), 'x-circuit-breaker': int(10) });
   const further = (version: number): number | undefined => {
     const { topology } = emptyTopology();
@@ -382,29 +382,29 @@ it('a new queue with a circuit breaker has one part, and one of an earlier versi
   expect([further(VERSIONS.wholeBreakers - 1), further(VERSIONS.wholeBreakers)]).toEqual([2, 0]);
 });
 
-it('a late message about the old part of a queue does not end that of its next move', () => {
+it('a late message about the old partition of a queue does not end that of its next move', () => {
   const { topology, changes } = emptyTopology();
   const { id } = declareQueueIn(topology, 'q', {});
   const { home } = topology.queueById(id)!;
   const first = home.kind === 'shard' ? home.group : undefined;
   const [old, next] = [first!, groupId(first! + 1)];
-  const end = (number: number, leavesLetters = false) => topology.endPart({ queue: id, number, leavesLetters });
-  const parts = () => {
+  const end = (number: number, leavesLetters = false) => topology.endPartition({ queue: id, number, leavesLetters });
+  const partitions = () => {
     const { previous, leftLetters } = topology.queueById(id)!;
     return [previous !== undefined, leftLetters === true];
   };
   topology.moveQueue({ queue: id, from: old, to: next, number: 1, leavesMessages: true });
   end(1, true);
-  expect(parts()).toEqual([false, true]);
+  expect(partitions()).toEqual([false, true]);
   end(1);
   changes.length = 0;
   end(1, true);
-  expect([parts(), changes]).toEqual([[false, false], []]);
+  expect([partitions(), changes]).toEqual([[false, false], []]);
   topology.moveQueue({ queue: id, from: next, to: old, number: 2, leavesMessages: true });
   end(1);
-  expect(parts()).toEqual([true, false]);
+  expect(partitions()).toEqual([true, false]);
   end(2);
-  expect(parts()).toEqual([false, false]);
+  expect(partitions()).toEqual([false, false]);
 });
 
 describe('exchange.bind and exchange.unbind', () => {

@@ -4,7 +4,7 @@ import {
   bind,
   bootstrap,
   changeAccess,
-  changeParts,
+  changePartitions,
   checkCommand,
   connectionClosed,
   declareExchange,
@@ -338,12 +338,12 @@ describe('queues', () => {
     ]);
   });
 
-  it('are counted in the shards of all their parts, also after a move, so that every node chooses the same shard', () => {
+  it('are counted in the shards of all their partitions, also after a move, so that every node chooses the same shard', () => {
     const log = formedCluster();
     log.run(declareQueue({ ...queueNamed('q'), preferredShard: groupId(1) }));
     const queue = log.machine.topology.queue('/', 'q')!.id;
     const [from, to, ...groups] = [1, 2, 3, 4].map(groupId);
-    log.run(changeParts({ queue, after: 0, wanted: 3, partCount: 1, isHeld: false, groups }));
+    log.run(changePartitions({ queue, after: 0, wanted: 3, partCount: 1, isHeld: false, groups }));
     log.run(moveQueue({ queue, from: from!, to: to!, number: 1, leavesMessages: true }));
     for (const machine of [log.machine, restoredFrom(log.machine)])
       expect([from!, to!, ...groups].map(group => machine.queuesInShard(group))).toEqual([0, 1, 1, 1]);

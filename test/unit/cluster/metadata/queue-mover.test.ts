@@ -6,7 +6,7 @@ import { groupId, incarnation, nodeId, queueId } from '../../../../src/lib/ids.t
 import { LIMITS } from '../../../../src/node/config/limits.ts';
 import { checkBatch, PAYLOAD_HEADER_BYTES } from '../../../../src/queue/commands/entry-codec.ts';
 import { MOVED_STATE_BYTES_MAX } from '../../../../src/queue/commands/limits.ts';
-import { partNumbers } from '../../../../src/queue/commands/part-numbers.ts';
+import { partitionNumbers } from '../../../../src/queue/commands/partition-numbers.ts';
 import { ProposalBuffer } from '../../../../src/replication/replica/proposal-buffer.ts';
 import { message } from '../../../harness/queue/shard-driver.ts';
 
@@ -14,7 +14,7 @@ it.each([
   ['the queue has moved again', { moves: 2, previous: {} }],
   // The new shard may have given the queue away, and wait until this one takes it back.
   ['group 0 has ended the part', { moves: 1 }],
-])('tells the new shard nothing of a part that has ended before: %s', async (_, moved) => {
+])('tells the new shard nothing of a partition that has ended before: %s', async (_, moved) => {
   const queue = queueId(2);
   const record = { id: queue, home: { kind: 'shard', group: groupId(3) }, ...moved };
   const ended: unknown[] = [];
@@ -29,14 +29,14 @@ it.each([
         throw new Error('the new shard must hear nothing of an earlier part');
       },
       mayRoute: () => true,
-      changePlaces: async part => {
-        ended.push(part);
+      changePlaces: async partition => {
+        ended.push(partition);
         return { ok: true, value: undefined };
       },
     }),
   });
-  // The last leader was lost after group 0 had ended the part.
-  expect(await mover.endPart({ queue, move: 1, left: undefined }, partNumbers({}, []))).toEqual({
+  // The last leader was lost after group 0 had ended the partition.
+  expect(await mover.endPartition({ queue, move: 1, left: undefined }, partitionNumbers({}, []))).toEqual({
     topologyIndex: 7,
     isDeleted: false,
   });
@@ -46,10 +46,10 @@ it.each([
 it.each([
   { known: {}, move: 1, left: 'messages' },
   { known: { moves: 1 }, move: 2, left: 'letters' },
-  // Group 0 would name the part for ever.
+  // Group 0 would name the partition for ever.
   { known: { moves: 1 }, move: 2, left: undefined },
   { known: { moves: 1, previous: {} }, move: 2, left: undefined },
-] as const)('does not end a part before this node has applied its move: %j', async ({ known, move, left }) => {
+] as const)('does not end a partition before this node has applied its move: %j', async ({ known, move, left }) => {
   const queue = queueId(2);
   const record = { id: queue, home: { kind: 'shard', group: groupId(3) }, ...known };
   const tell = (): never => {
@@ -63,7 +63,7 @@ it.each([
       }) as unknown as MetadataGroup,
     gateway: () => ({ home: tell, mayRoute: () => true, changePlaces: tell }),
   });
-  expect(await mover.endPart({ queue, move, left }, partNumbers({}, []))).toBeUndefined();
+  expect(await mover.endPartition({ queue, move, left }, partitionNumbers({}, []))).toBeUndefined();
 });
 
 it('tells a long list of groups less often than a short one, and the last numbers at once', async () => {
@@ -88,9 +88,9 @@ it('tells a long list of groups less often than a short one, and the last number
     }),
   });
   const look = (groups: number, left?: 'messages') =>
-    mover.endPart(
+    mover.endPartition(
       { queue, move: 1, left },
-      partNumbers(
+      partitionNumbers(
         {},
         Array.from({ length: groups }, (_, i) => i),
       ),
@@ -130,7 +130,7 @@ it('the largest state of a queue fits into an entry, whatever else waits for the
   });
   for (let i = 0; i < 10; i++) client.publish([queueId(1)], message(new Uint8Array(11_000)), undefined, 0);
   const state = new Uint8Array(MOVED_STATE_BYTES_MAX);
-  // Five empty parts, and the number of the move.
+  // Five empty partitions, and the number of the move.
   new DataView(state.buffer).setUint32(20, 1);
   void mover.bring({ queue, to, state }, from, false);
   client.publish([queueId(1)], message(new Uint8Array(11_000)), undefined, 0);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { partsOf, type QueueRecord, withSiblings } from '../../../../src/broker/records/topology-records.ts';
+import { partitionsOf, type QueueRecord, withSiblings } from '../../../../src/broker/records/topology-records.ts';
 import { readQueue, writeQueue } from '../../../../src/cluster/metadata/record-codec.ts';
 import { ByteReader, ByteWriter } from '../../../../src/lib/bytes.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
@@ -9,7 +9,7 @@ it('a queue that has moved keeps the shard of its earlier messages, or that dead
   const queue = declareQueueIn(emptyTopology().topology, 'q');
   const moved: QueueRecord = { ...queue, home: { kind: 'shard', group: groupId(2) }, moves: 1 };
   const left: QueueRecord = { ...moved, previous: { ...queue, state: 'closing' } };
-  // A queue can get parts while it moves.
+  // A queue can get partitions while it moves.
   const divided = withSiblings(left, [{ id: queueId(7), group: groupId(3) }], 1, { step: 1, wanted: 2, isHeld: true });
   for (const record of [moved, left, { ...moved, leftLetters: true }, { ...moved, hasPriorities: true }, divided]) {
     const out = new ByteWriter();
@@ -18,11 +18,11 @@ it('a queue that has moved keeps the shard of its earlier messages, or that dead
   }
 });
 
-it('a part says whether it takes new messages', () => {
+it('a partition says whether it takes new messages', () => {
   const queue = declareQueueIn(emptyTopology().topology, 'q');
   const places = [7, 8, 9].map(id => ({ id: queueId(id), group: groupId(id) }));
   const statesOf = (partCount: number, wanted: number): unknown[] =>
-    partsOf(withSiblings(queue, places, partCount, { step: 1, wanted, isHeld: false })).map(({ state }) => state);
+    partitionsOf(withSiblings(queue, places, partCount, { step: 1, wanted, isHeld: false })).map(({ state }) => state);
   expect(statesOf(2, 3)).toEqual([undefined, undefined, 'new', 'closing']);
   expect(statesOf(1, 1)).toEqual([undefined, 'closing', 'closing', 'closing']);
 });

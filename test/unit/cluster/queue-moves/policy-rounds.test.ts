@@ -14,7 +14,7 @@ beforeEach(async () => {
   begin();
   client = await Client.connect();
   divided = [];
-  rounds = new PolicyRounds({ changeParts: ({ name }) => divided.push(name), monotonicMs: () => nowMs++ });
+  rounds = new PolicyRounds({ changePartitions: ({ name }) => divided.push(name), monotonicMs: () => nowMs++ });
 });
 
 const names = (prefix: string) => Array.from({ length: 10 }, (_, i) => `${prefix}${i}`);
@@ -55,10 +55,10 @@ it('divides a queue that has moved when its former shard has nothing of it any m
   await gateway.changeParameter(policySet('p', { parts: 2 }));
   for (let i = 0; i < 3; i++) rounds.tick(gateway);
   expect(divided).toEqual([]);
-  topology.endPart({ queue: id, number: 1, leavesLetters: true });
+  topology.endPartition({ queue: id, number: 1, leavesLetters: true });
   rounds.tick(gateway);
   expect(divided).toEqual([]);
-  topology.endPart({ queue: id, number: 1, leavesLetters: false });
+  topology.endPartition({ queue: id, number: 1, leavesLetters: false });
   for (let i = 0; i < 3; i++) rounds.tick(gateway);
   expect(divided).toEqual(['a']);
 });

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { Replacer, type ReplacerDependencies } from '../../../../src/cluster/queue-moves/replacement.ts';
 import { queueId } from '../../../../src/lib/ids.ts';
 
-it('a queue backs off for its whole time, although a policy changes the parts of thousands of others', () => {
+it('a queue backs off for its whole time, although a policy changes the partitions of thousands of others', () => {
   let nowMs = 0;
   const replacer = new Replacer({ clock: { monotonicMs: () => nowMs } } as unknown as ReplacerDependencies);
   replacer.backOff(queueId(1), 40_000);

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from 'vitest';
-import { type PartEnd, ShardDepartures } from '../../../../src/cluster/shard/shard-departures.ts';
+import { type PartitionEnd, ShardDepartures } from '../../../../src/cluster/shard/shard-departures.ts';
 import { groupId, incarnation } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
@@ -13,7 +13,7 @@ it('a shard that is no longer led here refuses to give a queue away, at once', a
     isRecovered: () => false,
     propose: () => true,
     bring: async () => 0,
-    endPart: async () => undefined,
+    endPartition: async () => undefined,
   });
   const leave = () => departures.leave({ kind: 'depart', queue: QUEUE, to: groupId(2), senders: [] });
   departures.reconcile();
@@ -23,7 +23,7 @@ it('a shard that is no longer led here refuses to give a queue away, at once', a
   expect(await leave()).toBe('publishes');
 });
 
-it('an answer from before another leader does not end the part that a later move has left', async () => {
+it('an answer from before another leader does not end the partition that a later move has left', async () => {
   const shard = new ShardDriver();
   shard.run(ALICE, declare(), enqueue('a'));
   const { nextSequence } = shard.sender(ALICE);
@@ -32,14 +32,14 @@ it('an answer from before another leader does not end the part that a later move
   senders[0]!.through++;
   shard.lead(out => writeCommand(out, { kind: 'divide', queue: QUEUE, to: groupId(2), senders }));
   shard.lead(out => writeCommand(out, { kind: 'departed', queue: QUEUE, topologyIndex: 1 }));
-  const answers: ((end: PartEnd) => void)[] = [];
+  const answers: ((end: PartitionEnd) => void)[] = [];
   let proposed = 0;
   const departures = new ShardDepartures({
     machine: shard.machine,
     isRecovered: () => false,
     propose: () => ++proposed > 0,
     bring: async () => 0,
-    endPart: () => new Promise(resolve => void answers.push(resolve)),
+    endPartition: () => new Promise(resolve => void answers.push(resolve)),
   });
   departures.reconcile();
   departures.stop();
@@ -54,7 +54,7 @@ it('an answer from before another leader does not end the part that a later move
 });
 
 it.each([false, true])(
-  'messages in a part that group 0 has ended stay, unless the shard was recovered: %s',
+  'messages in a partition that group 0 has ended stay, unless the shard was recovered: %s',
   async isRecovered => {
     const shard = new ShardDriver();
     shard.run(ALICE, out => writeCommand(out, { kind: 'require-version', version: VERSIONS.v0_5_0 }));
@@ -71,7 +71,7 @@ it.each([false, true])(
         return true;
       },
       bring: async () => 0,
-      endPart: async () => ({ topologyIndex: 5, isDeleted: false }),
+      endPartition: async () => ({ topologyIndex: 5, isDeleted: false }),
     }).reconcile();
     await nextTurn();
     expect(shard.machine.isSealed(QUEUE)).toBe(!isRecovered);

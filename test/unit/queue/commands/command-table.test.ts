@@ -7,13 +7,13 @@ import {
   readCommand,
   writeCommand,
 } from '../../../../src/queue/commands/command-table.ts';
-import { partNumbers } from '../../../../src/queue/commands/part-numbers.ts';
+import { partitionNumbers } from '../../../../src/queue/commands/partition-numbers.ts';
 import { shownBytes } from '../../../harness/shown-bytes.ts';
 
 const queue = queueId(0x0102_0304_0506);
 const consumer = consumerId(9);
 const credit = { prefetch: 5, deliverThrough: 2 ** 40, bytesThrough: 2 ** 50 };
-const numbers = partNumbers({ ready: 3, published: 4 }, [7]);
+const numbers = partitionNumbers({ ready: 3, published: 4 }, [7]);
 const sessions = [{ node: nodeId(1), incarnation: incarnation(2), through: 3 }];
 const known = { digest: [1, 2, 3], cameMs: 4 } as const;
 const texts = { worker: 'w', reason: undefined, exchange: '', routingKey: undefined };

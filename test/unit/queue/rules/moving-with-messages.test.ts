@@ -5,7 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { LetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { MoveObstacle } from '../../../../src/queue/commands/effects.ts';
 import { HELD_GROUPS_MAX } from '../../../../src/queue/commands/limits.ts';
-import { withPart } from '../../../../src/queue/commands/part-numbers.ts';
+import { withPartition } from '../../../../src/queue/commands/partition-numbers.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
@@ -99,7 +99,7 @@ describe('a queue that moves with its messages', () => {
   it('ends in the old shard with the last message and dead letter, and is remembered there', () => {
     expectToReach('shard.queue-adopted', 'shard.part-ended');
     const { from, to } = divided();
-    const left = () => [...from.machine.leftParts()].map(one => one.left);
+    const left = () => [...from.machine.leftPartitions()].map(one => one.left);
     from.lead(out => writeCommand(out, { kind: 'departed', queue: QUEUE, topologyIndex: 5 }));
     from.run(ALICE, credit(1));
     expect(left()).toEqual(['messages']);
@@ -146,14 +146,14 @@ describe('a queue that moves with its messages', () => {
     from.run(ALICE, credit(1));
     from.run(ALICE, settle(Settlement.return, 1, 1, 3));
     const state = () => {
-      const { circuitOpenSinceMs, consumersOnTrial } = from.machine.browser.partNumbers(QUEUE);
+      const { circuitOpenSinceMs, consumersOnTrial } = from.machine.browser.partitionNumbers(QUEUE);
       return [circuitOpenSinceMs > 0, consumersOnTrial];
     };
     expect(state()).toEqual([true, 0]);
     from.lead(out => writeCommand(out, { kind: 'departed', queue: QUEUE, topologyIndex: 1 }));
     from.sender(ALICE).topologyIndex = 1;
     from.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE }));
-    expect([...from.machine.leftParts()]).toEqual([{ queue: QUEUE, move: 1, left: undefined }]);
+    expect([...from.machine.leftPartitions()]).toEqual([{ queue: QUEUE, move: 1, left: undefined }]);
     expect(state()).toEqual([false, 0]);
     expect(readyOf(to)).toBe(0);
   });
@@ -314,7 +314,7 @@ describe('a queue that moves with its messages', () => {
   });
 
   const whole = ({ machine }: ShardDriver) =>
-    withPart({ ...machine.queueCounts(QUEUE), ...machine.queueTraffic(QUEUE) }, machine.otherPart(QUEUE));
+    withPartition({ ...machine.queueCounts(QUEUE), ...machine.queueTraffic(QUEUE) }, machine.otherPartition(QUEUE));
   it('has positions that name one message, whichever shard has it', () => {
     const [from, to] = [new ShardDriver(), new ShardDriver()];
     from.run(ALICE, declare(), enqueue('a'), enqueue('b'), consume(1, NO_CREDIT));
@@ -324,8 +324,8 @@ describe('a queue that moves with its messages', () => {
       machine.browser.messages(QUEUE, undefined, { countMax: 10, bytesMax: 1_000 }).messages;
     const [old, young] = [places(from), places(to)].map(all => all.map(({ position }) => position));
     expect(old).toEqual([0, 1]);
-    expect(young![0]).toBeGreaterThanOrEqual(from.machine.browser.partEnd(QUEUE)!);
-    expect(to.machine.browser.partEnd(QUEUE)).toBeUndefined();
+    expect(young![0]).toBeGreaterThanOrEqual(from.machine.browser.partitionEnd(QUEUE)!);
+    expect(to.machine.browser.partitionEnd(QUEUE)).toBeUndefined();
   });
 
   it('has the numbers of all its messages in its new shard, also when the last one has left the old one', () => {

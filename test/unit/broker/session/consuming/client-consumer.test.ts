@@ -8,11 +8,11 @@ import { begin, Client, clock, countOf, gateway, service } from '../../../../har
 
 beforeEach(() => begin({ aheadBytesFirst: 100_000 }));
 
-const PARTS = 3;
+const PARTITIONS = 3;
 
 async function clientOf(messages: number): Promise<Client> {
   const client = await Client.connect();
-  await client.declare('q', { arguments: table({ 'x-parts': int(PARTS) }) });
+  await client.declare('q', { arguments: table({ 'x-parts': int(PARTITIONS) }) });
   for (let i = 0; i < messages; i++) client.publish('q', `${i}`);
   await gateway.settle();
   return client;
@@ -29,7 +29,7 @@ async function takeAll(client: Client): Promise<number> {
 
 const prefetchShown = (): number[] => service.list('consumers', LIST_START).rows.map(({ prefetch }) => prefetch);
 
-it('a client can lower its prefetch below the number of parts, and raise it again', async () => {
+it('a client can lower its prefetch below the number of partitions, and raise it again', async () => {
   const client = await clientOf(300);
   await client.consume('q', 1, { window: 60 });
   expect(await takeAll(client)).toBe(60);
@@ -45,7 +45,7 @@ it('a client can lower its prefetch below the number of parts, and raise it agai
 });
 
 it.each([0, 1])(
-  'a client that began with a prefetch of 1 gets the messages of all parts when it raises it (%i settled)',
+  'a client that began with a prefetch of 1 gets the messages of all partitions when it raises it (%i settled)',
   async settled => {
     const client = await clientOf(90);
     await client.consume('q', 1, { window: 1 });
@@ -63,7 +63,7 @@ it.each([0, 1])(
   },
 );
 
-it('operators see the prefetch for all parts together', async () => {
+it('operators see the prefetch for all partitions together', async () => {
   const client = await clientOf(0);
   await client.consume('q', 1, { window: 60 });
   await client.consume('q', 2, { window: 5 });
@@ -73,7 +73,7 @@ it('operators see the prefetch for all parts together', async () => {
   expect(prefetchShown()).toEqual([60, 5, 0, 0]);
 });
 
-it('a client that saves progress has its whole time again, also for messages of other parts', async () => {
+it('a client that saves progress has its whole time again, also for messages of other partitions', async () => {
   begin({ consumerTimeoutMs: 20_000 });
   const client = await clientOf(48);
   await client.consume('q', 1, { window: 48 });
@@ -87,17 +87,17 @@ it('a client that saves progress has its whole time again, also for messages of 
   expect(client.timeouts).toEqual([]);
 });
 
-it('a client may acknowledge messages of a part that has ended before the others', async () => {
+it('a client may acknowledge messages of a partition that has ended before the others', async () => {
   const client = await clientOf(48);
   await client.consume('q', 1, { window: 48 });
   expect(await takeAll(client)).toBe(48);
   const queue = gateway.topology.queue('/', 'q')!;
-  const [part] = queue.siblings!;
+  const [partition] = queue.siblings!;
   gateway.topology.removeQueue(queue.id);
   // The consumer would end when it looks at its queue again.
   gateway.changed = () => new Promise(() => {});
-  const ended = { queue: part!.id, ifUnused: false, ifEmpty: false };
-  gateway.home(part!.home)!.request(out => writeCommand(out, { kind: 'delete-queue', ...ended }), undefined);
+  const ended = { queue: partition!.id, ifUnused: false, ifEmpty: false };
+  gateway.home(partition!.home)!.request(out => writeCommand(out, { kind: 'delete-queue', ...ended }), undefined);
   await gateway.settle();
   expect(client.cancelled).toEqual([]);
   client.session.settle(1, 1, 48, 'settle');
@@ -106,7 +106,7 @@ it('a client may acknowledge messages of a part that has ended before the others
   expect(unacked).toEqual([0, 0]);
 });
 
-it('the prefetch of a channel applies to all parts, together with those of its consumers', async () => {
+it('the prefetch of a channel applies to all partitions, together with those of its consumers', async () => {
   const client = await clientOf(300);
   client.session.setPrefetch('session', 5);
   await client.consume('q', 1, { window: 60 });
@@ -124,30 +124,40 @@ it('the prefetch of a channel applies to all parts, together with those of its c
   expect(await takeAll(client)).toBeGreaterThan(120);
 });
 
-it.each([true, false])('a consumer has equal shares in all parts (it was there before them: %s)', async isOlder => {
-  const client = await Client.connect();
-  await client.declare('q');
-  const consume = () => client.consume('q', 1, { window: 60 });
-  if (isOlder) {
-    await consume();
-    for (let i = 0; i < 60; i++) client.publish('q', `${i}`);
-    expect(await takeAll(client)).toBe(60);
-  }
-  const { id } = gateway.topology.queue('/', 'q')!;
-  const groups = [2, 3].map(groupId);
-  gateway.topology.changeParts({ queue: id, after: 0, wanted: PARTS, partCount: PARTS, isHeld: false, groups });
-  service.queueMoved(id);
-  if (isOlder) client.session.settle(1, 1, 60, 'settle');
-  else await consume();
-  await gateway.settle();
-  const before = client.taken.length;
-  // All messages of a publisher with numbers go to the same part.
-  for (let number = 1; number <= 60; number++) {
-    const producerSequence = { publisher: [1, 7], number, settledTo: 0 } as const;
-    client.session.publish({ ...plainPublish('q', `${number}`, { sequence: 0 }), producerSequence });
-  }
-  expect((await takeAll(client)) - before).toBe(60 / PARTS);
-});
+it.each([true, false])(
+  'a consumer has equal shares in all partitions (it was there before them: %s)',
+  async isOlder => {
+    const client = await Client.connect();
+    await client.declare('q');
+    const consume = () => client.consume('q', 1, { window: 60 });
+    if (isOlder) {
+      await consume();
+      for (let i = 0; i < 60; i++) client.publish('q', `${i}`);
+      expect(await takeAll(client)).toBe(60);
+    }
+    const { id } = gateway.topology.queue('/', 'q')!;
+    const groups = [2, 3].map(groupId);
+    gateway.topology.changePartitions({
+      queue: id,
+      after: 0,
+      wanted: PARTITIONS,
+      partCount: PARTITIONS,
+      isHeld: false,
+      groups,
+    });
+    service.queueMoved(id);
+    if (isOlder) client.session.settle(1, 1, 60, 'settle');
+    else await consume();
+    await gateway.settle();
+    const before = client.taken.length;
+    // All messages of a publisher with numbers go to the same partition.
+    for (let number = 1; number <= 60; number++) {
+      const producerSequence = { publisher: [1, 7], number, settledTo: 0 } as const;
+      client.session.publish({ ...plainPublish('q', `${number}`, { sequence: 0 }), producerSequence });
+    }
+    expect((await takeAll(client)) - before).toBe(60 / PARTITIONS);
+  },
+);
 
 it('a consumer that is cancelled before its queue has moved gets nothing', async () => {
   const client = await Client.connect();
@@ -171,7 +181,7 @@ it('a consumer is cancelled if its queue is deleted while a shard that will not 
   const queue = gateway.topology.queue('/', 'q')!;
   const home = gateway.home(queue.home)!;
   const consume = home.consume.bind(home);
-  // The shard still has its part, like one that the queue has left with messages.
+  // The shard still has its partition, like one that the queue has left with messages.
   home.consume = (...request) => {
     consume(...request);
     gateway.topology.removeQueue(queue.id);
@@ -181,7 +191,7 @@ it('a consumer is cancelled if its queue is deleted while a shard that will not 
   expect(gateway.machine('shard').queueCounts(queue.id)!.consumers).toBe(0);
 });
 
-it('a consumer that has just returned a message that it cannot receive gets those of new parts', async () => {
+it('a consumer that has just returned a message that it cannot receive gets those of new partitions', async () => {
   const client = await Client.connect();
   client.isRefused = body => body === 'large';
   await client.declare('q');
@@ -195,7 +205,14 @@ it('a consumer that has just returned a message that it cannot receive gets thos
   await pass(1_000);
   const { id } = gateway.topology.queue('/', 'q')!;
   const groups = [2, 3].map(groupId);
-  gateway.topology.changeParts({ queue: id, after: 0, wanted: PARTS, partCount: PARTS, isHeld: false, groups });
+  gateway.topology.changePartitions({
+    queue: id,
+    after: 0,
+    wanted: PARTITIONS,
+    partCount: PARTITIONS,
+    isHeld: false,
+    groups,
+  });
   service.queueMoved(id);
   await pass(50);
   for (let number = 1; number <= 60; number++) client.publish('q', `${number}`);
@@ -217,7 +234,7 @@ it('a cancelled consumer leaves nothing behind in the prefetch of its channel', 
   ]);
 });
 
-it('a channel can change its prefetch while it consumes from several parts', async () => {
+it('a channel can change its prefetch while it consumes from several partitions', async () => {
   const client = await clientOf(30);
   await client.consume('q', 1, { window: 3 });
   client.session.setPrefetch('session', 2);

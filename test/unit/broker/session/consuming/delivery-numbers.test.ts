@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { DeliveryNumbers } from '../../../../../src/broker/session/consuming/delivery-numbers.ts';
 
-it('finds the part of each delivery that the client holds, and its number there', () => {
+it('finds the partition of each delivery that the client holds, and its number there', () => {
   const step = fc.record({ part: fc.nat(2), count: fc.nat(3), skipped: fc.nat(2), settles: fc.nat(4), at: fc.nat() });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 200 }), steps => {
@@ -30,7 +30,7 @@ it('finds the part of each delivery that the client holds, and its number there'
   );
 });
 
-it('a client that always holds a message may get others from any number of parts in turn', () => {
+it('a client that always holds a message may get others from any number of partitions in turn', () => {
   const numbers = new DeliveryNumbers<number>(false);
   numbers.next(0, 1);
   for (let number = 1; number < 100_000; number++) {

@@ -4,7 +4,7 @@ import { SessionQueues } from '../../../../../src/broker/session/declaring/sessi
 import { int, table } from '../../../../harness/broker/metadata.ts';
 import { begin, Client, gateway } from '../../../../harness/broker/session-client.ts';
 
-/** A queue with three parts, and the requests of a session whose home differs in some functions. */
+/** A queue with three partitions, and the requests of a session whose home differs in some functions. */
 async function begun(messages: number, changes: (home: Home) => Partial<Home>, changed = async () => {}) {
   begin();
   const client = await Client.connect();
@@ -26,11 +26,11 @@ async function begun(messages: number, changes: (home: Home) => Partial<Home>, c
   return { queue, queues };
 }
 
-it('counts each part once if one of them must be asked again', async () => {
+it('counts each partition once if one of them must be asked again', async () => {
   let asked = 0;
   const { queue, queues } = await begun(48, home => ({
     request: (write, answer) => {
-      // The node of the last part knows the queue a moment later.
+      // The node of the last partition knows the queue a moment later.
       if (++asked === 3) answer!({ kind: 'stale-topology' });
       else home.request(write, answer);
     },
@@ -39,7 +39,7 @@ it('counts each part once if one of them must be asked again', async () => {
   expect(asked).toBe(6);
 });
 
-it('waits for held publishes to any part', async () => {
+it('waits for held publishes to any partition', async () => {
   let isHeld = true;
   const changed = async (): Promise<void> => {
     isHeld = false;

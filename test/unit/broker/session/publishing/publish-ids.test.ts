@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { messageGroupsOf, publishIdsOf } from '../../../../../src/broker/session/publishing/publish-ids.ts';
-import { partKeyOf } from '../../../../../src/broker/session/publishing/targets.ts';
+import { partitionKeyOf } from '../../../../../src/broker/session/publishing/targets.ts';
 import { utf8Encode } from '../../../../../src/lib/bytes.ts';
 import { digestOf } from '../../../../../src/lib/digest.ts';
 import { VERSIONS } from '../../../../../src/lib/versions.ts';
@@ -50,5 +50,5 @@ it('tells groups apart that had one number before, and keeps their partition', (
   expect(groupsOf('customer-70211', VERSIONS.v0_4_0)).toEqual(before);
   const messageGroups = groupsOf('customer-33931', VERSIONS.v0_5_0);
   expect(groupsOf('customer-70211', VERSIONS.v0_5_0)).not.toEqual(messageGroups);
-  expect(partKeyOf({ messageGroups }, { groupHeader: 'account' })).toBe(before[0]!.number);
+  expect(partitionKeyOf({ messageGroups }, { groupHeader: 'account' })).toBe(before[0]!.number);
 });

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { type Keyed, partIndex, partKeyOf } from '../../../../../src/broker/session/publishing/targets.ts';
+import { type Keyed, partitionIndex, partitionKeyOf } from '../../../../../src/broker/session/publishing/targets.ts';
 import { digestOf } from '../../../../../src/lib/digest.ts';
 import { PlaceSequences } from '../../../../../src/services/redrive/place-sequence.ts';
 import { ReplaySequences } from '../../../../../src/services/replay/replay-sequences.ts';
@@ -12,9 +12,9 @@ const ID = { ids: [{ header: 'id', digest: digestOf('order 1') }] };
 const MARK = { producerSequence: { publisher: [1_000, 3], number: 12, settledTo: 0 } } as const;
 const LETTER = { letter: { source: 50, number: 12 } };
 
-const keyOf = (message: Keyed): number | undefined => partKeyOf(message, SETTINGS);
+const keyOf = (message: Keyed): number | undefined => partitionKeyOf(message, SETTINGS);
 
-describe('the part of a message', () => {
+describe('the partition of a message', () => {
   it('follows from its group, else from its id, its publisher or the queue that sent it', () => {
     expect(keyOf({ ...GROUP, ...ID, ...MARK })).toBe(7);
     expect(keyOf({ ...ID, ...MARK, ...LETTER })).toBe(digestOf('order 1')[0]);
@@ -29,7 +29,7 @@ describe('the part of a message', () => {
       ids: [{ header: 'other', digest: digestOf('x') }],
     };
     expect(keyOf(others)).toBeUndefined();
-    expect(partKeyOf({ ...GROUP, ...ID }, { groupHeader: undefined, deduplication: undefined })).toBeUndefined();
+    expect(partitionKeyOf({ ...GROUP, ...ID }, { groupHeader: undefined, deduplication: undefined })).toBeUndefined();
   });
 
   it('changes with the numbers of a publisher', () => {
@@ -45,11 +45,11 @@ describe('the part of a message', () => {
     expect(new Set(replayed).size).toBe(1);
     const redrive = new PlaceSequences('a', 1);
     const entries = Array.from({ length: 2_000 }, (_, i) => i + 1);
-    for (const parts of [2, 3, 8, 16, 64]) {
+    for (const partitions of [2, 3, 8, 16, 64]) {
       const found = entries.map(entry =>
-        partIndex(keyOf({ producerSequence: redrive.of({ entry, position: 1 }, 0) })!, parts),
+        partitionIndex(keyOf({ producerSequence: redrive.of({ entry, position: 1 }, 0) })!, partitions),
       );
-      expect(new Set(found).size).toBe(parts);
+      expect(new Set(found).size).toBe(partitions);
     }
   });
 
@@ -60,20 +60,20 @@ describe('the part of a message', () => {
     expect(letters).toEqual([50, 50, 51]);
   });
 
-  it('only moves to new parts when their number grows, and all parts get a share', () => {
+  it('only moves to new partitions when their number grows, and all partitions get a share', () => {
     const keys = Array.from({ length: 4_000 }, (_, i) => i * 7);
     for (const count of [1, 2, 3, 8, 63]) {
-      const moved = keys.filter(key => partIndex(key, count) !== partIndex(key, count + 1));
-      expect(new Set(moved.map(key => partIndex(key, count + 1)))).toEqual(new Set([count]));
+      const moved = keys.filter(key => partitionIndex(key, count) !== partitionIndex(key, count + 1));
+      expect(new Set(moved.map(key => partitionIndex(key, count + 1)))).toEqual(new Set([count]));
       expect(moved.length / keys.length).toBeGreaterThan(0.7 / (count + 1));
       expect(moved.length / keys.length).toBeLessThan(1.4 / (count + 1));
     }
-    expect(partIndex(2 ** 47 + 12, 64)).toBeLessThan(64);
+    expect(partitionIndex(2 ** 47 + 12, 64)).toBeLessThan(64);
   });
 });
 
-describe('messages that any part may take', () => {
-  /** Publishes to these queues in turn, of which `q` has two parts. Returns the numbers of messages in its parts, in ascending order. */
+describe('messages that any partition may take', () => {
+  /** Publishes to these queues in turn, of which `q` has two partitions. Returns the numbers of messages in its partitions, in ascending order. */
   async function lengths(queues: readonly string[], rounds: number): Promise<number[]> {
     begin();
     const client = await Client.connect();
@@ -91,7 +91,7 @@ describe('messages that any part may take', () => {
     expect(await lengths(['q', 'other'], 64)).toEqual([32, 32]);
   });
 
-  it('go to the same part in larger numbers when a publisher has sent many', async () => {
+  it('go to the same partition in larger numbers when a publisher has sent many', async () => {
     expect(await lengths(['q'], 1_024 + 256)).toEqual([512, 512 + 256]);
   });
 });

@@ -3,7 +3,7 @@ import type { QueueRow } from '../../../../../src/admin/rows/cluster-questions.t
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../../../../src/admin/rows/queue-numbers.ts';
 import type { Json } from '../../../../../src/protocols/http/requests/json.ts';
 import { valueAt } from '../../../../../src/protocols/http/requests/list-query.ts';
-import { erlangTime, partJson, queueJson } from '../../../../../src/protocols/http/rows/queue-row.ts';
+import { erlangTime, partitionJson, queueJson } from '../../../../../src/protocols/http/rows/queue-row.ts';
 
 const words = { ofQueue: () => ({ policy: undefined, operatorPolicy: undefined, definition: {} }) };
 const record = { name: 'jobs', vhost: '/', home: { kind: 'shard', group: 1 }, arguments: new Map() };
@@ -33,9 +33,9 @@ it.each([
   { state: undefined, shown: 'running' },
   { state: 'new', shown: 'new' },
   { state: 'closing', shown: 'leaving' },
-] as const)('a part says whether it takes new messages: $shown', ({ state, shown }) => {
-  const part = { record: { ...record, state }, leader: undefined } as unknown as QueueRow;
+] as const)('a partition says whether it takes new messages: $shown', ({ state, shown }) => {
+  const partition = { record: { ...record, state }, leader: undefined } as unknown as QueueRow;
   const counts = { ready: 0, unacked: 0, resting: 0 } as QueueRow['counts'];
-  expect(partJson({ ...part, counts }).state).toBe(shown);
-  expect(partJson(part).state).toBe('down');
+  expect(partitionJson({ ...partition, counts }).state).toBe(shown);
+  expect(partitionJson(partition).state).toBe('down');
 });

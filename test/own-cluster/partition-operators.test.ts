@@ -11,19 +11,19 @@ import { RawStompClient } from '../harness/clients/stomp-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
-interface PartJson {
+interface PartitionJson {
   readonly shard: number;
   readonly state: string;
   readonly messages: number;
 }
 
-interface QueueJson extends PartJson {
+interface QueueJson extends PartitionJson {
   readonly name: string;
   readonly message_bytes: number;
   readonly consumer_details: readonly { readonly consumer_tag: string; readonly active: boolean }[];
   readonly single_active_consumer_tag: string | null;
   readonly getter_details: readonly object[];
-  readonly parts?: readonly PartJson[];
+  readonly parts?: readonly PartitionJson[];
 }
 
 interface MessagePage {
@@ -31,9 +31,9 @@ interface MessagePage {
   readonly next?: string;
 }
 
-const [PARTS, HELD, COUNT] = [3, 3, 60];
+const [PARTITIONS, HELD, COUNT] = [3, 3, 60];
 const ALL = Array.from({ length: COUNT }, (_, i) => `job ${i}`);
-const SEVERAL = { 'x-parts': PARTS };
+const SEVERAL = { 'x-parts': PARTITIONS };
 
 let cluster: RunningCluster;
 let http: HttpTestClient;
@@ -112,7 +112,7 @@ describe.each<[string, Fill, (bodies: readonly string[]) => readonly string[]]>(
     const queue = `numbers-${kind}`;
     const { consumer, held } = await fill(queue);
     const counts = { messages: COUNT, messages_ready: COUNT - HELD, messages_unacknowledged: HELD, consumers: 1 };
-    // On a busy machine, some deliveries return to their part before the client sees them.
+    // On a busy machine, some deliveries return to their partition before the client sees them.
     const stats = { publish: COUNT, deliver: expect.any(Number), ack: 0 };
     await expect.poll(() => read(queue)).toMatchObject({ ...counts, message_stats: stats });
     expect((await read(queue)).message_bytes).toBeGreaterThan(COUNT * 5);
@@ -138,7 +138,7 @@ describe.each<[string, Fill, (bodies: readonly string[]) => readonly string[]]>(
   it('has lists and searches, in which a position names one message', async () => {
     const queue = `listed-${kind}`;
     const held = new Set((await fill(queue)).held.map(({ content }) => `${content}`));
-    // Some messages may still be on their way between the parts and the client.
+    // Some messages may still be on their way between the partitions and the client.
     const areHeld = async () => (await page(queue)).messages.filter(({ state }) => state === 'unacked');
     await expect.poll(async () => new Set((await areHeld()).map(({ payload }) => payload))).toEqual(held);
     const { messages, next: end } = await page(queue);
@@ -255,7 +255,7 @@ it('a backup contains the messages of all shards, and the known ids', async () =
   }
 });
 
-it('failed messages return to the queue with parts from which they came', async () => {
+it('failed messages return to the queue with partitions from which they came', async () => {
   await publisher.assertQueue('failed');
   await divided('work', { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'failed' });
   const rejecting = await (await cluster.connect('guest')).createChannel();
@@ -288,10 +288,10 @@ it('a queue that compares ids with its messages does not move, and the command g
   expect([code, error]).toEqual([1, expect.stringMatching(/queue 'full' has not moved: the queue compares ids/)]);
 });
 
-it('a command and a policy change the number of parts, unless the queue needs all messages in one shard', async () => {
+it('a command and a policy change the number of partitions, unless the queue needs all messages in one shard', async () => {
   await publisher.assertQueue('growing');
-  const parts = JSON.parse(await run('queues', 'parts', 'growing', '4', '--json')) as readonly PartJson[];
-  expect(parts.map(({ state }) => state)).toEqual(Array(4).fill('running'));
+  const partitions = JSON.parse(await run('queues', 'parts', 'growing', '4', '--json')) as readonly PartitionJson[];
+  expect(partitions.map(({ state }) => state)).toEqual(Array(4).fill('running'));
   await publish('growing', ALL);
   await publisher.purgeQueue('growing');
   const policy = (definition: object) =>
@@ -313,7 +313,7 @@ it('a command and a policy change the number of parts, unless the queue needs al
   expect(unable.error).toContain('keeps its number of partitions: a queue with x-parts has no maximum priority');
 });
 
-it('clients of all protocols stay subscribed while their queues get parts, lose them and move', async () => {
+it('clients of all protocols stay subscribed while their queues get partitions, lose them and move', async () => {
   const { amqp, grpc, stomp, mqtt } = cluster.ports[2]!;
   const got: string[] = [];
   await publisher.assertQueue('spoken');
@@ -377,7 +377,7 @@ it('clients of all protocols stay subscribed while their queues get parts, lose 
   const timer = setInterval(send, 5);
   for (const words of [['parts', '3'], ['parts', '1'], ['relocate'], ['parts', '4'], ['parts', '1']]) {
     const [verb, ...count] = words;
-    // The queue of a session expires, so it has one part.
+    // The queue of a session expires, so it has one partition.
     for (const queue of verb === 'relocate' ? ['spoken', ofSession] : ['spoken'])
       await expect.poll(async () => (await runWarren(cluster, 'queues', verb!, queue, ...count)).error).toBe('');
     const before = published.length;

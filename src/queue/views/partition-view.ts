@@ -1,41 +1,41 @@
 import type { QueueId } from '../../lib/ids.ts';
 import type { CommandOf, KnownId, SessionPosition } from '../commands/command-table.ts';
 import { HELD_GROUPS_MAX } from '../commands/limits.ts';
-import type { PartNumbers } from '../commands/part-numbers.ts';
+import type { PartitionNumbers } from '../commands/partition-numbers.ts';
 import { hasManyDelayedGroups } from '../rules/delayed-groups.ts';
 import { contentOf, haveArrived } from '../rules/moving.ts';
-import { encodeRepeats } from '../rules/part-changes.ts';
+import { encodeRepeats } from '../rules/partition-changes.ts';
 import { allIds } from '../rules/remembered-ids.ts';
 import type { HeldMessageGroups } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
-/** A part of a queue, as far as it matters for a change of the number of parts (R34). */
-export interface PartState {
+/** A partition of a queue, as far as it matters for a change of the number of partitions (R34). */
+export interface PartitionState {
   readonly left: 'messages' | 'letters' | undefined;
   /** What counts for the length limit, which includes delayed messages. Other nodes know these fields by their names. */
   readonly ready: number;
   readonly readyBytes: number;
-  /** Whether groups wait here for messages in other parts. */
+  /** Whether groups wait here for messages in other partitions. */
   readonly isHolding: boolean;
   readonly hasExclusive: boolean;
   readonly isPaused: boolean;
-  /** Whether an operator has set the rate of the part. Missing from nodes of 40a97abc. */
+  /** Whether an operator has set the rate of the partition. Missing from nodes of 40a97abc. */
   readonly hasOwnRate?: boolean;
-  /** Whether the part knows repeats apart from other queues of its shard. */
+  /** Whether the partition knows repeats apart from other queues of its shard. */
   readonly isApart: boolean;
-  /** The numbers of a part with messages in the past only. */
-  readonly totals?: PartNumbers | undefined;
+  /** The numbers of a partition with messages in the past only. */
+  readonly totals?: PartitionNumbers | undefined;
 }
 
-/** Reads parts of queues with `x-parts` for the leader of their shard. */
-export class PartView {
+/** Reads partitions of queues with `x-parts` for the leader of their shard. */
+export class PartitionView {
   readonly #state: ShardState;
 
   constructor(state: ShardState) {
     this.#state = state;
   }
 
-  of(id: QueueId): PartState {
+  of(id: QueueId): PartitionState {
     const queue = this.#state.queues.get(id);
     const { messages, totals, exclusiveConsumer, pausedMs, rateSet, repeats } = queue ?? {};
     return {
@@ -50,19 +50,19 @@ export class PartView {
     };
   }
 
-  /** The numbers of the parts that have left this queue. */
-  former(id: QueueId): PartNumbers | undefined {
+  /** The numbers of the partitions that have left this queue. */
+  former(id: QueueId): PartitionNumbers | undefined {
     return this.#state.queues.get(id)?.totals?.former;
   }
 
-  /** Parts in which groups wait for messages of other parts. */
+  /** Partitions in which groups wait for messages of other partitions. */
   *holders(): Generator<{ readonly queue: QueueId; readonly from: QueueId; readonly held: HeldMessageGroups }> {
     for (const { id, totals } of this.#state.holders) {
       for (const [from, held] of totals?.heldFrom ?? []) yield { queue: id, from, held };
     }
   }
 
-  /** Queues and parts that deliver nothing because of groups in another shard. A moved queue counts only if delayed messages may be the cause. */
+  /** Queues and partitions that deliver nothing because of groups in another shard. A moved queue counts only if delayed messages may be the cause. */
   *shut(): Generator<QueueId> {
     for (const { id, isShut, isSealed, totals } of this.#state.movedHere) {
       const isDraining =
@@ -73,7 +73,7 @@ export class PartView {
     }
   }
 
-  /** Whether too many of the groups that fulfil the condition have delayed messages to get another part. */
+  /** Whether too many of the groups that fulfil the condition have delayed messages to get another partition. */
   hasManyDelayedGroups(id: QueueId, isMeant: (messageGroup: number) => boolean): boolean {
     const queue = this.#state.queues.get(id);
     return queue !== undefined && hasManyDelayedGroups(queue, isMeant);
@@ -83,7 +83,7 @@ export class PartView {
     return haveArrived(this.#state, sessions);
   }
 
-  /** The message groups in this part that fulfil the condition. */
+  /** The message groups in this partition that fulfil the condition. */
   groups(id: QueueId, isMeant: (messageGroup: number) => boolean): Pick<CommandOf<'take-over'>, 'entry' | 'groups'> {
     const { queues, applied: entry } = this.#state;
     const { grouped } = queues.get(id) ?? {};
@@ -96,7 +96,7 @@ export class PartView {
     return queue === undefined ? new Uint8Array(0) : encodeRepeats(queue.repeats ?? this.#state.repeats);
   }
 
-  /** The ids that the part knows. Undefined: more than `max`. */
+  /** The ids that the partition knows. Undefined: more than `max`. */
   ids(id: QueueId, max: number): readonly KnownId[] | undefined {
     const ids = allIds(this.#state, id, max);
     return ids.length > max ? undefined : ids;

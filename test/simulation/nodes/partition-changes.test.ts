@@ -1,7 +1,12 @@
 import { expect, it } from 'vitest';
-import { changeParts } from '../../../src/admin/collect/queue-places.ts';
+import { changePartitions } from '../../../src/admin/collect/queue-places.ts';
 import { StoredMessages } from '../../../src/admin/messages/stored-messages.ts';
-import { arePartsChanging, partsOf, type QueueRecord, shardOf } from '../../../src/broker/records/topology-records.ts';
+import {
+  arePartitionsChanging,
+  partitionsOf,
+  type QueueRecord,
+  shardOf,
+} from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import { groupId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -23,14 +28,14 @@ function recordOf(cluster: ShellCluster, name = 'q'): QueueRecord {
   return cluster.leaderOf()!.cluster!.replicas.metadata.machine.topology.queue('/', name)!;
 }
 
-/** Changes the number of parts, and waits until that is done. */
+/** Changes the number of partitions, and waits until that is done. */
 async function change(cluster: ShellCluster, count: number, isWaiting = true): Promise<void> {
   const { members } = cluster.node('node-1').cluster!;
   const { topology } = cluster.node('node-1').cluster!.replicas.metadata.machine;
-  const asked = members.partChanges.change(topology.queue('/', 'q')!, count);
+  const asked = members.partitionChanges.change(topology.queue('/', 'q')!, count);
   expect(await cluster.world.answer('the request is taken', asked)).toMatchObject({ ok: true });
   if (!isWaiting) return;
-  await cluster.world.until(`there are ${count} parts`, () => !arePartsChanging(recordOf(cluster)));
+  await cluster.world.until(`there are ${count} parts`, () => !arePartitionsChanging(recordOf(cluster)));
   // All nodes hear of it.
   await cluster.world.run(100);
 }
@@ -47,13 +52,13 @@ async function publish(cluster: ShellCluster, publisher: ShellClient, first: num
 }
 
 function lengths(cluster: ShellCluster): number[] {
-  return partsOf(recordOf(cluster)).map(({ id, home }) => {
+  return partitionsOf(recordOf(cluster)).map(({ id, home }) => {
     const group = home.kind === 'shard' ? home.group : undefined;
     return cluster.leaderOf(group)!.cluster!.replicas.shard(group!)!.machine.queueCounts(id)?.ready ?? 0;
   });
 }
 
-it('a queue in use gets parts, more parts, and fewer again', async () => {
+it('a queue in use gets partitions, more partitions, and fewer again', async () => {
   const cluster = await formed();
   const publisher = await cluster.client('node-0');
   await publisher.declare('q');
@@ -72,14 +77,14 @@ it('a queue in use gets parts, more parts, and fewer again', async () => {
   await consumer.consume('q', 1);
   await cluster.world.until('all have come', () => consumer.received.length === 200);
   for (const received of consumer.received) consumer.settle(received);
-  await cluster.world.until('two parts are left', () => !arePartsChanging(recordOf(cluster)));
-  expect(partsOf(recordOf(cluster)).length).toBe(2);
+  await cluster.world.until('two parts are left', () => !arePartitionsChanging(recordOf(cluster)));
+  expect(partitionsOf(recordOf(cluster)).length).toBe(2);
   expect(sorted(consumer.bodies)).toEqual(ascending(200));
   expect(await publisher.declare('q')).toMatchObject({ ok: true });
 });
 
 it.each([0, 1, 5, 200])(
-  'a consumer with a prefetch of %i follows the parts, and gets each message once',
+  'a consumer with a prefetch of %i follows the partitions, and gets each message once',
   async window => {
     const cluster = await formed();
     const publisher = await cluster.client('node-0');
@@ -115,7 +120,7 @@ it.each([0, 1, 5, 200])(
   },
 );
 
-it('a change that is asked for while parts leave is not lost', async () => {
+it('a change that is asked for while partitions leave is not lost', async () => {
   const cluster = await formed();
   const client = await cluster.client('node-0');
   await client.declare('q', { arguments: table({ 'x-parts': int(5) }) });
@@ -133,7 +138,7 @@ it('a change that has waited for silent nodes is tried again within 40 seconds',
   const leader = cluster.leaderOf()!;
   const client = await cluster.client(leader.name);
   await client.declare('q');
-  void leader.cluster!.members.partChanges.change(recordOf(cluster), 3);
+  void leader.cluster!.members.partitionChanges.change(recordOf(cluster), 3);
   await cluster.world.until('publishes are held', () => recordOf(cluster).partsChange?.isHeld === true);
   // The hold waits for the routing lease of the first node, and the release for that of the second.
   for (const name of cluster.names.filter(name => name !== leader.name).slice(0, 2)) {
@@ -149,23 +154,25 @@ it('a change that has waited for silent nodes is tried again within 40 seconds',
   await cluster.world.until('there are three parts', () => recordOf(cluster).partCount === 3, 11_000);
 });
 
-it('publishes go on if a new part loses its majority while the leader of group 0 hands over to it', async () => {
+it('publishes go on if a new partition loses its majority while the leader of group 0 hands over to it', async () => {
   const cluster = await ShellCluster.formed({ nodes: 5 });
   await cluster.world.run(3_000);
   const leader = cluster.leaderOf()!;
   const client = await cluster.client(leader.name);
   await client.declare('q');
   expect(cluster.leaderOf(cluster.homeOf('q'))).toBe(leader);
-  void leader.cluster!.members.partChanges.change(recordOf(cluster), 5);
+  void leader.cluster!.members.partitionChanges.change(recordOf(cluster), 5);
   await cluster.world.until('publishes are held', () => recordOf(cluster).partsChange?.isHeld === true);
   const { shards, members } = leader.cluster!.replicas.metadata.machine;
-  const nodesOf = (part: QueueRecord): string[] =>
+  const nodesOf = (partition: QueueRecord): string[] =>
     shards
       .list()
-      .find(({ group }) => group === shardOf(part))!
+      .find(({ group }) => group === shardOf(partition))!
       .replicas.map(id => members.get(id)!.name);
   const spare = cluster.names.filter(name => !nodesOf(recordOf(cluster)).includes(name));
-  const target = partsOf(recordOf(cluster)).find(part => spare.every(name => nodesOf(part).includes(name)))!;
+  const target = partitionsOf(recordOf(cluster)).find(partition =>
+    spare.every(name => nodesOf(partition).includes(name)),
+  )!;
   const { sendBuffer } = client.gateway.client(target.home)!;
   const before = sendBuffer.lastSequence;
   await cluster.world.until('the hand-over has begun', () => sendBuffer.lastSequence > before);
@@ -178,14 +185,14 @@ it('publishes go on if a new part loses its majority while the leader of group 0
   expect(await client.count('q')).toBe(20);
 });
 
-it('a client subscribes while parts come and leave', async () => {
+it('a client subscribes while partitions come and leave', async () => {
   const cluster = await formed();
   const client = await cluster.client('node-2');
   await client.declare('q', { arguments: table({ 'x-parts': int(5) }) });
   let handle = 0;
   for (const count of [1, 5, 2, 4, 1, 3, 1]) {
     await change(cluster, count, false);
-    while (arePartsChanging(recordOf(cluster))) {
+    while (arePartitionsChanging(recordOf(cluster))) {
       expect(await client.consume('q', ++handle, { window: 10 })).toMatchObject({ ok: true });
       await client.answer('it is cancelled', client.session.cancel(handle));
     }
@@ -193,7 +200,7 @@ it('a client subscribes while parts come and leave', async () => {
   expect(client.cancelledHandles).toEqual([]);
 });
 
-it('the messages of a group keep their order while the number of parts changes', async () => {
+it('the messages of a group keep their order while the number of partitions changes', async () => {
   const cluster = await formed();
   const publisher = await cluster.client('node-0');
   await publisher.declare('q', { arguments: table({ 'x-group-header': text('group') }) });
@@ -219,13 +226,13 @@ it('the messages of a group keep their order while the number of parts changes',
     cluster.world.schedule(20, next);
   };
   next();
-  for (const parts of [2, 5, 3, 6, 1]) await change(cluster, parts);
+  for (const partitions of [2, 5, 3, 6, 1]) await change(cluster, partitions);
   await cluster.world.until('all have come', () => count === 2_000, 120_000);
   expect(wrong).toEqual([]);
   expect(publisher.rejectedNumbers.size).toBe(0);
 });
 
-it('a queue that has had parts becomes an ordinary one: it keeps a history, and moves with its consumers', async () => {
+it('a queue that has had partitions becomes an ordinary one: it keeps a history, and moves with its consumers', async () => {
   const cluster = await formed();
   const { world } = cluster;
   const publisher = await cluster.client('node-0');
@@ -277,14 +284,14 @@ it('a policy sets the number of partitions, also of queues that are declared lat
   expect(recordOf(cluster, 'urgent').siblings).toBeUndefined();
 });
 
-it('a queue gets no parts while it has settings that its parts could not share', async () => {
+it('a queue gets no partitions while it has settings that its partitions could not share', async () => {
   const cluster = await formed();
   const { world } = cluster;
   const client = await cluster.client('node-0');
   await client.declare('q');
   const { gateway, node } = client;
   const { members } = node.cluster!;
-  const divide = () => world.answer('asked', changeParts(members.partChanges, gateway, recordOf(cluster), 3));
+  const divide = () => world.answer('asked', changePartitions(members.partitionChanges, gateway, recordOf(cluster), 3));
   const refusal = (reason: string) => ({ error: { code: 'invalid', text: expect.stringContaining(reason) } });
   const setPolicy = (definition: Parameters<typeof policySet>[1]) =>
     world.answer('the policy is set', gateway.changeParameter(policySet('p', definition)));
@@ -302,7 +309,7 @@ it('a queue gets no parts while it has settings that its parts could not share',
   await setPolicy({ 'max-length': 1_000 });
   await client.answer('a rate is set', client.session.orderQueue('q', order('rate', 5)));
   expect(await divide()).toMatchObject(refusal('an operator has set its rate'));
-  // A policy has parts wait for the end of the rate.
+  // A policy has partitions wait for the end of the rate.
   await setPolicy({ parts: 3 });
   await world.run(1_000);
   expect(recordOf(cluster).partCount).toBe(1);
@@ -315,26 +322,29 @@ it('a queue gets no parts while it has settings that its parts could not share',
 it.each([
   ['x-max-length', 4],
   ['x-max-length-bytes', 4_400],
-])('a queue gets no further parts while delayed messages fill it above its new share of %s', async (name, limit) => {
-  const cluster = await formed();
-  const client = await cluster.client('node-0');
-  await client.declare('q', { arguments: table({ [name]: int(limit) }) });
-  const laterMs = BigInt(Math.round(client.node.clock.wallMs()) + 3_600_000);
-  const headers = table({ 'x-opt-delivery-time': { type: 'int64', value: laterMs } });
-  const delayed = { headers: () => headers, properties: encodeProperties({ headers }) };
-  for (let i = 0; i < 4; i++) client.publish('q', `${i}`.repeat(1_000), '', i < 2 ? {} : delayed);
-  await cluster.world.until('all is confirmed', () => client.unanswered === 0);
-  expect(lengths(cluster)).toEqual([2]);
-  await change(cluster, 2, false);
-  await cluster.world.run(2_000);
-  // A smaller share would drop the ready messages first.
-  expect(lengths(cluster)).toEqual([2, 0]);
-  expect(recordOf(cluster).partCount).toBe(1);
-  await client.answer('the queue is purged', client.session.purgeQueue('q'));
-  await cluster.world.until('the queue has two parts', () => recordOf(cluster).partCount === 2);
-});
+])(
+  'a queue gets no further partitions while delayed messages fill it above its new share of %s',
+  async (name, limit) => {
+    const cluster = await formed();
+    const client = await cluster.client('node-0');
+    await client.declare('q', { arguments: table({ [name]: int(limit) }) });
+    const laterMs = BigInt(Math.round(client.node.clock.wallMs()) + 3_600_000);
+    const headers = table({ 'x-opt-delivery-time': { type: 'int64', value: laterMs } });
+    const delayed = { headers: () => headers, properties: encodeProperties({ headers }) };
+    for (let i = 0; i < 4; i++) client.publish('q', `${i}`.repeat(1_000), '', i < 2 ? {} : delayed);
+    await cluster.world.until('all is confirmed', () => client.unanswered === 0);
+    expect(lengths(cluster)).toEqual([2]);
+    await change(cluster, 2, false);
+    await cluster.world.run(2_000);
+    // A smaller share would drop the ready messages first.
+    expect(lengths(cluster)).toEqual([2, 0]);
+    expect(recordOf(cluster).partCount).toBe(1);
+    await client.answer('the queue is purged', client.session.purgeQueue('q'));
+    await cluster.world.until('the queue has two parts', () => recordOf(cluster).partCount === 2);
+  },
+);
 
-it('a repeated id or mark is known, whichever part it comes to', async () => {
+it('a repeated id or mark is known, whichever partition it comes to', async () => {
   const cluster = await formed();
   const clients = await Promise.all(cluster.names.map(node => cluster.client(node)));
   const known = { 'x-message-deduplication': { type: 'boolean', value: true }, 'x-cache-ttl': int(60_000) } as const;
@@ -355,7 +365,7 @@ it('a repeated id or mark is known, whichever part it comes to', async () => {
     await change(cluster, count, false);
     const { members, replicas } = cluster.node('node-1').cluster!;
     const marked = replicas.metadata.machine.topology.queue('/', 'marked')!;
-    await cluster.world.answer('taken', members.partChanges.change(marked, count));
+    await cluster.world.answer('taken', members.partitionChanges.change(marked, count));
     await cluster.world.until('both have changed', () =>
       ['q', 'marked'].every(name => recordOf(cluster, name).partCount === count),
     );
@@ -365,7 +375,7 @@ it('a repeated id or mark is known, whichever part it comes to', async () => {
 });
 
 it.each([1, 2, 5])(
-  'a backup has all ids of a queue that changes from 3 to %i parts while they are read',
+  'a backup has all ids of a queue that changes from 3 to %i partitions while they are read',
   async count => {
     const cluster = await formed();
     const client = await cluster.client('node-0');
@@ -411,13 +421,13 @@ it.each(['gets parts', 'moves'])('a queue can be deleted at any moment while it 
       await change(cluster, 3, false);
       await cluster.world.until('publishes are held', () => recordOf(cluster).partsChange!.isHeld);
     }
-    const ids = partsOf(recordOf(cluster)).map(part => part.id);
+    const ids = partitionsOf(recordOf(cluster)).map(partition => partition.id);
     await cluster.world.run(step * (how === 'moves' ? 2 : 0.01));
     const deleting = client.session.deleteQueue({ name: 'q', ifEmpty: false, ifUnused: false });
     expect(await client.answer('it is deleted', deleting)).toMatchObject({ ok: true });
     const shards = cluster.running().flatMap(node => [...node.cluster!.replicas.shards()]);
     await cluster.world.until(`no shard has it in step ${step}`, () =>
-      shards.every(({ machine }) => ids.every(part => machine.queueCounts(part) === undefined)),
+      shards.every(({ machine }) => ids.every(partition => machine.queueCounts(partition) === undefined)),
     );
     await client.answer('it ends', client.session.close());
   }

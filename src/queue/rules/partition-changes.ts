@@ -1,7 +1,7 @@
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { reached } from '../../lib/reached.ts';
 import type { CommandOf, KnownId } from '../commands/command-table.ts';
-import { withPart } from '../commands/part-numbers.ts';
+import { withPartition } from '../commands/partition-numbers.ts';
 import { KnownLetters } from '../pages/known-letters.ts';
 import { KnownPublishes } from '../pages/known-publishes.ts';
 import type { KnownRepeats, QueueState } from '../state/queue-state.ts';
@@ -12,15 +12,16 @@ import { noteDeadline } from './next-deadline.ts';
 import { allIds, shifted } from './remembered-ids.ts';
 
 /**
- * The rules for a part of a queue with `x-parts` that takes over new messages from another part, because the number of parts has changed (R34).
- * Repeats of earlier messages now come here, so this part must know them. Groups that have messages in the other part wait here.
+ * The rules for a partition of a queue with `x-parts` that takes over new messages from another partition, because the number of partitions has
+ * changed (R34). Repeats of earlier messages now come here, so this partition must know them. Groups that have messages in the other partition
+ * wait here.
  */
 export function takeOver(state: ShardState, queue: QueueState, command: CommandOf<'take-over'>): undefined {
   const { from, step, entry, partCount, groups, repeats, ids, timeMs = state.timeMs, ended } = command;
   state.tracker.touch(queue);
   const totals = state.totalsOf(queue);
   const held = totals.heldFrom?.get(from);
-  // A former leader of the other part may tell an older list later, or that of a change that was given up.
+  // A former leader of the other partition may tell an older list later, or that of a change that was given up.
   if (held === undefined || step > held.step || (step === held.step && entry >= held.entry)) {
     totals.heldFrom ??= new Map();
     if (groups?.length === 0) totals.heldFrom.delete(from);
@@ -30,7 +31,7 @@ export function takeOver(state: ShardState, queue: QueueState, command: CommandO
   }
   if (repeats.length > 0) learnRepeats(state, queue, repeats);
   if (ids.length > 0) learnIds(state, queue, shifted(ids, state.timeMs - timeMs));
-  if (ended !== undefined) totals.former = withPart(ended, totals.former);
+  if (ended !== undefined) totals.former = withPartition(ended, totals.former);
   state.hash.mixWide(entry);
 }
 
@@ -41,8 +42,8 @@ export function noteHolder(state: ShardState, queue: QueueState): void {
 }
 
 /**
- * Gives a part tables of its own. A table of the shard would also know messages that another queue of the shard has had, while the part of this
- * queue that they were for is elsewhere and has not. `from`: the tables that the queue has used as a whole.
+ * Gives a partition tables of its own. A table of the shard would also know messages that another queue of the shard has had, while the
+ * partition of this queue that they were for is elsewhere and has not. `from`: the tables that the queue has used as a whole.
  */
 export function useOwnRepeats(state: ShardState, queue: QueueState, from?: KnownRepeats): KnownRepeats {
   if (queue.repeats !== undefined) return queue.repeats;
@@ -55,7 +56,7 @@ export function useOwnRepeats(state: ShardState, queue: QueueState, from?: Known
   return own;
 }
 
-/** The messages that a part would recognise, for another part. */
+/** The messages that a partition would recognise, for another partition. */
 export function encodeRepeats({ letters, publishes }: KnownRepeats): Uint8Array {
   const out = new ByteWriter(1_024);
   letters.encode(out);
@@ -74,7 +75,7 @@ function learnRepeats(state: ShardState, queue: QueueState, bytes: Uint8Array): 
 }
 
 /**
- * Adds the ids in the order of their arrival, which the window requires. Parts keep the ids that they have handed over, so they may get them
+ * Adds the ids in the order of their arrival, which the window requires. Partitions keep the ids that they have handed over, so they may get them
  * back.
  */
 function learnIds(state: ShardState, queue: QueueState, ids: readonly KnownId[]): void {

@@ -6,27 +6,27 @@ import { failuresIn, ISOLATED, releasesIn } from '../../../queue/commands/limits
 import type { ConsumerReceiver, Home, HomeDelivery } from '../../gateway/gateway.ts';
 import type { ClientEnd, Failure, SettleHow } from '../../port/broker.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
-import { type CreditedConsumer, PartCredit } from '../credit/part-credit.ts';
+import { type CreditedConsumer, PartitionCredit } from '../credit/partition-credit.ts';
 import type { SocketCredit } from '../credit/socket-credit.ts';
-import type { QueuePart } from '../declaring/session-queues.ts';
+import type { QueuePartition } from '../declaring/session-queues.ts';
 import type { ConsumerOptions } from './consumer-options.ts';
 import { DeliveryAges } from './delivery-ages.ts';
 import type { DeliveryNumbers } from './delivery-numbers.ts';
 
-/** The client's consumer, to which the consumers of all parts belong. */
-export interface PartListener {
+/** The client's consumer, to which the consumers of all partitions belong. */
+export interface PartitionListener {
   /** Whether the client gets no messages: see `SuspendedWorkers`. */
   readonly isSuspended: boolean;
   /** Whether the client wants no messages: see `BrokerSession.withholdCredit`. */
   readonly isWithheld: boolean;
-  /** The numbers by which the client knows the deliveries of all parts. */
-  readonly numbers: DeliveryNumbers<PartConsumer>;
+  /** The numbers by which the client knows the deliveries of all partitions. */
+  readonly numbers: DeliveryNumbers<PartitionConsumer>;
   /** Returns the last delivery to its queue after a second, unseen. Returns false if that is not possible. */
-  defer(part: PartConsumer, number: number): boolean;
+  defer(partition: PartitionConsumer, number: number): boolean;
   /** The shard has ended the consumer, which has lost its messages. */
-  lost(part: PartConsumer): void;
+  lost(partition: PartitionConsumer): void;
   /** The client has cancelled the consumer and settled all of its messages. */
-  finished(part: PartConsumer): void;
+  finished(partition: PartitionConsumer): void;
 }
 
 /**
@@ -35,15 +35,15 @@ export interface PartListener {
  */
 type Stage = 'new' | 'asked' | 'taking' | 'ending' | 'cancelled' | 'gone';
 
-/** The consumer of a client in one part of its queue, and the messages that it has from there. */
-export class PartConsumer implements ConsumerReceiver, CreditedConsumer {
+/** The consumer of a client in one partition of its queue, and the messages that it has from there. */
+export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
   readonly id: ConsumerId;
   readonly queue: QueueRecord;
   readonly home: Home;
   /** How much the shard may send. */
-  readonly credit: PartCredit;
+  readonly credit: PartitionCredit;
   readonly #options: ConsumerOptions;
-  readonly #client: PartListener;
+  readonly #client: PartitionListener;
   #stage: Stage = 'new';
   /** The ages of unsettled deliveries. */
   readonly #ages = new DeliveryAges();
@@ -52,16 +52,16 @@ export class PartConsumer implements ConsumerReceiver, CreditedConsumer {
   constructor(
     options: ConsumerOptions,
     id: ConsumerId,
-    { record, home }: QueuePart,
+    { record, home }: QueuePartition,
     socket: SocketCredit,
-    client: PartListener,
+    client: PartitionListener,
   ) {
     this.id = id;
     this.queue = record;
     this.home = home;
     this.#options = options;
     this.#client = client;
-    this.credit = new PartCredit(this, socket, options.parked);
+    this.credit = new PartitionCredit(this, socket, options.parked);
   }
 
   get gateway(): ConsumerOptions['gateway'] {
@@ -108,7 +108,7 @@ export class PartConsumer implements ConsumerReceiver, CreditedConsumer {
     return this.#stage === 'cancelled' && (this.autoAck ? flushed === delivered : this.credit.unsettled === 0);
   }
 
-  isAt({ record, home }: QueuePart): boolean {
+  isAt({ record, home }: QueuePartition): boolean {
     return home === this.home && record.id === this.queue.id && record.moves === this.queue.moves;
   }
 
@@ -337,7 +337,7 @@ class RefusedNumbers {
     return taken;
   }
 
-  /** The parts of a range of sent deliveries without those that the client never got. */
+  /** The partitions of a range of sent deliveries without those that the client never got. */
   *sentIn(first: number, last: number): Iterable<readonly [first: number, last: number]> {
     let next = first;
     while (this.#passedOver.length > 0 && this.#passedOver[0]! <= last) {

@@ -3,7 +3,7 @@ import { connect, type Queue, type Warren } from '../../../src/client/client.ts'
 import type { Random } from '../../../src/lib/random.ts';
 import { type Criterion, none, note, progress } from '../load/acceptance.ts';
 import { GroupWorker } from '../load/group-worker.ts';
-import { groupOf, isBarrier, PartedJobs } from '../load/parts-jobs.ts';
+import { groupOf, isBarrier, PartedJobs } from '../load/partitioned-jobs.ts';
 import type { WarrenCluster } from '../nodes/warren-cluster.ts';
 import { delay, eventually, nowMs } from '../waiting.ts';
 
@@ -22,17 +22,17 @@ const PAUSE_MS = 10;
 const AHEAD_MAX = 500;
 /** The cluster tries a change for five seconds before it answers with the reason. */
 const ANSWER_MS = 10_000;
-/** After this time, the queue gets another number of parts, whether it has reached the last one or not. */
+/** After this time, the queue gets another number of partitions, whether it has reached the last one or not. */
 const CHANGE_MS = 20_000;
 const EXAMPLES_MAX = 5;
 
-interface PartRow {
+interface PartitionRow {
   readonly state: string;
   readonly messages?: number;
 }
 
-/** Queues whose number of parts changes again and again, in use through all faults. */
-export class PartedQueues {
+/** Queues whose number of partitions changes again and again, in use through all faults. */
+export class PartitionedQueues {
   readonly #cluster: WarrenCluster;
   readonly #random: Random;
   readonly #warren: Warren;
@@ -49,9 +49,9 @@ export class PartedQueues {
   static async start(
     cluster: WarrenCluster,
     addresses: readonly string[],
-    partsMax: number,
+    partitionsMax: number,
     random: Random,
-  ): Promise<PartedQueues> {
+  ): Promise<PartitionedQueues> {
     const warren = await connect(addresses, { timeoutMs: 120_000 });
     const retried = {
       deadLetterExchange: '',
@@ -59,23 +59,29 @@ export class PartedQueues {
       deliveryLimit: RETRIES,
       retryAfterMs: RETRY_MS,
       retryMultiplier: 1,
-      parts: partsMax,
+      parts: partitionsMax,
     };
     const grouped = { ...retried, groupHeader: 'x-group', groupConcurrency: 5 };
     const known = { ...retried, messageDeduplication: true, deduplicationHeader: 'message-id', cacheTtlMs: KNOWN_MS };
     const queues = [
-      await warren.queue(FAILED, { parts: partsMax }),
+      await warren.queue(FAILED, { parts: partitionsMax }),
       await warren.queue(GROUPED, grouped),
       await warren.queue(KNOWN, known),
     ];
-    return new PartedQueues(cluster, warren, new Map(queues.map(queue => [queue.name, queue])), partsMax, random);
+    return new PartitionedQueues(
+      cluster,
+      warren,
+      new Map(queues.map(queue => [queue.name, queue])),
+      partitionsMax,
+      random,
+    );
   }
 
   private constructor(
     cluster: WarrenCluster,
     warren: Warren,
     queues: ReadonlyMap<string, Queue>,
-    partsMax: number,
+    partitionsMax: number,
     random: Random,
   ) {
     this.#cluster = cluster;
@@ -88,7 +94,7 @@ export class PartedQueues {
       const ledger = queue === FAILED ? failed : this.#jobs;
       return urls.map((_, i) => new GroupWorker({ queue, urls, prefetch: PREFETCH, ledger }, i));
     });
-    this.#running = [this.#publish(), ...QUEUES.map(queue => this.#change(queue, partsMax))];
+    this.#running = [this.#publish(), ...QUEUES.map(queue => this.#change(queue, partitionsMax))];
   }
 
   async finish(timeoutMs: number): Promise<Criterion[]> {
@@ -147,26 +153,26 @@ export class PartedQueues {
     void published.catch((error: Error) => this.#refusals.push(error.message)).finally(() => this.#ahead--);
   }
 
-  async #change(queue: string, partsMax: number): Promise<void> {
+  async #change(queue: string, partitionsMax: number): Promise<void> {
     while (!this.#isOver) {
-      const parts = this.#random.integer(1, partsMax);
+      const partitions = this.#random.integer(1, partitionsMax);
       for (const untilMs = nowMs() + CHANGE_MS; nowMs() < untilMs && !this.#isOver; await delay(100)) {
-        const rows = await this.#changed(queue, parts).catch(() => []);
-        if (rows.length !== parts || rows.some(({ state }) => state !== 'running')) continue;
+        const rows = await this.#changed(queue, partitions).catch(() => []);
+        if (rows.length !== partitions || rows.some(({ state }) => state !== 'running')) continue;
         this.#changes++;
         break;
       }
     }
   }
 
-  /** Asks for this number of parts, and returns those of now. */
-  async #changed(queue: string, parts: number): Promise<readonly PartRow[]> {
+  /** Asks for this number of partitions, and returns those of now. */
+  async #changed(queue: string, parts: number): Promise<readonly PartitionRow[]> {
     const { nodes } = this.#cluster;
     const path = at`queues/${'/'}/${queue}`;
     const answer = this.#cluster.ask(
       async client => {
         await client.api('PUT', `${path}/parts`, { parts });
-        const row = await client.api<PartRow & { parts?: readonly PartRow[] }>('GET', path);
+        const row = await client.api<PartitionRow & { parts?: readonly PartitionRow[] }>('GET', path);
         return row.parts ?? [row];
       },
       nodes[this.#random.integer(0, nodes.length - 1)]!.name,

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hasEffect, type Scope } from '../../../../src/broker/arguments/argument.ts';
-import { scopesOf, undividable } from '../../../../src/broker/arguments/part-arguments.ts';
+import { scopesOf, undividable } from '../../../../src/broker/arguments/partition-arguments.ts';
 import { checkQueueArguments } from '../../../../src/broker/arguments/queue-argument-checks.ts';
 import { QUEUE_ARGUMENTS } from '../../../../src/broker/arguments/queue-arguments.ts';
 import { QueueSettings } from '../../../../src/broker/gateway/queue-settings.ts';
@@ -26,9 +26,9 @@ describe('the scope of an argument', () => {
   });
 
   it.each(EFFECTIVE.map(({ name, queues }) => [name, queues as Scope] as const))(
-    'says whether a queue with %s can have parts: %s',
+    'says whether a queue with %s can have partitions: %s',
     (name, scope) => {
-      // A new queue with a circuit breaker gets one part, whatever it asks for.
+      // A new queue with a circuit breaker gets one partition, whatever it asks for.
       const isWhole = ['order', 'pace', 'queue'].includes(scope) && name !== 'x-circuit-breaker';
       expect(undividable(table({ [name]: int(2) })) !== undefined).toBe(isWhole);
     },
@@ -38,7 +38,7 @@ describe('the scope of an argument', () => {
     ['x-single-active-consumer', { type: 'boolean', value: true } as const],
     ['x-history-max-age', text('7D')],
     ['x-max-priority', int(5)],
-  ])('refuses the declaration of a queue with parts and %s', (name, value) => {
+  ])('refuses the declaration of a queue with partitions and %s', (name, value) => {
     const queue = { kind: 'queue', vhost: '/', name: 'q' } as const;
     expect(checkQueueArguments(queue, table({ 'x-parts': int(3), [name]: value }))).toMatchObject({
       code: 'invalid',

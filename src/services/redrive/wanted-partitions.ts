@@ -1,28 +1,28 @@
-import { placesInPart } from '../../broker/operators/part-positions.ts';
+import { positionsInPartition } from '../../broker/operators/partition-positions.ts';
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
 import { placesOf, type QueueRecord, shardOf } from '../../broker/records/topology-records.ts';
 import type { GroupId } from '../../lib/ids.ts';
 import { type PlacedRequest, placed, type RedriveRequest } from '../../service-definitions/requests/redrive-request.ts';
 
-/** The messages that a task takes from one part of its queue. */
-export interface WantedPart {
+/** The messages that a task takes from one partition of its queue. */
+export interface WantedPartition {
   readonly queue: QueueRecord;
   /** Whether only the messages in the home of `queue` are meant. */
   readonly isPart: boolean;
-  /** The shard, if places there must be distinguished from those in other parts. */
+  /** The shard, if places there must be distinguished from those in other partitions. */
   readonly shard: GroupId | undefined;
   /** The number of messages that are ready now. */
   readonly ready: number;
-  /** The request with places and a last entry as the shard of the part counts them. */
+  /** The request with places and a last entry as the shard of the partition counts them. */
   readonly request: PlacedRequest;
 }
 
-/** The parts of a queue, in the order in which a task takes their messages. Nearly all queues have one. */
-export function wantedParts(
+/** The partitions of a queue, in the order in which a task takes their messages. Nearly all queues have one. */
+export function wantedPartitions(
   queue: QueueRecord,
   { ready, left, parts }: QueueMark,
   asked: RedriveRequest,
-): readonly WantedPart[] {
+): readonly WantedPartition[] {
   const { previous, partCount } = queue;
   const request = placed(asked);
   const { places, through, throughParts } = request;
@@ -30,15 +30,15 @@ export function wantedParts(
   if (!isDivided && (left === undefined || previous === undefined))
     return [{ queue, isPart: false, shard: undefined, ready, request }];
   const { ready: leftReady = 0, end = 0 } = left ?? {};
-  return placesOf(queue).map((part, i) => {
-    const isLeft = part === previous;
+  return placesOf(queue).map((partition, i) => {
+    const isLeft = partition === previous;
     const own = isDivided
-      ? places && placesInPart(i, places)
+      ? places && positionsInPartition(i, places)
       : places?.filter(({ position }) => position < end === isLeft);
     return {
-      queue: part,
+      queue: partition,
       isPart: true,
-      shard: isDivided || isLeft ? shardOf(part) : undefined,
+      shard: isDivided || isLeft ? shardOf(partition) : undefined,
       ready: isDivided ? (parts?.[i]?.ready ?? 0) : isLeft ? leftReady : ready - leftReady,
       // The last entry of the request belongs to the log of another shard. The one that the queue has left gets no new messages.
       request: { ...request, places: own, through: isLeft ? Number.MAX_SAFE_INTEGER : (throughParts?.[i] ?? through) },

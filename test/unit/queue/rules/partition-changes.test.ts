@@ -24,7 +24,7 @@ import {
 
 const OLD = queueId(20);
 const OTHER = queueId(8);
-const PART = { isPart: true, groupHeader: 'g' };
+const PARTITION = { isPart: true, groupHeader: 'g' };
 const NOTHING = { from: OLD, step: 1, entry: 5, partCount: 2, groups: [], repeats: new Uint8Array(0), ids: [] };
 
 const told =
@@ -47,10 +47,10 @@ const identified =
 const readyOf = (shard: ShardDriver, queue = QUEUE): number | undefined => shard.machine.queueCounts(queue)?.ready;
 const bodies = (shard: ShardDriver, ...writes: Write[]): number => shard.run(ALICE, ...writes).deliveries.length;
 
-describe('a part that takes over messages from another one', () => {
-  it('holds groups back until the other part has none of their messages', () => {
+describe('a partition that takes over messages from another one', () => {
+  it('holds groups back until the other partition has none of their messages', () => {
     const shard = new ShardDriver();
-    shard.run(ALICE, declare(QUEUE, PART), told({ groups: [1, 2] }));
+    shard.run(ALICE, declare(QUEUE, PARTITION), told({ groups: [1, 2] }));
     expect(bodies(shard, consume(1), grouped('a', 1), grouped('b', 2), grouped('c', 3))).toBe(1);
     shard.restore();
     expect(shard.machine.parts.of(QUEUE).isHolding).toBe(true);
@@ -63,28 +63,28 @@ describe('a part that takes over messages from another one', () => {
     shard.machine.checkInvariants();
   });
 
-  it('delivers nothing while any group may have messages in the other part', () => {
+  it('delivers nothing while any group may have messages in the other partition', () => {
     const shard = new ShardDriver();
-    shard.run(ALICE, declare(QUEUE, PART), told({ groups: undefined }));
+    shard.run(ALICE, declare(QUEUE, PARTITION), told({ groups: undefined }));
     expect(bodies(shard, consume(1), grouped('a', 1), grouped('b', 2))).toBe(0);
     shard.restore();
     expect(bodies(shard, told({ entry: 6, groups: [2] }))).toBe(1);
     expect(bodies(shard, told({ entry: 7, groups: [] }))).toBe(1);
   });
 
-  it('recognises what the other part has had, and nothing that another queue of the shard has had', () => {
+  it('recognises what the other partition has had, and nothing that another queue of the shard has had', () => {
     expectToReach('shard.repeats-taken-over');
     const [from, to] = [new ShardDriver(), new ShardDriver()];
-    from.run(ALICE, declare(QUEUE, PART), declare(OTHER), marked(1), marked(2, OTHER));
+    from.run(ALICE, declare(QUEUE, PARTITION), declare(OTHER), marked(1), marked(2, OTHER));
     const repeats = from.machine.parts.repeats(QUEUE);
-    to.run(ALICE, declare(QUEUE, PART), marked(3), told({ repeats }), marked(1), marked(2), marked(3));
+    to.run(ALICE, declare(QUEUE, PARTITION), marked(3), told({ repeats }), marked(1), marked(2), marked(3));
     expect(readyOf(to)).toBe(2);
     to.restore();
     to.run(ALICE, marked(1), marked(2), marked(3), marked(4));
     expect(readyOf(to)).toBe(3);
   });
 
-  it('knows the ids of the other part for as long as that one would', () => {
+  it('knows the ids of the other partition for as long as that one would', () => {
     const deduplication = { header: 'id', window: { ms: 1_000, idsMax: 100 } };
     const config: Partial<QueueConfig> = { isPart: true, deduplication };
     const [from, to] = [new ShardDriver(), new ShardDriver()];
@@ -103,7 +103,7 @@ describe('a part that takes over messages from another one', () => {
   it.each([
     ['ahead of', 0, 5_000],
     ['behind', 5_000, 0],
-  ])('knows these ids for as long if its time is %s that of the other part', (_, fromMs, toMs) => {
+  ])('knows these ids for as long if its time is %s that of the other partition', (_, fromMs, toMs) => {
     const deduplication = { header: 'id', window: { ms: 1_000, idsMax: 100 } };
     const [from, to] = [new ShardDriver(), new ShardDriver()];
     from.waitedMs = 2_000 + fromMs;
@@ -133,7 +133,7 @@ describe('a part that takes over messages from another one', () => {
     expect(readyOf(shard)).toBe(2);
   });
 
-  it('knows an id once although the clock of the other part is ahead', () => {
+  it('knows an id once although the clock of the other partition is ahead', () => {
     const shard = new ShardDriver();
     const deduplication = { header: 'id', window: { ms: 1_000, idsMax: 100 } };
     shard.run(ALICE, declare(QUEUE, { isPart: true, deduplication }));
@@ -147,7 +147,7 @@ describe('a part that takes over messages from another one', () => {
   it('has the same pages when it is restored', () => {
     const shard = new ShardDriver();
     const store = new PageStore();
-    shard.run(ALICE, declare(QUEUE, PART), told({ groups: [1] }), marked(1), grouped('a', 1), consume(1));
+    shard.run(ALICE, declare(QUEUE, PARTITION), told({ groups: [1] }), marked(1), grouped('a', 1), consume(1));
     store.write(dump(shard.machine, shard.index));
     shard.run(ALICE, told({ entry: 8, groups: [] }), settle(Settlement.settle, 1, 1, 1), marked(2));
     const cut = shard.machine.cut('changes', { term: 1, index: shard.index });
@@ -156,12 +156,12 @@ describe('a part that takes over messages from another one', () => {
     expectEqualPages(store.sorted(), dump(shard.machine, shard.index));
   });
 
-  it('adds the numbers of parts that have ended to its own', () => {
+  it('adds the numbers of partitions that have ended to its own', () => {
     const [shard, other] = [new ShardDriver(), new ShardDriver()];
-    other.run(ALICE, declare(QUEUE, PART), consume(1), grouped('a', 1), grouped('b', 2));
+    other.run(ALICE, declare(QUEUE, PARTITION), consume(1), grouped('a', 1), grouped('b', 2));
     other.run(ALICE, settle(Settlement.settle, 1, 1, 2));
-    const ended = other.machine.browser.partNumbers(QUEUE);
-    shard.run(ALICE, declare(QUEUE, PART), told({ ended }), told({ ended }));
+    const ended = other.machine.browser.partitionNumbers(QUEUE);
+    shard.run(ALICE, declare(QUEUE, PARTITION), told({ ended }), told({ ended }));
     shard.restore();
     expect(shard.machine.parts.former(QUEUE)).toMatchObject({ published: 4, delivered: 4, settled: 4, ready: 0 });
     expect(shard.machine.queueTraffic(QUEUE)).toMatchObject({ published: 0 });
@@ -173,12 +173,15 @@ describe('a part that takes over messages from another one', () => {
   });
 });
 
-it.each([{}, { groupConcurrency: 2 }])('holds a group that a deferred message joins in the other part (%o)', config => {
-  const shard = new ShardDriver();
-  shard.run(ALICE, declare(QUEUE, { ...PART, ...config }), told({ groups: [1] }), grouped('b', 2));
-  shard.run(ALICE, told({ groups: [1, 2], entry: 6 }));
-  shard.restore();
-  expect(shard.bodies(shard.run(ALICE, consume(1)))).toEqual([]);
-  shard.machine.checkInvariants();
-  expect(shard.bodies(shard.run(ALICE, told({ groups: [1], entry: 7 })))).toEqual(['b']);
-});
+it.each([{}, { groupConcurrency: 2 }])(
+  'holds a group that a deferred message joins in the other partition (%o)',
+  config => {
+    const shard = new ShardDriver();
+    shard.run(ALICE, declare(QUEUE, { ...PARTITION, ...config }), told({ groups: [1] }), grouped('b', 2));
+    shard.run(ALICE, told({ groups: [1, 2], entry: 6 }));
+    shard.restore();
+    expect(shard.bodies(shard.run(ALICE, consume(1)))).toEqual([]);
+    shard.machine.checkInvariants();
+    expect(shard.bodies(shard.run(ALICE, told({ groups: [1], entry: 7 })))).toEqual(['b']);
+  },
+);

@@ -29,7 +29,7 @@ async function started(settings: FieldTable = new Map()): Promise<[ShellCluster,
   return [cluster, publisher, await cluster.client('node-1')];
 }
 
-it('an undeliverable dead letter in the old part does not hold up the messages of a single active consumer', async () => {
+it('an undeliverable dead letter in the old partition does not hold up the messages of a single active consumer', async () => {
   const [cluster, publisher, consumer] = await started(
     table({
       'x-single-active-consumer': { type: 'boolean', value: true },
@@ -46,7 +46,7 @@ it('an undeliverable dead letter in the old part does not hold up the messages o
   await cluster.world.until('the rest has come', () => consumer.received.length === 4);
 });
 
-it('a worker saves the progress of a message that is in the old part', async () => {
+it('a worker saves the progress of a message that is in the old partition', async () => {
   const [cluster, publisher, consumer] = await started();
   await consumer.consume('q', 1, { window: 1 });
   await publish(cluster, publisher, 0, 2);
@@ -59,7 +59,7 @@ it('a worker saves the progress of a message that is in the old part', async () 
   expect(consumer.rejectedNumbers.size).toBe(0);
 });
 
-it('consumers with a common prefetch get new messages when the old part has ended', async () => {
+it('consumers with a common prefetch get new messages when the old partition has ended', async () => {
   const [cluster, publisher, consumer] = await started();
   await publisher.declare('other');
   consumer.session.setPrefetch('session', 10);
@@ -81,7 +81,7 @@ it('consumers with a common prefetch get new messages when the old part has ende
   await cluster.world.until('they have come', () => consumer.received.length >= first + 5);
 });
 
-it('a message that returns to the old part does not wait until a busy consumer has nothing else', async () => {
+it('a message that returns to the old partition does not wait until a busy consumer has nothing else', async () => {
   const [cluster, publisher, holder] = await started();
   await holder.consume('q', 1, { window: 1 });
   await publish(cluster, publisher, 0, 1);
@@ -133,7 +133,7 @@ it('a paused queue in two shards does not expire while a client asks it for mess
   expect(await publisher.count('q')).toBe(2);
 });
 
-it('a long group in the old part does not keep consumers from the messages of others', async () => {
+it('a long group in the old partition does not keep consumers from the messages of others', async () => {
   const [cluster, publisher, slow] = await started(table({ 'x-group-header': text('group') }));
   const inGroup = (group: string) => ({ headers: () => table({ group: text(group) }) });
   slow.onDelivery = received => cluster.world.schedule(1_000, () => slow.settle(received));
@@ -146,11 +146,11 @@ it('a long group in the old part does not keep consumers from the messages of ot
   for (let i = 0; i < 2_000; i++) publisher.publish('q', 'short', '', inGroup(`${i}`));
   await cluster.world.until('it works', () => worker.received.length > 0);
   await cluster.world.run(10_000);
-  // Each message takes 10 ms and the way to the shard and back. Looking for others in the old part would cost some 50.
+  // Each message takes 10 ms and the way to the shard and back. Looking for others in the old partition would cost some 50.
   expect(worker.received.length).toBeGreaterThan(725);
 });
 
-it('consumers that change the part get the messages that are on their way to them', async () => {
+it('consumers that change the partition get the messages that are on their way to them', async () => {
   const [cluster, publisher, holder] = await started();
   const { world } = cluster;
   await holder.consume('q', 1, { window: 1 });
@@ -177,7 +177,7 @@ it('consumers that change the part get the messages that are on their way to the
     if (!isOver) world.schedule(0.3, next);
   };
   next();
-  // One consumer goes to the old part for this message, and all leave the part when it is done.
+  // One consumer goes to the old partition for this message, and all leave the partition when it is done.
   await world.run(20);
   await holder.answer('it ends', holder.session.close());
   await world.until('the queue has one part', () => recordOf(cluster).previous === undefined);

@@ -1,21 +1,21 @@
-import { ask, type PartCommand, PROBE } from '../../broker/gateway/ask-home.ts';
+import { ask, type PartitionCommand, PROBE } from '../../broker/gateway/ask-home.ts';
 import type { Decision } from '../../broker/gateway/gateway.ts';
-import { partsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
-import { partIndex, partOfGroup } from '../../broker/session/publishing/targets.ts';
+import { partitionsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { partitionIndex, partitionOfGroup } from '../../broker/session/publishing/targets.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { Command, CommandOf, KnownId } from '../../queue/commands/command-table.ts';
 import { MOVED_STATE_BYTES_MAX } from '../../queue/commands/limits.ts';
-import type { PartNumbers } from '../../queue/commands/part-numbers.ts';
+import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts';
 import type { HeldMessageGroups } from '../../queue/state/queue-totals.ts';
 import type { Obstacle } from '../membership/obstacles.ts';
-import type { PartChangesDependencies } from './part-changes.ts';
+import type { PartitionChangesDependencies } from './partition-changes.ts';
 
-/** The maximum number of ids that a part hands over: they take some ten milliseconds, during which publishes wait. */
+/** The maximum number of ids that a partition hands over: they take some ten milliseconds, during which publishes wait. */
 const IDS_MAX = 100_000;
 /** The number of ids in one command. */
 const IDS_TOGETHER = 5_000;
-/** The time between two checks of the message groups that wait for other parts. */
+/** The time between two checks of the message groups that wait for other partitions. */
 const CHECK_MS = 20;
 
 const NOTHING = new Uint8Array(0);
@@ -23,16 +23,16 @@ const GROUPS = 'groups-of-part';
 const DELAYED = 'delayed-groups-of-part';
 
 interface GroupsAsked {
-  /** The part that had these message groups before. */
+  /** The partition that had these message groups before. */
   readonly from: QueueId;
-  /** The place of the part that has them now, of this number of parts. */
+  /** The place of the partition that has them now, of this number of partitions. */
   readonly place: number;
   readonly partCount: number;
 }
 
 interface DelayedAsked {
   readonly part: QueueId;
-  /** The places of the parts that would get groups, of `wanted` parts. */
+  /** The places of the partitions that would get groups, of `wanted` partitions. */
   readonly places: readonly number[];
   readonly wanted: number;
 }
@@ -40,21 +40,21 @@ interface DelayedAsked {
 type GroupsLeft = Pick<CommandOf<'take-over'>, 'entry' | 'groups'>;
 
 /**
- * What the leaders of the parts tell each other when the number of parts changes (R34): the messages that they would recognise, and the groups that
- * still have messages in their former part.
+ * What the leaders of the partitions tell each other when the number of partitions changes (R34): the messages that they would recognise, and
+ * the groups that still have messages in their former partition.
  */
-export class PartHandover {
-  readonly #deps: Omit<PartChangesDependencies, 'logger'>;
+export class PartitionHandover {
+  readonly #deps: Omit<PartitionChangesDependencies, 'logger'>;
   #checkedMs = 0;
   readonly #asking = new Set<string>();
 
-  constructor(deps: Omit<PartChangesDependencies, 'logger'>) {
+  constructor(deps: Omit<PartitionChangesDependencies, 'logger'>) {
     this.#deps = deps;
     deps.calls.answer(GROUPS, (asked: GroupsAsked) => this.#messageGroups(asked));
     deps.calls.answer(DELAYED, (asked: DelayedAsked) => this.#hasManyDelayed(asked));
   }
 
-  /** Whether a part would have to wait for too many groups with delayed messages if the queue had `wanted` parts. */
+  /** Whether a partition would have to wait for too many groups with delayed messages if the queue had `wanted` partitions. */
   async leavesDelayed(queue: QueueRecord, wanted: number): Promise<boolean> {
     const { calls, replicas } = this.#deps;
     // Nodes of earlier releases do not answer.
@@ -68,72 +68,72 @@ export class PartHandover {
 
   #hasManyDelayed({ part, places, wanted }: DelayedAsked): boolean {
     const view = this.#deps.replacer.ledShard(part)?.machine.parts;
-    return places.some(place => view?.hasManyDelayedGroups(part, group => partOfGroup(group, wanted) === place));
+    return places.some(place => view?.hasManyDelayedGroups(part, group => partitionOfGroup(group, wanted) === place));
   }
 
-  /** Hands over to each part that gets messages from this one. The caller has checked that no publish is under way. */
-  async give(part: QueueRecord, queue: QueueRecord): Promise<Obstacle | undefined> {
+  /** Hands over to each partition that gets messages from this one. The caller has checked that no publish is under way. */
+  async give(partition: QueueRecord, queue: QueueRecord): Promise<Obstacle | undefined> {
     const present = this.#deps.nodeSession();
-    const shard = this.#deps.replacer.ledShard(part.id);
+    const shard = this.#deps.replacer.ledShard(partition.id);
     // While the caller waited, the queue may have been deleted, or this node may have lost the shard or its incarnation.
     if (present === undefined || shard === undefined) return 'unreachable';
     const { parts: view, timeMs } = shard.machine;
-    const settings = present.settings.of(part);
-    const { left, isApart } = view.of(part.id);
+    const settings = present.settings.of(partition);
+    const { left, isApart } = view.of(partition.id);
     if (!isApart) {
-      void this.introduce(part);
+      void this.introduce(partition);
       return 'publishes';
     }
     const { deduplication } = settings;
     if (deduplication !== undefined && deduplication.window === undefined && left === 'messages') return 'ids';
     const { wanted, step } = queue.partsChange!;
     const places = takersOf(queue, wanted);
-    if (this.#hasManyDelayed({ part: part.id, places, wanted })) return 'delayed';
-    const ids = view.ids(part.id, IDS_MAX);
-    const repeats = view.repeats(part.id);
+    if (this.#hasManyDelayed({ part: partition.id, places, wanted })) return 'delayed';
+    const ids = view.ids(partition.id, IDS_MAX);
+    const repeats = view.repeats(partition.id);
     if (ids === undefined || repeats.length > MOVED_STATE_BYTES_MAX) return 'known';
     const given = places.map(place => {
-      const left = view.groups(part.id, group => partOfGroup(group, wanted) === place);
-      const target = partsOf(queue)[place]!;
-      return { target, left, ids: ids.filter(({ digest }) => partIndex(digest[0], wanted) === place) };
+      const left = view.groups(partition.id, group => partitionOfGroup(group, wanted) === place);
+      const target = partitionsOf(queue)[place]!;
+      return { target, left, ids: ids.filter(({ digest }) => partitionIndex(digest[0], wanted) === place) };
     });
-    // A part that has message groups of its own would deliver none of them.
+    // A partition that has message groups of its own would deliver none of them.
     if (wanted < queue.partCount! && given.some(({ left }) => left.groups === undefined)) return 'groups';
-    const told = { from: part.id, step, partCount: wanted, repeats, timeMs };
+    const told = { from: partition.id, step, partCount: wanted, repeats, timeMs };
     const answers = await Promise.all(
       given.map(({ target, left, ids }) => this.#tell(target, { ...told, ...left }, ids)),
     );
     return answers.every(Boolean) ? undefined : 'unreachable';
   }
 
-  /** Resolves when the shard of the part has its current settings. */
-  introduce(part: QueueRecord): Promise<unknown> {
-    return this.#ask(part, PROBE);
+  /** Resolves when the shard of the partition has its current settings. */
+  introduce(partition: QueueRecord): Promise<unknown> {
+    return this.#ask(partition, PROBE);
   }
 
-  /** Adds the numbers of parts that have left the queue to the first one. */
-  continueTotals({ id: queue, home }: QueueRecord, all: readonly PartNumbers[]): void {
+  /** Adds the numbers of partitions that have left the queue to the first one. */
+  continueTotals({ id: queue, home }: QueueRecord, all: readonly PartitionNumbers[]): void {
     const first = this.#deps.nodeSession()?.home(home);
     const nothing = { from: queue, step: 0, entry: 0, partCount: 1, groups: [], repeats: NOTHING, ids: [] };
     for (const ended of all) if (first) void ask(first, { kind: 'take-over', queue, ...nothing, ended });
   }
 
-  /** A new part is paused like the others. */
-  pause(part: QueueRecord, isPaused: boolean): void {
-    void this.#ask(part, { kind: 'pause', isPaused });
+  /** A new partition is paused like the others. */
+  pause(partition: QueueRecord, isPaused: boolean): void {
+    void this.#ask(partition, { kind: 'pause', isPaused });
   }
 
-  async #ask(part: QueueRecord, command: PartCommand, bytes?: number): Promise<Decision | undefined> {
+  async #ask(partition: QueueRecord, command: PartitionCommand, bytes?: number): Promise<Decision | undefined> {
     const present = this.#deps.nodeSession();
-    const home = present?.home(part.home);
-    // A part that was deleted in the meantime must not be created again.
-    const isRemoved = this.#deps.replicas.metadata.machine.topology.isRemoved(part.id);
+    const home = present?.home(partition.home);
+    // A partition that was deleted in the meantime must not be created again.
+    const isRemoved = this.#deps.replicas.metadata.machine.topology.isRemoved(partition.id);
     if (home === undefined || isRemoved) return { kind: 'abandoned' };
-    home.introduce(part.id, present!.settings.of(part));
-    return ask(home, { ...command, queue: part.id } as Command, bytes);
+    home.introduce(partition.id, present!.settings.of(partition));
+    return ask(home, { ...command, queue: partition.id } as Command, bytes);
   }
 
-  /** Returns whether the part has taken over. */
+  /** Returns whether the partition has taken over. */
   async #tell(
     target: QueueRecord,
     command: Omit<CommandOf<'take-over'>, 'kind' | 'queue' | 'ids'>,
@@ -151,7 +151,7 @@ export class PartHandover {
     return true;
   }
 
-  /** Releases groups whose former part has no more messages of them. */
+  /** Releases groups whose former partition has no more messages of them. */
   tick(nowMs: number): void {
     if (nowMs - this.#checkedMs < CHECK_MS || this.#deps.nodeSession()?.mayRoute() !== true) return;
     this.#checkedMs = nowMs;
@@ -173,7 +173,7 @@ export class PartHandover {
     if (record === undefined || queue === undefined || queue.partsChange?.isHeld === true) return;
     const { step, partCount } = held;
     const isVoid = queue.partCount !== partCount || topology.isRemoved(from);
-    const place = partsOf(queue).indexOf(record);
+    const place = partitionsOf(queue).indexOf(record);
     const left = isVoid ? { entry: held.entry, groups: [] } : await this.#groupsAt({ from, place, partCount });
     if (left === undefined || left.entry < held.entry) return;
     const hasChanged = left.groups?.length !== held.groups?.length;
@@ -191,18 +191,21 @@ export class PartHandover {
   #messageGroups({ from, place, partCount }: GroupsAsked): GroupsLeft | undefined {
     return this.#deps.replacer
       .ledShard(from)
-      ?.machine.parts.groups(from, messageGroup => partOfGroup(messageGroup, partCount) === place);
+      ?.machine.parts.groups(from, messageGroup => partitionOfGroup(messageGroup, partCount) === place);
   }
 }
 
-/** The parts that lose message groups and ids when the queue gets `wanted` parts. */
+/** The partitions that lose message groups and ids when the queue gets `wanted` partitions. */
 export function giversOf(queue: QueueRecord, wanted: number): readonly QueueRecord[] {
   const { partCount = 1 } = queue;
-  // The old part of a queue that has moved gives nothing: the change waits until it has ended.
-  return (queue.siblings === undefined ? [queue] : partsOf(queue)).slice(wanted > partCount ? 0 : wanted, partCount);
+  // The old partition of a queue that has moved gives nothing: the change waits until it has ended.
+  return (queue.siblings === undefined ? [queue] : partitionsOf(queue)).slice(
+    wanted > partCount ? 0 : wanted,
+    partCount,
+  );
 }
 
-/** The places of the parts that get them. */
+/** The places of the partitions that get them. */
 const takersOf = ({ partCount = 1 }: QueueRecord, wanted: number): number[] =>
   range(wanted > partCount ? partCount : 0, wanted);
 

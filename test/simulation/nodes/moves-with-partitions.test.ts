@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { partsOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
+import { partitionsOf, type QueueRecord } from '../../../src/broker/records/topology-records.ts';
 import * as metadataCommands from '../../../src/cluster/metadata/metadata-commands.ts';
 import { type GroupId, groupId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -18,8 +18,8 @@ const formed = (change: Change = options => options): Promise<ShellCluster> =>
 const recordOf = (cluster: ShellCluster): QueueRecord =>
   cluster.leaderOf()!.cluster!.replicas.metadata.machine.topology.queue('/', 'q')!;
 
-const changeParts = (cluster: ShellCluster, count: number) =>
-  cluster.leaderOf()!.cluster!.members.partChanges.change(recordOf(cluster), count);
+const changePartitions = (cluster: ShellCluster, count: number) =>
+  cluster.leaderOf()!.cluster!.members.partitionChanges.change(recordOf(cluster), count);
 
 function move(cluster: ShellCluster) {
   const home = cluster.homeOf('q');
@@ -55,30 +55,35 @@ async function takeAll(cluster: ShellCluster, count: number): Promise<number> {
   return got.size;
 }
 
-it.each([2, 6, 10, 14, 18])('a queue that gets parts %i ms after it began to move loses nothing', async delayMs => {
-  const cluster = await formed();
-  // Until then, all shards have leaders.
-  await cluster.world.run(1_000);
-  const publisher = await cluster.client('node-0');
-  await publisher.declare('q');
-  await publish(cluster, publisher, 0, 100);
-  const moved = move(cluster);
-  await cluster.world.run(delayMs);
-  expect(await cluster.world.answer('the parts are asked for', changeParts(cluster, 3))).toMatchObject({ ok: true });
-  await cluster.world.answer('the queue has moved, or stays', moved);
-  await publish(cluster, publisher, 100, 100);
-  expect(await publisher.count('q')).toBe(200);
-  await restart(cluster);
-  expect(await (await cluster.client('node-1')).count('q')).toBe(200);
-  expect(await takeAll(cluster, 200)).toBe(200);
-  await cluster.world.until('the queue has three parts', () => recordOf(cluster).partCount === 3);
-  expect(recordOf(cluster).previous).toBeUndefined();
-  expect(await cluster.world.answer('one is asked for', changeParts(cluster, 1))).toMatchObject({ ok: true });
-  await cluster.world.until('the queue has one part', () => recordOf(cluster).siblings?.length === 0);
-});
+it.each([2, 6, 10, 14, 18])(
+  'a queue that gets partitions %i ms after it began to move loses nothing',
+  async delayMs => {
+    const cluster = await formed();
+    // Until then, all shards have leaders.
+    await cluster.world.run(1_000);
+    const publisher = await cluster.client('node-0');
+    await publisher.declare('q');
+    await publish(cluster, publisher, 0, 100);
+    const moved = move(cluster);
+    await cluster.world.run(delayMs);
+    expect(await cluster.world.answer('the parts are asked for', changePartitions(cluster, 3))).toMatchObject({
+      ok: true,
+    });
+    await cluster.world.answer('the queue has moved, or stays', moved);
+    await publish(cluster, publisher, 100, 100);
+    expect(await publisher.count('q')).toBe(200);
+    await restart(cluster);
+    expect(await (await cluster.client('node-1')).count('q')).toBe(200);
+    expect(await takeAll(cluster, 200)).toBe(200);
+    await cluster.world.until('the queue has three parts', () => recordOf(cluster).partCount === 3);
+    expect(recordOf(cluster).previous).toBeUndefined();
+    expect(await cluster.world.answer('one is asked for', changePartitions(cluster, 1))).toMatchObject({ ok: true });
+    await cluster.world.until('the queue has one part', () => recordOf(cluster).siblings?.length === 0);
+  },
+);
 
 /** 40a97abc decided such changes, so the data directories of its clusters have such records. */
-it('a queue with several parts that has left messages in another shard is served whole', async () => {
+it('a queue with several partitions that has left messages in another shard is served whole', async () => {
   const cluster = await formed();
   const publisher = await cluster.client('node-0');
   await publisher.declare('q');
@@ -92,7 +97,7 @@ it('a queue with several parts that has left messages in another shard is served
   const groups = others.map(groupId);
   const { nodeSession } = cluster.leaderOf()!.cluster!;
   const step = { queue: id, after: 0, wanted: 3, partCount: 3, isHeld: false, groups };
-  void nodeSession!.changePlaces(metadataCommands.changeParts(step));
+  void nodeSession!.changePlaces(metadataCommands.changePartitions(step));
   expect(await cluster.world.answer('the queue moves', moved)).toBeUndefined();
   expect(recordOf(cluster)).toMatchObject({ partCount: 3, previous: { home: { group: home } } });
   await publish(cluster, publisher, 60, 60);
@@ -108,7 +113,7 @@ it('a queue with several parts that has left messages in another shard is served
 });
 
 /**
- * Four parts become one while a node holds publishes to them. After `cutMs`, that node is cut off, and gets group 0 as a snapshot later. Returns
+ * Four partitions become one while a node holds publishes to them. After `cutMs`, that node is cut off, and gets group 0 as a snapshot later. Returns
  * the time until the change is decided, and the number of messages in the queue.
  */
 async function missChange(cutMs?: number): Promise<{ readonly decidedMs: number; readonly stored: number | string }> {
@@ -124,7 +129,7 @@ async function missChange(cutMs?: number): Promise<{ readonly decidedMs: number;
   const operator = await cluster.client(other!);
   await operator.declare('q', { arguments: table({ 'x-parts': int(4) }) });
   await world.run(500);
-  void changeParts(cluster, 1);
+  void changePartitions(cluster, 1);
   const { holds } = cluster.node(away!).cluster!.nodeSession!;
   await world.until('the node holds its publishes', () => holds.size > 0);
   for (let i = 0; i < 64; i++) publisher.publish('q', `${i}`);
@@ -147,7 +152,7 @@ async function missChange(cutMs?: number): Promise<{ readonly decidedMs: number;
   return { decidedMs, stored: await operator.count('q') };
 }
 
-it('a node that missed a change of the parts sends what it has held', async () => {
+it('a node that missed a change of the partitions sends what it has held', async () => {
   const { decidedMs } = await missChange();
   expect((await missChange(decidedMs - 1)).stored).toBe(64);
 });
@@ -158,8 +163,8 @@ const headersWith = (name: string, value: string) => {
 };
 
 /**
- * Changes two parts to four. Meanwhile the shard of a part gets another leader, and the link of a publisher is slow, so its publishes are held for
- * a while. Each of `names` is published during the change and after it.
+ * Changes two partitions to four. Meanwhile the shard of a partition gets another leader, and the link of a publisher is slow, so its publishes
+ * are held for a while. Each of `names` is published during the change and after it.
  */
 async function changeWithNewLeader(
   cluster: ShellCluster,
@@ -176,14 +181,14 @@ async function changeWithNewLeader(
       leader?.cluster?.replicas.driver(group)?.raft.transferLeadership(cluster.idOf(name));
       return leader?.name === name;
     });
-  const [first, second] = partsOf(recordOf(cluster)).map(
+  const [first, second] = partitionsOf(recordOf(cluster)).map(
     ({ home }) => (home.kind === 'shard' ? home.group : undefined)!,
   );
   await lead(first!, last);
   await lead(second!, other);
   cluster.network.cut(publisher.node.name, other, 20);
   for (let i = 0; i < 40; i++) publisher.publish('q', `early-${i}`, '', headersWith(header, `early-${i}`));
-  void changeParts(cluster, 4);
+  void changePartitions(cluster, 4);
   const { holds } = publisher.node.cluster!.nodeSession!;
   await world.until('the node holds its publishes', () => holds.size > 0);
   await world.run(60);
@@ -207,7 +212,7 @@ async function publisherOf(cluster: ShellCluster, queueArguments: Parameters<typ
   return publisher;
 }
 
-it('a new leader of a part does not end the hold of a change: ids are stored once', async () => {
+it('a new leader of a partition does not end the hold of a change: ids are stored once', async () => {
   const cluster = await formed();
   const isDeduplicated = { type: 'boolean', value: true } as const;
   const publisher = await publisherOf(cluster, {
@@ -218,7 +223,7 @@ it('a new leader of a part does not end the hold of a change: ids are stored onc
   expect(await publisher.count('q')).toBe(80);
 });
 
-it('a new leader of a part does not end the hold of a change: groups keep their order', async () => {
+it('a new leader of a partition does not end the hold of a change: groups keep their order', async () => {
   const cluster = await formed();
   const publisher = await publisherOf(cluster, { 'x-group-header': text('group') });
   const consumer = await cluster.client(cluster.leaderOf()!.name);

@@ -1,50 +1,50 @@
 import type { OnChange } from '../../broker/access/state-change.ts';
-import { PARTS } from '../../broker/arguments/part-arguments.ts';
+import { PARTITIONS } from '../../broker/arguments/partition-arguments.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed } from '../../broker/port/broker-error.ts';
 import {
-  arePartsChanging,
+  arePartitionsChanging,
   isInFormerShard,
-  type PartsStep,
-  partsOf,
+  type PartitionStep,
+  partitionsOf,
   type QueueRecord,
   shardOf,
 } from '../../broker/records/topology-records.ts';
-import { shardsAfter } from '../../broker/topology/queue-parts.ts';
+import { shardsAfter } from '../../broker/topology/queue-partitions.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import { type GroupId, incarnation, type QueueId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { SessionPosition } from '../../queue/commands/command-table.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { PartState } from '../../queue/views/part-view.ts';
+import type { PartitionState } from '../../queue/views/partition-view.ts';
 import { tasksIn } from '../../service-definitions/task.ts';
 import { OBSTACLES, type Obstacle } from '../membership/obstacles.ts';
-import { changeParts } from '../metadata/metadata-commands.ts';
+import { changePartitions } from '../metadata/metadata-commands.ts';
 import type { NodeSession } from '../node-session/node-session.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
-import { giversOf, PartHandover } from './part-handover.ts';
+import { giversOf, PartitionHandover } from './partition-handover.ts';
 import { isSource } from './queue-moves.ts';
 import { PATIENCE_MS, type Replacement, type Replacer } from './replacement.ts';
 
 /**
- * The part of a message group, an id or a publisher follows from its hash and the number of parts (R34). When that
- * number changes, some of them get another part, which must keep their order and recognise their repeats. Consistent
- * hashing moves as few as possible: to new parts when the number grows, and from the parts that leave when it falls.
+ * The partition of a message group, an id or a publisher follows from its hash and the number of partitions (R34). When that
+ * number changes, some of them get another partition, which must keep their order and recognise their repeats. Consistent
+ * hashing moves as few as possible: to new partitions when the number grows, and from the partitions that leave when it falls.
  *
- * 1. New parts are added to the record of the queue. Consumers come to them, but no messages.
+ * 1. New partitions are added to the record of the queue. Consumers come to them, but no messages.
  * 2. The record says that publishes are held. When this is answered, all nodes hold their publishes to the queue (R2).
- * 3. Each part that loses message groups or ids waits for the last command of every node. Then it tells the parts that
+ * 3. Each partition that loses message groups or ids waits for the last command of every node. Then it tells the partitions that
  *    get them which messages it would recognise, and which of these message groups still have messages
- *    (`part-handover.ts`).
- * 4. The record gets the new number, and the nodes send the held publishes to the new parts. If a step takes too long,
+ *    (`partition-handover.ts`).
+ * 4. The record gets the new number, and the nodes send the held publishes to the new partitions. If a step takes too long,
  *    the number stays, and the cluster tries again later.
- * 5. A message group with messages in its former part waits in the new one, whose leader asks for those that are left.
+ * 5. A message group with messages in its former partition waits in the new one, whose leader asks for those that are left.
  *    There is no further change before all have been united.
- * 6. Parts that leave the queue keep their consumers until they are empty. Then the record loses them, their shards
- *    delete them, and the first part continues their totals.
- * 7. When one part is left and none of its message groups waits, the queue becomes an ordinary one.
+ * 6. Partitions that leave the queue keep their consumers until they are empty. Then the record loses them, their shards
+ *    delete them, and the first partition continues their totals.
+ * 7. When one partition is left and none of its message groups waits, the queue becomes an ordinary one.
  *
  * The record says how far a change is, so the next leader of group 0 continues it. A step has the index of its log
  * entry as its number, so a late step of an earlier change never fits a later one.
@@ -54,10 +54,10 @@ import { PATIENCE_MS, type Replacement, type Replacer } from './replacement.ts';
 const HOLD_MS = 2_000;
 /** The time until a change is tried again. */
 const BACKOFF_MS = 250;
-/** The maximum number of attempts to ask for a number of parts, of which each may meet another step of a change. */
+/** The maximum number of attempts to ask for a number of partitions, of which each may meet another step of a change. */
 const TRIES_MAX = 10;
 
-export interface PartChangesDependencies {
+export interface PartitionChangesDependencies {
   readonly replicas: Replicas;
   readonly nodeSession: () => NodeSession | undefined;
   readonly calls: NodeCalls;
@@ -71,36 +71,36 @@ const STATE = 'state-of-part';
 const HAND_OVER = 'hand-over-part';
 const OBSTACLE = 'obstacle-of-parts';
 
-/** The last commands of a node to the shards of the parts, in the order of the parts. */
+/** The last commands of a node to the shards of the partitions, in the order of the partitions. */
 type NodeMarks = Omit<SessionPosition, 'through'> & { readonly through: readonly number[] };
 
 interface HandOver {
   readonly part: QueueId;
-  /** The shard of the part. */
+  /** The shard of the partition. */
   readonly shard: GroupId | undefined;
   readonly step: number;
   readonly senders: readonly SessionPosition[];
 }
 
-/** Changes the number of parts of queues, on the node that leads group 0. */
-export class PartChanges {
-  readonly #deps: PartChangesDependencies;
-  readonly #handover: PartHandover;
+/** Changes the number of partitions of queues, on the node that leads group 0. */
+export class PartitionChanges {
+  readonly #deps: PartitionChangesDependencies;
+  readonly #handover: PartitionHandover;
   /** Queues on which this node works. */
   readonly #busy = new Set<QueueId>();
   readonly #obstacles = new Map<QueueId, Obstacle>();
 
-  constructor(deps: PartChangesDependencies) {
+  constructor(deps: PartitionChangesDependencies) {
     this.#deps = deps;
     const { calls } = deps;
-    this.#handover = new PartHandover(deps);
+    this.#handover = new PartitionHandover(deps);
     calls.answer(MARKS, (held: Pick<HandOver, 'part' | 'step'>) => this.#marks(held));
-    calls.answer(STATE, (part: QueueId) => this.#state(part));
+    calls.answer(STATE, (partition: QueueId) => this.#state(partition));
     calls.answer(HAND_OVER, (handOver: HandOver) => this.#handOver(handOver));
     calls.answer(OBSTACLE, (queue: QueueId) => ({ obstacle: this.#obstacles.get(queue) }));
   }
 
-  /** Why the parts of the queue have not changed yet, as far as this is known. */
+  /** Why the partitions of the queue have not changed yet, as far as this is known. */
   async obstacleOf(queue: QueueId): Promise<Obstacle | undefined> {
     const { calls, replicas } = this.#deps;
     const { leader } = replicas.metadata.driver;
@@ -108,9 +108,9 @@ export class PartChanges {
     return answer === undefined ? 'unreachable' : answer.obstacle;
   }
 
-  /** Why the queue cannot get this number of parts for a long time, as far as only its shards know that. */
+  /** Why the queue cannot get this number of partitions for a long time, as far as only its shards know that. */
   async lastingObstacle(queue: QueueRecord, wanted: number): Promise<string | undefined> {
-    if ((await this.#states(partsOf(queue))).some(state => state?.hasOwnRate === true)) return OBSTACLES.rate;
+    if ((await this.#states(partitionsOf(queue))).some(state => state?.hasOwnRate === true)) return OBSTACLES.rate;
     const count = Math.min(wanted, this.#deps.replicas.metadata.machine.shards.count);
     return (await this.#handover.leavesDelayed(queue, count)) ? OBSTACLES.delayed : undefined;
   }
@@ -124,7 +124,7 @@ export class PartChanges {
     return this.#deps.replacer.until(check, PATIENCE_MS);
   }
 
-  /** Asks for this number of parts. Resolves when all nodes know that; the change follows. */
+  /** Asks for this number of partitions. Resolves when all nodes know that; the change follows. */
   async change(queue: QueueRecord, wanted: number): Promise<Result<void>> {
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       const asked = await this.#ask(this.#recordOf(queue.id) ?? queue, wanted);
@@ -143,11 +143,11 @@ export class PartChanges {
     const free = shardsAfter(shardOf(queue)!, shards.groups).filter(one => !known.includes(one));
     const groups = [...known, ...free.slice(0, Math.max(0, wanted - known.length - 1))];
     const count = Math.min(wanted, groups.length + 1);
-    // A queue that was declared with one part becomes an ordinary one, too.
-    const isOrdinary = partsChange !== undefined || count > 1 || !queue.arguments.has(PARTS);
+    // A queue that was declared with one partition becomes an ordinary one, too.
+    const isOrdinary = partsChange !== undefined || count > 1 || !queue.arguments.has(PARTITIONS);
     if (count === (partsChange?.wanted ?? partCount) && isOrdinary) return { ok: true, value: undefined };
     const step = { queue: id, after: partsChange?.step ?? 0, wanted: count, partCount, isHeld: false, groups };
-    const asked = await present.changePlaces(changeParts(step));
+    const asked = await present.changePlaces(changePartitions(step));
     const now = this.#recordOf(id);
     return asked.ok && now !== undefined && (now.partsChange?.wanted ?? 1) !== count ? undefined : asked;
   }
@@ -186,7 +186,7 @@ export class PartChanges {
     }
     this.#obstacles.delete(id);
     const now = this.#recordOf(id);
-    if (now !== undefined && !arePartsChanging(now))
+    if (now !== undefined && !arePartitionsChanging(now))
       logger.info({ queue: now.name, parts: wanted }, 'number of partitions changed');
   }
 
@@ -195,12 +195,12 @@ export class PartChanges {
     if (now?.partsChange?.isHeld === true) await this.#step(now, { isHeld: false });
   }
 
-  /** Removes the parts that take no messages any more, when all of them are empty. A queue without further parts becomes an ordinary one. */
+  /** Removes the partitions that take no messages any more, when all of them are empty. A queue without further partitions becomes an ordinary one. */
   async #remove(queue: QueueRecord): Promise<Obstacle | undefined> {
     const { wanted } = queue.partsChange!;
     if (isInTask(queue.id, this.#deps.replicas.metadata.machine.parameters)) return 'task';
     const isLast = queue.siblings!.length === 0;
-    const states = await this.#states(isLast ? [queue] : partsOf(queue).slice(wanted));
+    const states = await this.#states(isLast ? [queue] : partitionsOf(queue).slice(wanted));
     if (states.includes(undefined)) return 'unreachable';
     if (isLast && states[0]!.isHolding) return 'groups';
     if (!isLast && states.some(state => state!.left !== undefined)) return 'messages';
@@ -210,37 +210,39 @@ export class PartChanges {
     );
   }
 
-  /** What keeps the queue from another number of parts, before its publishes are held. */
+  /** What keeps the queue from another number of partitions, before its publishes are held. */
   async #obstacleTo(queue: QueueRecord): Promise<Obstacle | undefined> {
     const { replicas, nodeSession } = this.#deps;
     if (isInTask(queue.id, replicas.metadata.machine.parameters)) return 'task';
-    const parts = partsOf(queue);
-    const states = await this.#states(parts);
+    const partitions = partitionsOf(queue);
+    const states = await this.#states(partitions);
     if (states.includes(undefined)) return 'unreachable';
-    const all = states as readonly PartState[];
+    const all = states as readonly PartitionState[];
     if (all.some(({ isHolding }) => isHolding)) return 'groups';
     if (all.some(({ hasExclusive }) => hasExclusive)) return 'exclusive';
-    // The other parts would have none.
+    // The other partitions would have none.
     if (all.some(({ hasOwnRate }) => hasOwnRate === true)) return 'rate';
     if (await this.#handover.leavesDelayed(queue, queue.partsChange!.wanted)) return 'delayed';
-    const [{ isPaused }] = all as readonly [PartState];
-    const others = parts.filter((_, i) => all[i]!.isPaused !== isPaused);
-    for (const part of others) this.#handover.pause(part, isPaused);
+    const [{ isPaused }] = all as readonly [PartitionState];
+    const others = partitions.filter((_, i) => all[i]!.isPaused !== isPaused);
+    for (const partition of others) this.#handover.pause(partition, isPaused);
     if (others.length > 0) return 'pause';
     const present = nodeSession();
     if (present === undefined) return 'unreachable';
     const { length } = present.settings.of(queue);
     const shareOf = (limit = Number.POSITIVE_INFINITY): number =>
       Math.ceil((limit * queue.partCount!) / queue.partsChange!.wanted);
-    const isLong = ({ ready, readyBytes }: PartState): boolean =>
+    const isLong = ({ ready, readyBytes }: PartitionState): boolean =>
       ready > shareOf(length?.maxMessages) || readyBytes > shareOf(length?.maxBytes);
     if (all.some(isLong)) return 'length';
-    // Publishes would wait for a part that does not know yet that it is one.
-    await Promise.all(parts.filter((_, i) => !all[i]!.isApart).map(part => this.#handover.introduce(part)));
+    // Publishes would wait for a partition that does not know yet that it is one.
+    await Promise.all(
+      partitions.filter((_, i) => !all[i]!.isApart).map(partition => this.#handover.introduce(partition)),
+    );
     return undefined;
   }
 
-  /** The parts take over messages from each other while all nodes hold their publishes. */
+  /** The partitions take over messages from each other while all nodes hold their publishes. */
   #deal(queue: QueueRecord): Replacement<NodeMarks> {
     const { replacer, calls, clock } = this.#deps;
     const given = new Set<QueueId>();
@@ -256,16 +258,16 @@ export class PartChanges {
       },
       handOver: async marks => {
         const { step, wanted } = held.partsChange!;
-        const parts = partsOf(held);
+        const partitions = partitionsOf(held);
         const obstacles = await Promise.all(
-          giversOf(held, wanted).map(async part => {
-            if (given.has(part.id)) return undefined;
-            const senders = marks.map(mark => ({ ...mark, through: mark.through[parts.indexOf(part)]! }));
-            const handOver = { part: part.id, shard: shardOf(part), step, senders };
-            const call = calls.leader<{ obstacle?: Obstacle }>(part.home, HAND_OVER, handOver);
-            // A call to this node itself has no timeout, and would wait for a new part that has lost its majority.
+          giversOf(held, wanted).map(async partition => {
+            if (given.has(partition.id)) return undefined;
+            const senders = marks.map(mark => ({ ...mark, through: mark.through[partitions.indexOf(partition)]! }));
+            const handOver = { part: partition.id, shard: shardOf(partition), step, senders };
+            const call = calls.leader<{ obstacle?: Obstacle }>(partition.home, HAND_OVER, handOver);
+            // A call to this node itself has no timeout, and would wait for a new partition that has lost its majority.
             const answer = await Promise.race([call, pause(clock, HOLD_MS).then(() => undefined)]);
-            if (answer !== undefined && answer.obstacle === undefined) given.add(part.id);
+            if (answer !== undefined && answer.obstacle === undefined) given.add(partition.id);
             return answer === undefined ? 'unreachable' : answer.obstacle;
           }),
         );
@@ -277,11 +279,11 @@ export class PartChanges {
   }
 
   /** Resolves when all nodes know the change. Another step may have come first; then `changed` is not called. */
-  async #step(queue: QueueRecord, change: Partial<PartsStep>, changed?: OnChange): Promise<Obstacle | undefined> {
+  async #step(queue: QueueRecord, change: Partial<PartitionStep>, changed?: OnChange): Promise<Obstacle | undefined> {
     const { partsChange, partCount } = queue;
     const { step: after, wanted, isHeld } = partsChange!;
     const now = { queue: queue.id, after, wanted, partCount: partCount!, isHeld, groups: groupsOf(queue), ...change };
-    const answer = await this.#deps.nodeSession()?.changePlaces(changeParts(now), changed);
+    const answer = await this.#deps.nodeSession()?.changePlaces(changePartitions(now), changed);
     return answer?.ok === true ? undefined : 'unreachable';
   }
 
@@ -289,21 +291,21 @@ export class PartChanges {
     return this.#deps.replicas.metadata.machine.topology.queueById(id);
   }
 
-  /** Undefined for a part whose leader does not answer. */
-  #states(parts: readonly QueueRecord[]): Promise<(PartState | undefined)[]> {
-    return Promise.all(parts.map(({ id, home }) => this.#deps.calls.leader<PartState>(home, STATE, id)));
+  /** Undefined for a partition whose leader does not answer. */
+  #states(partitions: readonly QueueRecord[]): Promise<(PartitionState | undefined)[]> {
+    return Promise.all(partitions.map(({ id, home }) => this.#deps.calls.leader<PartitionState>(home, STATE, id)));
   }
 
   // ---- Answers for the leader of group 0 ----
 
   /** A leader that was replaced may not know the last messages. */
-  async #state(part: QueueId): Promise<PartState | undefined> {
-    const shard = this.#deps.replacer.ledShard(part);
+  async #state(partition: QueueId): Promise<PartitionState | undefined> {
+    const shard = this.#deps.replacer.ledShard(partition);
     if ((await shard?.isCurrent()) !== true) return undefined;
     const { machine } = shard!;
-    const state = machine.parts.of(part);
-    const hasEnded = state.left === undefined && machine.queueTraffic(part) !== undefined;
-    return hasEnded ? { ...state, totals: machine.browser.partNumbers(part) } : state;
+    const state = machine.parts.of(partition);
+    const hasEnded = state.left === undefined && machine.queueTraffic(partition) !== undefined;
+    return hasEnded ? { ...state, totals: machine.browser.partitionNumbers(partition) } : state;
   }
 
   /** Undefined if this node does not hold its publishes to the queue yet. */
@@ -312,7 +314,7 @@ export class PartChanges {
     const queue = this.#recordOf(part);
     if (present === undefined || queue?.partsChange?.isHeld !== true || queue.partsChange.step !== step)
       return undefined;
-    const through = partsOf(queue).map(({ home }) => present.client(home)?.sendBuffer.lastSequence ?? 0);
+    const through = partitionsOf(queue).map(({ home }) => present.client(home)?.sendBuffer.lastSequence ?? 0);
     return { ...present.self, through };
   }
 
@@ -341,11 +343,11 @@ export class PartChanges {
   }
 }
 
-/** The shards of the further parts. */
-const groupsOf = ({ siblings = [] }: QueueRecord): GroupId[] => siblings.flatMap(part => shardOf(part) ?? []);
+/** The shards of the further partitions. */
+const groupsOf = ({ siblings = [] }: QueueRecord): GroupId[] => siblings.flatMap(partition => shardOf(partition) ?? []);
 
 /**
- * Whether a task takes messages from the queue, whose parts it knows by their places, or a replay copies some into it. A replay has several
+ * Whether a task takes messages from the queue, whose partitions it knows by their places, or a replay copies some into it. A replay has several
  * messages under way, of which the last one to arrive would not prove that the earlier ones have.
  */
 const isInTask = (queue: QueueId, parameters: ParametersView): boolean =>

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { QueuePlace } from '../../../src/broker/operators/queued-message.ts';
-import { partsOf } from '../../../src/broker/records/topology-records.ts';
+import { partitionsOf } from '../../../src/broker/records/topology-records.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
@@ -18,16 +18,16 @@ async function publish(cluster: ShellCluster, publisher: ShellClient, first: num
   expect(publisher.rejectedNumbers.size).toBe(0);
 }
 
-/** The number of messages in each part. */
+/** The number of messages in each partition. */
 function lengths(cluster: ShellCluster): number[] {
   const { topology } = cluster.leaderOf()!.cluster!.replicas.metadata.machine;
-  return partsOf(topology.queue('/', 'q')!).map(({ id, home }) => {
+  return partitionsOf(topology.queue('/', 'q')!).map(({ id, home }) => {
     const group = home.kind === 'shard' ? home.group : undefined;
     return cluster.leaderOf(group)!.cluster!.replicas.shard(group!)!.machine.queueCounts(id)?.ready ?? 0;
   });
 }
 
-it('a queue with parts spreads its messages over shards, and clients see one queue', async () => {
+it('a queue with partitions spreads its messages over shards, and clients see one queue', async () => {
   const cluster = await ShellCluster.formed();
   const client = await cluster.client('node-0');
   expect(await client.declare('q', { arguments: THREE })).toMatchObject({ ok: true });
@@ -40,11 +40,11 @@ it('a queue with parts spreads its messages over shards, and clients see one que
   expect(await client.answer('a purge', client.session.purgeQueue('q'))).toMatchObject({ value: { messageCount: 91 } });
   expect(await client.get('q')).toBe('empty');
   expect(await client.declare('q', { arguments: THREE })).toMatchObject({ value: { messageCount: 0 } });
-  // The number of parts may have changed since the declaration.
+  // The number of partitions may have changed since the declaration.
   expect(await client.declare('q')).toMatchObject({ ok: true });
 });
 
-it('operators see all messages of a quorum queue with parts, whatever their priorities', async () => {
+it('operators see all messages of a quorum queue with partitions, whatever their priorities', async () => {
   const cluster = await ShellCluster.formed();
   const client = await cluster.client('node-0');
   await client.declare('q', { arguments: new Map([...THREE, ['x-queue-type', text('quorum')]]) });
@@ -64,7 +64,7 @@ it('operators see all messages of a quorum queue with parts, whatever their prio
   expect(places.size).toBe(702);
 });
 
-it('a consumer takes from all parts, which share its prefetch', async () => {
+it('a consumer takes from all partitions, which share its prefetch', async () => {
   const cluster = await ShellCluster.formed();
   const publisher = await cluster.client('node-0');
   await publisher.declare('q', { arguments: THREE });
@@ -91,7 +91,7 @@ it('a consumer takes from all parts, which share its prefetch', async () => {
   expect(sorted([...new Set(second.bodies)])).toEqual(ascending(60));
 });
 
-it('a consumer with a prefetch of one gets messages of all parts, one after the other', async () => {
+it('a consumer with a prefetch of one gets messages of all partitions, one after the other', async () => {
   const cluster = await ShellCluster.formed();
   const publisher = await cluster.client('node-0');
   await publisher.declare('q', { arguments: THREE });
@@ -112,41 +112,44 @@ it('a consumer with a prefetch of one gets messages of all parts, one after the 
   expect(await publisher.count('q')).toBe(0);
 });
 
-it.each([false, true])('a client grants credit for all parts together (settled by the broker: %s)', async autoAck => {
-  const cluster = await ShellCluster.formed();
-  const publisher = await cluster.client('node-0');
-  await publisher.declare('q', { arguments: THREE });
-  const consumer = await cluster.client('node-1');
-  const request = { queue: 'q', consumer: 1, tag: '', autoAck, exclusive: false, arguments: new Map() };
-  const { session } = consumer;
-  await consumer.answer('it consumes', session.consume({ ...request, window: undefined, isCredited: true }));
-  await publish(cluster, publisher, 0, 20);
-  await cluster.world.run(500);
-  expect(consumer.received.length).toBe(0);
-  session.setCredit(1, 7);
-  await cluster.world.run(500);
-  expect(consumer.received.length).toBe(7);
-  if (!autoAck) for (const received of consumer.received) consumer.settle(received);
-  await cluster.world.run(500);
-  expect([consumer.received.length, await publisher.count('q')]).toEqual([7, 13]);
-  let drained = 0;
-  session.setCredit(1, 5, () => drained++);
-  await cluster.world.until('the credit is used', () => drained === 1);
-  expect(consumer.received.length).toBe(12);
-  session.setCredit(1, 100, () => drained++);
-  await cluster.world.until('the queue is empty', () => drained === 2);
-  expect(consumer.received.length).toBe(20);
-  await publish(cluster, publisher, 20, 5);
-  await cluster.world.run(500);
-  expect([consumer.received.length, await publisher.count('q')]).toEqual([20, 5]);
-  session.setCredit(1, 100, () => drained++);
-  await cluster.world.until('the queue is empty', () => drained === 3);
-  session.setCredit(1, 100, () => drained++);
-  await cluster.world.until('the queue is still empty', () => drained === 4);
-  expect(sorted(consumer.bodies)).toEqual(ascending(25));
-});
+it.each([false, true])(
+  'a client grants credit for all partitions together (settled by the broker: %s)',
+  async autoAck => {
+    const cluster = await ShellCluster.formed();
+    const publisher = await cluster.client('node-0');
+    await publisher.declare('q', { arguments: THREE });
+    const consumer = await cluster.client('node-1');
+    const request = { queue: 'q', consumer: 1, tag: '', autoAck, exclusive: false, arguments: new Map() };
+    const { session } = consumer;
+    await consumer.answer('it consumes', session.consume({ ...request, window: undefined, isCredited: true }));
+    await publish(cluster, publisher, 0, 20);
+    await cluster.world.run(500);
+    expect(consumer.received.length).toBe(0);
+    session.setCredit(1, 7);
+    await cluster.world.run(500);
+    expect(consumer.received.length).toBe(7);
+    if (!autoAck) for (const received of consumer.received) consumer.settle(received);
+    await cluster.world.run(500);
+    expect([consumer.received.length, await publisher.count('q')]).toEqual([7, 13]);
+    let drained = 0;
+    session.setCredit(1, 5, () => drained++);
+    await cluster.world.until('the credit is used', () => drained === 1);
+    expect(consumer.received.length).toBe(12);
+    session.setCredit(1, 100, () => drained++);
+    await cluster.world.until('the queue is empty', () => drained === 2);
+    expect(consumer.received.length).toBe(20);
+    await publish(cluster, publisher, 20, 5);
+    await cluster.world.run(500);
+    expect([consumer.received.length, await publisher.count('q')]).toEqual([20, 5]);
+    session.setCredit(1, 100, () => drained++);
+    await cluster.world.until('the queue is empty', () => drained === 3);
+    session.setCredit(1, 100, () => drained++);
+    await cluster.world.until('the queue is still empty', () => drained === 4);
+    expect(sorted(consumer.bodies)).toEqual(ascending(25));
+  },
+);
 
-it('the messages of a group are in one part, and keep their order', async () => {
+it('the messages of a group are in one partition, and keep their order', async () => {
   const cluster = await ShellCluster.formed();
   const publisher = await cluster.client('node-0');
   await publisher.declare('q', { arguments: new Map([...THREE, ['x-group-header', text('group')]]) });
@@ -173,7 +176,7 @@ it('the messages of a group are in one part, and keep their order', async () => 
   for (const numbers of byGroup.values()) expect(numbers).toEqual([0, 1, 2, 3, 4, 5, 6, 7, 8, 9]);
 });
 
-it('a message with a known id finds the part that knows it, from whichever node it comes', async () => {
+it('a message with a known id finds the partition that knows it, from whichever node it comes', async () => {
   const cluster = await ShellCluster.formed();
   const clients = await Promise.all(['node-0', 'node-1', 'node-2'].map(node => cluster.client(node)));
   const deduplicated = table({
@@ -239,18 +242,18 @@ it('a deleted queue is deleted in all shards, and its consumers are cancelled on
   }
   await client.declare('q');
   expect(await client.count('q')).toBe(0);
-  // The node has forgotten the parts: it would introduce them to their shards again.
-  for (const part of siblings!) {
-    const { sendBuffer } = client.gateway.client(part.home)!;
+  // The node has forgotten the partitions: it would introduce them to their shards again.
+  for (const partition of siblings!) {
+    const { sendBuffer } = client.gateway.client(partition.home)!;
     const before = sendBuffer.lastSequence;
-    sendBuffer.introduce(part.id, client.gateway.settings.of(part));
+    sendBuffer.introduce(partition.id, client.gateway.settings.of(partition));
     expect(sendBuffer.lastSequence).toBe(before + 1);
   }
 });
 
 const SEEDS = [1, 2, 3, 4];
 
-it.each(SEEDS)('parts lose, double and reorder nothing while nodes are lost (%i)', async seed => {
+it.each(SEEDS)('partitions lose, double and reorder nothing while nodes are lost (%i)', async seed => {
   const cluster = await ShellCluster.formed({ seed });
   const { world } = cluster;
   const random = new SeededRandom(seed).fork('messages');
@@ -259,7 +262,7 @@ it.each(SEEDS)('parts lose, double and reorder nothing while nodes are lost (%i)
   const dead = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('dead') };
   const grouped = { 'x-parts': int(3), 'x-group-header': text('group') };
   await publisher.declare('q', { arguments: table({ ...grouped, ...dead }) });
-  // Dead letters must find the same part when a leader repeats them.
+  // Dead letters must find the same partition when a leader repeats them.
   await publisher.declare('dead', { arguments: THREE });
   const ended = new Set<string>();
   const letters: string[] = [];

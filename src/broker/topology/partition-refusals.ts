@@ -1,5 +1,5 @@
 import type { QueueConfig } from '../../queue/commands/queue-config.ts';
-import { undividable, withParts } from '../arguments/part-arguments.ts';
+import { undividable, withPartitions } from '../arguments/partition-arguments.ts';
 import { type BrokerError, brokerErrorText } from '../port/broker-error.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { checkNewQueue } from './declarations.ts';
@@ -7,14 +7,17 @@ import { checkNewQueue } from './declarations.ts';
 /** Consumers need some time to come to new partitions. */
 const TTL_MS_MIN = 200;
 
-/** Why a queue that has one part keeps it, although its declaration may ask for more. */
-export function onePartObstacle({ siblings = [] }: QueueRecord, { circuitBreaker }: QueueConfig): string | undefined {
+/** Why a queue that has one partition keeps it, although its declaration may ask for more. */
+export function onePartitionRefusal(
+  { siblings = [] }: QueueRecord,
+  { circuitBreaker }: QueueConfig,
+): string | undefined {
   if (circuitBreaker === undefined || siblings.length > 0) return undefined;
   return 'it has a circuit breaker, which would only see the failures of its own partition';
 }
 
 /** Why a queue with these settings keeps its number of partitions while it is in use (R34). */
-function fixedParts({
+function fixedPartitions({
   groupRate,
   groupHeader,
   deduplication,
@@ -28,10 +31,10 @@ function fixedParts({
   return 'its messages expire within 0.2 seconds, before consumers come to new partitions';
 }
 
-/** Refuses parts for the reason for which the declaration of such a queue with parts would be refused. */
+/** Refuses partitions for the reason for which the declaration of such a queue with partitions would be refused. */
 export function checkDividable(record: QueueRecord, count: number, version?: number): BrokerError | undefined {
   const { vhost, name, arguments: declared, exclusiveOwner } = record;
-  const asked = { ...record, exclusive: exclusiveOwner !== undefined, arguments: withParts(declared, count) };
+  const asked = { ...record, exclusive: exclusiveOwner !== undefined, arguments: withPartitions(declared, count) };
   return checkNewQueue({ kind: 'queue', vhost, name }, asked, version);
 }
 
@@ -41,14 +44,14 @@ interface SettingsOfQueue {
   readonly policies: { argumentsOf(queue: QueueRecord): QueueRecord['arguments'] };
 }
 
-/** Why the queue cannot get the `wanted` number of parts. Undefined: it can. */
-export function partsObstacle(queue: QueueRecord, settings: SettingsOfQueue, wanted?: number): string | undefined {
+/** Why the queue cannot get the `wanted` number of partitions. Undefined: it can. */
+export function partitionsRefusal(queue: QueueRecord, settings: SettingsOfQueue, wanted?: number): string | undefined {
   if (wanted === 1 && queue.siblings === undefined) return undefined;
-  // Policies count, too: with its first parts, the queue would lose the history that one of them keeps.
+  // Policies count, too: with its first partitions, the queue would lose the history that one of them keeps.
   const reason = undividable(settings.policies.argumentsOf(queue));
   if (reason !== undefined) return reason;
   const refused = checkDividable(queue, 2);
   if (refused !== undefined) return brokerErrorText(refused);
   const config = settings.of(queue);
-  return onePartObstacle(queue, config) ?? fixedParts(config);
+  return onePartitionRefusal(queue, config) ?? fixedPartitions(config);
 }

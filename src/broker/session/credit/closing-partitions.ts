@@ -1,28 +1,28 @@
 import type { QueueId } from '../../../lib/ids.ts';
 import { writeCommand } from '../../../queue/commands/command-table.ts';
 import type { Home } from '../../gateway/gateway.ts';
-import type { PartCredit } from './part-credit.ts';
+import type { PartitionCredit } from './partition-credit.ts';
 import type { CreditDependencies } from './read-ahead.ts';
 
 /**
- * A queue that has moved has earlier messages in its old shard, the closing part, and new ones in the open part (R33).
+ * A queue that has moved has earlier messages in its old shard, the closing partition, and new ones in the open partition (R33).
  * A consumer must get the earlier ones first, although neither shard knows the state of the other one. So the
- * consumer's node gives credit to one part at a time:
+ * consumer's node gives credit to one partition at a time:
  *
- * - A consumer takes from the closing part until that has nothing for it, and only then from the open one. Its whole
- *   prefetch applies to that part, without the messages that it holds of the other one.
- * - When messages return to the closing part, for example after a retry delay, as many consumers go back as there are
- *   messages. A busy consumer goes back, too, however many messages wait in the open part.
+ * - A consumer takes from the closing partition until that has nothing for it, and only then from the open one. Its whole
+ *   prefetch applies to that partition, without the messages that it holds of the other one.
+ * - When messages return to the closing partition, for example after a retry delay, as many consumers go back as there are
+ *   messages. A busy consumer goes back, too, however many messages wait in the open partition.
  * - Before a consumer goes back, it waits for the messages that are in flight to it. Otherwise another consumer
  *   would get them after later ones.
  *
  * A single active consumer and an exclusive one need one order of all messages, and a rate or a circuit breaker one
- * count. The consumers of such a queue stay in the closing part while it has ready or unacknowledged messages. They take
- * from the open part only while all remaining messages are delayed or wait for a release of the workers, because later
+ * count. The consumers of such a queue stay in the closing partition while it has ready or unacknowledged messages. They take
+ * from the open partition only while all remaining messages are delayed or wait for a release of the workers, because later
  * messages overtake these in any queue.
  */
 
-/** The time between two checks of the closing parts. After the last message of a closing part, a consumer waits up to twice as long. */
+/** The time between two checks of the closing partitions. After the last message of a closing partition, a consumer waits up to twice as long. */
 const CHECK_MS = 50;
 /** If nothing was ready, consumers stay away for this number of checks, because asking costs an entry in the shard's log. */
 const AWAY = 4;
@@ -38,12 +38,12 @@ const ARRIVAL_CHECKS = 200;
 
 /** A client's consumer of a queue that has messages in two shards. It takes from one of them. */
 interface Divided {
-  readonly closing: PartCredit;
-  readonly open: PartCredit;
-  /** Whether the consumer leaves the closing part only while that is stranded. */
+  readonly closing: PartitionCredit;
+  readonly open: PartitionCredit;
+  /** Whether the consumer leaves the closing partition only while that is stranded. */
   readonly isInOrder: boolean;
   isTurning: boolean;
-  /** The last delivery at the last check, and at the arrival in the closing part. */
+  /** The last delivery at the last check, and at the arrival in the closing partition. */
   seen: number;
   came: number;
   /** The number of checks for which the consumer stays away, and how many are left. */
@@ -52,10 +52,10 @@ interface Divided {
 }
 
 /** The consumers of this node whose queues have moved, and have left messages in the old shard. */
-export class ClosingParts {
-  readonly #queues = new Map<QueueId, Map<PartCredit, Divided>>();
+export class ClosingPartitions {
+  readonly #queues = new Map<QueueId, Map<PartitionCredit, Divided>>();
   readonly #clock: Pick<CreditDependencies, 'after'>;
-  /** Queues whose closing parts are asked for messages. */
+  /** Queues whose closing partitions are asked for messages. */
   readonly #asked = new Set<QueueId>();
   readonly #askedInOrder = new Set<QueueId>();
   #isChecking = false;
@@ -65,16 +65,16 @@ export class ClosingParts {
     this.#clock = clock;
   }
 
-  add(closing: PartCredit, open: PartCredit, isInOrder = false): void {
+  add(closing: PartitionCredit, open: PartitionCredit, isInOrder = false): void {
     const { id } = closing.consumer.queue;
-    const others = this.#queues.get(id) ?? new Map<PartCredit, Divided>();
+    const others = this.#queues.get(id) ?? new Map<PartitionCredit, Divided>();
     const state = { isTurning: false, seen: closing.received, came: -1, away: 0, awayLeft: 0 };
     this.#queues.set(id, others.set(closing, { closing, open, isInOrder, ...state }));
     if (!this.#isChecking) this.#check();
   }
 
-  /** Called when the consumer has ended, or the queue has only one part again. */
-  remove(closing: PartCredit): void {
+  /** Called when the consumer has ended, or the queue has only one partition again. */
+  remove(closing: PartitionCredit): void {
     const { id } = closing.consumer.queue;
     const others = this.#queues.get(id);
     if (others?.delete(closing) && others.size === 0) this.#queues.delete(id);
@@ -103,7 +103,7 @@ export class ClosingParts {
       if (one.seen === received) void this.#leave(one);
       one.seen = received;
     }
-    // The next message of a busy consumer comes from the closing part, too, however many there are in the open one.
+    // The next message of a busy consumer comes from the closing partition, too, however many there are in the open one.
     const others = [...waiting, ...present.filter(one => !waiting.includes(one))];
     const free = others.filter(one => one.closing.isPaused && one.awayLeft-- <= 0);
     if (free.length > 0 && !this.#asked.has(queue)) void this.#return(queue, free);
@@ -152,7 +152,7 @@ export class ClosingParts {
   }
 
   async #comeBack(one: Divided): Promise<void> {
-    // Nothing would resume the open part.
+    // Nothing would resume the open partition.
     if (!this.#isDivided(one)) return;
     const { closing, open } = one;
     one.isTurning = true;
@@ -169,19 +169,19 @@ export class ClosingParts {
     return new Promise(resolve => this.#clock.after(delayMs, () => resolve(undefined)));
   }
 
-  #turn(one: Divided, from: PartCredit, to: PartCredit): void {
+  #turn(one: Divided, from: PartitionCredit, to: PartitionCredit): void {
     if (this.#isDivided(one)) to.resume(from.pause());
   }
 
-  /** While a shard is asked, the consumer may end, or the queue may get only one part again. */
+  /** While a shard is asked, the consumer may end, or the queue may get only one partition again. */
   #isDivided(one: Divided): boolean {
     const { closing } = one;
     return closing.consumer.isConsuming && this.#queues.get(closing.consumer.queue.id)?.get(closing) === one;
   }
 }
 
-/** Whether the part, from which the consumer takes, has no message for it, and none is in flight. */
-const isDry = (credit: PartCredit): Promise<boolean> =>
+/** Whether the partition, from which the consumer takes, has no message for it, and none is in flight. */
+const isDry = (credit: PartitionCredit): Promise<boolean> =>
   new Promise(resolve =>
     credit.consumer.home.grant(credit.consumer.id, credit.current(), outcome =>
       resolve(outcome?.kind === 'credit-left' && outcome.last <= credit.received),
@@ -191,13 +191,13 @@ const isDry = (credit: PartCredit): Promise<boolean> =>
 /** Without room for a byte, the shard would take the client for a suspended one. */
 const NOTHING = { prefetch: 0, deliverThrough: 0, bytesThrough: 1 };
 
-/** The number of messages that the part could deliver to the consumer, which is paused there. */
-const readyIn = ({ consumer: { id, home } }: PartCredit): Promise<number> =>
+/** The number of messages that the partition could deliver to the consumer, which is paused there. */
+const readyIn = ({ consumer: { id, home } }: PartitionCredit): Promise<number> =>
   new Promise(resolve =>
     home.grant(id, NOTHING, outcome => resolve(outcome?.kind === 'credit-held' ? outcome.ready : 0)),
   );
 
-/** Whether all messages of a closing part are delayed, or wait for a release that no consumer has. Undefined: the part has ended. */
+/** Whether all messages of a closing partition are delayed, or wait for a release that no consumer has. Undefined: the partition has ended. */
 export const isStranded = (home: Home, queue: QueueId): Promise<boolean | undefined> =>
   new Promise(resolve =>
     home.request(

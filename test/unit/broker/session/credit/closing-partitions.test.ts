@@ -4,10 +4,10 @@ import { NO_EVENTS } from '../../../../../src/broker/port/no-events.ts';
 import type { QueueRecord } from '../../../../../src/broker/records/topology-records.ts';
 import { DeliveryNumbers } from '../../../../../src/broker/session/consuming/delivery-numbers.ts';
 import { IsolatedDelivery } from '../../../../../src/broker/session/consuming/isolated-delivery.ts';
-import { PartConsumer } from '../../../../../src/broker/session/consuming/part-consumer.ts';
+import { PartitionConsumer } from '../../../../../src/broker/session/consuming/partition-consumer.ts';
 import { Settlements } from '../../../../../src/broker/session/consuming/settlements.ts';
-import { ClosingParts } from '../../../../../src/broker/session/credit/closing-parts.ts';
-import { PartShares } from '../../../../../src/broker/session/credit/part-shares.ts';
+import { ClosingPartitions } from '../../../../../src/broker/session/credit/closing-partitions.ts';
+import { PartitionShares } from '../../../../../src/broker/session/credit/partition-shares.ts';
 import { SocketCredit } from '../../../../../src/broker/session/credit/socket-credit.ts';
 import { SocketWindows } from '../../../../../src/broker/session/credit/socket-windows.ts';
 import { TakenTraffic } from '../../../../../src/broker/session/listing/traffic.ts';
@@ -17,7 +17,7 @@ import type { Credit } from '../../../../../src/queue/commands/command-table.ts'
 import { ManualClock } from '../../../../harness/manual-clock.ts';
 
 /** A shard that may have a message for some consumers. */
-class PartHome implements Home {
+class PartitionHome implements Home {
   readonly isFull = false;
   readonly hasRoom = true;
   readonly isShortOfMemory = false;
@@ -66,10 +66,10 @@ const RECORD: QueueRecord = {
 /** A consumer for each of these workers, of a queue that has messages in two shards. */
 function divided(workers: readonly string[], isInOrder: boolean) {
   const clock = new ManualClock();
-  const closingParts = new ClosingParts(clock);
+  const closingPartitions = new ClosingPartitions(clock);
   const limits = { messagesMax: 10, bytesMax: 1_000, bytesFirst: 1_000, nodeBytesMax: 100_000 };
   const windows = new SocketWindows(limits, clock);
-  const homes = [new PartHome(), new PartHome()];
+  const homes = [new PartitionHome(), new PartitionHome()];
   const consumers = workers.map((worker, i) => {
     const base = { queue: 'q', tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: undefined };
     const request = { ...base, consumer: i };
@@ -77,7 +77,7 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       request,
       listener: NO_EVENTS,
       observers: [],
-      justDelivered: new Set<PartConsumer>(),
+      justDelivered: new Set<PartitionConsumer>(),
       isolated: new IsolatedDelivery(() => 0),
       isCountShown: true,
       worker,
@@ -86,19 +86,19 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       isLimited: () => false,
       hasGroups: false,
       // Only a drain uses it.
-      gateway: {} as PartConsumer['gateway'],
+      gateway: {} as PartitionConsumer['gateway'],
       parked: undefined,
     };
     const client = {
       isSuspended: false,
       isWithheld: false,
-      numbers: new DeliveryNumbers<PartConsumer>(false),
+      numbers: new DeliveryNumbers<PartitionConsumer>(false),
       defer: () => false,
       lost: () => {},
       finished: () => {},
     };
-    const parts = homes.map(home => {
-      const part = new PartConsumer(
+    const partitions = homes.map(home => {
+      const partition = new PartitionConsumer(
         options,
         consumerId(i),
         { record: RECORD, home },
@@ -108,17 +108,17 @@ function divided(workers: readonly string[], isInOrder: boolean) {
         ),
         client,
       );
-      part.ask();
-      part.answered(true);
-      return part;
+      partition.ask();
+      partition.answered(true);
+      return partition;
     });
-    const shares = new PartShares(0, undefined, false, closingParts);
-    shares.setParts(
-      parts.map(part => part.credit),
+    const shares = new PartitionShares(0, undefined, false, closingPartitions);
+    shares.setPartitions(
+      partitions.map(partition => partition.credit),
       isInOrder,
       undefined,
     );
-    return { closing: parts[0]!, open: parts[1]!, shares };
+    return { closing: partitions[0]!, open: partitions[1]!, shares };
   });
   const run = async (): Promise<void> => {
     for (let looks = 0; looks < 40; looks++) {
@@ -126,35 +126,35 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       await new Promise(resolve => setImmediate(resolve));
     }
   };
-  return { closingParts, home: homes[0]!, consumers, run };
+  return { closingPartitions, home: homes[0]!, consumers, run };
 }
 
-it('a job in the closing part that needs a release gets the worker with it, although others are idle, too', async () => {
+it('a job in the closing partition that needs a release gets the worker with it, although others are idle, too', async () => {
   const { home, consumers, run } = divided(['shop@1.42', 'shop@1.43'], false);
-  const isInClosingPart = async (): Promise<boolean[]> => {
+  const isInClosingPartition = async (): Promise<boolean[]> => {
     await run();
     return consumers.map(({ closing }) => !closing.credit.isPaused);
   };
-  expect(await isInClosingPart()).toEqual([false, false]);
+  expect(await isInClosingPartition()).toEqual([false, false]);
   home.takers.add(consumerId(1));
-  expect(await isInClosingPart()).toEqual([false, true]);
+  expect(await isInClosingPartition()).toEqual([false, true]);
 });
 
 it.each([
   { isInOrder: true, late: { kind: 'not-empty' } },
   { isInOrder: false, late: { kind: 'credit-held', last: 0, ready: 1 } },
 ] as const)(
-  'a consumer stays in the open part if the closing one has ended before its answer $late.kind',
+  'a consumer stays in the open partition if the closing one has ended before its answer $late.kind',
   async one => {
-    const { closingParts, home, consumers, run } = divided([''], one.isInOrder);
+    const { closingPartitions, home, consumers, run } = divided([''], one.isInOrder);
     const { closing, open, shares } = consumers[0]!;
     await run();
     home.isSlow = true;
     await run();
     expect(home.asked).toHaveLength(1);
     closing.credit.pause();
-    closingParts.remove(closing.credit);
-    shares.setParts([open.credit], one.isInOrder, undefined);
+    closingPartitions.remove(closing.credit);
+    shares.setPartitions([open.credit], one.isInOrder, undefined);
     home.asked[0]!(one.late);
     await run();
     expect(open.credit.wait).toBeUndefined();

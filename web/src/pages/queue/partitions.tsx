@@ -1,20 +1,25 @@
 import { nodeName } from '../../lib/format.ts';
-import type { PartRow } from '../../lib/rows.ts';
+import type { PartitionRow } from '../../lib/rows.ts';
 import { Count } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
 
 const HEIGHT_MAX = 320;
 
-const COLUMNS: readonly Column<PartRow>[] = [
+const COLUMNS: readonly Column<PartitionRow>[] = [
   { title: 'Shard', width: 80, isNumber: true, cell: ({ shard }) => shard },
   { title: 'Leader', cell: ({ node }) => (node === undefined ? 'none' : nodeName(node)) },
   { title: 'State', width: 96, cell: ({ state }) => state },
-  { title: 'Ready', width: 96, isNumber: true, cell: part => <Count of={part.messages_ready} /> },
-  { title: 'Unacknowledged', width: 130, isNumber: true, cell: part => <Count of={part.messages_unacknowledged} /> },
+  { title: 'Ready', width: 96, isNumber: true, cell: partition => <Count of={partition.messages_ready} /> },
+  {
+    title: 'Unacknowledged',
+    width: 130,
+    isNumber: true,
+    cell: partition => <Count of={partition.messages_unacknowledged} />,
+  },
 ];
 
 /** The partitions of a queue with `x-parts`. */
-export const Parts = ({ parts }: { readonly parts: readonly PartRow[] }) => (
+export const Partitions = ({ parts }: { readonly parts: readonly PartitionRow[] }) => (
   <section class="panel">
     <h2>Partitions</h2>
     <Table

@@ -7,7 +7,7 @@ import { RawStompClient } from '../harness/clients/stomp-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
-const PARTS = { 'x-parts': 6 };
+const PARTITIONS = { 'x-parts': 6 };
 const ascending = (count: number): string[] => Array.from({ length: count }, (_, i) => `${i}`);
 
 let cluster: RunningCluster;
@@ -23,7 +23,7 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 async function declare(queue: string, more: object = {}): Promise<void> {
-  await publisher.assertQueue(queue, { arguments: { ...PARTS, ...more } });
+  await publisher.assertQueue(queue, { arguments: { ...PARTITIONS, ...more } });
 }
 
 async function fill(queue: string, count: number): Promise<string[]> {
@@ -36,7 +36,7 @@ async function fill(queue: string, count: number): Promise<string[]> {
 const count = async (queue: string): Promise<number> => (await publisher.checkQueue(queue)).messageCount;
 const sorted = (bodies: readonly string[]): string[] => bodies.toSorted((a, b) => Number(a) - Number(b));
 
-it('several AMQP consumers take all messages of a queue with parts, within their prefetch', async () => {
+it('several AMQP consumers take all messages of a queue with partitions, within their prefetch', async () => {
   await declare('busy');
   const all = new Map<string, number>();
   for (let node = 0; node < 3; node++) {
@@ -64,7 +64,7 @@ it('several AMQP consumers take all messages of a queue with parts, within their
   await expect.poll(() => count('busy')).toBe(0);
 });
 
-it('clients of all protocols take all messages of a queue with parts', async () => {
+it('clients of all protocols take all messages of a queue with partitions', async () => {
   await declare('spoken');
   const { amqp, grpc, stomp, mqtt } = cluster.ports[1]!;
 
@@ -101,7 +101,7 @@ it('clients of all protocols take all messages of a queue with parts', async () 
   await fill('spoken', 100);
   const warren = await connect([`127.0.0.1:${grpc}`]);
   seen.length = 0;
-  for await (const message of (await warren.queue('spoken', { arguments: PARTS })).consume({ prefetch: 7 })) {
+  for await (const message of (await warren.queue('spoken', { arguments: PARTITIONS })).consume({ prefetch: 7 })) {
     seen.push(message.text());
     message.ack();
     if (seen.length === bodies.length) break;
@@ -119,7 +119,7 @@ it('clients of all protocols take all messages of a queue with parts', async () 
   expect(await count('spoken')).toBe(5);
 });
 
-it('dead letters, retries and pauses work in all parts', async () => {
+it('dead letters, retries and pauses work in all partitions', async () => {
   await declare('late', { 'x-message-ttl': 200, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'letters' });
   await declare('letters');
   const bodies = await fill('late', 60);
@@ -149,10 +149,10 @@ it.each([
   [{}, { autoDelete: true }, 'auto-delete'],
   [{}, { durable: false }, 'transient'],
   [{ 'x-queue-type': 'stream' }, {}, 'x-parts'],
-])('refuses parts with %j %j, and says why', async (more, options, reason) => {
+])('refuses partitions with %j %j, and says why', async (more, options, reason) => {
   const channel = await connection.createChannel();
   channel.on('error', () => {});
-  await expect(channel.assertQueue('refused', { ...options, arguments: { ...PARTS, ...more } })).rejects.toThrow(
+  await expect(channel.assertQueue('refused', { ...options, arguments: { ...PARTITIONS, ...more } })).rejects.toThrow(
     reason,
   );
 });

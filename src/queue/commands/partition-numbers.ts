@@ -39,17 +39,17 @@ const NAMES = ['entry', 'end', ...SUMS, ...TIMES] as const;
 type Numbers = Readonly<Record<(typeof NAMES)[number], number>>;
 
 /**
- * The numbers of the part that a queue has left in another shard (R33). The leader of that shard tells them to the new one, so that it
- * knows the numbers of the whole queue, also when the part has ended.
+ * The numbers of the partition that a queue has left in another shard (R33). The leader of that shard tells them to the new one, so that it
+ * knows the numbers of the whole queue, also when the partition has ended.
  */
-export interface PartNumbers extends Numbers {
+export interface PartitionNumbers extends Numbers {
   /** The groups that have messages there, which hold back those in the new shard. Undefined: more than `HELD_GROUPS_MAX`. */
   readonly heldGroups: readonly number[] | undefined;
 }
 
 type Some = { readonly [Name in keyof Numbers]?: number | undefined };
 
-export const partNumbers = (numbers: Some, heldGroups: PartNumbers['heldGroups']): PartNumbers => ({
+export const partitionNumbers = (numbers: Some, heldGroups: PartitionNumbers['heldGroups']): PartitionNumbers => ({
   ...(Object.fromEntries(NAMES.map(name => [name, toldOf(numbers[name] ?? 0)])) as Numbers),
   heldGroups,
 });
@@ -58,7 +58,7 @@ const toldOf = (value: number): number => (Number.isFinite(value) ? Math.round(v
 
 const TOO_MANY = 0xffff_ffff;
 
-export const storedHeldGroups = layout<PartNumbers['heldGroups']>(
+export const storedHeldGroups = layout<PartitionNumbers['heldGroups']>(
   (out, messageGroups) => {
     out.u32(messageGroups?.length ?? TOO_MANY);
     for (const messageGroup of messageGroups ?? []) storedGroup.write(out, messageGroup);
@@ -69,27 +69,30 @@ export const storedHeldGroups = layout<PartNumbers['heldGroups']>(
   },
 );
 
-export const storedPartNumbers = layout<PartNumbers>(
+export const storedPartitionNumbers = layout<PartitionNumbers>(
   (out, numbers) => {
     for (const name of NAMES) out.u48(numbers[name]);
     storedHeldGroups.write(out, numbers.heldGroups);
   },
-  from => partNumbers(Object.fromEntries(NAMES.map(name => [name, from.u48()])), storedHeldGroups.read(from)),
+  from => partitionNumbers(Object.fromEntries(NAMES.map(name => [name, from.u48()])), storedHeldGroups.read(from)),
 );
 
-/** Adds the numbers of the other part to `numbers`, which may have only some of them. */
-export function withPart<Numbers extends Some>(numbers: Numbers, part: PartNumbers | undefined): Numbers {
-  if (part === undefined) return numbers;
+/** Adds the numbers of the other partition to `numbers`, which may have only some of them. */
+export function withPartition<Numbers extends Some>(
+  numbers: Numbers,
+  partition: PartitionNumbers | undefined,
+): Numbers {
+  if (partition === undefined) return numbers;
   const whole: Record<string, unknown> = { ...numbers };
   for (const name of SUMS) {
     // Queues without message groups do not count them.
-    if (numbers[name] !== undefined || (name in numbers && part[name] > 0)) {
-      whole[name] = (numbers[name] ?? 0) + part[name];
+    if (numbers[name] !== undefined || (name in numbers && partition[name] > 0)) {
+      whole[name] = (numbers[name] ?? 0) + partition[name];
     }
   }
   for (const name of TIMES) {
-    if (name in numbers && part[name] > 0)
-      whole[name] = Math.min(numbers[name] ?? Number.POSITIVE_INFINITY, part[name]);
+    if (name in numbers && partition[name] > 0)
+      whole[name] = Math.min(numbers[name] ?? Number.POSITIVE_INFINITY, partition[name]);
   }
   return whole as Numbers;
 }

@@ -14,7 +14,7 @@
  * client acknowledges one, the node sends the settlement to the shard, and the shard applies it and sends the eleventh.
  * That needs no new credit, because the shard does the counting.
  *
- * `PartCredit.current` computes the three numbers, and `renew` sends them. Four things change them:
+ * `PartitionCredit.current` computes the three numbers, and `renew` sends them. Four things change them:
  *
  * 1. The socket (`SocketCredit`). A client that does not read must not fill the memory of its node. So `deliverThrough`
  *    and `bytesThrough` stay one window ahead of what the socket has taken. This limit always applies.
@@ -27,8 +27,8 @@
  * A delivery can be in flight when its credit is lowered. The node then withdraws it: the message returns to its
  * position in the queue, and is not `redelivered`.
  *
- * Nearly all queues have one part, in one shard. With `x-parts`, or after a move, the consumer has a `PartCredit` for
- * each part, and `PartShares` divides the prefetch among them.
+ * Nearly all queues have one partition, in one shard. With `x-parts`, or after a move, the consumer has a `PartitionCredit` for
+ * each partition, and `PartitionShares` divides the prefetch among them.
  */
 
 import type { ConsumerId } from '../../../lib/ids.ts';
@@ -46,7 +46,7 @@ export const PERMIT_TRIES = 4;
 /**
  * Why a node has no room for another message of a consumer. `resting`: an operator has asked for it. `refused`: the client could not receive
  * a message, which others get now. `other-part`: earlier messages are in another shard. `prefetch`: the client has as many messages as it may.
- * `shared-prefetch`: it has them together with other consumers, or parts of the queue. `no-credit`: it asks for no message. `slow-client`: its
+ * `shared-prefetch`: it has them together with other consumers, or partitions of the queue. `no-credit`: it asks for no message. `slow-client`: its
  * connection has not taken the last ones.
  */
 export type ClientWait =
@@ -58,7 +58,7 @@ export type ClientWait =
   | 'no-credit'
   | 'slow-client';
 
-/** The consumer to which the credit belongs. `PartConsumer` explains the fields. */
+/** The consumer to which the credit belongs. `PartitionConsumer` explains the fields. */
 export interface CreditedConsumer {
   readonly id: ConsumerId;
   readonly queue: QueueRecord;
@@ -76,21 +76,21 @@ export interface CreditedConsumer {
   sendToClient(delivery: HomeDelivery): void;
 }
 
-/** How much the shard of one part may send to a consumer, and which of its deliveries the client gets now. */
-export class PartCredit implements PrefetchMember {
+/** How much the shard of one partition may send to a consumer, and which of its deliveries the client gets now. */
+export class PartitionCredit implements PrefetchMember {
   readonly consumer: CreditedConsumer;
   readonly socket: SocketCredit;
   readonly #parked: ParkedDeliveries | undefined;
   readonly #readAhead: ReadAhead | undefined;
-  /** Credit that the client grants for this part alone. */
+  /** Credit that the client grants for this partition alone. */
   client: ClientCredit | undefined;
   /** The prefetch that applies to the consumer together with others. */
   shared: SharedPrefetch | undefined;
-  /** The credit in the other part of a queue that has moved. The prefetch applies to both together. */
-  twin: PartCredit | undefined;
-  /** Whether the consumer goes on in its twin when this part has no message for it. */
+  /** The credit in the other partition of a queue that has moved. The prefetch applies to both together. */
+  twin: PartitionCredit | undefined;
+  /** Whether the consumer goes on in its twin when this partition has no message for it. */
   hasSuccessor = false;
-  /** Whether the queue has `x-parts`, so that this part has only a share of the client's prefetch. */
+  /** Whether the queue has `x-parts`, so that this partition has only a share of the client's prefetch. */
   hasShare = false;
   /** The consumer's own prefetch; 0 is unlimited. */
   #prefetch = 0;
@@ -110,7 +110,7 @@ export class PartCredit implements PrefetchMember {
   takenBackBytes = 0;
   /** Whether other consumers come first, whatever their priority. */
   isYielding = false;
-  /** Whether the consumer takes nothing from this part: it has not begun, has ended, or takes from the twin. */
+  /** Whether the consumer takes nothing from this partition: it has not begun, has ended, or takes from the twin. */
   isPaused = true;
 
   /** The consumer gets nothing before `resume`. Without `parked`, nothing is read ahead. */
@@ -141,8 +141,8 @@ export class PartCredit implements PrefetchMember {
   }
 
   /**
-   * Like `renew`. `onLast` gets the last delivery if the part has no message for the rest of the credit. While the consumer gets nothing, the
-   * answer would tell nothing about the part; `accepted` then asks again. `mayWait`: the client drains the queue, so the request is repeated
+   * Like `renew`. `onLast` gets the last delivery if the partition has no message for the rest of the credit. While the consumer gets nothing, the
+   * answer would tell nothing about the partition; `accepted` then asks again. `mayWait`: the client drains the queue, so the request is repeated
    * while the queue waits for a permit of its shared limit, or lines up its groups.
    */
   askForRest(onLast: (last: number | undefined) => void, mayWait = false, tries = 0): void {
@@ -154,7 +154,7 @@ export class PartCredit implements PrefetchMember {
         const isLast = tries + 1 >= PERMIT_TRIES && gateway.settings.of(queue).sharedLimit !== undefined;
         void gateway.changed().then(() => this.askForRest(onLast, !isLast, tries + 1));
       }
-      // The part has messages for which the consumer must wait.
+      // The partition has messages for which the consumer must wait.
       else if (outcome?.kind === 'credit-held') onLast(outcome.last < credit.deliverThrough ? outcome.last : undefined);
       else if (outcome?.kind !== 'credit-left') onLast(undefined);
       // The successor may have messages, and answers instead.
@@ -385,7 +385,7 @@ export class PartCredit implements PrefetchMember {
     shared?.settled(-this.unacked);
   }
 
-  /** The consumer takes messages from this part. `credit`: the client grants it for this part alone. */
+  /** The consumer takes messages from this partition. `credit`: the client grants it for this partition alone. */
   resume(credit?: CreditLeft): void {
     this.isPaused = false;
     this.socket.resume();

@@ -1,19 +1,19 @@
 import type { QueueRecord } from '../../../../src/broker/records/topology-records.ts';
-import { arePartsChanging } from '../../../../src/broker/records/topology-records.ts';
+import { arePartitionsChanging } from '../../../../src/broker/records/topology-records.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 import type { ShellCluster } from '../shell-cluster.ts';
 import type { Slot } from './slots.ts';
 import { pick } from './worker.ts';
 
-/** Changes the number of parts of queues, while everybody works and everything breaks. */
-export class PartChanger {
+/** Changes the number of partitions of queues, while everybody works and everything breaks. */
+export class PartitionChanger {
   readonly #cluster: ShellCluster;
   readonly #slots: readonly Slot[];
   readonly #random: Random;
   /** The last records that were seen, by the name of the queue. */
   readonly #seen = new Map<string, QueueRecord>();
   isActive = true;
-  /** The number of times that a queue had other parts than before. */
+  /** The number of times that a queue had other partitions than before. */
   changed = 0;
 
   constructor(cluster: ShellCluster, slots: readonly Slot[], random: Random) {
@@ -36,11 +36,11 @@ export class PartChanger {
     const slot = pick(this.#random, this.#slots);
     const queue = this.#seen.get(slot.name);
     const node = pick(this.#random, this.#cluster.running());
-    if (!this.isActive || queue === undefined || node?.cluster === undefined || arePartsChanging(queue)) return;
-    void node.cluster.members.partChanges.change(queue, this.#random.integer(1, machine.shards.count));
+    if (!this.isActive || queue === undefined || node?.cluster === undefined || arePartitionsChanging(queue)) return;
+    void node.cluster.members.partitionChanges.change(queue, this.#random.integer(1, machine.shards.count));
   }
 
-  /** Queues whose parts are still changing. */
+  /** Queues whose partitions are still changing. */
   unfinished(): string[] {
     const topology = this.#cluster.leaderOf()?.cluster?.replicas.metadata.machine.topology;
     if (topology === undefined) return ['group 0 has no leader'];

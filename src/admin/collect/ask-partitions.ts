@@ -1,0 +1,128 @@
+import type { AnswerOf, LeaderQuestion, RequestOf } from '../../broker/operators/leader-questions.ts';
+import { joinedMessageGroups } from '../../broker/operators/long-message-groups.ts';
+import {
+  partitionOfPosition,
+  positionInPartition,
+  positionInQueue,
+} from '../../broker/operators/partition-positions.ts';
+import { markOfPartitions } from '../../broker/operators/queue-mark.ts';
+import type { FoundPage, QueuedPage, QueuePlace } from '../../broker/operators/queued-message.ts';
+
+/** Asks the leader of one partition. */
+type AskPartition<Name extends LeaderQuestion> = (
+  partition: number,
+  request: RequestOf<Name>,
+) => Promise<AnswerOf<Name> | undefined>;
+
+type WholeAnswers = {
+  readonly [Name in LeaderQuestion]?: (
+    count: number,
+    request: RequestOf<Name>,
+    ask: AskPartition<Name>,
+  ) => Promise<AnswerOf<Name> | undefined>;
+};
+
+/** Combines the answers of the `count` partitions of a queue with `x-parts` (R34). Such a queue has no use for the other questions. */
+export const ANSWERS_OF_PARTITIONS: WholeAnswers = {
+  messages: pageOfPartitions<'messages'>,
+  'found-messages': pageOfPartitions<'found-messages'>,
+  'failure-groups': pageOfPartitions<'failure-groups'>,
+  'known-ids': async (count, { from }, ask) => {
+    const partition = partitionOfPosition(from);
+    // The partition has ended since the last page. The backup notices that, and reads the ids again.
+    if (partition >= count) return { ids: [], next: undefined };
+    const page = await ask(partition, { from: positionInPartition(from) });
+    return page && { ...page, next: nextIn(partition, count, page.next) };
+  },
+  'long-groups': longGroups,
+  'queue-mark': async (count, request, ask) => {
+    const marks = await askAll(count, partition => ask(partition, request));
+    return marks && markOfPartitions(marks);
+  },
+  'last-publish': async (count, request, ask) => {
+    const answers = await askAll(count, partition => ask(partition, request));
+    const [last] = answers?.flatMap(answer => answer.last ?? []).sort((a, b) => b.number - a.number) ?? [];
+    return answers && { last };
+  },
+};
+
+/**
+ * Combines the answers of both partitions of a queue that has moved (R33). Positions ascend over them, and the new one knows the answers to all other
+ * questions.
+ */
+export const ANSWERS_OF_MOVED: WholeAnswers = {
+  messages: pageOfBoth<'messages'>,
+  'found-messages': pageOfBoth<'found-messages'>,
+  'failure-groups': pageOfBoth<'failure-groups'>,
+  'long-groups': longGroups,
+  'queue-mark': async (count, request, ask) => {
+    const marks = await askAll(count, partition => ask(partition, request));
+    return marks && { ...markOfPartitions(marks.toReversed()), parts: undefined, left: marks[0]!.left };
+  },
+};
+
+/** The minimum number of groups that each partition lists: a group can be in several partitions, and its messages are added up. */
+const GROUPS_MIN = 100;
+
+async function longGroups(
+  count: number,
+  request: RequestOf<'long-groups'>,
+  ask: AskPartition<'long-groups'>,
+): Promise<AnswerOf<'long-groups'> | undefined> {
+  const asked = { ...request, count: Math.max(GROUPS_MIN, request.count) };
+  const counted = (await askAll(count, partition => ask(partition, asked)))?.map(({ found }) => found);
+  if (counted === undefined || counted.includes(undefined)) return counted && { found: undefined };
+  const { groups, rows } = counted.map(found => found!).reduce(joinedMessageGroups);
+  return { found: { groups, rows: rows.slice(0, request.count) } };
+}
+
+/** The page of the earlier messages has no `next` only if there are none from the requested place on. */
+async function pageOfBoth<Name extends 'messages' | 'found-messages' | 'failure-groups'>(
+  _count: number,
+  request: RequestOf<Name>,
+  ask: AskPartition<Name>,
+): Promise<AnswerOf<Name> | undefined> {
+  const page = await ask(0, request);
+  return page === undefined || page.next !== undefined ? page : ask(1, request);
+}
+
+/** Undefined if a partition does not answer. */
+async function askAll<Answer>(
+  count: number,
+  ask: (partition: number) => Promise<Answer | undefined>,
+): Promise<Answer[] | undefined> {
+  const answers = await Promise.all(Array.from({ length: count }, (_, partition) => ask(partition)));
+  return answers.includes(undefined) ? undefined : (answers as Answer[]);
+}
+
+/** The pages of one partition follow those of another. A page may be empty although others follow. */
+async function pageOfPartitions<Name extends 'messages' | 'found-messages' | 'failure-groups'>(
+  count: number,
+  request: RequestOf<Name>,
+  ask: AskPartition<Name>,
+): Promise<AnswerOf<Name> | undefined> {
+  const { from } = request;
+  const partition = from === undefined ? 0 : partitionOfPosition(from.position);
+  if (partition >= count) return ask(0, { ...request, from: AFTER_ALL });
+  const inPartition = from && { ...from, position: positionInPartition(from.position) };
+  const page = (await ask(partition, { ...request, from: inPartition })) as
+    | (Partial<FoundPage> & QueuedPage)
+    | undefined;
+  if (page === undefined) return undefined;
+  const rows = page.rows?.map(row => ({ ...row, position: positionInQueue(partition, row.position) }));
+  const position = nextIn(partition, count, page.next?.position);
+  const next = position === undefined ? undefined : { priority: page.next?.priority ?? PRIORITY_MAX, position };
+  return { ...page, ...(rows && { rows }), next } as AnswerOf<Name>;
+}
+
+/** The position after a page of this partition, which ends at `next`. Undefined: no partition follows. */
+function nextIn(partition: number, count: number, next: number | undefined): number | undefined {
+  if (next !== undefined) return positionInQueue(partition, next);
+  return partition + 1 < count ? positionInQueue(partition + 1, 0) : undefined;
+}
+
+/** Each partition begins with its messages of the highest priority. */
+const PRIORITY_MAX = 255;
+
+/** A place after all messages. */
+export const AFTER_ALL: QueuePlace = { priority: -1, position: 0 };
