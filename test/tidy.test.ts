@@ -272,7 +272,7 @@ const KNOWS_EARLIER_VERSIONS: readonly string[] = [
   'src/broker/gateway/queue-settings.ts',
   'src/message/worker-release.ts',
   // The leader of a shard.
-  'src/cluster/shard/letter-sender.ts',
+  'src/cluster/shard/dead-letter-sender.ts',
   'src/cluster/shard/replicated-shard.ts',
   // It fills a copy of the topology with stored exchanges.
   'src/admin/definitions/check.ts',

@@ -40,7 +40,7 @@ import { AuditList } from './messages/audit-list.ts';
 import { Delays } from './messages/delays.ts';
 import { KeptMessages } from './messages/kept-messages.ts';
 import { KeptResults } from './messages/kept-results.ts';
-import { LeftLetters } from './messages/left-letters.ts';
+import { LeftDeadLetters } from './messages/left-dead-letters.ts';
 import { MessageWatches } from './messages/message-watches.ts';
 import { Messages } from './messages/messages.ts';
 import { SearchEverywhere } from './messages/search-everywhere.ts';
@@ -128,7 +128,7 @@ export class Management {
   readonly concerns: ProblemList;
   readonly policyPreviews: PolicyPreviews;
   readonly delays: Delays;
-  readonly leftLetters: LeftLetters;
+  readonly leftDeadLetters: LeftDeadLetters;
   readonly messages: Messages;
   readonly states: StateReads;
   readonly results: KeptResults;
@@ -179,7 +179,7 @@ export class Management {
       countPartitions: queue => deps.questions.lists.statisticsOfPartitions(queue),
     });
     this.delays = new Delays(deps);
-    this.leftLetters = new LeftLetters(deps);
+    this.leftDeadLetters = new LeftDeadLetters(deps);
     this.messages = new Messages(deps);
     this.states = base?.states ?? new StateReads(deps);
     this.results = base?.results ?? new KeptResults(deps);

@@ -1,22 +1,22 @@
-import type { LetterTrouble } from '../broker/service/dead-letter-publisher.ts';
+import type { DeadLetterProblem } from '../broker/service/dead-letter-publisher.ts';
 import type { Logger } from '../lib/logger.ts';
-import type { LetterBox } from '../queue/state/dead-letters.ts';
+import type { DeadLetterBox } from '../queue/state/dead-letters.ts';
 
-const TROUBLES: Readonly<Record<LetterTrouble, string>> = {
+const TROUBLES: Readonly<Record<DeadLetterProblem, string>> = {
   'no-exchange': 'their exchange does not exist',
   'no-route': 'no queue is bound for them',
   refused: 'a target queue is full',
   interrupted: 'a target queue is not available',
 };
 
-const subjectOf = ({ config }: LetterBox): string =>
+const subjectOf = ({ config }: DeadLetterBox): string =>
   config.delays === true ? 'delayed messages of an exchange' : 'dead letters of a queue';
 
 /** Explains why dead letters cannot be sent, for the log and `warren status`. */
-export const troubleOf = (trouble: LetterTrouble): string => TROUBLES[trouble];
+export const troubleOf = (trouble: DeadLetterProblem): string => TROUBLES[trouble];
 
 /** Called once for each change. */
-export function logTrouble(logger: Logger, box: LetterBox, trouble: LetterTrouble | undefined): void {
+export function logTrouble(logger: Logger, box: DeadLetterBox, trouble: DeadLetterProblem | undefined): void {
   const { config, target } = box;
   const queue = config.delays === true ? undefined : config.name;
   const fields = { vhost: config.vhost, queue, exchange: target.exchange };

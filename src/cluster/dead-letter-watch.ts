@@ -3,7 +3,7 @@ import { queueKind } from '../broker/session/listing/traffic.ts';
 import type { TopologyView } from '../broker/topology/topology.ts';
 import type { QueueId } from '../lib/ids.ts';
 import type { Logger } from '../lib/logger.ts';
-import { LetterEnd } from '../queue/commands/commands.ts';
+import { DeadLetterEnd } from '../queue/commands/commands.ts';
 import type { ShardEffects } from '../queue/commands/effects.ts';
 import type { QueueConfig } from '../queue/commands/queue-config.ts';
 import { DroppingQueues } from './dropping-queues.ts';
@@ -26,17 +26,17 @@ export class DeadLetterWatch {
   }
 
   /** Delayed messages of an exchange are not dead letters. */
-  heard({ givenUp, lettersEnded }: Pick<ShardEffects, 'givenUp' | 'lettersEnded'>): void {
+  heard({ givenUp, deadLettersEnded }: Pick<ShardEffects, 'givenUp' | 'deadLettersEnded'>): void {
     for (const deaths of givenUp) {
       const { id, config, reason, isKept, count } = deaths;
       if (config.delays === true) continue;
       this.counts.add(this.#kindOf(id), strategyOf(config), reason, count);
       if (!isKept) this.dropping.dropped(deaths, reason, count);
     }
-    for (const ended of lettersEnded) {
+    for (const ended of deadLettersEnded) {
       const { id, config, how, count } = ended;
       if (config.delays === true) continue;
-      const what = how === LetterEnd.delivered ? 'confirmed' : how === LetterEnd.cycle ? 'cycled' : 'dropped';
+      const what = how === DeadLetterEnd.delivered ? 'confirmed' : how === DeadLetterEnd.cycle ? 'cycled' : 'dropped';
       this.counts.add(this.#kindOf(id), strategyOf(config), what, count);
       if (what === 'cycled') this.dropping.dropped(ended, 'cycle', count);
       if (what !== 'dropped') continue;

@@ -58,10 +58,10 @@ export class DroppingQueues {
       if (this.#drops.size >= NAMED_MAX) this.#forget(nowMs);
       if (this.#drops.size >= NAMED_MAX) return;
       const { vhost, name: queue, deadLetter } = config;
-      const isLetter = reason === 'no-way' || reason === 'cycle' || reason === 'deleted';
+      const isDeadLetter = reason === 'no-way' || reason === 'cycle' || reason === 'deleted';
       const missing =
         deadLetter === undefined ? 'there is no dead-letter exchange' : 'there was no room for dead letters';
-      const text = isLetter ? REASONS[reason] : `${REASONS[reason]}, and ${missing}`;
+      const text = isDeadLetter ? REASONS[reason] : `${REASONS[reason]}, and ${missing}`;
       const about = { id, why: reason, vhost, queue, reason: text, isFailure: !isWanted(reason) };
       drops = { ...about, dropped: 0, namedMs: Number.NEGATIVE_INFINITY, lastMs: nowMs };
       this.#drops.set(key, drops);

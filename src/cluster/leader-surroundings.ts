@@ -9,12 +9,15 @@ import type { ReplicatedShardDependencies } from './shard/replicated-shard.ts';
 import type { ShardLeaderRoleDependencies } from './shard/shard-leader-role.ts';
 
 /** The functions of the node that the leaders of shards and volatile queues use. */
-export type LeaderSurroundings = Pick<ShardLeaderRoleDependencies, 'fenced' | 'removeName' | 'letters' | 'settings'> &
+export type LeaderSurroundings = Pick<
+  ShardLeaderRoleDependencies,
+  'fenced' | 'removeName' | 'deadLetters' | 'settings'
+> &
   Pick<ReplicatedShardDependencies, 'tellLimits'>;
 
 export interface LeaderSurroundingsDependencies
   extends Pick<ShardLeaderRoleDependencies, 'removeName'>,
-    Pick<ShardLeaderRoleDependencies['letters'], 'heard'>,
+    Pick<ShardLeaderRoleDependencies['deadLetters'], 'heard'>,
     Pick<ReplicatedShardDependencies, 'tellLimits'> {
   readonly machine: () => MetadataMachine;
   readonly office: () => DeadLetterOffice | undefined;
@@ -34,7 +37,7 @@ export function leaderSurroundings(deps: LeaderSurroundingsDependencies): Leader
           isRemoved: standing === 'removed',
         })),
     removeName,
-    letters: {
+    deadLetters: {
       office,
       monotonicMs: () => clock.monotonicMs(),
       troubled: (box, trouble) => logTrouble(logger, box, trouble),

@@ -67,7 +67,7 @@ export function deadLetterOf(bytes: Uint8Array, death: Death): DeadLetter {
   if (isRerouted) delete properties.sections;
   if (isRerouted && blind.rest !== undefined) properties.sections = blind.rest;
 
-  const letterWith = (deaths: readonly FieldTable[]): Uint8Array => {
+  const deadLetterWith = (deaths: readonly FieldTable[]): Uint8Array => {
     const headers = new Map(published);
     if (isRerouted) headers.delete(COPIES);
     if (deaths.length > 0) setDeaths(headers, death, deaths);
@@ -78,11 +78,11 @@ export function deadLetterOf(bytes: Uint8Array, death: Death): DeadLetter {
   };
   const last = newEntry(death, [death.routingKey, ...copies], expiration);
   const hasRoom = bytes.length < PROPERTIES_BYTES_MAX;
-  let letter = letterWith(hasRoom ? withEarlier(last, death, published.get(DEATHS)) : []);
-  if (hasRoom && letter.length > PROPERTIES_BYTES_MAX) letter = letterWith([last]);
-  if (hasRoom && letter.length > PROPERTIES_BYTES_MAX) letter = letterWith([]);
+  let deadLetter = deadLetterWith(hasRoom ? withEarlier(last, death, published.get(DEATHS)) : []);
+  if (hasRoom && deadLetter.length > PROPERTIES_BYTES_MAX) deadLetter = deadLetterWith([last]);
+  if (hasRoom && deadLetter.length > PROPERTIES_BYTES_MAX) deadLetter = deadLetterWith([]);
   return {
-    properties: letter,
+    properties: deadLetter,
     routingKey: death.deadLetterRoutingKey ?? death.routingKey,
     moreRoutingKeys: isRerouted ? [] : [...copies, ...blind.keys],
     headers: properties.headers!,

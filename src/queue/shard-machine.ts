@@ -63,7 +63,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
   constructor(state = new ShardState(), shares = STEP_SHARES) {
     super(state);
     this.#shares = shares;
-    state.lettersMax = shares.letters;
+    state.deadLettersMax = shares.letters;
   }
 
   /** Restores a machine from its pages, which may be in any order. Each key must occur once. */
@@ -105,7 +105,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
     state.tracker.touch(state.pending);
     const previous = state.applied;
     state.applied = meta.index;
-    state.lettersFloor = firstTermOf(epochOf(meta.term));
+    state.deadLettersFloor = firstTermOf(epochOf(meta.term));
     if (payload.length > 0) this.#applyPayload(payload);
     state.hash.mixWide(state.counters.ready);
     state.hash.mixWide(state.counters.checkedOut);

@@ -25,9 +25,9 @@ import type { MessageCounts, QueueCounts } from './rules/queue-counts.ts';
 import { queueCounts } from './rules/queue-counts.ts';
 import { storedResult } from './rules/results.ts';
 import type { ClientSession } from './state/client-sessions.ts';
-import type { LetterBox } from './state/dead-letters.ts';
+import type { DeadLetterBox } from './state/dead-letters.ts';
 import type { Departure, LeftPartition } from './state/departures.ts';
-import type { Letter } from './state/letter.ts';
+import type { PendingDeadLetter } from './state/pending-dead-letter.ts';
 import type { ShardState } from './state/shard-state.ts';
 import { QueueBrowser } from './views/browse.ts';
 import { type HistoryView, histories, historyBytes, oldestRemembered } from './views/history-view.ts';
@@ -202,17 +202,17 @@ export class ShardReader {
     return longestMessageGroups(this.state, queue, max);
   }
 
-  /** The letter boxes of queues that have or had dead letters, and of deleted queues that still have some. */
-  letterBoxes(): IterableIterator<LetterBox> {
-    return this.state.letterBoxes.values();
+  /** The dead-letter boxes of queues that have or had dead letters, and of deleted queues that still have some. */
+  deadLetterBoxes(): IterableIterator<DeadLetterBox> {
+    return this.state.deadLetterBoxes.values();
   }
 
-  letterBox(queue: QueueId): LetterBox | undefined {
-    return this.state.letterBoxes.get(queue);
+  deadLetterBox(queue: QueueId): DeadLetterBox | undefined {
+    return this.state.deadLetterBoxes.get(queue);
   }
 
   /** The location of a dead letter's message. */
-  bodyOf({ entry, position, length, shares }: Letter): BodyReference {
+  bodyOf({ entry, position, length, shares }: PendingDeadLetter): BodyReference {
     return shares === LARGE ? this.state.large.get(position) : { entry, position, length, pieces: undefined };
   }
 

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { groupId, type QueueId } from '../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
-import { LetterEnd, Settlement } from '../../src/queue/commands/commands.ts';
+import { DeadLetterEnd, Settlement } from '../../src/queue/commands/commands.ts';
 import { ShardMachine } from '../../src/queue/shard-machine.ts';
 import { nodeOf, Slots, type Step, writeOf } from '../harness/queue/shard-actions.ts';
 import { stepArb } from '../harness/queue/shard-arbitraries.ts';
@@ -65,10 +65,10 @@ class Runner {
     for (const node of NODES) driver.run(node, ...CONSUMERS.map(one => settle(Settlement.settle, one, 1, 10_000)));
     driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue }));
     while (driver.machine.continuationWanted) driver.lead(writeContinue);
-    const letters = driver.machine.letterBox(queue)?.lastNumber ?? 0;
-    const numbers = Array.from({ length: letters }, (_, i) => i + 1);
-    if (letters > 0)
-      driver.lead(out => writeCommand(out, { kind: 'letters-done', queue, how: LetterEnd.delivered, numbers }));
+    const deadLetters = driver.machine.deadLetterBox(queue)?.lastNumber ?? 0;
+    const numbers = Array.from({ length: deadLetters }, (_, i) => i + 1);
+    if (deadLetters > 0)
+      driver.lead(out => writeCommand(out, { kind: 'letters-done', queue, how: DeadLetterEnd.delivered, numbers }));
     const senders = NODES.map(node => {
       const { incarnation, nextSequence } = driver.sender(node);
       return { node, incarnation, through: nextSequence - 1 };

@@ -199,8 +199,8 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
 
   it('have dead letters, priorities, limits by policy, and what was held back until now', async () => {
     const { client, channel } = await open(cluster, 0);
-    const [letter] = await drain(channel, 'failed');
-    expect(letter).toMatchObject({ body: 'in vain', properties: { headers: { 'x-first-death-queue': 'tried' } } });
+    const [deadLetter] = await drain(channel, 'failed');
+    expect(deadLetter).toMatchObject({ body: 'in vain', properties: { headers: { 'x-first-death-queue': 'tried' } } });
     const bodies = async (queue: string) => (await drain(channel, queue)).map(({ body }) => body);
     expect(await bodies('urgent')).toEqual(['priority 9', 'priority 5', 'priority 1']);
     expect(await bodies('short')).toEqual(['b', 'c']);

@@ -49,8 +49,8 @@ describe('dead letters of a cluster of three', () => {
 
   it('all arrive once while the leaders of both queues are killed', async () => {
     const channel = await open('warren-0');
-    const letters = { deadLetterExchange: '', deadLetterRoutingKey: 'parked' };
-    await channel.assertQueue('waiting', { durable: true, messageTtl: 1_000, ...letters });
+    const deadLetters = { deadLetterExchange: '', deadLetterRoutingKey: 'parked' };
+    await channel.assertQueue('waiting', { durable: true, messageTtl: 1_000, ...deadLetters });
     await (await open('warren-1')).assertQueue('parked', { durable: true });
     for (let i = 0; i < MESSAGES; i++) channel.sendToQueue('waiting', Buffer.from(`${i}`), { persistent: true });
     await channel.waitForConfirms();

@@ -74,22 +74,22 @@ const site = new Site();
 beforeAll(() => site.start(3));
 afterAll(() => site.stop());
 
-const lettersTo = (queue: string) => ({ 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': queue });
+const deadLettersTo = (queue: string) => ({ 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': queue });
 
 /** Each way gets the name of a queue to declare, and an empty queue. It returns the digests if the messages end elsewhere. */
 const WAYS: Readonly<Record<string, (from: string, to: string) => Promise<unknown>>> = {
   'dead letters that were rejected': async (from, to) => {
-    await site.fill(from, lettersTo(to));
+    await site.fill(from, deadLettersTo(to));
     await site.reject(from);
   },
-  'dead letters that have expired': (from, to) => site.fill(from, { ...lettersTo(to), 'x-message-ttl': 1 }),
-  'dead letters that a length limit drops': (from, to) => site.fill(from, { ...lettersTo(to), 'x-max-length': 0 }),
+  'dead letters that have expired': (from, to) => site.fill(from, { ...deadLettersTo(to), 'x-message-ttl': 1 }),
+  'dead letters that a length limit drops': (from, to) => site.fill(from, { ...deadLettersTo(to), 'x-max-length': 0 }),
   'dead letters that a length limit refuses': async (from, to) => {
-    const full = { ...lettersTo(to), 'x-max-length': 0, 'x-overflow': 'reject-publish-dlx' };
+    const full = { ...deadLettersTo(to), 'x-max-length': 0, 'x-overflow': 'reject-publish-dlx' };
     await expect(site.fill(from, full)).rejects.toThrow('nacked');
   },
   'dead letters at the delivery limit': async (from, to) => {
-    await site.fill(from, { ...lettersTo(to), 'x-delivery-limit': 0 });
+    await site.fill(from, { ...deadLettersTo(to), 'x-delivery-limit': 0 });
     await site.reject(from, true);
   },
   'dead letters that wait for their exchange': async (from, to) => {
@@ -106,7 +106,7 @@ const WAYS: Readonly<Record<string, (from: string, to: string) => Promise<unknow
   },
   'a redrive': async (from, to) => {
     await site.channel.assertQueue(from);
-    await site.fill(`${from}.work`, lettersTo(from));
+    await site.fill(`${from}.work`, deadLettersTo(from));
     await site.reject(`${from}.work`);
     await eventually('the letters', async () => (await site.channel.checkQueue(from)).messageCount === BODIES.length);
     await site.warren('messages', 'redrive', from, '--to', to);

@@ -41,8 +41,8 @@ const textOf = ({ content }: ConsumeMessage): string => content.toString();
 
 it('the highest priority comes first, over a kill of the leader, and again where rejected messages go', async () => {
   const publisher = await (await client('warren-1')).createConfirmChannel();
-  const letters = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'rejected' };
-  await publisher.assertQueue('jobs', { durable: true, maxPriority: 9, arguments: letters });
+  const deadLetters = { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'rejected' };
+  await publisher.assertQueue('jobs', { durable: true, maxPriority: 9, arguments: deadLetters });
   await publisher.assertQueue('rejected', { durable: true, maxPriority: 3 });
   const sent = Array.from({ length: MESSAGES }, (_, i) => ({ body: `${i}`, priority: (i * 7) % 12 }));
   for (const { body, priority } of sent) {

@@ -130,7 +130,7 @@ describe('consuming', () => {
     const queue = await newQueue({ 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': dead });
     const sender = await client.sender(`/queues/${queue}`);
     const receiver = await client.receiver(`/queues/${queue}`);
-    const letters = await client.receiver(`/queues/${dead}`);
+    const deadLetters = await client.receiver(`/queues/${dead}`);
     await sender.send({ body: 'job' });
     const first = await receiver.next();
     expect(first.message).toMatchObject({ first_acquirer: true, message_annotations: { 'x-routing-key': queue } });
@@ -142,26 +142,26 @@ describe('consuming', () => {
     const third = await receiver.next();
     expect(third.message.delivery_count).toBe(1);
     third.delivery.modified({ undeliverable_here: true });
-    const letter = await letters.next();
-    expect(letter.message.delivery_count).toBe(1);
-    expect(letter.message.message_annotations).toMatchObject({
+    const deadLetter = await deadLetters.next();
+    expect(deadLetter.message.delivery_count).toBe(1);
+    expect(deadLetter.message.message_annotations).toMatchObject({
       'x-last-death-queue': queue,
       'x-last-death-reason': 'rejected',
     });
-    expect(letter.message.message_annotations!['x-opt-deaths']).toMatchObject([
+    expect(deadLetter.message.message_annotations!['x-opt-deaths']).toMatchObject([
       { queue, reason: 'rejected', count: 1 },
     ]);
-    letter.delivery.accept();
+    deadLetter.delivery.accept();
     await sender.send({ body: 'another' });
     (await receiver.next()).delivery.reject({ condition: 'own:error', description: 'the address is wrong' });
-    const rejected = await letters.next();
+    const rejected = await deadLetters.next();
     expect(rejected.message).toMatchObject({
       body: 'another',
       message_annotations: { 'x-failure-reason': 'the address is wrong' },
     });
     rejected.delivery.accept();
     await receiver.close();
-    await letters.close();
+    await deadLetters.close();
   });
 
   it('tries a message again at the time that x-opt-delivery-time names', async () => {

@@ -51,12 +51,12 @@ it('reach the next consumer together with earlier ones, and the dead letter', as
   expect(merged).toEqual({ ...after, 'x-opt-cause': 'out of ink', 'x-opt-printers': ['p1', 'p2'] });
   const discard = { delivery_failed: true, undeliverable_here: true, message_annotations: { 'x-opt-last': true } };
   third.modified(discard as object);
-  const letters = await client.receiver('/queues/dead');
-  const [letter, kept] = await received(letters);
+  const deadLetters = await client.receiver('/queues/dead');
+  const [deadLetter, kept] = await received(deadLetters);
   const expected = { 'x-opt-origin': 'shop', 'x-opt-step': 2, 'x-opt-cause': 'out of ink', 'x-opt-last': true };
   expect(kept).toMatchObject({ ...expected, 'x-opt-printers': ['p1', 'p2'], 'x-first-death-queue': 'noted' });
-  letter.accept();
-  await letters.close();
+  deadLetter.accept();
+  await deadLetters.close();
   await receiver.close();
 });
 

@@ -90,9 +90,9 @@ it('Laravel: a job that fails returns after a delay, and is sent back to its que
 
 it('Spring: a job is returned with `multiple`, after its reason', async () => {
   await channel.assertQueue('orders.failed');
-  const letters = { deadLetterExchange: '', deadLetterRoutingKey: 'orders.failed' };
+  const deadLetters = { deadLetterExchange: '', deadLetterRoutingKey: 'orders.failed' };
   const retries = { 'x-delayed-retry-min': 10, 'x-delivery-limit': 2 };
-  await channel.assertQueue('orders', { ...letters, arguments: retries });
+  await channel.assertQueue('orders', { ...deadLetters, arguments: retries });
   channel.sendToQueue('orders', Buffer.from('17'));
   const listener = await client.createChannel();
   await listener.prefetch(1);

@@ -127,9 +127,9 @@ it('keeps the progress of a job that has failed for good until it is sent back',
   expect((await runWarren(cluster, 'messages', 'status', 'backup')).out).toMatch(/running .* 80 .*part 8/);
   channel.reject(message, false);
   await eventually('the dead letter', async () => (await channel.checkQueue('failed')).messageCount === 1);
-  const letter = (await channel.get('failed')) as GetMessage;
-  expect(letter.properties.headers).toMatchObject({ 'x-progress': 'part 8', 'x-first-death-queue': 'long' });
-  channel.nack(letter);
+  const deadLetter = (await channel.get('failed')) as GetMessage;
+  expect(deadLetter.properties.headers).toMatchObject({ 'x-progress': 'part 8', 'x-first-death-queue': 'long' });
+  channel.nack(deadLetter);
   expect((await runWarren(cluster, 'messages', 'redrive', 'failed')).error).toBe('');
   const again = await taken();
   expect(again.properties.headers?.['x-progress']).toBe('part 8');

@@ -165,8 +165,9 @@ describe('each answer', () => {
     await send('refusals', ['gone', 'wrong']);
     const reasons = new Map<string, unknown>();
     await eventually('two dead letters', async () => {
-      const letter = await channel.get('refusals-dead', { noAck: true });
-      if (letter !== false) reasons.set(letter.content.toString(), letter.properties.headers?.['x-failure-reason']);
+      const deadLetter = await channel.get('refusals-dead', { noAck: true });
+      if (deadLetter !== false)
+        reasons.set(deadLetter.content.toString(), deadLetter.properties.headers?.['x-failure-reason']);
       return reasons.size === 2;
     });
     expect(Object.fromEntries(reasons)).toEqual({

@@ -188,14 +188,14 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
       connect: (url: string, options: object) => connectAmqp(url.replace('10.0.0.1', '127.0.0.1'), options),
     };
     await channel.assertQueue('failed');
-    const letters = { deadLetterExchange: '', deadLetterRoutingKey: 'failed' };
-    await channel.assertQueue('jobs', { ...letters, arguments: { 'x-delivery-limit': 0 } });
+    const deadLetters = { deadLetterExchange: '', deadLetterRoutingKey: 'failed' };
+    await channel.assertQueue('jobs', { ...deadLetters, arguments: { 'x-delivery-limit': 0 } });
     const stops: (() => Promise<void>)[] = [];
     const process = { once: (_signal: string, stop: () => Promise<void>) => stops.push(stop) };
     await runSample(code, { amqp, process, work: () => Promise.reject(new Unforeseen('no card')) });
     await hold({ failed: 1 });
-    const letter = await channel.get('failed', { noAck: true });
-    expect(letter).toMatchObject({ properties: { headers: { 'x-failure-reason': 'no card' } } });
+    const deadLetter = await channel.get('failed', { noAck: true });
+    expect(deadLetter).toMatchObject({ properties: { headers: { 'x-failure-reason': 'no card' } } });
     await stops[0]!();
     await channel.deleteQueue('jobs');
     await restart(code, { amqp });

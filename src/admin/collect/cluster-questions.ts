@@ -4,9 +4,9 @@ import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { askLeader } from './ask-leader.ts';
 import { type ClusterListsDependencies, NodeLists } from './cluster-lists.ts';
 import type { StatusCollector } from './cluster-status.ts';
+import { homesOf } from './dead-letter-pages.ts';
 import { DelayedLists } from './delayed-lists.ts';
 import { leaderAnswers } from './leader-answers.ts';
-import { homesOf } from './letter-pages.ts';
 import type { MessageGroupCounterDependencies } from './message-group-counter.ts';
 import { type OwnWork, runningLists } from './running-lists.ts';
 

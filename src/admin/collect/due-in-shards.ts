@@ -30,7 +30,7 @@ export async function* dueInShards(node: ClusterNode, deps: DueInShardsDependenc
   let seen = 0;
   for (const leader of [...node.shardLeaders()]) {
     if (!leader.isServing) continue;
-    yield* dueLetters(leader);
+    yield* dueDeadLetters(leader);
     yield* dueMoves(leader, id => topology.queueById(id));
     for (const id of [...leader.machine.queueIds()]) {
       if (++seen % QUEUES_PER_TURN === 0) await deps.nextTurn();
@@ -48,9 +48,9 @@ export async function* dueInShards(node: ClusterNode, deps: DueInShardsDependenc
 }
 
 /** Dead letters are due until they have left. Those with a known obstacle have a problem of their own. */
-function* dueLetters({ machine, letters }: ShardLeaderRole): Generator<DueWork> {
-  const stuck = new Set(Array.from(letters.stuck(), ({ box }) => box));
-  const due = [...machine.letterBoxes()].filter(box => box.size > 0 && !stuck.has(box));
+function* dueDeadLetters({ machine, deadLetters }: ShardLeaderRole): Generator<DueWork> {
+  const stuck = new Set(Array.from(deadLetters.stuck(), ({ box }) => box));
+  const due = [...machine.deadLetterBoxes()].filter(box => box.size > 0 && !stuck.has(box));
   for (const { queue, config, lastNumber, size } of due) {
     const { vhost, name, delays } = config;
     const id = `letters ${queue} ${machine.isSealed(queue)}`;

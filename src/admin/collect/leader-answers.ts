@@ -1,4 +1,4 @@
-import type { LeftLetterPage, LeftLetterRow } from '../../broker/operators/left-letters.ts';
+import type { LeftDeadLetterPage, LeftDeadLetterRow } from '../../broker/operators/left-dead-letters.ts';
 import { type ChangesRequest, type MessageChanges, resultMark } from '../../broker/operators/message-status.ts';
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
 import type { QueuePlace } from '../../broker/operators/queued-message.ts';
@@ -12,7 +12,7 @@ import { shifted } from '../../queue/rules/remembered-ids.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { LeaderAnswers, Received } from './ask-leader.ts';
 import { AFTER_ALL } from './ask-partitions.ts';
-import { letterPage } from './letter-pages.ts';
+import { deadLetterPage } from './dead-letter-pages.ts';
 import { MessageGroupCounter, type MessageGroupCounterDependencies } from './message-group-counter.ts';
 import { MessageReader, streamPlaces } from './message-reader.ts';
 import { jobStatePage, resultPage } from './result-pages.ts';
@@ -52,9 +52,9 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
     'stream-page': (leader, request) => messages.streamPage(leader, request),
     explanation: ({ machine }, { queue }) =>
       machine.browser.explain(queue, EXPLAINED_MAX) ?? { waiting: [], consumers: [] },
-    letters: letterPage,
-    'left-letters': leftLetters,
-    'drop-left-letters': dropLeftLetters,
+    letters: deadLetterPage,
+    'left-letters': leftDeadLetters,
+    'drop-left-letters': dropLeftDeadLetters,
   };
 }
 
@@ -129,9 +129,9 @@ const PAGE_MAX = 1_000;
 const DROPPED_MAX = 10_000;
 
 /** Returns the deleted queues whose dead letters cannot be sent. */
-function leftLetters({ letters }: ShardLeaderRole, { from }: Received<'left-letters'>): LeftLetterPage {
-  const rows: LeftLetterRow[] = [];
-  for (const { box, trouble, config, isDeleted } of letters.stuck()) {
+function leftDeadLetters({ deadLetters }: ShardLeaderRole, { from }: Received<'left-letters'>): LeftDeadLetterPage {
+  const rows: LeftDeadLetterRow[] = [];
+  for (const { box, trouble, config, isDeleted } of deadLetters.stuck()) {
     if (!isDeleted || box.queue < from) continue;
     const { vhost, name, deadLetter } = config;
     const about = { vhost, name, exchange: deadLetter!.exchange, reason: troubleOf(trouble) };
@@ -141,8 +141,8 @@ function leftLetters({ letters }: ShardLeaderRole, { from }: Received<'left-lett
   return { rows: rows.slice(0, PAGE_MAX), next: rows[PAGE_MAX]?.queue };
 }
 
-function dropLeftLetters({ letters }: ShardLeaderRole, { queues }: Received<'drop-left-letters'>): true {
+function dropLeftDeadLetters({ deadLetters }: ShardLeaderRole, { queues }: Received<'drop-left-letters'>): true {
   let left = DROPPED_MAX;
-  for (const queue of queues) left -= letters.drop(queue, left);
+  for (const queue of queues) left -= deadLetters.drop(queue, left);
   return true;
 }

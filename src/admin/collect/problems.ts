@@ -28,7 +28,7 @@ import { heldQueuesOf, immovableQueuesOf, shutQueuesOf } from './queue-places.ts
 import { retryDroppingQueuesOf } from './retry-dropping-queues.ts';
 import { outboxProblem, troubledOutboxes } from './troubled-outboxes.ts';
 import { pushProblem, troubledPushes } from './troubled-pushes.ts';
-import { leftLettersOf, stuckQueuesOf, togetherLeft } from './troubled-queues.ts';
+import { leftDeadLettersOf, stuckQueuesOf, togetherLeft } from './troubled-queues.ts';
 import { unroutableProblem, unroutableShovels } from './unroutable-shovels.ts';
 import {
   oncePerRelease,
@@ -86,7 +86,7 @@ const withoutUnstarted = <Found extends { readonly kind: string }>(found: readon
 
 const queueOf = (vhost: string, name: string) => ({ kind: 'queue', vhost, name }) as const;
 const clientText = (name: string | undefined): string => (name === undefined ? 'a client' : `client ${name}`);
-const lettersText = (count: number): string => (count === 1 ? 'a dead letter' : `${grouped(count)} dead letters`);
+const deadLettersText = (count: number): string => (count === 1 ? 'a dead letter' : `${grouped(count)} dead letters`);
 
 /**
  * The problems that nodes find in their queues and clients, causes before their effects. The names are fields of the report between nodes.
@@ -273,17 +273,17 @@ const PROBLEMS = {
     join: togetherLeft,
     tell: ({ vhost, queue, exchange, deadLetters, reason }) => ({
       level: 'error',
-      text: `queue ${queue} has ${lettersText(deadLetters)} that cannot be sent: ${reason}`,
+      text: `queue ${queue} has ${deadLettersText(deadLetters)} that cannot be sent: ${reason}`,
       next: `check exchange '${exchange}' and its bindings; sending resumes automatically`,
       about: queueOf(vhost, queue),
     }),
   }),
   left: problemKind({
-    find: leftLettersOf,
+    find: leftDeadLettersOf,
     join: togetherLeft,
     tell: ({ vhost, exchange, deadLetters, reason }) => ({
       level: 'warning',
-      text: `${lettersText(deadLetters)} of deleted queues cannot be sent: ${reason}`,
+      text: `${deadLettersText(deadLetters)} of deleted queues cannot be sent: ${reason}`,
       next: `check exchange '${exchange}' and its bindings, or list these dead letters and drop them`,
       command: commandIn(vhost, 'dead-letters list'),
       about: { kind: 'exchange', vhost, name: exchange },

@@ -4,19 +4,19 @@ import { troubleOf } from '../../cluster/dead-letter-trouble.ts';
 import { combined } from '../../lib/maps.ts';
 
 /** Dead letters of deleted queues that cannot be sent to one exchange. */
-export type LeftLetters = Omit<StuckQueue, 'queue'>;
+export type LeftDeadLetters = Omit<StuckQueue, 'queue'>;
 
 /** Returns existing queues whose dead letters this node cannot send. */
 export const stuckQueuesOf = (node: ClusterNode, max: number): readonly StuckQueue[] =>
   [...troubled(node, false)].slice(0, max);
 
 /** Returns dead letters of deleted queues that this node cannot send. They are added up, because there may be thousands of these queues. */
-export const leftLettersOf = (node: ClusterNode, max: number): readonly LeftLetters[] =>
-  togetherLeft([...troubled(node, true)].map(({ queue: _, ...letters }) => letters)).slice(0, max);
+export const leftDeadLettersOf = (node: ClusterNode, max: number): readonly LeftDeadLetters[] =>
+  togetherLeft([...troubled(node, true)].map(({ queue: _, ...deadLetters }) => deadLetters)).slice(0, max);
 
 function* troubled(node: ClusterNode, areDeleted: boolean): Generator<StuckQueue> {
   for (const leader of node.shardLeaders()) {
-    for (const { box, trouble, config, isDeleted } of leader.letters.stuck()) {
+    for (const { box, trouble, config, isDeleted } of leader.deadLetters.stuck()) {
       if (isDeleted !== areDeleted) continue;
       const { vhost, name: queue, deadLetter } = config;
       yield { vhost, queue, exchange: deadLetter!.exchange, deadLetters: box.size, reason: troubleOf(trouble) };
@@ -25,9 +25,9 @@ function* troubled(node: ClusterNode, areDeleted: boolean): Generator<StuckQueue
 }
 
 /** Adds up the dead letters of each queue, or of deleted queues, with the same exchange and reason. */
-export const togetherLeft = <Letters extends LeftLetters>(all: readonly Letters[]): Letters[] =>
+export const togetherLeft = <DeadLetters extends LeftDeadLetters>(all: readonly DeadLetters[]): DeadLetters[] =>
   combined(
     all,
-    letters => JSON.stringify({ ...letters, deadLetters: 0 }),
+    deadLetters => JSON.stringify({ ...deadLetters, deadLetters: 0 }),
     (known, { deadLetters }) => ({ ...known, deadLetters: known.deadLetters + deadLetters }),
   );

@@ -91,7 +91,7 @@ export class DeadLetterWays {
     const { topology, router } = this.#deps.gateway;
     if (routingKey !== undefined) {
       const none = { moreRoutingKeys: [], headers: () => undefined, property: () => undefined };
-      const route = router.routeLetter(vhost, name, { ...none, routingKey });
+      const route = router.routeDeadLetter(vhost, name, { ...none, routingKey });
       return 'code' in route ? [] : route;
     }
     // Dead letters keep the routing keys of their messages, which are unknown here, so any binding may match.

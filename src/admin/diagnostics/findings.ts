@@ -67,7 +67,7 @@ class Linter {
     for (const queue of topology.queues(this.#vhost)) {
       const config = settings.of(queue);
       yield this.#unconsumed(queue, config);
-      yield this.#lettersOf(queue, config);
+      yield this.#deadLettersOf(queue, config);
     }
     for (const { name } of topology.exchanges(this.#vhost)) {
       const exchange = topology.exchange(this.#vhost, name);
@@ -117,7 +117,7 @@ class Linter {
     return { kind: 'unconsumed', text: `queue '${queue.name}' has ${messages} and no consumer`, about };
   }
 
-  #lettersOf({ name }: QueueRecord, { deadLetter, messageTtlMs, length }: QueueConfig): Finding | undefined {
+  #deadLettersOf({ name }: QueueRecord, { deadLetter, messageTtlMs, length }: QueueConfig): Finding | undefined {
     if (deadLetter === undefined) return undefined;
     const { topology, router } = this.#gateway;
     const { exchange: target, routingKey, atMostOnce } = deadLetter;
@@ -133,7 +133,7 @@ class Linter {
     // Without `x-dead-letter-routing-key`, dead letters keep the key of the message, which is unknown here.
     if (routingKey === undefined && exchange?.readsRoutingKey !== false) return undefined;
     const none = { moreRoutingKeys: [], headers: () => undefined, property: () => undefined };
-    const route = router.routeLetter(this.#vhost, target, { ...none, routingKey: routingKey ?? '' });
+    const route = router.routeDeadLetter(this.#vhost, target, { ...none, routingKey: routingKey ?? '' });
     if ('code' in route) return undefined;
     if (route.length === 0 && exchange?.type.reads !== 'more') {
       const where =

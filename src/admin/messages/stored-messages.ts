@@ -3,17 +3,17 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { QueuedMessageRow, QueuePlace } from '../../broker/operators/queued-message.ts';
 import { type EarlierMessage, storeAgain } from '../../broker/operators/store-again.ts';
 import type {
-  LetterPageRequest,
-  LetterPlace,
-  WaitingLetterPage,
-  WaitingLetterRow,
-} from '../../broker/operators/waiting-letter.ts';
+  DeadLetterPageRequest,
+  DeadLetterPosition,
+  WaitingDeadLetterPage,
+  WaitingDeadLetterRow,
+} from '../../broker/operators/waiting-dead-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, invalid } from '../../broker/port/broker-error.ts';
 import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { seemsToNeedRelease } from '../../broker/session/publishing/needed-release.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
-import { isRestoredQueue } from '../../broker/topology/restored-letters.ts';
+import { isRestoredQueue } from '../../broker/topology/restored-dead-letters.ts';
 import { ByteWriter, utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
@@ -29,8 +29,8 @@ import {
 import { withNotes } from '../../message/note-headers.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
+import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
-import { LetterStorer } from '../rows/letter-storer.ts';
 import { readJobStates, storeJobStates } from './job-states.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { GONE, type Stored, type StoredPiece, type StoredPlace, TRIES_MAX } from './stored-piece.ts';
@@ -84,8 +84,8 @@ export class StoredMessages {
   }
 
   /** Returns all waiting dead letters, including those of deleted queues. */
-  readLetters(): AsyncGenerator<Result<StoredLetters>> {
-    return readLetters(this.#deps);
+  readDeadLetters(): AsyncGenerator<Result<StoredDeadLetters>> {
+    return readDeadLetters(this.#deps);
   }
 
   /** Whether backups can have job states, which need a finished upgrade. */
@@ -195,7 +195,7 @@ const decoded = (text: string | undefined): Uint8Array | undefined =>
 /** Restores messages of a backup in their order. */
 class MessageStorer {
   readonly #deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'questions' | 'by'>;
-  readonly #letters: LetterStorer;
+  readonly #deadLetters: DeadLetterStorer;
   readonly #queuesOf: (place: StoredPlace) => Result<readonly QueueRecord[]>;
   /** The pieces of a large message that is still incomplete. */
   #pieces: StoredPiece[] = [];
@@ -207,7 +207,7 @@ class MessageStorer {
     queuesOf: (place: StoredPlace) => Result<readonly QueueRecord[]>,
   ) {
     this.#deps = deps;
-    this.#letters = new LetterStorer({ ...deps, shards: deps.questions.shards });
+    this.#deadLetters = new DeadLetterStorer({ ...deps, shards: deps.questions.shards });
     this.#queuesOf = queuesOf;
   }
 
@@ -236,7 +236,7 @@ class MessageStorer {
     }
     if (messages.length === 0) return { ok: true, value: { stored: 0, refused: 0 } };
     if (place.deadLetters !== undefined) {
-      const result = await this.#letters.store(place.vhost, place.deadLetters, messages.map(asNew));
+      const result = await this.#deadLetters.store(place.vhost, place.deadLetters, messages.map(asNew));
       if (!result.ok) return result;
       this.#note(place.vhost, place.deadLetters.queue, messages.length);
       return { ok: true, value: { stored: messages.length, refused: 0 } };
@@ -309,23 +309,23 @@ async function* readIds(deps: StoredMessagesDependencies, queue: QueueRecord): A
   yield failed({ code: 'unavailable', text: `the partitions of queue '${queue.name}' keep changing` });
 }
 
-const START: LetterPlace = { queue: queueId(0), number: 0 };
+const START: DeadLetterPosition = { queue: queueId(0), number: 0 };
 
-interface StoredLetters {
+interface StoredDeadLetters {
   readonly place: StoredPlace;
   readonly pieces: readonly StoredPiece[];
 }
 
 /** Returns all waiting dead letters, for a backup. */
-async function* readLetters(
+async function* readDeadLetters(
   deps: AskingDependencies & { readonly questions: Pick<ClusterQuestions, 'homes'> },
-): AsyncGenerator<Result<StoredLetters>> {
+): AsyncGenerator<Result<StoredDeadLetters>> {
   const { homes } = deps.questions;
   for (const home of homes()) {
-    let from: LetterPlace | undefined = START;
+    let from: DeadLetterPosition | undefined = START;
     while (from !== undefined) {
-      const request: LetterPageRequest = { from, countMax: COUNT, skip: 0 };
-      const page: Result<WaitingLetterPage> = await leaderAnswer(deps, 'letters', { home }, request, TRIES_MAX);
+      const request: DeadLetterPageRequest = { from, countMax: COUNT, skip: 0 };
+      const page: Result<WaitingDeadLetterPage> = await leaderAnswer(deps, 'letters', { home }, request, TRIES_MAX);
       if (!page.ok) {
         // A node that is gone has no queues left.
         if (home.kind === 'volatile' && !homes().some(other => isSame(home, other))) break;
@@ -354,9 +354,9 @@ async function* readLetters(
   }
 }
 
-/** Groups the letters of one queue. Only the last letter in a group may be large, with more pieces to read. */
-function together(rows: readonly WaitingLetterRow[]): WaitingLetterRow[][] {
-  const groups: WaitingLetterRow[][] = [];
+/** Groups the dead letters of one queue. Only the last dead letter in a group may be large, with more pieces to read. */
+function together(rows: readonly WaitingDeadLetterRow[]): WaitingDeadLetterRow[][] {
+  const groups: WaitingDeadLetterRow[][] = [];
   for (const row of rows) {
     const group = groups.at(-1);
     const last = group?.at(-1);
@@ -369,28 +369,28 @@ function together(rows: readonly WaitingLetterRow[]): WaitingLetterRow[][] {
 const isSame = (one: QueueHome, other: QueueHome): boolean => JSON.stringify(one) === JSON.stringify(other);
 
 /** A due delayed message is restored to its exchange, which routes it at once. */
-function placeOf({ source: { vhost, name, deadLetter, delays } }: WaitingLetterRow): StoredPlace {
+function placeOf({ source: { vhost, name, deadLetter, delays } }: WaitingDeadLetterRow): StoredPlace {
   if (delays) return { vhost, queue: '', exchange: name };
   const { exchange, atMostOnce } = deadLetter!;
   return { vhost, queue: '', exchange: undefined, deadLetters: { queue: name, exchange, atMostOnce } };
 }
 
 /** Adds the headers of a dead letter, which contain its reason. */
-function firstPieceOf(row: WaitingLetterRow): StoredPiece {
+function firstPieceOf(row: WaitingDeadLetterRow): StoredPiece {
   const { queue, source, timeMs, length, block } = row;
   const isMade = source.delays === true || isRestoredQueue(queue);
   return {
-    block: isMade ? block : letterBlockOf(row),
+    block: isMade ? block : deadLetterBlockOf(row),
     continues: block.length < length,
     expiresAtMs: source.delays ? timeMs : undefined,
     gone: false,
   };
 }
 
-function letterBlockOf({ source, reason, timeMs, failure, block }: WaitingLetterRow): Uint8Array {
+function deadLetterBlockOf({ source, reason, timeMs, failure, block }: WaitingDeadLetterRow): Uint8Array {
   const { exchange, routingKey, properties, body } = decodeMessageBlock(block);
   const target = source.deadLetter!;
-  const letter = deadLetterOf(properties, {
+  const deadLetter = deadLetterOf(properties, {
     queue: source.name,
     reason,
     exchange: utf8Decode(exchange),
@@ -400,11 +400,11 @@ function letterBlockOf({ source, reason, timeMs, failure, block }: WaitingLetter
     deadLetterExchange: target.exchange,
     failure,
   });
-  const out = new ByteWriter(block.length + letter.properties.length);
+  const out = new ByteWriter(block.length + deadLetter.properties.length);
   writeMessageBlock(out, {
     exchange: utf8Encode(target.exchange),
-    routingKey: utf8Encode(letter.routingKey),
-    properties: letter.properties,
+    routingKey: utf8Encode(deadLetter.routingKey),
+    properties: deadLetter.properties,
     body: [body],
   });
   return out.finish();

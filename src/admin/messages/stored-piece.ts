@@ -1,4 +1,4 @@
-import type { DeadLetterSource } from '../../broker/operators/waiting-letter.ts';
+import type { DeadLetterSource } from '../../broker/operators/waiting-dead-letter.ts';
 
 /** A message of a backup, or a piece of a large one. */
 export interface StoredPiece {

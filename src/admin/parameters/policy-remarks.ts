@@ -1,7 +1,7 @@
 import { grouped, lengthText, messagesText } from '../../broker/operators/problem.ts';
 import {
+  DEAD_LETTER_EXCHANGE,
   effectiveDefinition,
-  LETTER_EXCHANGE,
   type Matched,
   type Setting,
 } from '../../broker/policies/effective-settings.ts';
@@ -253,7 +253,7 @@ function withoutEffect({ kind, record, after: { matched } }: Effect, selection: 
   const idle = new Map<string, string[]>();
   for (const [key, value] of entries) {
     // A routing key for dead letters is missing if another policy has set another exchange.
-    const found = after.get(settingName(key)) ?? after.get(settingName(LETTER_EXCHANGE))!;
+    const found = after.get(settingName(key)) ?? after.get(settingName(DEAD_LETTER_EXCHANGE))!;
     const isOverridden = found.origin !== origin && found.text !== jsonText(value) && !isStillLimit(key, found, origin);
     const reason = isOverridden ? `${found.origin} takes precedence` : found.obstacle;
     if (reason !== undefined) getOrCreate(idle, reason, () => []).push(key);

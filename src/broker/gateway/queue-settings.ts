@@ -2,7 +2,7 @@ import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import type { DeadLetterTarget, LengthLimit, QueueConfig } from '../../queue/commands/queue-config.ts';
 import type { Scope } from '../arguments/argument.ts';
 import { askedSettings, consumerTimeoutMs, deliveryTimeHeader, expiresMs } from '../arguments/asked-settings.ts';
-import { declaredLetterArguments, letterArgumentsOf } from '../arguments/letter-arguments.ts';
+import { deadLetterArgumentsOf, declaredDeadLetterArguments } from '../arguments/dead-letter-arguments.ts';
 import { scopesOf } from '../arguments/partition-arguments.ts';
 import { isQuorumQueue, isStream } from '../arguments/queue-type.ts';
 import { QUORUM_PRIORITIES } from '../arguments/quorum-priorities.ts';
@@ -68,8 +68,10 @@ export class QueueSettings {
   ofDeleted(config: QueueConfig): QueueConfig {
     const { vhost, name, revision = 0, deadLetter } = config;
     if (deadLetter?.declared === undefined || this.revisionOf(vhost) === revision) return config;
-    const asked = askedSettings(this.policies.argumentsOf({ vhost, name, arguments: letterArgumentsOf(deadLetter) }));
-    // Without a new target, dead letters still go to the last one: see `LetterBox.config`.
+    const asked = askedSettings(
+      this.policies.argumentsOf({ vhost, name, arguments: deadLetterArgumentsOf(deadLetter) }),
+    );
+    // Without a new target, dead letters still go to the last one: see `DeadLetterBox.config`.
     return asked.deadLetter === undefined ? config : { ...config, deadLetter: asked.deadLetter };
   }
 
@@ -133,7 +135,7 @@ export class QueueSettings {
   /** Shards of earlier versions do not know this field. */
   #withDeclared(target: DeadLetterTarget, queue: QueueRecord): DeadLetterTarget {
     if (this.#clusterVersion() < VERSIONS.lettersOfDeleted) return target;
-    return { ...target, declared: declaredLetterArguments(queue.arguments) };
+    return { ...target, declared: declaredDeadLetterArguments(queue.arguments) };
   }
 
   #configOf(queue: QueueRecord, effective: QueueRecord['arguments']): QueueConfig {

@@ -26,8 +26,8 @@ export interface Setting {
   readonly policy: string;
 }
 
-export const LETTER_EXCHANGE = 'dead-letter-exchange';
-const LETTER_ROUTING_KEY = 'dead-letter-routing-key';
+export const DEAD_LETTER_EXCHANGE = 'dead-letter-exchange';
+const DEAD_LETTER_ROUTING_KEY = 'dead-letter-routing-key';
 
 const settingsIn = (component: PolicyComponent, policy: Policy | undefined): Setting[] =>
   Object.entries(policy?.definition ?? {}).map(([key, value]) => ({
@@ -52,9 +52,9 @@ export const allSettings = (matched: Matched): Setting[] => [
 
 /** Whether the setting is a routing key for another dead-letter exchange than the one that applies. */
 const isForOtherExchange = ({ key }: Setting, ofPolicy: readonly Setting[], applied: Setting | undefined): boolean =>
-  key === LETTER_ROUTING_KEY &&
+  key === DEAD_LETTER_ROUTING_KEY &&
   applied !== undefined &&
-  ofPolicy.some(other => other.key === LETTER_EXCHANGE && other.value !== applied.value);
+  ofPolicy.some(other => other.key === DEAD_LETTER_EXCHANGE && other.value !== applied.value);
 
 /**
  * Combines the policies. Each setting comes from the first policy that has it, and the routing key of dead letters from the first one that
@@ -64,7 +64,9 @@ export function effectiveDefinition(matched: Matched): ReadonlyMap<string, Setti
   const settings = new Map<string, Setting>();
   const taken = new Set<string>();
   for (const ofPolicy of ranked(matched)) {
-    const usable = ofPolicy.filter(setting => !isForOtherExchange(setting, ofPolicy, settings.get(LETTER_EXCHANGE)));
+    const usable = ofPolicy.filter(
+      setting => !isForOtherExchange(setting, ofPolicy, settings.get(DEAD_LETTER_EXCHANGE)),
+    );
     for (const setting of usable) if (!taken.has(settingName(setting.key))) settings.set(setting.key, setting);
     for (const { key } of usable) taken.add(settingName(key));
   }

@@ -66,7 +66,7 @@ export class Router {
   }
 
   /** The route of a dead letter. The broker sends it, so the exchange may be internal. */
-  routeLetter(vhost: string, exchangeName: string, message: Routable): Route | BrokerError {
+  routeDeadLetter(vhost: string, exchangeName: string, message: Routable): Route | BrokerError {
     const exchange = this.#topology.exchange(vhost, exchangeName);
     return exchange?.record.internal ? this.#routeFrom(exchange, message) : this.route(vhost, exchangeName, message);
   }

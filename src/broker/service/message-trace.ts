@@ -164,7 +164,10 @@ function propertyTable(bytes: Uint8Array): FieldTable {
   const { sections: _, ...shown } = decodeProperties(bytes) ?? {};
   const properties = Object.entries(shown) as [string, ShownProperty][];
   return new Map(
-    properties.map(([name, value]) => [name.replace(/[A-Z]/g, letter => `_${letter.toLowerCase()}`), fieldOf(value)]),
+    properties.map(([name, value]) => [
+      name.replace(/[A-Z]/g, deadLetter => `_${deadLetter.toLowerCase()}`),
+      fieldOf(value),
+    ]),
   );
 }
 

@@ -29,7 +29,7 @@ const Flag = {
 } as const;
 
 /** In place of the shard of `previous`: only dead letters are left there. */
-const ONLY_LETTERS = 0;
+const ONLY_DEAD_LETTERS = 0;
 
 const partitionHomes = list('u8', record({ id: number<QueueId>('u48'), group: number<GroupId>('u32') }));
 
@@ -84,7 +84,7 @@ export function writeQueue(out: ByteWriter, queue: QueueRecord): void {
   } else out.u32(home.group);
   if (queue.moves !== undefined) out.u32(queue.moves);
   if (queue.previous?.home.kind === 'shard') out.u32(queue.previous.home.group);
-  else if (queue.leftLetters) out.u32(ONLY_LETTERS);
+  else if (queue.leftLetters) out.u32(ONLY_DEAD_LETTERS);
   if (queue.siblings === undefined) return;
   const { siblings, partCount, partsChange } = queue;
   partitionHomes.write(
@@ -127,7 +127,7 @@ export function readQueue(reader: ByteReader): QueueRecord {
 
 function readFormerShard(reader: ByteReader, queue: QueueRecord): QueueRecord {
   const group = reader.u32();
-  if (group === ONLY_LETTERS) return { ...queue, leftLetters: true };
+  if (group === ONLY_DEAD_LETTERS) return { ...queue, leftLetters: true };
   const { moves = 1 } = queue;
   const from: QueueHome = { kind: 'shard', group: groupId(group) };
   return { ...queue, previous: { ...queue, home: from, moves: moves === 1 ? undefined : moves - 1, state: 'closing' } };

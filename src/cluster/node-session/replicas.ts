@@ -74,7 +74,7 @@ export interface ReplicasDependencies extends Omit<ReplicaDependencies, 'wake' |
   readonly removeName: (queue: QueueId) => Promise<number>;
   readonly bringQueue: ReplicatedShardDependencies['bringQueue'];
   readonly endPartition: ReplicatedShardDependencies['endPartition'];
-  readonly letters: ShardLeaderRoleDependencies['letters'];
+  readonly deadLetters: ShardLeaderRoleDependencies['deadLetters'];
   readonly settings: ShardLeaderRoleDependencies['settings'];
   readonly tellLimits: ReplicatedShardDependencies['tellLimits'];
 }

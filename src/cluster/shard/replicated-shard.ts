@@ -43,7 +43,10 @@ export interface ReplicatedShardOptions {
 }
 
 export interface ReplicatedShardDependencies
-  extends Pick<ShardLeaderRoleDependencies, 'version' | 'fenced' | 'removeName' | 'after' | 'letters' | 'settings'> {
+  extends Pick<
+    ShardLeaderRoleDependencies,
+    'version' | 'fenced' | 'removeName' | 'after' | 'deadLetters' | 'settings'
+  > {
   readonly tellLimits: (report: HomeReport) => Promise<boolean>;
   /** The machine as restored from the disk. */
   readonly machine: ShardMachine;
@@ -83,7 +86,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     this.#options = options;
     this.#deps = deps;
     const { group } = options;
-    const { machine, store, version, fenced, removeName, after, letters, settings } = deps;
+    const { machine, store, version, fenced, removeName, after, deadLetters, settings } = deps;
     this.#time = new ShardTime(machine.timeMs, deps.monotonicMs());
     const timeMs = (): number => this.#timeMs();
     this.replica = deps.replicate({
@@ -128,7 +131,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       fenced,
       removeName,
       after,
-      letters,
+      deadLetters,
       settings,
       tellLimits: report => deps.tellLimits({ ...report, home: { kind: 'shard', group } }),
     });

@@ -15,9 +15,9 @@ import type { DeliveryList, ShardEffects } from '../../queue/commands/effects.ts
 import { writeLeaderBatch } from '../../queue/commands/entry-codec.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { BodyReader } from './body-reader.ts';
+import { DeadLetterSender, type DeadLetterSenderDependencies } from './dead-letter-sender.ts';
 import { DeadlineWatch } from './deadline-watch.ts';
 import { DeliveryPipeline } from './delivery-pipeline.ts';
-import { LetterSender, type LetterSenderDependencies } from './letter-sender.ts';
 import { type LimitReport, LimitReporter } from './limit-reporter.ts';
 import { QueueEnds, type QueueEndsDependencies } from './queue-ends.ts';
 import { type SettingsSource, SettingsUpdates } from './settings-updates.ts';
@@ -59,10 +59,10 @@ export interface ShardLeaderRoleDependencies {
   readonly settings: SettingsSource;
   /** Tells the node that gives the permits for shared limits (R36). Returns false if the report must be sent again. */
   readonly tellLimits: (report: LimitReport) => Promise<boolean>;
-  readonly letters: Pick<LetterSenderDependencies, 'office' | 'troubled' | 'monotonicMs'> &
+  readonly deadLetters: Pick<DeadLetterSenderDependencies, 'office' | 'troubled' | 'monotonicMs'> &
     Pick<QueueEndsDependencies, 'isOver'> & {
       /** Called when queues have given up messages, or dead letters are finished. */
-      readonly heard: (effects: Pick<ShardEffects, 'givenUp' | 'lettersEnded'>) => void;
+      readonly heard: (effects: Pick<ShardEffects, 'givenUp' | 'deadLettersEnded'>) => void;
     };
 }
 
@@ -91,7 +91,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   /** Fences that were proposed in this term and are not applied yet. */
   readonly #fencing = new Map<NodeId, number>();
   readonly #deadlines: DeadlineWatch;
-  readonly letters: LetterSender;
+  readonly deadLetters: DeadLetterSender;
   readonly queueEnds: QueueEnds;
   readonly #settings: SettingsUpdates;
   readonly #limits: LimitReporter;
@@ -105,8 +105,8 @@ export class ShardLeaderRole implements ShardLeaderPort {
       after,
       propose: () => this.#propose(writeContinue),
     });
-    this.letters = new LetterSender({
-      ...deps.letters,
+    this.deadLetters = new DeadLetterSender({
+      ...deps.deadLetters,
       machine,
       bodies: deps.bodies,
       report: (queue, how, numbers) =>
@@ -124,13 +124,13 @@ export class ShardLeaderRole implements ShardLeaderPort {
         this.#propose(out => {
           for (const [queue, config] of updates) writeCommand(out, { kind: 'ensure-queue', queue, config });
         }, updates.size),
-      monotonicMs: deps.letters.monotonicMs,
+      monotonicMs: deps.deadLetters.monotonicMs,
     });
     this.#limits = new LimitReporter(machine, deps.tellLimits);
     this.queueEnds = new QueueEnds({
       queues: () => machine.queueIds(),
       has: queue => machine.queueCounts(queue) !== undefined,
-      isOver: deps.letters.isOver,
+      isOver: deps.deadLetters.isOver,
       remove: queue => {
         this.#propose(out => writeCommand(out, { kind: 'delete-queue', queue, ifUnused: false, ifEmpty: false }));
       },
@@ -168,7 +168,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.#early.clear();
     if (this.#deps.machine.continuationWanted) this.#propose(writeContinue);
     this.#deadlines.check();
-    this.letters.serve();
+    this.deadLetters.serve();
     this.#limits.tellAll();
     this.queueEnds.serve();
   }
@@ -180,7 +180,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.#removals.clear();
     this.#fencing.clear();
     this.#deadlines.stop();
-    this.letters.stop();
+    this.deadLetters.stop();
     this.queueEnds.stop();
     this.#settings.stop();
     this.#limits.stop();
@@ -191,7 +191,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     if (!this.#isServing) return;
     for (const { pipeline } of this.#attached.values()) pipeline.reconcile();
     this.#leaderRole();
-    this.letters.reconcile();
+    this.deadLetters.reconcile();
     this.#limits.reconcile();
     this.queueEnds.reconcile();
   }
@@ -297,8 +297,8 @@ export class ShardLeaderRole implements ShardLeaderPort {
       if (attached?.incarnation === started) attached.pipeline.consumerCancelled(consumer);
     }
     if (effects.queuesDeleted.length > 0) this.#removeNames();
-    if (effects.letters.length > 0) this.letters.changed(effects.letters);
-    if (effects.givenUp.length + effects.lettersEnded.length > 0) this.#deps.letters.heard(effects);
+    if (effects.deadLetters.length > 0) this.deadLetters.changed(effects.deadLetters);
+    if (effects.givenUp.length + effects.deadLettersEnded.length > 0) this.#deps.deadLetters.heard(effects);
     if (effects.continuationWanted) this.#propose(writeContinue);
     this.#limits.applied(effects);
     this.#deadlines.check();

@@ -27,7 +27,7 @@ export interface VolatileShardDependencies {
   readonly removeName: (queue: QueueId) => Promise<number>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'after'>;
   readonly wake: (shard: TurnTask) => void;
-  readonly letters: ShardLeaderRoleDependencies['letters'];
+  readonly deadLetters: ShardLeaderRoleDependencies['deadLetters'];
   readonly settings: SettingsSource;
   readonly tellLimits: ShardLeaderRoleDependencies['tellLimits'];
 }
@@ -79,7 +79,7 @@ export class VolatileShard implements TurnTask {
       removeName: deps.removeName,
       timeMs: () => this.#timeMs(),
       after: (delayMs, callback) => deps.clock.after(delayMs, callback),
-      letters: deps.letters,
+      deadLetters: deps.deadLetters,
       settings: deps.settings,
       tellLimits: deps.tellLimits,
     });

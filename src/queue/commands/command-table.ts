@@ -26,7 +26,7 @@ import {
 } from '../../lib/layout.ts';
 import { NEWEST_VERSION } from '../../lib/versions.ts';
 import { isReleaseNumber, RELEASE_BYTES_MAX } from '../../message/worker-release.ts';
-import { InPlaceKind, type LetterEnd } from './commands.ts';
+import { type DeadLetterEnd, InPlaceKind } from './commands.ts';
 import { storedGroup } from './group-number.ts';
 import { MOVED_STATE_BYTES_MAX, RATE_MAX, REMEMBERED_MAX, REMOVED_MAX } from './limits.ts';
 import { storedEnds } from './message-status.ts';
@@ -286,7 +286,7 @@ const COMMANDS = new Variants({
   /** Group 0 has raised the version of the cluster (R22). */
   'set-version': [68, { version: number('u32') }],
   /** Dead letters of a queue have ended, all in the same way. */
-  'letters-done': [69, { queue, how: number<LetterEnd>('u8'), numbers: list('u32', number('u48')) }],
+  'letters-done': [69, { queue, how: number<DeadLetterEnd>('u8'), numbers: list('u32', number('u48')) }],
   /** The disk of a replica is filling up. Histories drop messages up to this entry, as many as one `apply` may drop. */
   'cut-histories': [70, { through: number('u48') }],
   /** Sets dead letters of a queue aside that are undeliverable for the same reason, for which `way` stands: below `ASIDE_WAYS`. */

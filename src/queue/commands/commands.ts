@@ -31,5 +31,5 @@ export const isDone = (how: Settlement): boolean =>
   how === Settlement.settle || how === Settlement.taken || how === Settlement.moved || how === Settlement.neutral;
 
 /** How a dead letter ended: delivered to all of its targets, dropped as the settings of its queue allow, or stopped in a cycle. */
-export const LetterEnd = { delivered: 0, dropped: 1, cycle: 2 } as const;
-export type LetterEnd = (typeof LetterEnd)[keyof typeof LetterEnd];
+export const DeadLetterEnd = { delivered: 0, dropped: 1, cycle: 2 } as const;
+export type DeadLetterEnd = (typeof DeadLetterEnd)[keyof typeof DeadLetterEnd];

@@ -1,7 +1,7 @@
 import type { ConsumerId, Incarnation, LogIndex, NodeId, QueueId } from '../../lib/ids.ts';
 import type { DeathReason } from '../../message/death-headers.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
-import type { LetterEnd } from './commands.ts';
+import type { DeadLetterEnd } from './commands.ts';
 import type { Outcome } from './outcomes.ts';
 import type { QueueConfig } from './queue-config.ts';
 
@@ -143,10 +143,10 @@ export interface GivenUp {
 }
 
 /** Dead letters of a queue that have ended in the same way. */
-export interface LettersEnded {
+export interface DeadLettersEnded {
   readonly id: QueueId;
   readonly config: QueueConfig;
-  readonly how: LetterEnd;
+  readonly how: DeadLetterEnd;
   readonly count: number;
 }
 
@@ -202,7 +202,7 @@ export class ShardEffects {
   /** Queues that were deleted here. Group 0 must remove their names (R3). */
   readonly queuesDeleted: NamedQueue[] = [];
   /** Queues whose dead letters have changed, without consecutive duplicates. */
-  readonly letters: QueueId[] = [];
+  readonly deadLetters: QueueId[] = [];
   /** Queues that use or want more or less of their shared limits, without consecutive duplicates. */
   readonly limited: QueueId[] = [];
   /** Whether another node gives the permits for shared limits from now on. */
@@ -210,15 +210,15 @@ export class ShardEffects {
   /** The results of `depart`. `obstacle`: why the queue is still here. */
   readonly departures: { readonly queue: QueueId; readonly obstacle: MoveObstacle | undefined }[] = [];
   readonly givenUp: GivenUp[] = [];
-  readonly lettersEnded: LettersEnded[] = [];
+  readonly deadLettersEnded: DeadLettersEnded[] = [];
   readonly bodiesAdded = new BodyAccount();
   readonly bodiesReleased = new BodyAccount();
   divergence: Divergence | undefined = undefined;
   /** Work is left over, for which the leader proposes `continue`. */
   continuationWanted = false;
 
-  addLetters(queue: QueueId): void {
-    if (this.letters.at(-1) !== queue) this.letters.push(queue);
+  addDeadLetters(queue: QueueId): void {
+    if (this.deadLetters.at(-1) !== queue) this.deadLetters.push(queue);
   }
 
   addLimited(queue: QueueId): void {

@@ -154,19 +154,19 @@ export const SMALL_STORAGES_KEPT = 256;
 export const EXPIRY_ORDER_SPARE = 1_024;
 
 /** The maximum size of all dead letters that wait in one queue. */
-export const LETTER_BYTES_MAX = 64 * 1024 * 1024;
+export const DEAD_LETTER_BYTES_MAX = 64 * 1024 * 1024;
 /** When this share of the room for dead letters is in use, expired messages stay in their queue, so that rejected ones still find room. */
-export const LETTERS_EXPIRED_SHARE = 0.9;
+export const DEAD_LETTERS_EXPIRED_SHARE = 0.9;
 /** If expired messages find no room and the first dead letter has waited for this time, the queue refuses publishes. */
-export const LETTER_STUCK_MS = 60_000;
+export const DEAD_LETTER_STUCK_MS = 60_000;
 /**
  * When this share of the room for dead letters is in use, undeliverable ones are set aside, up to this number for each queue. Further ones
  * fill the room until the queue refuses publishes.
  */
-export const LETTERS_CROWDED_SHARE = 0.1;
-export const ASIDE_LETTERS_MAX = 1_000_000;
+export const DEAD_LETTERS_CROWDED_SHARE = 0.1;
+export const ASIDE_DEAD_LETTERS_MAX = 1_000_000;
 /** The number of dead letters on one checkpoint page of those that were set aside. */
-export const ASIDE_LETTERS_PER_PAGE = 4_096;
+export const ASIDE_DEAD_LETTERS_PER_PAGE = 4_096;
 /** The number of groups of dead letters that were set aside. Those with the same obstacle are in one group. */
 export const ASIDE_WAYS = 256;
 /** The maximum number of queues whose dead letters a shard remembers, and of number ranges for each. The oldest are forgotten. */

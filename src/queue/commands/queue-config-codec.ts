@@ -12,10 +12,10 @@ import {
   TRACK_MS_MAX,
 } from './limits.ts';
 import {
+  DeadLetterArgument,
   type Deduplication,
   type DeliveryRate,
   type IdWindowLimits,
-  LetterArgument,
   OVERFLOWS,
   type QueueConfig,
   RETRY_TYPES,
@@ -80,7 +80,7 @@ interface Fields
   readonly delayMaxMs: number | undefined;
 }
 
-const LETTER_ARGUMENTS = Object.values(LetterArgument).reduce((all: number, one) => all | one, 0);
+const DEAD_LETTER_ARGUMENTS = Object.values(DeadLetterArgument).reduce((all: number, one) => all | one, 0);
 
 /** All fields, in the order of their flags, which never changes: new fields are appended, with a version that is not released yet. */
 const FIELDS = new FlaggedFields<keyof Fields>({
@@ -122,7 +122,7 @@ const FIELDS = new FlaggedFields<keyof Fields>({
   groupConcurrency: { since: 8, as: 'u48', of: 'queues', needs: 'groupHeader', range: [2, GROUP_CONCURRENCY_MAX] },
   fairTurns: { since: 8, as: 'nothing', of: 'queues', needs: 'groupHeader' },
   rateMaxThousandths: { since: 9, as: 'u48', of: 'queues', range: [1, RATE_MAX * 1_000] },
-  letterArguments: { since: 10, as: 'u8', of: 'queues', range: [0, LETTER_ARGUMENTS] },
+  letterArguments: { since: 10, as: 'u8', of: 'queues', range: [0, DEAD_LETTER_ARGUMENTS] },
   trackMs: { since: 11, as: 'u48', of: 'queues', range: [1, TRACK_MS_MAX] },
   trackMax: { since: 11, as: 'u48', of: 'queues', needs: 'trackMs', range: [1, ID_WINDOW_IDS_MAX] },
   circuitBreaker: { since: 12, as: 'u48', of: 'queues', range: [CIRCUIT_BREAKER_MIN, CIRCUIT_BREAKER_MAX] },

@@ -78,14 +78,14 @@ export interface DeadLetterTarget {
   /** Dead letters without room are lost. Otherwise, the queue refuses publishes until there is room. */
   readonly atMostOnce: boolean;
   /**
-   * The sum of the `LetterArgument` values that the queue was declared with. Policies determine the other arguments, also when the queue is
+   * The sum of the `DeadLetterArgument` values that the queue was declared with. Policies determine the other arguments, also when the queue is
    * deleted. Undefined: the settings are those of an earlier version.
    */
   readonly declared?: number | undefined;
 }
 
 /** Arguments that still apply to the dead letters of a deleted queue. `quorum`: the queue type, which policies can require. */
-export const LetterArgument = { exchange: 1, routingKey: 2, strategy: 4, quorum: 8 } as const;
+export const DeadLetterArgument = { exchange: 1, routingKey: 2, strategy: 4, quorum: 8 } as const;
 
 /** The action at the length limit: drop the first message, refuse the new one, or refuse and dead-letter it. */
 export const OVERFLOWS = ['drop-head', 'reject-publish', 'reject-publish-dlx'] as const;

@@ -60,7 +60,7 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
   if (config.releaseStart === undefined)
     for (const consumer of queue.consumers?.values() ?? []) noteRelease(state, queue, consumer, WHOLE);
   if (config.sharedLimit !== settings.sharedLimit) changeLimit(state, queue);
-  redirectLetters(state, queue);
+  redirectDeadLetters(state, queue);
   changeHistory(state, queue);
   noteDeadline(state, queue);
   state.pending.touch(queue);
@@ -68,9 +68,9 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
 }
 
 /** Waiting dead letters go to the new target. If there is no new target, they still go to the last one. */
-function redirectLetters(state: ShardState, { id, config, letters }: QueueState): void {
-  if (letters === undefined || config.deadLetter === undefined) return;
-  state.tracker.touch(letters);
-  letters.config = config;
-  state.effects.addLetters(id);
+function redirectDeadLetters(state: ShardState, { id, config, deadLetters }: QueueState): void {
+  if (deadLetters === undefined || config.deadLetter === undefined) return;
+  state.tracker.touch(deadLetters);
+  deadLetters.config = config;
+  state.effects.addDeadLetters(id);
 }

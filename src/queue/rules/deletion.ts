@@ -5,7 +5,7 @@ import { NEVER } from '../commands/shard-time.ts';
 import type { ClientSession } from '../state/client-sessions.ts';
 import { leaveRing } from '../state/consumer-rings.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
-import type { LetterBox } from '../state/dead-letters.ts';
+import type { DeadLetterBox } from '../state/dead-letters.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { closeWindow } from './deduplication.ts';
@@ -61,15 +61,15 @@ export function remove(state: ShardState, queue: QueueState, why: Removal): numb
   queue.singleActive = undefined;
   queue.waiting = undefined;
   (isHistory(queue.id) ? state.histories : state.queues).delete(queue.id);
-  if (queue.letters !== undefined) closeBox(state, queue.letters);
+  if (queue.deadLetters !== undefined) closeBox(state, queue.deadLetters);
   dropAll(state, queue);
   return messages;
 }
 
-/** Removes the letter box of a removed queue if it is empty. Otherwise, its dead letters are still delivered. */
-export function closeBox(state: ShardState, box: LetterBox): void {
+/** Removes the dead-letter box of a removed queue if it is empty. Otherwise, its dead letters are still delivered. */
+export function closeBox(state: ShardState, box: DeadLetterBox): void {
   if (box.size > 0) return;
-  state.letterBoxes.delete(box.queue);
+  state.deadLetterBoxes.delete(box.queue);
   state.tracker.remove(box);
 }
 

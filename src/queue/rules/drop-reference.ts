@@ -2,7 +2,7 @@ import type { LogIndex } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
 import { isAside, ReferenceState } from '../pages/chunk-storage.ts';
 import { accountedBytes, LARGE, type ReferenceChunk } from '../pages/reference-chunks.ts';
-import type { Letter } from '../state/letter.ts';
+import type { PendingDeadLetter } from '../state/pending-dead-letter.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { forgetWaitingIds } from './deduplication.ts';
@@ -34,7 +34,10 @@ export function releaseReference(state: ShardState, chunk: ReferenceChunk, i: nu
 }
 
 /** Releases a dead letter's share of the body, and its notes. */
-export function releaseLetter(state: ShardState, { entry, position, length, shares, notes }: Letter): void {
+export function releaseDeadLetter(
+  state: ShardState,
+  { entry, position, length, shares, notes }: PendingDeadLetter,
+): void {
   release(state, entry, position, length, shares);
   if (notes !== undefined) releaseNotes(state, notes);
 }

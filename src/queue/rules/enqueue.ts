@@ -211,7 +211,8 @@ function readRare(state: ShardState, session: ClientSession, from: ByteReader, e
   const message = state.arriving;
   message.entry = state.applied;
   message.ttlMs = (flags & EnqueueFlag.expires) === 0 ? NEVER : from.u48();
-  const letter = (flags & EnqueueFlag.letter) === 0 ? undefined : { source: queueId(from.u48()), number: from.u48() };
+  const deadLetter =
+    (flags & EnqueueFlag.letter) === 0 ? undefined : { source: queueId(from.u48()), number: from.u48() };
   message.priority = (flags & EnqueueFlag.priority) === 0 ? NO_PRIORITY : from.u8();
   const publish = (flags & EnqueueFlag.sequenced) === 0 ? undefined : readProducerSequence(from);
   message.notBeforeMs = (more & MoreEnqueueFlag.delayed) === 0 ? 0 : from.u48();
@@ -231,8 +232,17 @@ function readRare(state: ShardState, session: ClientSession, from: ByteReader, e
   if ((flags & EnqueueFlag.checked) !== 0) from.skip(BLOCK_CHECKSUM_BYTES);
   const head = readBlock(state, from, end);
   const lasting = publish && isLasting(publish) && state.version >= VERSIONS.lastingPublishers ? publish : undefined;
-  const isWhole = letter !== undefined || lasting !== undefined || (terms & EnqueueTerm.whole) !== 0;
-  return { session, addressed, head, uploadId, repeatId: publish ? { publish } : letter, resultOf, lasting, isWhole };
+  const isWhole = deadLetter !== undefined || lasting !== undefined || (terms & EnqueueTerm.whole) !== 0;
+  return {
+    session,
+    addressed,
+    head,
+    uploadId,
+    repeatId: publish ? { publish } : deadLetter,
+    resultOf,
+    lasting,
+    isWhole,
+  };
 }
 
 /** Stores the result or a note of a message that a consumer of the queue holds. */
@@ -305,10 +315,10 @@ function admit(state: ShardState, targets: readonly QueueState[], length: number
     takers,
     histories: historiesOf(state, takers),
     givers: full.filter(
-      ({ config, letters }) =>
+      ({ config, deadLetters }) =>
         config.length?.overflow === 'reject-publish-dlx' &&
         config.deadLetter !== undefined &&
-        letters?.isFull(state) !== true,
+        deadLetters?.isFull(state) !== true,
     ),
     outcome: REFUSED,
   };

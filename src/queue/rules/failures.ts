@@ -65,7 +65,7 @@ export function lastFailure(queue: QueueState, { storage }: ReferenceChunk, i: n
 }
 
 /** The last attempt at a dead letter. If it has no reason, that of an earlier attempt is used. */
-export function failureOfLetter(
+export function failureOfDeadLetter(
   queue: QueueState,
   chunk: ReferenceChunk,
   i: number,

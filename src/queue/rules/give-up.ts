@@ -5,12 +5,12 @@ import { isHistory } from '../commands/histories.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
-import { LetterBox } from '../state/dead-letters.ts';
+import { DeadLetterBox } from '../state/dead-letters.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { QueueTotals } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { drop, dropReference } from './drop-reference.ts';
-import { failureOfLetter, forgetFailure } from './failures.ts';
+import { failureOfDeadLetter, forgetFailure } from './failures.ts';
 import { leaveMessageGroup } from './message-groups.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { takeNotes } from './notes.ts';
@@ -98,14 +98,14 @@ function hasLeft(state: ShardState, queue: QueueState, chunk: ReferenceChunk, po
 }
 
 /** Whether no message can be given up, because there is no room for dead letters and none may be lost. */
-export const isStuffed = (state: ShardState, { config, letters }: QueueState): boolean =>
-  config.deadLetter?.atMostOnce === false && letters?.isFull(state) === true;
+export const isStuffed = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
+  config.deadLetter?.atMostOnce === false && deadLetters?.isFull(state) === true;
 
 function mayBeLost(state: ShardState, queue: QueueState): boolean {
-  return queue.config.deadLetter!.atMostOnce && queue.letters?.isFull(state) === true;
+  return queue.config.deadLetter!.atMostOnce && queue.deadLetters?.isFull(state) === true;
 }
 
-/** Moves the reference into the letter box. Its share of the body stays in use. */
+/** Moves the reference into the dead-letter box. Its share of the body stays in use. */
 function bury(
   state: ShardState,
   queue: QueueState,
@@ -114,17 +114,17 @@ function bury(
   reason: DeathReason,
   attempt: FailedAttempt | undefined,
 ): void {
-  const box = queue.letters ?? openBox(state, queue);
+  const box = queue.deadLetters ?? openBox(state, queue);
   state.tracker.touch(box);
   state.tracker.touch(chunk);
   const { entries, positions, lengths, shares, states, ids, messageGroups, failures } = chunk.storage!;
-  const failure = failures === undefined ? attempt : failureOfLetter(queue, chunk, i, attempt);
+  const failure = failures === undefined ? attempt : failureOfDeadLetter(queue, chunk, i, attempt);
   if (ids !== undefined) forgetId(state, chunk, i);
   if (messageGroups !== undefined) leaveMessageGroup(state, chunk, i);
   if (failures !== undefined) forgetFailure(state, chunk, i);
   const notes = takeNotes(state, chunk, i);
   // The new shard of a queue that has moved uses the higher numbers.
-  if (box.lastNumber < state.lettersFloor && !queue.isSealed) box.lastNumber = state.lettersFloor;
+  if (box.lastNumber < state.deadLettersFloor && !queue.isSealed) box.lastNumber = state.deadLettersFloor;
   box.add({
     entry: entries[i]!,
     position: positions[i]!,
@@ -139,14 +139,14 @@ function bury(
   chunk.alive--;
   state.counters.dead++;
   state.hash.mixWide(box.lastNumber);
-  state.effects.addLetters(queue.id);
+  state.effects.addDeadLetters(queue.id);
 }
 
-function openBox(state: ShardState, queue: QueueState): LetterBox {
-  const box = new LetterBox(queue.id, queue.config);
-  box.sizeMax = state.lettersMax;
+function openBox(state: ShardState, queue: QueueState): DeadLetterBox {
+  const box = new DeadLetterBox(queue.id, queue.config);
+  box.sizeMax = state.deadLettersMax;
   box.lastNumber = queue.totals?.lettersBefore ?? 0;
-  state.letterBoxes.set(queue.id, box);
-  queue.letters = box;
+  state.deadLetterBoxes.set(queue.id, box);
+  queue.deadLetters = box;
   return box;
 }

@@ -3,11 +3,11 @@ import type { Incarnation, NodeId } from '../../lib/ids.ts';
 import type { Command, CommandOf } from '../commands/command-table.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { changeSettings } from './change-settings.ts';
+import { deadLettersAside, deadLettersDone } from './dead-letters.ts';
 import { keepQueues, pruneTombstones } from './deletion.ts';
 import { dropUpload } from './enqueue.ts';
 import { raiseVersion } from './expiry-tracking.ts';
 import { cutHistories } from './history.ts';
-import { lettersAside, lettersDone } from './letters.ts';
 import { depart, departed, endPartition } from './moving.ts';
 import { deliveredLate } from './pace.ts';
 import { deleteQueueIf } from './queue-commands.ts';
@@ -37,10 +37,10 @@ export function applyLeaderCommand(state: ShardState, command: Command): void {
       raiseVersion(state, command.version);
       return;
     case 'letters-done':
-      lettersDone(state, command);
+      deadLettersDone(state, command);
       return;
     case 'letters-aside':
-      lettersAside(state, command);
+      deadLettersAside(state, command);
       return;
     case 'delivered-late':
       deliveredLate(state, command);

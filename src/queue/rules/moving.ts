@@ -13,7 +13,7 @@ import { partitionNumbers } from '../commands/partition-numbers.ts';
 import { areUrgentFirst, type QueueConfig } from '../commands/queue-config.ts';
 import type { ClientSession } from '../state/client-sessions.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
-import { LetterBox } from '../state/dead-letters.ts';
+import { DeadLetterBox } from '../state/dead-letters.ts';
 import { Deadline } from '../state/deadlines.ts';
 import { QueueState } from '../state/queue-state.ts';
 import { QueueTotals } from '../state/queue-totals.ts';
@@ -104,10 +104,10 @@ function seal(state: ShardState, queue: QueueState): void {
 
 /** The queue without its messages. Each of these may still become a dead letter, so the new shard uses higher numbers. */
 function successorOf(state: ShardState, queue: QueueState): QueueState {
-  const { id, config, messages, letters, consumers, singleActive, idWindow, repeats, usedMs, pausedMs, rateSet } =
+  const { id, config, messages, deadLetters, consumers, singleActive, idWindow, repeats, usedMs, pausedMs, rateSet } =
     queue;
   const totals = state.totalsOf(queue);
-  const numbered = Math.max(letters?.lastNumber ?? totals.lettersBefore, state.lettersFloor);
+  const numbered = Math.max(deadLetters?.lastNumber ?? totals.lettersBefore, state.deadLettersFloor);
   const counts = queueCounts(queue);
   const published = counts.ready + counts.resting + counts.unacked;
   const numbers = { ...counts, published, entry: state.applied, end: messages.end };
@@ -163,12 +163,12 @@ export function endPartition(state: ShardState, command: CommandOf<'end-part' | 
 }
 
 /** What is left in the queue: messages, also those with consumers, or dead letters on their way. */
-export function contentOf({ messages, letters, consumers }: QueueState): 'messages' | 'letters' | undefined {
+export function contentOf({ messages, deadLetters, consumers }: QueueState): 'messages' | 'letters' | undefined {
   if (messages.waiting + messages.delayed + messages.unacked > 0) return 'messages';
   for (const { pendingWork, state: at } of consumers?.values() ?? []) {
     if (pendingWork > 0 || at === 'dismissed') return 'messages';
   }
-  return letters !== undefined && letters.size > 0 ? 'letters' : undefined;
+  return deadLetters !== undefined && deadLetters.size > 0 ? 'letters' : undefined;
 }
 
 /** A consumer may need some time until it takes from the new shard. Messages must not expire in the meantime. */
@@ -285,7 +285,7 @@ function encodeQueue(state: ShardState, queue: QueueState): Uint8Array {
   const out = new ByteWriter(1_024);
   movedQueue.write(out, {
     page: written(page => queue.encodeAlone(page)),
-    letterBox: written(box => queue.letters?.encode(box)),
+    letterBox: written(box => queue.deadLetters?.encode(box)),
     ids: allIds(state, queue.id, MOVED_STATE_BYTES_MAX / ID_BYTES),
     knownLetters: written(table => letters.encode(table)),
     knownPublishes: written(table => (isCompact ? table.u32(0) : publishes.encode(table))),
@@ -360,11 +360,11 @@ export function adopt(state: ShardState, session: ClientSession, command: Comman
   tracker.touch(queue);
   queues.set(id, queue);
   if (letterBox.length > 0) {
-    const box = LetterBox.decode(new ByteReader(letterBox));
-    box.sizeMax = state.lettersMax;
+    const box = DeadLetterBox.decode(new ByteReader(letterBox));
+    box.sizeMax = state.deadLettersMax;
     tracker.touch(box);
-    state.letterBoxes.set(id, box);
-    queue.letters = box;
+    state.deadLetterBoxes.set(id, box);
+    queue.deadLetters = box;
   }
   const { letters, publishes } = useOwnRepeats(state, queue);
   letters.decode(new ByteReader(knownLetters));

@@ -23,8 +23,8 @@ export function firstToExpire({ messages }: QueueState): number {
 }
 
 /** Whether expired messages can leave: they need no room among the dead letters, or there is some. */
-export const mayExpire = ({ letters, config: { deadLetter }, isRegrouping }: QueueState): boolean =>
-  !isRegrouping && (letters === undefined || deadLetter?.atMostOnce !== false || letters.hasRoomForExpired);
+export const mayExpire = ({ deadLetters, config: { deadLetter }, isRegrouping }: QueueState): boolean =>
+  !isRegrouping && (deadLetters === undefined || deadLetter?.atMostOnce !== false || deadLetters.hasRoomForExpired);
 
 /** Shard time at which the queue expires because it was not used. */
 export function unusedUntilMs({ config: { expiresMs }, consumerCount, usedMs }: QueueState): number {

@@ -8,12 +8,12 @@ import type { ShardState } from '../state/shard-state.ts';
 import { messageStatus } from './cancellation.ts';
 import { handOut } from './checkout.ts';
 import { cancel, close, consume, creditLeft, get, setCredit, withdraw } from './consumer-commands.ts';
+import { forgetDeadLetters } from './dead-letters.ts';
 import { wake } from './delayed-messages.ts';
 import { keepQueues } from './deletion.ts';
 import { purge } from './drop-reference.ts';
 import { raiseVersion } from './expiry-tracking.ts';
 import { removeReady } from './give-up.ts';
-import { lettersOver } from './letters.ts';
 import { adopt, followed, notePartition } from './moving.ts';
 import { forgetRelease, isStranded } from './needed-releases.ts';
 import { takeOver } from './partition-changes.ts';
@@ -95,7 +95,7 @@ function execute(state: ShardState, session: ClientSession, command: Command): O
       notePartition(state, command);
       return undefined;
     case 'letters-over':
-      lettersOver(state, command);
+      forgetDeadLetters(state, command);
       return undefined;
     default: {
       assert('queue' in command, () => `command ${command.kind} from a node`);

@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { reached } from '../../lib/reached.ts';
 import type { CommandOf, KnownId } from '../commands/command-table.ts';
 import { withPartition } from '../commands/partition-numbers.ts';
-import { KnownLetters } from '../pages/known-letters.ts';
+import { KnownDeadLetters } from '../pages/known-dead-letters.ts';
 import { KnownPublishes } from '../pages/known-publishes.ts';
 import type { KnownRepeats, QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
@@ -47,7 +47,7 @@ export function noteHolder(state: ShardState, queue: QueueState): void {
  */
 export function useOwnRepeats(state: ShardState, queue: QueueState, from?: KnownRepeats): KnownRepeats {
   if (queue.repeats !== undefined) return queue.repeats;
-  const own = { letters: new KnownLetters(queue.id), publishes: new KnownPublishes(queue.id) };
+  const own = { letters: new KnownDeadLetters(queue.id), publishes: new KnownPublishes(queue.id) };
   state.tracker.touch(own.letters);
   state.tracker.touch(own.publishes);
   queue.repeats = own;

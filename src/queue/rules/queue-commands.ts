@@ -49,7 +49,7 @@ export function ensureQueue(
   }
   const queue = new QueueState(command.queue, command.config);
   tracker.touch(queue);
-  queue.letters = state.letterBoxes.get(queue.id);
+  queue.deadLetters = state.deadLetterBoxes.get(queue.id);
   queues.set(command.queue, queue);
   state.effects.queuesCreated.push(queue.id);
   if (queue.permits !== undefined) state.effects.addLimited(queue.id);

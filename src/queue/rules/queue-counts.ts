@@ -70,7 +70,7 @@ export const UNUSED: QueueCounts = {
 };
 
 export function queueCounts(queue: QueueState): QueueCounts {
-  const { messages, consumerCount, pausedMs, letters, config, pace, circuit } = queue;
+  const { messages, consumerCount, pausedMs, deadLetters, config, pace, circuit } = queue;
   const history = queue.history && historyCounts(queue.history);
   return {
     ready: messages.waiting,
@@ -89,7 +89,7 @@ export function queueCounts(queue: QueueState): QueueCounts {
     rateHoldsUntilMs: pace === undefined || pace.heldUntilMs === NEVER ? undefined : pace.heldUntilMs,
     circuitOpenSinceMs: circuit?.isOpen ? circuit.openSinceMs : undefined,
     consumersOnTrial: circuit === undefined ? undefined : consumersOnTrial(queue).length,
-    deadLetters: letters?.size ?? 0,
+    deadLetters: deadLetters?.size ?? 0,
     historyMessages: history?.messages,
     historyBytes: history?.bytes,
     historyMemoryBytes: history?.memoryBytes,

@@ -10,14 +10,14 @@ import { PageKind } from '../pages/checkpoint-pages.ts';
 import { isAside, ReferenceState } from '../pages/chunk-storage.ts';
 import { EndPage } from '../pages/end-page.ts';
 import { IdPage } from '../pages/id-page.ts';
-import { KnownLetters } from '../pages/known-letters.ts';
+import { KnownDeadLetters } from '../pages/known-dead-letters.ts';
 import { KnownPublishes } from '../pages/known-publishes.ts';
 import { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { UnsettledPage } from '../pages/unsettled.ts';
 import { AsidePage } from '../state/aside-page.ts';
 import { appendToRing } from '../state/consumer-rings.ts';
 import { type DecodedConsumer, decodeConsumer, QueueConsumer } from '../state/consumers.ts';
-import { LetterBox } from '../state/dead-letters.ts';
+import { DeadLetterBox } from '../state/dead-letters.ts';
 import { Deadline } from '../state/deadlines.ts';
 import type { MessageList } from '../state/message-list.ts';
 import {
@@ -59,7 +59,7 @@ interface DecodedQueue {
  */
 export class Restorer {
   readonly #state = new ShardState();
-  readonly #lettersMax: number;
+  readonly #deadLettersMax: number;
   readonly #queues: DecodedQueue[] = [];
   readonly #chunks: ReferenceChunk[] = [];
   readonly #unsettled: UnsettledPage[] = [];
@@ -74,8 +74,8 @@ export class Restorer {
   #withoutQueue: readonly DecodedConsumer[] = [];
   #pending: DecodedPendingWork = { returns: [], drops: [], touched: [], regroups: [] };
 
-  constructor(lettersMax: number) {
-    this.#lettersMax = lettersMax;
+  constructor(deadLettersMax: number) {
+    this.#deadLettersMax = deadLettersMax;
   }
 
   add({ key, bytes }: Page): void {
@@ -123,9 +123,9 @@ export class Restorer {
           this.#aside.push(AsidePage.decode(from, key.number));
           break;
         }
-        const box = LetterBox.decode(from);
-        box.sizeMax = this.#lettersMax;
-        state.letterBoxes.set(box.queue, box);
+        const box = DeadLetterBox.decode(from);
+        box.sizeMax = this.#deadLettersMax;
+        state.deadLetterBoxes.set(box.queue, box);
         state.tracker.restored(box);
         break;
       }
@@ -159,7 +159,7 @@ export class Restorer {
   #repeatsOf(space: number): KnownRepeats {
     if (space === 0) return this.#state.repeats;
     const id = queueId(space);
-    const create = () => ({ letters: new KnownLetters(id), publishes: new KnownPublishes(id) });
+    const create = () => ({ letters: new KnownDeadLetters(id), publishes: new KnownPublishes(id) });
     return getOrCreate(this.#repeats, id, create);
   }
 
@@ -192,11 +192,11 @@ export class Restorer {
     restoreFailures(state, this.#failures);
     yield;
     for (const page of this.#aside.sort((a, b) => a.page - b.page)) {
-      state.letterBoxes.get(page.queue)!.aside.restore(page);
+      state.deadLetterBoxes.get(page.queue)!.aside.restore(page);
       state.tracker.restored(page);
     }
     for (const { queue, heads, end } of this.#queues) {
-      queue.letters = state.letterBoxes.get(queue.id);
+      queue.deadLetters = state.deadLetterBoxes.get(queue.id);
       restoreOrder(queue.messages, heads, end);
       yield;
       restoreHeldMessageGroups(queue);

@@ -2,13 +2,13 @@ import { getOrCreate } from '../../lib/maps.ts';
 import { DEATH_REASONS } from '../../message/death-headers.ts';
 import type { FailedAttempt } from '../../message/failure-reason.ts';
 import type { Notes } from '../pages/notes.ts';
-import type { Letter } from './letter.ts';
+import type { PendingDeadLetter } from './pending-dead-letter.ts';
 
-/** The number of letters in one block of columns. */
-const BLOCK_LETTERS = 128;
+/** The number of dead letters in one block of columns. */
+const BLOCK_DEAD_LETTERS = 128;
 const BLOCKS_KEPT = 16;
 const FIELDS = 6;
-/** No message has 0 bytes, so 0 means that the letter is gone. */
+/** No message has 0 bytes, so 0 means that the dead letter is gone. */
 const LENGTH = 2;
 
 interface Block {
@@ -17,13 +17,13 @@ interface Block {
 }
 
 /**
- * Letters by ascending number, stored as numbers in reusable blocks. As objects, a million letters that come and go within a minute would
+ * Dead letters by ascending number, stored as numbers in reusable blocks. As objects, a million dead letters that come and go within a minute would
  * fill the old generation of the heap.
  */
-export class LetterColumns {
+export class DeadLetterColumns {
   readonly #blocks = new Map<number, Block>();
   readonly #spare: Block[] = [];
-  /** Failures of letters, by letter number. */
+  /** Failures of dead letters, by dead letter number. */
   readonly #failures = new Map<number, FailedAttempt>();
   readonly #notes = new Map<number, Notes>();
   #size = 0;
@@ -34,16 +34,16 @@ export class LetterColumns {
     return this.#size;
   }
 
-  /** The number of the first letter; without letters, of the next one. */
+  /** The number of the first dead letter; without dead letters, of the next one. */
   get firstNumber(): number {
     return this.#first;
   }
 
   /** `number` must be higher than all before. */
-  add(number: number, letter: Omit<Letter, 'number'>): void {
-    const { entry, position, length, shares, timeMs, reason, failure, notes } = letter;
+  add(number: number, deadLetter: Omit<PendingDeadLetter, 'number'>): void {
+    const { entry, position, length, shares, timeMs, reason, failure, notes } = deadLetter;
     const { fields } = this.#blockFor(number);
-    const at = (number % BLOCK_LETTERS) * FIELDS;
+    const at = (number % BLOCK_DEAD_LETTERS) * FIELDS;
     fields[at] = entry;
     fields[at + 1] = position;
     fields[at + LENGTH] = length;
@@ -57,9 +57,9 @@ export class LetterColumns {
     this.#next = number + 1;
   }
 
-  get(number: number): Letter | undefined {
-    const fields = this.#blocks.get(Math.floor(number / BLOCK_LETTERS))?.fields;
-    const at = (number % BLOCK_LETTERS) * FIELDS;
+  get(number: number): PendingDeadLetter | undefined {
+    const fields = this.#blocks.get(Math.floor(number / BLOCK_DEAD_LETTERS))?.fields;
+    const at = (number % BLOCK_DEAD_LETTERS) * FIELDS;
     if (fields === undefined || fields[at + LENGTH] === 0) return undefined;
     return {
       number,
@@ -74,11 +74,11 @@ export class LetterColumns {
     };
   }
 
-  /** The letter must exist. */
+  /** The dead letter must exist. */
   remove(number: number): void {
-    const key = Math.floor(number / BLOCK_LETTERS);
+    const key = Math.floor(number / BLOCK_DEAD_LETTERS);
     const block = this.#blocks.get(key)!;
-    block.fields[(number % BLOCK_LETTERS) * FIELDS + LENGTH] = 0;
+    block.fields[(number % BLOCK_DEAD_LETTERS) * FIELDS + LENGTH] = 0;
     this.#size--;
     if (this.#failures.size > 0) this.#failures.delete(number);
     if (this.#notes.size > 0) this.#notes.delete(number);
@@ -91,31 +91,32 @@ export class LetterColumns {
 
   *numbers(): IterableIterator<number> {
     for (const [key, { fields }] of this.#blocks) {
-      for (let i = 0; i < BLOCK_LETTERS; i++) if (fields[i * FIELDS + LENGTH] !== 0) yield key * BLOCK_LETTERS + i;
+      for (let i = 0; i < BLOCK_DEAD_LETTERS; i++)
+        if (fields[i * FIELDS + LENGTH] !== 0) yield key * BLOCK_DEAD_LETTERS + i;
     }
   }
 
   /**
-   * `number` if this letter exists, or else the next letter's, even if that is yet to come. Any number of letters may have left since the
-   * first one, so only existing blocks are searched.
+   * `number` if this dead letter exists, or else the next dead letter's, even if that is yet to come. Any number of dead letters may have left
+   * since the first one, so only existing blocks are searched.
    */
   numberFrom(number: number): number {
-    const first = Math.floor(number / BLOCK_LETTERS);
+    const first = Math.floor(number / BLOCK_DEAD_LETTERS);
     const own = this.#blocks.get(first);
-    if (own !== undefined && own.fields[(number % BLOCK_LETTERS) * FIELDS + LENGTH] !== 0) return number;
+    if (own !== undefined && own.fields[(number % BLOCK_DEAD_LETTERS) * FIELDS + LENGTH] !== 0) return number;
     // The blocks ascend, because each was added with the highest number so far.
     for (const [key, { fields }] of this.#blocks) {
       if (key < first) continue;
-      for (let i = key === first ? number % BLOCK_LETTERS : 0; i < BLOCK_LETTERS; i++) {
-        if (fields[i * FIELDS + LENGTH] !== 0) return key * BLOCK_LETTERS + i;
+      for (let i = key === first ? number % BLOCK_DEAD_LETTERS : 0; i < BLOCK_DEAD_LETTERS; i++) {
+        if (fields[i * FIELDS + LENGTH] !== 0) return key * BLOCK_DEAD_LETTERS + i;
       }
     }
     return this.#next;
   }
 
   #blockFor(number: number): Block {
-    const create = () => this.#spare.pop() ?? { fields: new Float64Array(BLOCK_LETTERS * FIELDS), count: 0 };
-    const block = getOrCreate(this.#blocks, Math.floor(number / BLOCK_LETTERS), create);
+    const create = () => this.#spare.pop() ?? { fields: new Float64Array(BLOCK_DEAD_LETTERS * FIELDS), count: 0 };
+    const block = getOrCreate(this.#blocks, Math.floor(number / BLOCK_DEAD_LETTERS), create);
     block.count++;
     return block;
   }

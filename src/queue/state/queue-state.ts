@@ -5,12 +5,12 @@ import { type DeliveryRate, mayRefuse, type QueueConfig } from '../commands/queu
 import { writeQueueConfig } from '../commands/queue-config-codec.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { PageKind, StatePage } from '../pages/checkpoint-pages.ts';
-import type { KnownLetters } from '../pages/known-letters.ts';
+import type { KnownDeadLetters } from '../pages/known-dead-letters.ts';
 import type { KnownPublishes } from '../pages/known-publishes.ts';
 import { Circuit } from './circuit.ts';
 import { type ConsumerRings, consumersInOrder } from './consumer-rings.ts';
 import type { QueueConsumer } from './consumers.ts';
-import type { LetterBox } from './dead-letters.ts';
+import type { DeadLetterBox } from './dead-letters.ts';
 import { Deadline } from './deadlines.ts';
 import type { IdWindow } from './id-window.ts';
 import { MessageList } from './message-list.ts';
@@ -29,7 +29,7 @@ import { TurnList } from './turn-list.ts';
  * this shard have had may not have reached them.
  */
 export interface KnownRepeats {
-  readonly letters: KnownLetters;
+  readonly letters: KnownDeadLetters;
   readonly publishes: KnownPublishes;
 }
 
@@ -91,7 +91,7 @@ export class QueueState extends StatePage implements ConsumerRings {
   waiting: ConsumerRings | undefined = undefined;
 
   /** The dead letters that wait for their targets. */
-  letters: LetterBox | undefined = undefined;
+  deadLetters: DeadLetterBox | undefined = undefined;
 
   /** The ids for deduplication; undefined until there is one. Without a window, `queuedIds` contains those of the queue's messages. */
   idWindow: IdWindow | undefined = undefined;

@@ -121,7 +121,7 @@ export class QueueTotals {
 
   /**
    * After a move that left messages in another shard: numbers up to this one belong to their dead letters. Targets could not distinguish
-   * letters with the same number.
+   * dead letters with the same number.
    */
   lettersBefore = 0;
 

@@ -9,14 +9,14 @@ import { ArrivingMessage } from '../pages/arriving-message.ts';
 import { PageKind, PageTracker, StatePage } from '../pages/checkpoint-pages.ts';
 import { ChunkPool } from '../pages/chunk-storage.ts';
 import { EntryTimes } from '../pages/entry-times.ts';
-import { KnownLetters } from '../pages/known-letters.ts';
+import { KnownDeadLetters } from '../pages/known-dead-letters.ts';
 import { KnownPublishes } from '../pages/known-publishes.ts';
 import { LargeMessages } from '../pages/large-messages.ts';
 import { LARGE, type ReferenceChunk } from '../pages/reference-chunks.ts';
 import { type HashMark, RunningHash } from '../pages/running-hash.ts';
 import { Tombstones } from '../pages/tombstones.ts';
 import { SessionTable } from './client-sessions.ts';
-import type { LetterBox } from './dead-letters.ts';
+import type { DeadLetterBox } from './dead-letters.ts';
 import { Deadlines } from './deadlines.ts';
 import { Departures } from './departures.ts';
 import { PendingWork } from './pending-work.ts';
@@ -115,9 +115,9 @@ export class ShardState extends StatePage {
   readonly large = new LargeMessages();
   readonly pending = new PendingWork();
   /** The dead letters of queues, also of deleted ones. */
-  readonly letterBoxes = new Map<QueueId, LetterBox>();
+  readonly deadLetterBoxes = new Map<QueueId, DeadLetterBox>();
   /** Used by the queues without tables of their own. */
-  readonly repeats: KnownRepeats = { letters: new KnownLetters(), publishes: new KnownPublishes() };
+  readonly repeats: KnownRepeats = { letters: new KnownDeadLetters(), publishes: new KnownPublishes() };
   /** Queues from other shards, and partitions of queues with `x-parts`, which have tables of their own. */
   readonly movedHere = new Set<QueueState>();
   /** Partitions of queues with `x-parts` in which groups wait for messages of other partitions (R34). */
@@ -126,7 +126,7 @@ export class ShardState extends StatePage {
   readonly departures = new Departures();
   readonly entryTimes = new EntryTimes();
   /** The maximum number of dead letters of one queue: see `StepShares`. */
-  lettersMax = STEP_SHARES.letters;
+  deadLettersMax = STEP_SHARES.letters;
 
   readonly tracker = new PageTracker();
   readonly pool = new ChunkPool();
@@ -151,9 +151,9 @@ export class ShardState extends StatePage {
   isBehindLate = false;
   /**
    * New dead letters get higher numbers than this. It rises with each recovery of the shard, because targets may know
-   * the numbers of letters that the shard has lost, and would drop new ones as repeats.
+   * the numbers of dead letters that the shard has lost, and would drop new ones as repeats.
    */
-  lettersFloor = 0;
+  deadLettersFloor = 0;
 
   constructor(version: number = VERSIONS.first) {
     super();
@@ -168,7 +168,7 @@ export class ShardState extends StatePage {
     yield this.tombstones;
     yield this.pending;
     yield* this.large.pages();
-    for (const box of this.letterBoxes.values()) {
+    for (const box of this.deadLetterBoxes.values()) {
       yield box;
       yield* box.aside.pages();
     }

@@ -6,8 +6,8 @@ import { historyId } from '../commands/histories.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import { LARGE } from '../pages/reference-chunks.ts';
+import { largeDeadLetters } from '../rules/dead-letters.ts';
 import { checkFailures } from '../rules/failures.ts';
-import { largeLetters } from '../rules/letters.ts';
 import { deadlineMsOf, firstExpiryMs, heldUntilMs, mayExpire } from '../rules/next-deadline.ts';
 import { consumersInOrder } from '../state/consumer-rings.ts';
 import { isBefore } from '../state/deadlines.ts';
@@ -51,11 +51,11 @@ export function checkInvariants(state: ShardState): void {
   assert(checkedOut === counters.checkedOut, () => `${checkedOut} are checked out, ${counters.checkedOut} are counted`);
   assert(delayed === counters.resting, () => `${delayed} messages rest, ${counters.resting} are counted`);
   let dead = 0;
-  for (const box of state.letterBoxes.values()) {
+  for (const box of state.deadLetterBoxes.values()) {
     dead += box.size;
-    for (const id of largeLetters(box)) large.set(id, (large.get(id) ?? 0) + 1);
+    for (const id of largeDeadLetters(box)) large.set(id, (large.get(id) ?? 0) + 1);
     const queue = state.queues.get(box.queue);
-    assert(queue === undefined || queue.letters === box, () => `queue ${box.queue} has lost its letters`);
+    assert(queue === undefined || queue.deadLetters === box, () => `queue ${box.queue} has lost its dead letters`);
   }
   assert(dead === counters.dead, () => `${dead} letters are dead, ${counters.dead} are counted`);
   const { settled, purged, deleted, discarded, expired, deadLettered, cycled } = counters;

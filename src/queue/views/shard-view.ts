@@ -189,14 +189,14 @@ export function* liveReferences(
       if (list.entries.length > 0) yield list;
     }
   }
-  const letters = new LiveReferenceList();
-  for (const box of state.letterBoxes.values()) {
+  const deadLetters = new LiveReferenceList();
+  for (const box of state.deadLetterBoxes.values()) {
     for (const { entry, position, length, shares, notes } of box.all()) {
-      if (notes !== undefined) letters.addNotes(notes, isWanted);
-      if (isWanted(entry) && shares !== LARGE) letters.add(entry, position, length, accountedBytes(length, shares));
+      if (notes !== undefined) deadLetters.addNotes(notes, isWanted);
+      if (isWanted(entry) && shares !== LARGE) deadLetters.add(entry, position, length, accountedBytes(length, shares));
     }
   }
-  if (letters.entries.length > 0) yield letters;
+  if (deadLetters.entries.length > 0) yield deadLetters;
   const pieces = new LiveReferenceList();
   const uploads = state.sessions.all().flatMap(session => [...session.uploads.values()]);
   for (const message of [...uploads, ...state.large.all()]) {

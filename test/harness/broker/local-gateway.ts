@@ -14,7 +14,7 @@ import type {
   QueueRecord,
 } from '../../../src/broker/records/topology-records.ts';
 import { Router } from '../../../src/broker/routing/router.ts';
-import { DeadLetterOffice, type LetterTrouble } from '../../../src/broker/service/dead-letter-publisher.ts';
+import { DeadLetterOffice, type DeadLetterProblem } from '../../../src/broker/service/dead-letter-publisher.ts';
 import type { Span } from '../../../src/broker/spans/span.ts';
 import { Tracer } from '../../../src/broker/spans/tracer.ts';
 import { isDelayOver } from '../../../src/broker/topology/delay-queues.ts';
@@ -75,7 +75,7 @@ export class LocalGateway implements ClusterGateway {
   /** Undefined unless the test wants to see spans. */
   readonly tracer: Tracer | undefined;
   /** The troubles of dead letters. */
-  readonly troubles: (LetterTrouble | undefined)[] = [];
+  readonly troubles: (DeadLetterProblem | undefined)[] = [];
   /** The number of commands that a caller waits for. */
   wakes = 0;
   isRouting = true;
@@ -102,7 +102,7 @@ export class LocalGateway implements ClusterGateway {
           fenced: () => [],
           // The node has applied index 1, so the tombstone stays while the topology has the queue.
           removeName: async queue => (this.topology.queueById(queue) === undefined ? 1 : 2),
-          letters: {
+          deadLetters: {
             office: () => this.#office,
             monotonicMs: () => this.clock.monotonicMs(),
             troubled: (_, trouble) => this.troubles.push(trouble),
@@ -142,10 +142,10 @@ export class LocalGateway implements ClusterGateway {
   }
 
   /** Another leader begins, who does not know which dead letters have arrived. */
-  sendLettersAgain(): void {
+  sendDeadLettersAgain(): void {
     for (const { shard } of this.#homes.values()) {
-      shard.leaderRole.letters.stop();
-      shard.leaderRole.letters.serve();
+      shard.leaderRole.deadLetters.stop();
+      shard.leaderRole.deadLetters.serve();
     }
   }
 

@@ -11,7 +11,7 @@ import { writePayloadHeader } from '../../../src/queue/commands/entry-codec.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { ManualClock } from '../manual-clock.ts';
 import { newMachine } from '../queue/shard-driver.ts';
-import { NO_LETTERS } from './no-letters.ts';
+import { NO_DEAD_LETTERS } from './no-dead-letters.ts';
 import { NO_LIMITS, NO_SETTINGS } from './no-settings.ts';
 
 /** One shard: its machine, the log that it applied, and its current leader. Nothing happens by itself. */
@@ -23,7 +23,7 @@ export class LeadingShard {
   /** The version of the cluster. */
   version = NEWEST_VERSION;
   settings: SettingsSource = NO_SETTINGS;
-  letters: ShardLeaderRoleDependencies['letters'] = NO_LETTERS;
+  deadLetters: ShardLeaderRoleDependencies['deadLetters'] = NO_DEAD_LETTERS;
   fenced: { readonly node: NodeId; readonly through: number }[] = [];
   /** Decides the result of removing a name. */
   removeName: (queue: QueueId) => Promise<number> = () => new Promise(() => {});
@@ -113,7 +113,7 @@ export class LeadingShard {
       version: () => this.version,
       fenced: () => this.fenced,
       removeName: queue => this.removeName(queue),
-      letters: this.letters,
+      deadLetters: this.deadLetters,
       tellLimits: NO_LIMITS,
       settings: this.settings,
       timeMs: () => this.timeMs,

@@ -15,7 +15,7 @@ export const marked =
     const producerSequence: ProducerSequence = { publisher: [7, 9], number, settledTo: 0 };
     writeEnqueue(out, queues, { ...message(`message ${number}`), producerSequence });
   };
-export const letter =
+export const deadLetter =
   (number: number, ...queues: QueueId[]): Write =>
   out =>
     writeEnqueue(out, queues, { ...message(`letter ${number}`), letter: { source: SOURCE, number } });

@@ -16,7 +16,7 @@ import {
   writePiece,
   writeSettle,
 } from '../../../src/queue/commands/command-writers.ts';
-import type { LetterEnd, Settlement } from '../../../src/queue/commands/commands.ts';
+import type { DeadLetterEnd, Settlement } from '../../../src/queue/commands/commands.ts';
 import { historyId } from '../../../src/queue/commands/histories.ts';
 import type {
   DeadLetterTarget,
@@ -158,7 +158,7 @@ export type Step =
   | { do: 'name-removed'; topologyIndex: number }
   | { do: 'continue' }
   | { do: 'cut-histories'; back: number }
-  | { do: 'letters-done'; how: LetterEnd; numbers: number[] }
+  | { do: 'letters-done'; how: DeadLetterEnd; numbers: number[] }
   | { do: 'letters-aside'; way: number; numbers: number[] }
   | { do: 'delivered-late'; byMs: number }
   /** Entries are late from here on, or no longer. */
@@ -207,7 +207,7 @@ export function bodyOf(action: Extract<Action, { bytes: number }>, number: numbe
 
 /** A queue of another shard, whose dead letters come here. */
 const ELSEWHERE = queueId(1_000);
-const letterOf = ({ letter }: { readonly letter: number | undefined }) =>
+const deadLetterOf = ({ letter }: { readonly letter: number | undefined }) =>
   letter === undefined ? undefined : { source: ELSEWHERE, number: letter };
 
 /** The queue ids are those of now, not those of when the command is written. */
@@ -255,7 +255,7 @@ export function writeOf(action: Action, slots: Slots, bodyNumber: number): Write
             ...message(bodyOf(action, bodyNumber)),
             ttlMs: action.ttlMs,
             priority: action.priority,
-            letter: letterOf(action),
+            letter: deadLetterOf(action),
             producerSequence: action.letter === undefined ? action.producerSequence : undefined,
             notBeforeMs: action.notBeforeMs,
             notBeforeEachMs: action.notBeforeEachMs,
@@ -317,7 +317,7 @@ export function writeOf(action: Action, slots: Slots, bodyNumber: number): Write
           ...message(bodyOf(action, bodyNumber)),
           ttlMs: action.ttlMs,
           priority: action.priority,
-          letter: letterOf(action),
+          letter: deadLetterOf(action),
           producerSequence: action.letter === undefined ? action.producerSequence : undefined,
           notBeforeMs: action.notBeforeMs,
           notBeforeEachMs: action.notBeforeEachMs,

@@ -9,7 +9,7 @@ import {
   type StoredAgain,
   TRACKED_ID,
 } from '../../../src/message/message-block.ts';
-import { LetterEnd, Settlement } from '../../../src/queue/commands/commands.ts';
+import { DeadLetterEnd, Settlement } from '../../../src/queue/commands/commands.ts';
 import { NEVER_FAILED, SUSPECT_WAIT_MS } from '../../../src/queue/commands/limits.ts';
 import {
   type Deduplication,
@@ -21,7 +21,7 @@ import type { StreamOffset } from '../../../src/queue/commands/stream-offset.ts'
 import { type Action, type BatchStep, HISTORY_SLOTS, type Step } from './shard-actions.ts';
 
 /** Dead letters of another shard are few among what is published. */
-const letter = fc.oneof({ weight: 4, arbitrary: fc.constant(undefined) }, fc.integer({ min: 1, max: 12 }));
+const deadLetter = fc.oneof({ weight: 4, arbitrary: fc.constant(undefined) }, fc.integer({ min: 1, max: 12 }));
 /** Publishes that may come again, of three publishers. The last one does not tell what it knows. */
 const producerSequence: fc.Arbitrary<ProducerSequence | undefined> = fc.oneof(
   { weight: 2, arbitrary: fc.constant(undefined) },
@@ -230,7 +230,7 @@ export const actionArb: fc.Arbitrary<Action> = fc.oneof(
       bytes: fc.nat({ max: 40 }),
       ttlMs,
       priority,
-      letter,
+      letter: deadLetter,
       producerSequence,
       notBeforeMs,
       notBeforeEachMs,
@@ -316,7 +316,7 @@ export const actionArb: fc.Arbitrary<Action> = fc.oneof(
       bytes: fc.nat({ max: 20 }),
       ttlMs,
       priority,
-      letter,
+      letter: deadLetter,
       producerSequence,
       notBeforeMs,
       notBeforeEachMs,
@@ -431,7 +431,7 @@ export const stepArb: fc.Arbitrary<Step> = fc.oneof(
     weight: 3,
     arbitrary: fc.record({
       do: fc.constant('letters-done' as const),
-      how: fc.constantFrom(...Object.values(LetterEnd)),
+      how: fc.constantFrom(...Object.values(DeadLetterEnd)),
       numbers: fc.uniqueArray(fc.integer({ min: 1, max: 8 }), { minLength: 1, maxLength: 4 }),
     }),
   },

@@ -19,7 +19,7 @@ const NOBODY_LISTENS: ModelListener = {
   departed: () => {},
   executed: () => {},
   queueDeleted: () => {},
-  letterDelivered: () => {},
+  deadLetterDelivered: () => {},
 };
 
 /** Runs steps on a driver; after each one everything that can be asked is what a naive model says. */
@@ -80,7 +80,7 @@ export class ShardRunner {
         return driver.lead(writeOf(step.settings, this.#slots, 0));
       case 'letters-done':
       case 'letters-aside': {
-        const boxes = [...driver.machine.letterBoxes()];
+        const boxes = [...driver.machine.deadLetterBoxes()];
         const box = boxes[this.#bodies % Math.max(boxes.length, 1)];
         if (box === undefined) return driver.lead(writeContinue);
         const numbers = step.numbers.map(number => Math.max(1, box.lastNumber - number));

@@ -58,9 +58,9 @@ export async function runJobs(seed: number) {
   const promises = new Promises(scenario);
   begin();
   const shop = await connect('shop');
-  const letters: [number: number, isOverLength: boolean][] = [];
-  const session = openSession(shop, letter => {
-    letters.push([jobNumberOf(letter), Buffer.from(letter.content).includes('maxlen')]);
+  const deadLetters: [number: number, isOverLength: boolean][] = [];
+  const session = openSession(shop, deadLetter => {
+    deadLetters.push([jobNumberOf(deadLetter), Buffer.from(deadLetter.content).includes('maxlen')]);
   });
   await declareQueues(scenario, session);
   await gateway.answer(consume(session, FAILED, undefined));
@@ -101,12 +101,12 @@ export async function runJobs(seed: number) {
     read();
     await permits?.give(now, read);
     // The dead letters come some at a time.
-    for (let seen = -1; seen < letters.length; ) {
-      seen = letters.length;
+    for (let seen = -1; seen < deadLetters.length; ) {
+      seen = deadLetters.length;
       shop.flushed(shop.deliveredMark());
       await gateway.settle();
     }
-    for (const letter of letters.splice(0)) promises.deadLettered(...letter);
+    for (const deadLetter of deadLetters.splice(0)) promises.deadLettered(...deadLetter);
     for (const queue of scenario.queues) promises.check(queue, viewOf(queue, processes), isOutage);
   }
   promises.finish(lastSecond);

@@ -1,5 +1,6 @@
 import type { Program } from '../bundle.ts';
 import { CIRCUIT_MUTANTS } from './circuit-mutants.ts';
+import { DEAD_LETTER_MUTANTS } from './dead-letter-mutants.ts';
 import { DEDUPLICATION_MUTANTS } from './deduplication-mutants.ts';
 import { EXPIRY_MUTANTS } from './expiry-mutants.ts';
 import { FAILURE_MUTANTS } from './failure-mutants.ts';
@@ -7,7 +8,6 @@ import { GATE_MUTANTS } from './gate-mutants.ts';
 import { HISTORY_MUTANTS } from './history-mutants.ts';
 import { JOB_MUTANTS } from './job-mutants.ts';
 import { LEFT_OVER_MUTANTS } from './left-over-mutants.ts';
-import { LETTER_MUTANTS } from './letter-mutants.ts';
 import { LOST_SHARD_MUTANTS } from './lost-shard-mutants.ts';
 import { GROUP_MUTANTS } from './message-group-mutants.ts';
 import type { Mutant, Quarry } from './mutant.ts';
@@ -35,7 +35,7 @@ export const MUTANTS: readonly Quarry[] = [
     ...EXPIRY_MUTANTS,
     ...STREAM_MUTANTS,
     ...LEFT_OVER_MUTANTS,
-    ...LETTER_MUTANTS,
+    ...DEAD_LETTER_MUTANTS,
     ...SETTINGS_MUTANTS,
     ...DEDUPLICATION_MUTANTS,
     ...GROUP_MUTANTS,

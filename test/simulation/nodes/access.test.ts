@@ -92,12 +92,12 @@ it('dead letters without a way end with their vhost, and do not reach a new one 
   const target = { 'x-dead-letter-exchange': text('dead'), 'x-message-ttl': int(1) };
   await old.declare('work', { arguments: table(target) });
   old.publish('work', 'old');
-  const letters = (): number =>
+  const deadLetters = (): number =>
     cluster
       .running()
       .flatMap(node => [...node.cluster!.replicas.shards()])
-      .reduce((count, { machine }) => [...machine.letterBoxes()].reduce((sum, { size }) => sum + size, count), 0);
-  await world.until('a dead letter', () => letters() > 0);
+      .reduce((count, { machine }) => [...machine.deadLetterBoxes()].reduce((sum, { size }) => sum + size, count), 0);
+  await world.until('a dead letter', () => deadLetters() > 0);
   await world.answer('deletion', sessionOf(cluster.node('node-1')).deleteVhost('/'));
   await withVhost(cluster, '/', 0);
 
@@ -105,12 +105,12 @@ it('dead letters without a way end with their vhost, and do not reach a new one 
   await young.declareExchange('dead', 'fanout');
   await young.declare('letters');
   await young.bind('letters', 'dead', '');
-  await world.until('no dead letter', () => letters() === 0);
+  await world.until('no dead letter', () => deadLetters() === 0);
   expect(await young.get('letters')).toBe('empty');
   await young.declare('work', { arguments: table(target) });
   young.publish('work', 'new');
-  await world.until('a new dead letter', () => letters() > 0);
-  await world.until('it has its target', () => letters() === 0);
+  await world.until('a new dead letter', () => deadLetters() > 0);
+  await world.until('it has its target', () => deadLetters() === 0);
   expect(await young.get('letters')).toMatchObject({ body: 'new' });
 });
 

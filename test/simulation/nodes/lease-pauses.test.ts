@@ -67,7 +67,7 @@ it.each(TASKS)('the task %s continues after a pause, in order', async (kind, req
 });
 
 const placeOf = (queue: string) => ({ vhost: DEFAULT_VHOST, queue, exchange: undefined });
-const WAITING_LETTERS = { ...placeOf(''), deadLetters: { queue: 'gone', exchange: 'dead', atMostOnce: false } };
+const WAITING_DEAD_LETTERS = { ...placeOf(''), deadLetters: { queue: 'gone', exchange: 'dead', atMostOnce: false } };
 
 /** Returns the messages of `source` as a backup has them, and the restore of the worker's node. */
 async function backUp(cluster: ShellCluster, client: ShellClient) {
@@ -82,7 +82,7 @@ async function backUp(cluster: ShellCluster, client: ShellClient) {
 
 it.each([
   ['messages', placeOf('target')],
-  ['waiting dead letters', WAITING_LETTERS],
+  ['waiting dead letters', WAITING_DEAD_LETTERS],
 ])('a restore of %s continues after a pause, in order', async (_, place) => {
   const { cluster, client } = await filled();
   await client.declareExchange('dead', 'fanout');

@@ -12,8 +12,8 @@ import { type Received, ShellCluster } from './shell-cluster.ts';
 async function fiveNodes({ version, tickMs }: { readonly version?: number; readonly tickMs?: number } = {}) {
   const change = (options: ClusterOptions) => ({ ...withShortTimes(options), ...(tickMs && { tickMs }) });
   const cluster = await ShellCluster.formed({ nodes: 5, change, version });
-  const letters = table({ 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('healthy') });
-  await (await cluster.client('node-0')).declare('hit', { arguments: letters });
+  const deadLetters = table({ 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('healthy') });
+  await (await cluster.client('node-0')).declare('hit', { arguments: deadLetters });
   const shard = cluster.homeOf('hit');
   const holders = holdersOf(cluster, shard);
   const others = cluster.names.filter(name => !holders.includes(name));

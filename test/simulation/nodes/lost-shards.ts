@@ -110,8 +110,8 @@ class Run {
     const { world, names } = cluster;
     for (const name of names) cluster.start(name);
     await cluster.allReady();
-    const letters = table({ 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text(FAILED) });
-    for (const name of names) await (await cluster.client(name)).declare(`of-${name}`, { arguments: letters });
+    const deadLetters = table({ 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text(FAILED) });
+    for (const name of names) await (await cluster.client(name)).declare(`of-${name}`, { arguments: deadLetters });
     await (await cluster.client(pick(this.#random, names))).declare(FAILED);
     for (const queue of [...this.#queues, FAILED]) this.#shardOf.set(queue, cluster.homeOf(queue));
     if (this.#hasStandby) cluster.follow(STANDBY);
@@ -374,10 +374,10 @@ class Run {
 
   #excuse(shard: GroupId, { lastEntry }: ShardRecovery): void {
     const last = lastEntry ?? NOTHING;
-    const lacksLetters = shard === this.#shardOf.get(FAILED) && isAfter(this.#lastApplied(shard), last);
+    const lacksDeadLetters = shard === this.#shardOf.get(FAILED) && isAfter(this.#lastApplied(shard), last);
     for (const [body, message] of this.confirmed) {
       const isLater = message.shard === shard && isAfter(message.entry, last);
-      if (isLater || (lacksLetters && this.#discarded.has(body))) message.mayBeLost = true;
+      if (isLater || (lacksDeadLetters && this.#discarded.has(body))) message.mayBeLost = true;
     }
   }
 

@@ -140,7 +140,7 @@ it.each(SEEDS)('moves of a busy queue lose, double and reorder nothing while nod
   await publisher.declare('q', { arguments: dead });
   await publisher.declare('dead');
   const ended = new Set<string>();
-  const letters: string[] = [];
+  const deadLetters: string[] = [];
   const began = new Set<string>();
   const doubled: string[] = [];
   const reordered: unknown[] = [];
@@ -169,7 +169,7 @@ it.each(SEEDS)('moves of a busy queue lose, double and reorder nothing while nod
   };
   const collector = await cluster.client(first!);
   collector.onDelivery = received => {
-    letters.push(received.body);
+    deadLetters.push(received.body);
     ended.add(received.body);
     collector.settle(received);
   };
@@ -208,7 +208,7 @@ it.each(SEEDS)('moves of a busy queue lose, double and reorder nothing while nod
   await world.until('all have ended', () => ended.size === published, 60_000);
   await world.until('the queue has one part', () => recordOf(cluster, 'q').previous === undefined, 60_000);
   await world.run(1_000);
-  expect(letters.length).toBe(new Set(letters).size);
+  expect(deadLetters.length).toBe(new Set(deadLetters).size);
   expect(await publisher.count('q')).toBe(0);
   expect(reordered).toEqual([]);
   expect(doubled).toEqual([]);

@@ -265,7 +265,7 @@ it.each(SEEDS)('partitions lose, double and reorder nothing while nodes are lost
   // Dead letters must find the same partition when a leader repeats them.
   await publisher.declare('dead', { arguments: THREE });
   const ended = new Set<string>();
-  const letters: string[] = [];
+  const deadLetters: string[] = [];
   const began = new Set<string>();
   const doubled: string[] = [];
   const reordered: string[] = [];
@@ -292,7 +292,7 @@ it.each(SEEDS)('partitions lose, double and reorder nothing while nodes are lost
   };
   const collector = await cluster.client(first!);
   collector.onDelivery = received => {
-    letters.push(received.body);
+    deadLetters.push(received.body);
     ended.add(received.body);
     collector.settle(received);
   };
@@ -323,8 +323,8 @@ it.each(SEEDS)('partitions lose, double and reorder nothing while nodes are lost
   expect(publisher.rejectedNumbers.size).toBe(0);
   await world.until('all have ended', () => ended.size === published, 60_000);
   await world.run(1_000);
-  expect(letters.length).toBe(new Set(letters).size);
+  expect(deadLetters.length).toBe(new Set(deadLetters).size);
   expect([await publisher.count('q'), await publisher.count('dead')]).toEqual([0, 0]);
   expect([doubled, reordered]).toEqual([[], []]);
-  expect(letters.length).toBeGreaterThan(20);
+  expect(deadLetters.length).toBeGreaterThan(20);
 });

@@ -174,7 +174,8 @@ const FREEZES: Record<string, (scene: Scene) => Promise<void>> = {
     await scene.done(scene.watched.nodes[0]!.cluster.members.partitionChanges.change(scene.recordOf('parted'), 2));
   },
   [`dead-lettering from queue failing ${NO_PROGRESS}`]: async scene => {
-    for (const { cluster } of scene.watched.nodes) for (const { letters } of cluster.shardLeaders()) letters.stop();
+    for (const { cluster } of scene.watched.nodes)
+      for (const { deadLetters } of cluster.shardLeaders()) deadLetters.stop();
     await scene.queue('failing', { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('sink') });
     await scene.publish('failing', 3);
     await scene.worker('failing', 'discard');
@@ -239,7 +240,7 @@ it('reports each kind of work within two minutes after it has frozen, and not wi
   expect(watched.logged).toHaveLength(Object.keys(FREEZES).length);
 
   for (const { cluster } of watched.nodes) {
-    for (const { letters, isServing } of cluster.shardLeaders()) if (isServing) letters.serve();
+    for (const { deadLetters, isServing } of cluster.shardLeaders()) if (isServing) deadLetters.serve();
   }
   await shell.world.run(11_000);
   const others = Object.keys(FREEZES).filter(problem => !/failing|delaying/.test(problem));

@@ -23,8 +23,8 @@ import {
 } from './model/model-state.ts';
 import { ShardModel } from './model/shard-model.ts';
 import type { SimReplica } from './sim-replica.ts';
+import { DeadLetterWorkload } from './workload/dead-letters.ts';
 import { keeperOf } from './workload/histories.ts';
-import { Letters } from './workload/letters.ts';
 import { type Message, readMessage } from './workload/message.ts';
 import type { Gone } from './workload/part.ts';
 import { Progress } from './workload/progress.ts';
@@ -213,8 +213,8 @@ export class Auditor extends Checker {
   }
 
   /** The shard has dropped a dead letter, because its target has it. */
-  #letterDelivered(queue: QueueId, number: number): void {
-    const messages = this.cluster.workload.part(Letters).messagesOf(queue, number);
+  #deadLetterDelivered(queue: QueueId, number: number): void {
+    const messages = this.cluster.workload.part(DeadLetterWorkload).messagesOf(queue, number);
     const arrived = messages.filter(({ id, queues }) => this.#fates.has(fateKey(queues[0]!, id)));
     if (arrived.length === 0) this.fail(`letter ${number} of queue ${queue} is dropped, but no queue has taken it`);
     for (const { id, queues } of arrived) {
@@ -296,7 +296,7 @@ export class Auditor extends Checker {
           departed: (message, how, consumer, number) =>
             this.#departed(message, how, consumer && keyOf(consumer, number!)),
           executed: (session, _sequence, command) => this.#commandExecuted(created, session, command),
-          letterDelivered: (queue, number) => this.#letterDelivered(queue, number),
+          deadLetterDelivered: (queue, number) => this.#deadLetterDelivered(queue, number),
           queueDeleted: ({ id }) => {
             this.#deleted.add(id);
             this.cluster.statistics.queuesDeleted++;

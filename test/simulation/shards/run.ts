@@ -49,7 +49,7 @@ function withLatest(number: number, run: Run): Run {
       ...run.swarm,
       disk: { ...run.swarm.disk, restarts: number % 4, lostGroups: number % 4 > 0 },
       workload: { ...workload, ...latest },
-      ...(hasLostRoutes(number) && { limits: { ...limits, letters: LETTERS_MAX } }),
+      ...(hasLostRoutes(number) && { limits: { ...limits, letters: DEAD_LETTERS_MAX } }),
     },
   };
 }
@@ -65,7 +65,7 @@ const outagesOf = (number: number): OutageSwarm => ({
 /** Among those with dead letters. */
 const hasLostRoutes = (number: number): boolean => number % 9 === 6;
 /** A small limit for the dead letters of a queue, and short lives of messages. */
-const LETTERS_MAX = 20;
+const DEAD_LETTERS_MAX = 20;
 const SHORT_LIVES: ExpirySwarm = {
   limitedQueues: 1,
   queueTtlMs: 100,

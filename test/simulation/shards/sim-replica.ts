@@ -23,7 +23,7 @@ import type { ReplicaStart } from '../../../src/replication/replica/replica-star
 import { decodeChunk, decodeRequest } from '../../../src/replication/replica/snapshot-codec.ts';
 import { FrameKind } from '../../../src/replication/transport/frames.ts';
 import type { PeerLink } from '../../../src/replication/transport/transport.ts';
-import { NO_LETTERS } from '../../harness/cluster/no-letters.ts';
+import { NO_DEAD_LETTERS } from '../../harness/cluster/no-dead-letters.ts';
 import { NO_LIMITS } from '../../harness/cluster/no-settings.ts';
 import type { Checker } from './checkers/checker.ts';
 import { unneededName } from './checkers/reclaiming.ts';
@@ -32,7 +32,7 @@ import { replicaOptions } from './replica-options.ts';
 import type { SimNode } from './sim-node.ts';
 import type { SimStore } from './sim-store.ts';
 import { Violation } from './violation.ts';
-import { Letters } from './workload/letters.ts';
+import { DeadLetterWorkload } from './workload/dead-letters.ts';
 import { Policies } from './workload/policies.ts';
 
 /** Ticks between two checks of a group's members by its leader, between two of its reads, and two announcements. */
@@ -255,9 +255,9 @@ export class SimReplica implements HostedGroup {
         endPartition: () => new Promise(() => {}),
         settings: cluster.workload.part(Policies).sourceOf(node),
         tellLimits: NO_LIMITS,
-        letters: {
-          ...NO_LETTERS,
-          office: () => cluster.workload.part(Letters).officeOf(node),
+        deadLetters: {
+          ...NO_DEAD_LETTERS,
+          office: () => cluster.workload.part(DeadLetterWorkload).officeOf(node),
           monotonicMs: () => node.monotonicMs,
         },
         after: (delayMs, callback) => node.after(delayMs, callback),

@@ -169,7 +169,7 @@ describe('an exchange of type x-delayed-message', () => {
     await client.consume('work', 1);
     client.session.settle(1, 1, 1, 'discard');
     await gateway.settle();
-    gateway.sendLettersAgain();
+    gateway.sendDeadLettersAgain();
     await wait(400);
     expect([await countOf('copies'), await countOf('again')]).toEqual(['1/0', '1/0']);
     expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 0 });

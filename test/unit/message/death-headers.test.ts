@@ -290,12 +290,12 @@ describe('a dead letter', () => {
     fc.assert(
       fc.property(propertiesArb, deathsArb, keyArb, ({ expiration: _, ...published }, deaths, key) => {
         const headers = new Map(published.headers).set('x-death', deaths);
-        const letter = afterDeaths({ ...published, headers }, [['q1', 'expired', 'x1', key]]);
-        const properties = letter.properties;
-        expect(letter.headers).toEqual(properties.headers);
+        const deadLetter = afterDeaths({ ...published, headers }, [['q1', 'expired', 'x1', key]]);
+        const properties = deadLetter.properties;
+        expect(deadLetter.headers).toEqual(properties.headers);
         expect(deathsOf(properties)[0]).toBe('q1');
         expect(deathsOf(properties)).not.toContain(undefined);
-        expect(isCycle(letter.headers, 'q1')).toBe(true);
+        expect(isCycle(deadLetter.headers, 'q1')).toBe(true);
         expect({ ...properties, headers: new Map([...properties.headers!].filter(foreign)) }).toEqual({
           ...published,
           headers: new Map([...headers].filter(foreign)),

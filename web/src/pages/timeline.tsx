@@ -95,8 +95,9 @@ export function Timeline({ vhost, id, states, silent_queues: silent }: JobProps 
 
 /** The queues in which the job ran or waits, without those that only received its dead letter. */
 function workQueues(states: readonly State[], copies: readonly Copy[]): readonly string[] {
-  const isForLetters = (queue: string): boolean => copies.some(copy => copy.queue === queue && copy.died !== undefined);
-  const tracking = states.map(({ queue }) => queue).filter(queue => !isForLetters(queue));
+  const isForDeadLetters = (queue: string): boolean =>
+    copies.some(copy => copy.queue === queue && copy.died !== undefined);
+  const tracking = states.map(({ queue }) => queue).filter(queue => !isForDeadLetters(queue));
   return [...new Set([...copies.flatMap(({ died, queue }) => died?.queue ?? queue ?? []), ...tracking])];
 }
 

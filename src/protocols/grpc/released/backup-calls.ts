@@ -29,7 +29,7 @@ export async function* readMessages(management: Management, { vhost, queue, exch
 }
 
 export async function* readDeadLetters({ stored }: Management, { withJobStates }: ReadDeadLettersRequest) {
-  for await (const letters of stored.readLetters()) {
+  for await (const letters of stored.readDeadLetters()) {
     if (!letters.ok) throw new RefusedCall(fromBrokerError(letters.error));
     const { place, pieces } = letters.value;
     const { vhost, exchange, deadLetters } = place;

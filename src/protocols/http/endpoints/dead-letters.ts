@@ -5,7 +5,9 @@ import { badRequest } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 
 const listLeft = action('management', async (call: Call) => {
-  const { rows, isWhole } = orRefuse(await call.management.leftLetters.list(row => visible(call, [row]).length > 0));
+  const { rows, isWhole } = orRefuse(
+    await call.management.leftDeadLetters.list(row => visible(call, [row]).length > 0),
+  );
   return ok({
     queues: rows.map(({ vhost, name, exchange, messages, sinceMs, reason }) => ({
       vhost,
@@ -26,7 +28,7 @@ const dropLeft = action(
     const names = call.query.all === 'true' ? 'all' : call.body.queues;
     if (names === undefined)
       throw badRequest('queues is missing; all=true drops the dead letters of all deleted queues');
-    const { messageCount } = orRefuse(await call.management.leftLetters.drop(vhostOf(call), names));
+    const { messageCount } = orRefuse(await call.management.leftDeadLetters.drop(vhostOf(call), names));
     return ok({ dropped: messageCount });
   },
   fields({ queues: optional(texts) }),

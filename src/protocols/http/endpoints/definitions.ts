@@ -63,7 +63,7 @@ const importDefinitions = action('administrator', async (call: Call) => {
   }
   if (passedOver.length > 0) logger.warn({ passedOver }, 'some definitions were not imported over HTTP');
   if (failed.length > 0) throw badRequest(failed.join('; '));
-  const warnings = await lettersNowhere(call, vhost);
+  const warnings = await deadLettersNowhere(call, vhost);
   if (warnings.length > 0) logger.warn({ warnings }, 'some queues have dead letters without a target queue');
   const warned = (response: HttpResponse): HttpResponse => withWarnings(response, ofPolicies.warnings);
   if (call.query.results === 'true') {
@@ -77,7 +77,7 @@ const importDefinitions = action('administrator', async (call: Call) => {
 });
 
 /** RabbitMQ drops dead letters that cannot be routed. Here they may stop their queue, which users of RabbitMQ do not expect. */
-async function lettersNowhere({ management }: Call, vhost: string | undefined): Promise<string[]> {
+async function deadLettersNowhere({ management }: Call, vhost: string | undefined): Promise<string[]> {
   const found: string[] = [];
   for (const { vhost: each } of management.administration.view.vhosts()) {
     if (vhost !== undefined && each !== vhost) continue;

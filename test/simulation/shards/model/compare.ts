@@ -136,7 +136,7 @@ export function compareState(model: ShardModel, machine: ShardMachine): string |
   return (
     compareTracking(model, machine) ??
     compareFailures(model, machine) ??
-    compareLetters(model, machine) ??
+    compareDeadLetters(model, machine) ??
     compareHistories(model, machine) ??
     compareLiving(model, machine)
   );
@@ -168,8 +168,8 @@ function compareHistories(model: ShardModel, machine: ShardMachine): string | un
   return differs('histories (queue, messages, since, cut)', found.sort(), expected.sort());
 }
 
-function compareLetters(model: ShardModel, machine: ShardMachine): string | undefined {
-  const found = [...machine.letterBoxes()].flatMap(box =>
+function compareDeadLetters(model: ShardModel, machine: ShardMachine): string | undefined {
+  const found = [...machine.deadLetterBoxes()].flatMap(box =>
     [...box.all()].map(({ number, reason, timeMs, length, failure, notes }) => {
       const isAside = box.aside.get(number) !== undefined;
       const fields = [box.queue, number, reason, timeMs, length, Number(isAside), ...placesOf(notes)];

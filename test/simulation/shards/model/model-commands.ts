@@ -66,7 +66,7 @@ export class ModelCommands {
         return undefined;
       case 'letters-over':
         for (let number = 1; number <= command.through; number++)
-          this.#queues.letters.known.add(`${command.source}/${number}`);
+          this.#queues.deadLetters.known.add(`${command.source}/${number}`);
         return undefined;
       case 'consume':
         return this.#consume(session, command);
@@ -112,7 +112,7 @@ export class ModelCommands {
   }
 
   #create(id: QueueId, config: QueueConfig): void {
-    const queue = newQueue(id, config, this.#queues.timeMs, this.#queues.letters.waiting(id));
+    const queue = newQueue(id, config, this.#queues.timeMs, this.#queues.deadLetters.waiting(id));
     this.#queues.all.set(id, queue);
     changeHistory(this.#queues, queue);
     changeTracking(queue, this.#queues.timeMs);

@@ -2,8 +2,8 @@ import { VERSIONS } from '../../../../src/lib/versions.ts';
 import type { DeathReason } from '../../../../src/message/death-headers.ts';
 import type { FailedAttempt } from '../../../../src/message/failure-reason.ts';
 import { isHistory } from '../../../../src/queue/commands/histories.ts';
+import { isOver } from './model-dead-letters.ts';
 import { nextOf, wake } from './model-delays.ts';
-import { isOver } from './model-letters.ts';
 import { available } from './model-message-groups.ts';
 import type { ModelQueues } from './model-queues.ts';
 import { leastWanted, type ModelConsumer, type ModelMessage, type ModelQueue } from './model-state.ts';
@@ -26,7 +26,7 @@ export class ModelEndings {
       else this.#expireReady(queue, ({ expiryMs }) => expiryMs <= this.#queues.timeMs);
     }
     const unused = [...this.#queues.all.values()].filter(
-      queue => unusedUntil(queue) <= this.#queues.timeMs && this.#queues.letters.mayExpire(queue),
+      queue => unusedUntil(queue) <= this.#queues.timeMs && this.#queues.deadLetters.mayExpire(queue),
     );
     unused.sort((a, b) => unusedUntil(a) - unusedUntil(b) || a.id - b.id);
     for (const queue of unused) this.#queues.deleteQueue(queue);
@@ -58,7 +58,7 @@ export class ModelEndings {
     const over = queue.ready.filter(({ expiryMs }) => expiryMs <= this.#queues.timeMs);
     for (const message of over.sort((a, b) => a.expiryMs - b.expiryMs || a.place - b.place)) {
       if (!isOver(message)) return;
-      if (!this.#queues.letters.mayExpire(queue)) return;
+      if (!this.#queues.deadLetters.mayExpire(queue)) return;
       this.giveUpReady(queue, message, 'expired', 'expired');
     }
   }
@@ -100,7 +100,7 @@ export class ModelEndings {
     number: number | undefined,
     cause?: FailedAttempt,
   ): void {
-    const isLost = this.#queues.letters.mayLose(queue, this.#queues.timeMs);
+    const isLost = this.#queues.deadLetters.mayLose(queue, this.#queues.timeMs);
     const attempt = consumer && cause;
     endTracked(queue, message, reason, this.#queues.timeMs, {
       consumer,
@@ -108,7 +108,7 @@ export class ModelEndings {
       isDead: !isLost,
       version: this.#queues.version,
     });
-    if (!isLost) this.#queues.letters.add(queue, message, reason, this.#queues.timeMs);
+    if (!isLost) this.#queues.deadLetters.add(queue, message, reason, this.#queues.timeMs);
     this.#queues.counters[isLost ? loss : 'dead']++;
     queue.totals.gaveUp(reason, isLost);
     this.#queues.listener.departed(message, loss, consumer, number);
@@ -136,6 +136,8 @@ export class ModelEndings {
 
   /** From this version on a queue waits for room among its dead letters. */
   #mustKeepSurplus(queue: ModelQueue): boolean {
-    return this.#queues.version >= VERSIONS.liveSettings && this.#queues.letters.refuses(queue, this.#queues.timeMs);
+    return (
+      this.#queues.version >= VERSIONS.liveSettings && this.#queues.deadLetters.refuses(queue, this.#queues.timeMs)
+    );
   }
 }

@@ -12,10 +12,10 @@ import { CREDIT_WAIT_MS, NEVER_FAILED, PERMIT_WAIT_MS } from '../../../../src/qu
 import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
 import { keepsLast } from '../../../../src/queue/commands/queue-config.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
+import { isOver, surplusOf } from './model-dead-letters.ts';
 import { rest, wake } from './model-delays.ts';
 import { historiesOf, named } from './model-histories.ts';
 import { findReplaced, hasHad, idFor, isDouble } from './model-ids.ts';
-import { isOver, surplusOf } from './model-letters.ts';
 import { drawTurn, groupFor, hasTurn } from './model-message-groups.ts';
 import type { ModelQueues } from './model-queues.ts';
 import { forgetResultOf } from './model-results.ts';
@@ -122,7 +122,7 @@ export class ModelPublishes {
   }
 
   #refuses(queue: ModelQueue, bytes: number, about: ModelPublish): boolean {
-    return this.#queues.letters.refuses(queue, this.#queues.timeMs) || this.isCrowded([queue.id], bytes, about);
+    return this.#queues.deadLetters.refuses(queue, this.#queues.timeMs) || this.isCrowded([queue.id], bytes, about);
   }
 
   enqueue(
@@ -168,7 +168,7 @@ export class ModelPublishes {
       pieces.push(...uploaded.pieces);
     }
     if (this.hasUnknown(queues)) return { kind: 'moving' };
-    if (letter !== undefined && this.#queues.letters.known.has(letter)) return undefined;
+    if (letter !== undefined && this.#queues.deadLetters.known.has(letter)) return undefined;
     const decided = this.#queues.known.find(producerSequence);
     if (decided !== undefined) return decided === 'taken' ? undefined : REFUSED;
     const known = named.filter(queue => hasHad(queue, ids, this.#queues.timeMs));
@@ -187,7 +187,7 @@ export class ModelPublishes {
       queue =>
         queue.config.length?.overflow === 'reject-publish-dlx' &&
         queue.config.deadLetter !== undefined &&
-        !this.#queues.letters.isFull(queue.id, this.#queues.timeMs),
+        !this.#queues.deadLetters.isFull(queue.id, this.#queues.timeMs),
     );
     const takers = targets.filter(queue => !full.includes(queue));
     if (!isReplayed) this.#remember(session, takers, pieces, upload !== undefined);
@@ -274,7 +274,7 @@ export class ModelPublishes {
     }
     if (named.length === 0) return NO_SUCH_QUEUE;
     if (full.length > 0) return REFUSED;
-    if (letter !== undefined) this.#queues.letters.known.add(letter);
+    if (letter !== undefined) this.#queues.deadLetters.known.add(letter);
     return undefined;
   }
 

@@ -11,10 +11,10 @@ import { isAttempt, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { isHeldBack, isOnTrial, judge, mayBeAlone, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';
+import { ModelDeadLetters } from './model-dead-letters.ts';
 import { firstSuspect, rest, waits, wake } from './model-delays.ts';
 import { ModelEndings } from './model-endings.ts';
 import { forgetPurgedIds, isOutdated } from './model-ids.ts';
-import { ModelLetters } from './model-letters.ts';
 import { available, beginTurns, isInTime, noteRates, noteTurn } from './model-message-groups.ts';
 import { nextFor } from './model-needs.ts';
 import { noteBytes } from './model-notes.ts';
@@ -76,7 +76,7 @@ export class ModelQueues {
     cycled: 0,
     ignoredSettlements: 0,
   };
-  readonly letters: ModelLetters;
+  readonly deadLetters: ModelDeadLetters;
   readonly known = new ModelPublishers();
   /** The highest term whose permits for shared limits were accepted. */
   permitTerm = 0;
@@ -91,16 +91,16 @@ export class ModelQueues {
   cancelled: ConsumerAddress[] = [];
   deleted: QueueId[] = [];
 
-  constructor(listener: ModelListener, lettersMax: number, version: number) {
+  constructor(listener: ModelListener, deadLettersMax: number, version: number) {
     this.listener = listener;
-    this.letters = new ModelLetters(lettersMax);
+    this.deadLetters = new ModelDeadLetters(deadLettersMax);
     this.version = version;
   }
 
   /** Returns the first message that may be handed out: it has not expired, or its expiry waits for room. */
   front(queue: ModelQueue): ModelMessage | undefined {
     const [first] = available(queue, this.timeMs);
-    return first !== undefined && this.endings.isUndeliverable(first) && !this.letters.mayExpire(queue)
+    return first !== undefined && this.endings.isUndeliverable(first) && !this.deadLetters.mayExpire(queue)
       ? undefined
       : first;
   }
@@ -330,7 +330,7 @@ export class ModelQueues {
     const hadTotals = this.version >= VERSIONS.queueTotals;
     this.version = Math.max(this.version, version);
     if (hadTotals || this.version < VERSIONS.queueTotals) return;
-    for (const queue of this.all.values()) beginTotals(queue, this.letters.waiting(queue.id));
+    for (const queue of this.all.values()) beginTotals(queue, this.deadLetters.waiting(queue.id));
   }
 
   addConsumer(consumer: ModelConsumer): void {
@@ -402,7 +402,7 @@ export class ModelQueues {
   }
 
   deleteQueue(queue: ModelQueue): void {
-    this.letters.queueDeleted(queue.id);
+    this.deadLetters.queueDeleted(queue.id);
     this.tombstones.add(queue.id);
     this.deleted.push(queue.id);
     this.#remove(queue);

@@ -149,8 +149,8 @@ export interface ModelQueue {
   lastTurn: number;
 }
 
-/** `letters`: dead letters of an earlier queue with this id. */
-export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, letters: number): ModelQueue => ({
+/** `deadLetters`: dead letters of an earlier queue with this id. */
+export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, deadLetters: number): ModelQueue => ({
   id,
   config,
   ready: [],
@@ -172,7 +172,7 @@ export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, lette
   turns: new Map(),
   lastTurn: 0,
   surplus: { messages: 0, bytes: 0 },
-  totals: new ModelTotals(letters),
+  totals: new ModelTotals(deadLetters),
   tracking: undefined,
   circuit: undefined,
   permits: undefined,
@@ -295,7 +295,7 @@ export interface ModelListener {
   executed(session: ModelSession, sequence: number, command: ExecutedCommand, index: LogIndex): void;
   queueDeleted(queue: ModelQueue): void;
   /** A dead letter of this queue has reached its target, as the shard was told. */
-  letterDelivered(queue: QueueId, number: number): void;
+  deadLetterDelivered(queue: QueueId, number: number): void;
 }
 
 /** A command as the log has it, with what it came to. */

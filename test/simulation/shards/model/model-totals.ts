@@ -38,8 +38,8 @@ export class ModelTotals {
   /** See `QueueTotals`; what the machine tells of it is in `HistoryView`. */
   cutMs = 0;
 
-  constructor(lettersBefore: number) {
-    this.lettersBefore = lettersBefore;
+  constructor(deadLettersBefore: number) {
+    this.lettersBefore = deadLettersBefore;
   }
 
   gaveUp(reason: DeathReason, isLost: boolean): void {
@@ -54,9 +54,9 @@ export function countRemoved({ totals }: ModelQueue, count: number, isCancelled:
 }
 
 /** The shard begins to keep totals. */
-export function beginTotals(queue: ModelQueue, letters: number): void {
+export function beginTotals(queue: ModelQueue, deadLetters: number): void {
   const { published } = queue.totals;
-  queue.totals = new ModelTotals(letters);
+  queue.totals = new ModelTotals(deadLetters);
   queue.totals.published = published;
   queue.totals.leftBefore = published - presentIn(queue);
 }

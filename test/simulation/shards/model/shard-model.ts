@@ -27,9 +27,9 @@ import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { DeliveryReader, type ListedDelivery } from './delivery-reader.ts';
 import { mayBeTried, noteTrial, trialFor } from './model-circuits.ts';
+import type { ModelDeadLetters } from './model-dead-letters.ts';
 import { countFor, wakeDue } from './model-delays.ts';
 import { named } from './model-histories.ts';
-import type { ModelLetters } from './model-letters.ts';
 import { ModelMembers } from './model-members.ts';
 import { available, postpone } from './model-message-groups.ts';
 import { addNote } from './model-notes.ts';
@@ -117,8 +117,8 @@ export class ShardModel {
   get tombstones(): ModelTombstones {
     return this.#all.tombstones;
   }
-  get letters(): ModelLetters {
-    return this.#all.letters;
+  get letters(): ModelDeadLetters {
+    return this.#all.deadLetters;
   }
   get counters(): Readonly<MessageCounters> {
     return this.#all.counters;
@@ -152,7 +152,7 @@ export class ShardModel {
       )
         return true;
     }
-    for (const { letters } of this.#all.letters.boxes.values()) {
+    for (const { letters } of this.#all.deadLetters.boxes.values()) {
       if ([...letters.values()].some(({ message }) => lies(message))) return true;
     }
     return this.members.all().some(({ uploads }) => [...uploads.values()].some(lies));
@@ -504,13 +504,13 @@ export class ShardModel {
       this.#prune();
     } else if (command.kind === 'letters-done') {
       const totals = this.queues.get(command.queue)?.totals;
-      this.#all.letters.done(command, this.#all.counters, totals, this.#listener);
-      if (!this.queues.has(command.queue)) this.#all.letters.queueDeleted(command.queue);
+      this.#all.deadLetters.done(command, this.#all.counters, totals, this.#listener);
+      if (!this.queues.has(command.queue)) this.#all.deadLetters.queueDeleted(command.queue);
     } else if (command.kind === 'delivered-late') {
       const queue = this.queues.get(command.queue);
       if (queue !== undefined) postpone(queue, command);
     } else if (command.kind === 'letters-aside') {
-      this.#all.letters.setAside(command);
+      this.#all.deadLetters.setAside(command);
     } else if (command.kind === 'name-removed') {
       this.#all.tombstones.nameRemoved(command.queue, command.topologyIndex);
       this.#prune();

@@ -1,10 +1,10 @@
 import { Consumers } from './consumers.ts';
+import { DeadLetterWorkload } from './dead-letters.ts';
 import { Changes } from './doubles.ts';
 import { Expiry } from './expiry.ts';
 import { Getters } from './getters.ts';
 import { Histories } from './histories.ts';
 import { Inspectors } from './inspectors.ts';
-import { Letters } from './letters.ts';
 import { Outages } from './outages.ts';
 import { Owners } from './owners.ts';
 import type { PartKind } from './part.ts';
@@ -24,7 +24,7 @@ export const PARTS: readonly PartKind[] = [
   Expiry,
   Streams,
   Histories,
-  Letters,
+  DeadLetterWorkload,
   Policies,
   Pauses,
   Changes,

@@ -2,7 +2,7 @@ import { ShardClient } from '../../../../src/cluster/shard/shard-client.ts';
 import type { SpillFile } from '../../../../src/cluster/shard/volatile-log.ts';
 import { VolatileShard } from '../../../../src/cluster/shard/volatile-shard.ts';
 import { type GroupId, groupId, type QueueId } from '../../../../src/lib/ids.ts';
-import { NO_LETTERS } from '../../../harness/cluster/no-letters.ts';
+import { NO_DEAD_LETTERS } from '../../../harness/cluster/no-dead-letters.ts';
 import { NO_LIMITS, NO_SETTINGS } from '../../../harness/cluster/no-settings.ts';
 import type { SimGateway } from '../sim-gateway.ts';
 import type { SimNode } from '../sim-node.ts';
@@ -126,7 +126,7 @@ export class VolatileHomes {
         spill: new MemorySpill(),
         version: () => cluster.version,
         fenced: () => cluster.fencing.knownTo(node),
-        letters: NO_LETTERS,
+        deadLetters: NO_DEAD_LETTERS,
         settings: NO_SETTINGS,
         tellLimits: NO_LIMITS,
         removeName: queue =>

@@ -12,10 +12,10 @@ import type { SimNode } from '../sim-node.ts';
 import type { WorkloadSwarm } from '../swarm.ts';
 import { groupsOf, turnsOf } from './accounts.ts';
 import { Backlog } from './backlog.ts';
+import { deadLetterOf } from './dead-letters.ts';
 import { deduplicationOf, TRACK, TRACK_WITH_RESULTS } from './doubles.ts';
 import { expiryOf } from './expiry.ts';
 import { historyName, historyOf, historyRecord, keeperName, keeperOf } from './histories.ts';
-import { deadLetterOf } from './letters.ts';
 import { circuitOf } from './outages.ts';
 import type { WorkloadPart } from './part.ts';
 import { PARTS } from './parts.ts';
@@ -101,7 +101,7 @@ export class Workload {
     const stream = retentionOf(this.swarm.streams, place, count);
     if (stream !== undefined) return { ...plain, singleActive: false, expiresMs: expiry.expiresMs, stream };
     const maxPriority = this.swarm.maxPriority;
-    const letters = deadLetterOf(this.swarm, place, this.shardNames);
+    const deadLetters = deadLetterOf(this.swarm, place, this.shardNames);
     const { doubles, lastKept } = this.swarm;
     const deduplication = doubles === undefined ? undefined : deduplicationOf(place, lastKept);
     const groups = this.swarm.accounts === undefined ? undefined : (this.swarm.turns ? turnsOf : groupsOf)(place);
@@ -112,7 +112,7 @@ export class Workload {
       ...(this.swarm.histories === true && { history: historyOf(place) }),
       ...circuitOf(this.swarm.outages, place, singleActive),
     };
-    return { ...plain, singleActive, ...expiry, ...letters, ...retriesOf(this.swarm.rests), ...asked };
+    return { ...plain, singleActive, ...expiry, ...deadLetters, ...retriesOf(this.swarm.rests), ...asked };
   }
 
   homeOf(queue: QueueId): GroupId {

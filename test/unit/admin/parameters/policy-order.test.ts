@@ -45,7 +45,7 @@ const imported = async (document: Record<string, unknown>): Promise<string[]> =>
 
 const REJECT = { overflow: 'reject-publish' };
 const LIMIT = { 'max-length': 10 };
-const LETTERS = { 'dead-letter-exchange': 'failed' };
+const DEAD_LETTERS = { 'dead-letter-exchange': 'failed' };
 
 it.each([
   ['an additive policy', { additive_policies: [policy('limit', LIMIT)] }],
@@ -57,7 +57,7 @@ it.each([
 
 it.each([[LIMIT], [{ 'message-ttl': 0 }]])('sets the whole target of dead letters before %j', async limit => {
   const key = { 'dead-letter-routing-key': 'k' };
-  const additive_policies = [policy('limit', limit), policy('letters', LETTERS), policy('key', key)];
+  const additive_policies = [policy('limit', limit), policy('letters', DEAD_LETTERS), policy('key', key)];
   expect(await imported({ additive_policies })).toEqual(['letters', 'key', 'limit']);
 });
 
@@ -66,7 +66,7 @@ it.each([[LIMIT], [{ expires: 1_000 }]])('sets the policy that wins before the %
   expect(await imported({ policies })).toEqual(['own', 'all']);
 });
 
-it.each([[{ track: '7D' }], [LETTERS], [{ 'alternate-exchange': 'rest' }]])(
+it.each([[{ track: '7D' }], [DEAD_LETTERS], [{ 'alternate-exchange': 'rest' }]])(
   'gives %j to a new policy before the old one loses it',
   async kept => {
     await imported({ policies: [policy('old', kept)] });
@@ -76,7 +76,7 @@ it.each([[{ track: '7D' }], [LETTERS], [{ 'alternate-exchange': 'rest' }]])(
 );
 
 it('begins with the smallest risk if every order has one', async () => {
-  await imported({ policies: [policy('ttl', { 'message-ttl': 5, ...LETTERS })] });
+  await imported({ policies: [policy('ttl', { 'message-ttl': 5, ...DEAD_LETTERS })] });
   const additive_policies = [
     policy('limit', LIMIT),
     policy('exchange', { ...REJECT, 'dead-letter-exchange': 'other' }, { priority: 1 }),
@@ -110,7 +110,7 @@ it('sets a harmless policy after a refused one', async () => {
   refuseAdditivePolicies();
   const results = await resultsOf({
     additive_policies: [policy('a', REJECT)],
-    policies: [policy('b', LETTERS)],
+    policies: [policy('b', DEAD_LETTERS)],
   });
   expect(results.map(({ outcome }) => outcome)).toEqual(['failed', 'created']);
 });

@@ -91,8 +91,8 @@ describe('the arguments of a new queue', () => {
   });
 
   it('are refused when they name an exchange or a key that no message can have', () => {
-    const letters = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('é'.repeat(128)) };
-    expect(checkQueueArguments(q, table(letters))).toEqual({
+    const deadLetters = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('é'.repeat(128)) };
+    expect(checkQueueArguments(q, table(deadLetters))).toEqual({
       code: 'invalid',
       text: "invalid arg 'x-dead-letter-routing-key' for queue 'q' in vhost '/': name_too_long",
     });

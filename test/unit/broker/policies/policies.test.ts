@@ -130,9 +130,9 @@ describe('what holds for a queue', () => {
   it('is where the client wants its dead letters, and what the policy says of overflow in quorum queues', () => {
     set('p', { 'dead-letter-exchange': 'policy', 'dead-letter-routing-key': 'k', overflow: 'reject-publish' });
     const own = { 'x-dead-letter-exchange': text('own'), 'x-overflow': text('drop-head') };
-    const letters = { 'x-dead-letter-exchange': 'own', 'x-dead-letter-routing-key': 'k' };
-    expect(holds(table(own))).toMatchObject({ ...letters, 'x-overflow': 'drop-head' });
-    expect(holds(table({ ...own, ...quorum }))).toMatchObject({ ...letters, 'x-overflow': 'reject-publish' });
+    const deadLetters = { 'x-dead-letter-exchange': 'own', 'x-dead-letter-routing-key': 'k' };
+    expect(holds(table(own))).toMatchObject({ ...deadLetters, 'x-overflow': 'drop-head' });
+    expect(holds(table({ ...own, ...quorum }))).toMatchObject({ ...deadLetters, 'x-overflow': 'reject-publish' });
   });
 
   it('is what a plugin of RabbitMQ calls by the name of the argument, but nothing that it has for exchanges', () => {

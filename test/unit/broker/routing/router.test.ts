@@ -49,9 +49,9 @@ describe('routing', () => {
     const topology = withQueues();
     topology.declareExchange(exchangeNamed('inner', 'fanout', { internal: true }));
     const router = new Router(topology, new SeededRandom(1));
-    expect(router.routeLetter('/', 'inner', routable('k'))).toEqual([]);
+    expect(router.routeDeadLetter('/', 'inner', routable('k'))).toEqual([]);
     expect(router.route('/', 'inner', routable('k'))).toMatchObject({ code: 'access-refused' });
-    expect(router.routeLetter('/', 'none', routable('k'))).toMatchObject({ code: 'no-exchange' });
+    expect(router.routeDeadLetter('/', 'none', routable('k'))).toMatchObject({ code: 'no-exchange' });
   });
 
   it('refuses unknown and internal exchanges', () => {

@@ -39,8 +39,8 @@ describe('what a queue gives up', () => {
     await wait(200);
     expect(await countOf('parked')).toBe('2/0');
     expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 0, deadLettered: 2 });
-    const letter = await client.get('parked', 2);
-    const { exchange, routingKey, properties, body } = decodeMessageBlock(letter!.content);
+    const deadLetter = await client.get('parked', 2);
+    const { exchange, routingKey, properties, body } = decodeMessageBlock(deadLetter!.content);
     const plain = new TextDecoder();
     expect([exchange, routingKey, body].map(bytes => plain.decode(bytes))).toEqual(['', 'parked', 'one']);
     const deaths = decodeProperties(properties)?.headers?.get('x-death');
@@ -120,7 +120,7 @@ describe('what a queue gives up', () => {
     expect(await countOf('parked')).toBe('2/0');
   });
 
-  it('is refused by a queue that is full, to a publisher by a rejection, and comes later as a letter', async () => {
+  it('is refused by a queue that is full, to a publisher by a rejection, and comes later as a dead letter', async () => {
     const client = await Client.connect();
     const full = new Map([
       ['x-max-length', number(1)],

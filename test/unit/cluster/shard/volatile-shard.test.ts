@@ -5,7 +5,7 @@ import { VolatileShard } from '../../../../src/cluster/shard/volatile-shard.ts';
 import { incarnation } from '../../../../src/lib/ids.ts';
 import { NEWEST_VERSION } from '../../../../src/lib/versions.ts';
 import { BodyAccount } from '../../../../src/queue/commands/effects.ts';
-import { NO_LETTERS } from '../../../harness/cluster/no-letters.ts';
+import { NO_DEAD_LETTERS } from '../../../harness/cluster/no-dead-letters.ts';
 import { NO_LIMITS, NO_SETTINGS } from '../../../harness/cluster/no-settings.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 import { ALICE, declare, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
@@ -66,7 +66,7 @@ describe('a volatile home', () => {
         version: () => NEWEST_VERSION,
         fenced: () => [],
         removeName: () => new Promise(() => {}),
-        letters: NO_LETTERS,
+        deadLetters: NO_DEAD_LETTERS,
         settings: NO_SETTINGS,
         tellLimits: NO_LIMITS,
         // Every look at the clock finds that half a millisecond has passed.
@@ -176,7 +176,7 @@ describe('the end of a volatile home', () => {
         version: () => NEWEST_VERSION,
         fenced: () => [],
         removeName: () => new Promise(() => {}),
-        letters: NO_LETTERS,
+        deadLetters: NO_DEAD_LETTERS,
         settings: NO_SETTINGS,
         tellLimits: NO_LIMITS,
         clock: new ManualClock(),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { queueId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
-import { LetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
+import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
 import { STEP_SHARES, type StepShares } from '../../../../src/queue/commands/limits.ts';
 import type { LengthLimit, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import {
@@ -18,7 +18,7 @@ import {
   settle,
 } from '../../../harness/queue/shard-driver.ts';
 
-const LETTERS = { exchange: 'letters', routingKey: undefined, atMostOnce: false };
+const DEAD_LETTERS = { exchange: 'letters', routingKey: undefined, atMostOnce: false };
 const atMost = (maxMessages: number): LengthLimit => ({ maxMessages, maxBytes: undefined, overflow: 'drop-head' });
 
 /** A queue with these messages, whose settings come from index 10 of group 0's log. */
@@ -98,7 +98,7 @@ describe('settings that change while a queue lives', () => {
 
   it('make no more dead letters at once than there is room for; the rest follows as they get away', () => {
     const driver = queueWith({}, 'abcdefghij'.split(''), { ...STEP_SHARES, letters: 3 });
-    change(driver, 11, { length: atMost(2), deadLetter: LETTERS });
+    change(driver, 11, { length: atMost(2), deadLetter: DEAD_LETTERS });
     expect(goOn(driver)).toBe(0);
     expect(counters(driver)).toMatchObject({ ready: 7, dead: 3 });
     for (let first = 1; first < 9; first += 3) {
@@ -106,7 +106,7 @@ describe('settings that change while a queue lives', () => {
         writeCommand(out, {
           kind: 'letters-done',
           queue: QUEUE,
-          how: LetterEnd.delivered,
+          how: DeadLetterEnd.delivered,
           numbers: [first, first + 1, first + 2],
         }),
       );
@@ -115,13 +115,13 @@ describe('settings that change while a queue lives', () => {
     expect(counters(driver)).toMatchObject({ ready: 2, dead: 0, deadLettered: 8 });
   });
 
-  it('send letters that wait to the new target, and to the last one if there is none any more', () => {
-    const driver = queueWith({ deadLetter: LETTERS }, ['a']);
+  it('send dead letters that wait to the new target, and to the last one if there is none any more', () => {
+    const driver = queueWith({ deadLetter: DEAD_LETTERS }, ['a']);
     driver.run(ALICE, consume(1));
     driver.run(ALICE, settle(Settlement.discard, 1, 1, 1));
-    const target = () => driver.machine.letterBox(QUEUE)!.target.exchange;
-    const news = driver.run(BOB, declare(QUEUE, { revision: 11, deadLetter: { ...LETTERS, exchange: 'other' } }));
-    expect(news.letters).toEqual([QUEUE]);
+    const target = () => driver.machine.deadLetterBox(QUEUE)!.target.exchange;
+    const news = driver.run(BOB, declare(QUEUE, { revision: 11, deadLetter: { ...DEAD_LETTERS, exchange: 'other' } }));
+    expect(news.deadLetters).toEqual([QUEUE]);
     expect(target()).toBe('other');
     change(driver, 12, {});
     driver.restore();

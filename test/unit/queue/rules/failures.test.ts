@@ -30,8 +30,8 @@ const failures = ({ machine }: ShardDriver) =>
     .messages(QUEUE, undefined, { countMax: 10_000, bytesMax: 1_000_000 })
     .messages.flatMap(({ failure }) => failure ?? []);
 
-const letters = ({ machine }: ShardDriver) =>
-  [...machine.letterBoxes()].flatMap(box => [...box.all()].map(({ failure }) => failure));
+const deadLetters = ({ machine }: ShardDriver) =>
+  [...machine.deadLetterBoxes()].flatMap(box => [...box.all()].map(({ failure }) => failure));
 
 it('remembers the last failed attempt of a message that stays, without numbers and ids', () => {
   const driver = new ShardDriver();
@@ -73,9 +73,9 @@ it('has dead letters tell why they failed, word for word, or what was said befor
     { worker: 'w1', reason: 'timeout after # s' },
     undefined,
   ];
-  expect(letters(driver)).toEqual(expected);
+  expect(deadLetters(driver)).toEqual(expected);
   driver.restore();
-  expect(letters(driver)).toEqual(expected);
+  expect(deadLetters(driver)).toEqual(expected);
 });
 
 it('knows a bounded number of reasons, and has room for others when messages have left', () => {

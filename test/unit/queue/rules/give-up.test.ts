@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import { queueId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
-import { LetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
-import { LETTER_STUCK_MS, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
+import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
+import { DEAD_LETTER_STUCK_MS, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import type { LengthLimit, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import {
@@ -26,8 +26,8 @@ const SOURCE = queueId(99);
 const OTHER = queueId(8);
 
 const messages = (driver: ShardDriver) => driver.machine.overview().messages;
-const lettersOf = (driver: ShardDriver) =>
-  [...driver.machine.letterBoxes()].flatMap(box =>
+const deadLettersOf = (driver: ShardDriver) =>
+  [...driver.machine.deadLetterBoxes()].flatMap(box =>
     [...box.all()].map(letter => ({
       number: letter.number,
       reason: letter.reason,
@@ -35,7 +35,7 @@ const lettersOf = (driver: ShardDriver) =>
     })),
   );
 const done =
-  (how: LetterEnd, ...numbers: number[]): Write =>
+  (how: DeadLetterEnd, ...numbers: number[]): Write =>
   out =>
     writeCommand(out, { kind: 'letters-done', queue: QUEUE, how, numbers });
 
@@ -56,16 +56,16 @@ describe('a message that its queue gives up', () => {
     const published = driver.run(ALICE, enqueue('rejected'), enqueue('tried'), consume(1));
     driver.run(ALICE, settle(Settlement.discard, 1, 1, 1), settle(Settlement.return, 1, 2, 2));
     const effects = driver.run(ALICE, settle(Settlement.return, 1, 3, 3), publish('late', 5));
-    expect(effects.letters).toEqual([QUEUE]);
+    expect(effects.deadLetters).toEqual([QUEUE]);
     driver.run(ALICE, settle(Settlement.return, 1, 4, 4));
     wait(driver, 2_000);
-    expect(lettersOf(driver)).toEqual([
+    expect(deadLettersOf(driver)).toEqual([
       { number: 1, reason: 'rejected', body: 'rejected' },
       { number: 2, reason: 'delivery_limit', body: 'tried' },
     ]);
     driver.restore();
     expect(messages(driver)).toMatchObject({ dead: 2, discarded: 0 });
-    const { bodiesReleased } = driver.lead(done(LetterEnd.delivered, 1, 2), done(LetterEnd.delivered, 1));
+    const { bodiesReleased } = driver.lead(done(DeadLetterEnd.delivered, 1, 2), done(DeadLetterEnd.delivered, 1));
     expect(bodiesReleased.bytes.reduce((a, b) => a + b)).toBe(published.bodiesAdded.bytes.reduce((a, b) => a + b));
     expect(messages(driver)).toMatchObject({ dead: 0, deadLettered: 2 });
     driver.machine.checkInvariants();
@@ -79,9 +79,9 @@ describe('a message that its queue gives up', () => {
       writeCommand(out, { kind: 'delete-queue', queue: QUEUE, ifUnused: false, ifEmpty: false }),
     );
     driver.restore();
-    expect(lettersOf(driver)).toMatchObject([{ body: 'a' }]);
-    driver.lead(done(LetterEnd.cycle, 1));
-    expect([...driver.machine.letterBoxes()]).toEqual([]);
+    expect(deadLettersOf(driver)).toMatchObject([{ body: 'a' }]);
+    driver.lead(done(DeadLetterEnd.cycle, 1));
+    expect([...driver.machine.deadLetterBoxes()]).toEqual([]);
     expect(messages(driver)).toMatchObject({ dead: 0, cycled: 1 });
     driver.machine.checkInvariants();
   });
@@ -93,7 +93,7 @@ describe('a message that its queue gives up', () => {
     expect(outcomes(driver.run(ALICE, enqueue('d', QUEUE, OTHER)))).toEqual([{ kind: 'refused' }]);
     expect(driver.machine.queueCounts(OTHER)).toMatchObject({ ready: 1 });
     expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 0, unacked: 1 });
-    driver.lead(done(LetterEnd.delivered, 1));
+    driver.lead(done(DeadLetterEnd.delivered, 1));
     expect(outcomes(driver.run(ALICE, enqueue('e')))).toEqual([]);
     driver.machine.checkInvariants();
   });
@@ -106,9 +106,9 @@ describe('a message that its queue gives up', () => {
     expect(driver.machine.continuationWanted).toBe(false);
     expect(outcomes(driver.run(ALICE, get(1)))).toEqual([{ kind: 'empty' }]);
     expect(outcomes(driver.run(ALICE, enqueue('still taken')))).toEqual([]);
-    wait(driver, LETTER_STUCK_MS);
+    wait(driver, DEAD_LETTER_STUCK_MS);
     expect(outcomes(driver.run(ALICE, enqueue('refused')))).toEqual([{ kind: 'refused' }]);
-    driver.lead(done(LetterEnd.delivered, 1, 2, 3));
+    driver.lead(done(DeadLetterEnd.delivered, 1, 2, 3));
     expect(messages(driver)).toMatchObject({ dead: 9, ready: 9 });
     driver.machine.checkInvariants();
   });
@@ -195,7 +195,7 @@ describe('a queue with a length limit', () => {
   it('passes on refused messages, if its settings say so', () => {
     const driver = limited({ maxMessages: 1, overflow: 'reject-publish-dlx' }, { deadLetter });
     expect(outcomes(driver.run(ALICE, enqueue('a'), enqueue('b')))).toEqual([{ kind: 'refused' }]);
-    expect(lettersOf(driver)).toEqual([{ number: 1, reason: 'maxlen', body: 'b' }]);
+    expect(deadLettersOf(driver)).toEqual([{ number: 1, reason: 'maxlen', body: 'b' }]);
     driver.machine.checkInvariants();
   });
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { consumerId, type QueueId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
-import { LetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
+import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { MoveObstacle } from '../../../../src/queue/commands/effects.ts';
 import { HELD_GROUPS_MAX } from '../../../../src/queue/commands/limits.ts';
 import { withPartition } from '../../../../src/queue/commands/partition-numbers.ts';
@@ -90,10 +90,10 @@ describe('a queue that moves with its messages', () => {
     const { from, to } = divided();
     const discard = settle(Settlement.discard, 1, 1, 1);
     from.run(ALICE, discard);
-    expect(from.machine.letterBox(QUEUE)?.firstNumber).toBe(1);
+    expect(from.machine.deadLetterBox(QUEUE)?.firstNumber).toBe(1);
     to.run(ALICE, enqueue('d'), consume(1), followed);
     to.run(ALICE, discard);
-    expect(to.machine.letterBox(QUEUE)?.firstNumber).toBe(4);
+    expect(to.machine.deadLetterBox(QUEUE)?.firstNumber).toBe(4);
   });
 
   it('ends in the old shard with the last message and dead letter, and is remembered there', () => {
@@ -105,7 +105,9 @@ describe('a queue that moves with its messages', () => {
     expect(left()).toEqual(['messages']);
     from.run(ALICE, settle(Settlement.settle, 1, 1, 2), settle(Settlement.discard, 1, 3, 3));
     expect(left()).toEqual(['letters']);
-    from.lead(out => writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: LetterEnd.delivered, numbers: [1] }));
+    from.lead(out =>
+      writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: DeadLetterEnd.delivered, numbers: [1] }),
+    );
     expect(left()).toEqual([undefined]);
     from.restore();
     from.lead(ended);

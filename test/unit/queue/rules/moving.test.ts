@@ -5,7 +5,7 @@ import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { LASTING } from '../../../../src/message/message-block.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
-import { LetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
+import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CIRCUIT_PAUSE_MS, FOLLOW_MS_MAX } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { NEVER } from '../../../../src/queue/commands/shard-time.ts';
@@ -17,9 +17,9 @@ import {
   adopt,
   count,
   credit,
+  deadLetter,
   depart,
   followed,
-  letter,
   marked,
   move,
   NO_CREDIT,
@@ -151,7 +151,7 @@ describe('a queue that moves to another shard', () => {
       declare(),
       enqueue('a'),
       enqueue('b', QUEUE, OTHER),
-      letter(1, OTHER, QUEUE),
+      deadLetter(1, OTHER, QUEUE),
       count,
       get(3),
       consume(4),
@@ -190,7 +190,7 @@ describe('a queue that moves to another shard', () => {
 
   it.each([
     ['publish', marked],
-    ['dead letter', letter],
+    ['dead letter', deadLetter],
   ])('takes a %s once that comes again, whatever other queues have had', (_what, publish) => {
     const [from, to] = [new ShardDriver(), new ShardDriver()];
     from.run(ALICE, declare(), publish(1, QUEUE), consume(1));
@@ -335,11 +335,13 @@ describe('a queue that moves to another shard', () => {
     from.run(ALICE, declare(QUEUE, { deadLetter }), enqueue('a'), consume(1));
     from.run(ALICE, settle(Settlement.discard, 1, 1, 1));
     expect(depart(from, ALICE)).toEqual([{ queue: QUEUE, obstacle: 'letters' }]);
-    from.lead(out => writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: LetterEnd.delivered, numbers: [1] }));
+    from.lead(out =>
+      writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: DeadLetterEnd.delivered, numbers: [1] }),
+    );
     from.run(BOB, count);
     move(from, to);
     to.run(ALICE, enqueue('b'), consume(1));
     to.run(ALICE, settle(Settlement.discard, 1, 1, 1));
-    expect(to.machine.letterBox(QUEUE)?.firstNumber).toBe(2);
+    expect(to.machine.deadLetterBox(QUEUE)?.firstNumber).toBe(2);
   });
 });

@@ -81,8 +81,8 @@ describe('a note', () => {
     driver.run(ALICE, note('80', { number: 1, note: 'progress' }));
     driver.run(ALICE, settle(Settlement.discard, WORKER, 1, 1));
     driver.restore();
-    const letter = driver.machine.letterBox(QUEUE)!.get(1)!;
-    expect(textsOf(driver, letter.notes)).toEqual({ progress: '80', annotations: undefined });
+    const deadLetter = driver.machine.deadLetterBox(QUEUE)!.get(1)!;
+    expect(textsOf(driver, deadLetter.notes)).toEqual({ progress: '80', annotations: undefined });
     driver.machine.checkInvariants();
   });
 });

@@ -3,10 +3,10 @@ import { expect, it } from 'vitest';
 import { ByteReader, ByteWriter } from '../../../../src/lib/bytes.ts';
 import { queueId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
-import { LETTER_BYTES_MAX, LETTER_STUCK_MS } from '../../../../src/queue/commands/limits.ts';
+import { DEAD_LETTER_BYTES_MAX, DEAD_LETTER_STUCK_MS } from '../../../../src/queue/commands/limits.ts';
 import { PageTracker } from '../../../../src/queue/pages/checkpoint-pages.ts';
-import { LetterBox } from '../../../../src/queue/state/dead-letters.ts';
-import type { Letter } from '../../../../src/queue/state/letter.ts';
+import { DeadLetterBox } from '../../../../src/queue/state/dead-letters.ts';
+import type { PendingDeadLetter } from '../../../../src/queue/state/pending-dead-letter.ts';
 
 const CONFIG = {
   vhost: '/',
@@ -20,15 +20,18 @@ const CONFIG = {
 it.each([
   [VERSIONS.v0_4_0, 0, true],
   [VERSIONS.v0_5_0, 0, false],
-  [VERSIONS.v0_5_0, LETTER_STUCK_MS, true],
-])('at version %i, a letter of the largest size that has waited %i ms fills the box: %s', (version, timeMs, isFull) => {
-  const box = new LetterBox(queueId(7), CONFIG);
-  const body = { entry: 1, position: 0, length: 2 * LETTER_BYTES_MAX, shares: 1 };
-  box.add({ ...body, timeMs: 0, reason: 'rejected', failure: undefined });
-  expect(box.isFull({ timeMs, version })).toBe(isFull);
-});
+  [VERSIONS.v0_5_0, DEAD_LETTER_STUCK_MS, true],
+])(
+  'at version %i, a dead letter of the largest size that has waited %i ms fills the box: %s',
+  (version, timeMs, isFull) => {
+    const box = new DeadLetterBox(queueId(7), CONFIG);
+    const body = { entry: 1, position: 0, length: 2 * DEAD_LETTER_BYTES_MAX, shares: 1 };
+    box.add({ ...body, timeMs: 0, reason: 'rejected', failure: undefined });
+    expect(box.isFull({ timeMs, version })).toBe(isFull);
+  },
+);
 
-it('keeps the letters that were not taken, in order, however long one of them stays', () => {
+it('keeps the dead letters that were not taken, in order, however long one of them stays', () => {
   const step = fc.oneof(
     { weight: 3, arbitrary: fc.record({ add: fc.integer({ min: 1, max: 300 }) }) },
     { weight: 2, arbitrary: fc.record({ takeFirst: fc.integer({ min: 1, max: 400 }) }) },
@@ -36,8 +39,8 @@ it('keeps the letters that were not taken, in order, however long one of them st
   );
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40 }), steps => {
-      let box = new LetterBox(queueId(7), CONFIG);
-      const model = new Map<number, Letter>();
+      let box = new DeadLetterBox(queueId(7), CONFIG);
+      const model = new Map<number, PendingDeadLetter>();
       const tracker = new PageTracker();
       const take = (number: number): void => {
         expect(box.take(tracker, number)).toEqual(model.get(number));
@@ -47,7 +50,7 @@ it('keeps the letters that were not taken, in order, however long one of them st
         if ('add' in what) {
           for (let i = 0; i < what.add; i++) {
             const number = box.lastNumber + 1;
-            const letter = {
+            const deadLetter = {
               entry: number * 3,
               position: i,
               length: 6 + i,
@@ -55,8 +58,8 @@ it('keeps the letters that were not taken, in order, however long one of them st
               timeMs: number / 2,
               failure: i % 3 === 0 ? undefined : { worker: 'w', reason: `${i}` },
             };
-            box.add({ ...letter, reason: 'maxlen' });
-            model.set(number, { number, ...letter, reason: 'maxlen' });
+            box.add({ ...deadLetter, reason: 'maxlen' });
+            model.set(number, { number, ...deadLetter, reason: 'maxlen' });
           }
         } else if ('takeFirst' in what) {
           // The very first one stays behind.
@@ -66,7 +69,7 @@ it('keeps the letters that were not taken, in order, however long one of them st
         expect([box.size, box.firstNumber]).toEqual([model.size, [...model.keys()][0] ?? box.lastNumber + 1]);
         const out = new ByteWriter();
         box.encode(out);
-        box = LetterBox.decode(new ByteReader(out.finish()));
+        box = DeadLetterBox.decode(new ByteReader(out.finish()));
       }
     }),
     { numRuns: 60 },

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
-import { LetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
+import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import {
@@ -16,7 +16,7 @@ import {
   settle,
 } from '../../../harness/queue/shard-driver.ts';
 
-const TO_LETTERS = { deadLetter: { exchange: 'letters', routingKey: undefined, atMostOnce: false } };
+const TO_DEAD_LETTERS = { deadLetter: { exchange: 'letters', routingKey: undefined, atMostOnce: false } };
 
 /** Two messages that leave a queue in each way, and one that stays. */
 function useUp(driver: ShardDriver, config: Partial<QueueConfig>): void {
@@ -67,14 +67,16 @@ describe('what became of the messages of a queue', () => {
 
   it('is counted with a dead-letter exchange, too, and then what became of the dead letters', () => {
     const driver = new ShardDriver();
-    useUp(driver, TO_LETTERS);
+    useUp(driver, TO_DEAD_LETTERS);
     expect(driver.machine.queueEndings(QUEUE)).toEqual({ ...EACH_WAY, deadLettered: 0, cycled: 0, dropped: 0 });
     expect(driver.machine.queueCounts(QUEUE)!.deadLetters).toBe(8);
     driver.lead(
-      out => writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: LetterEnd.delivered, numbers: [1, 2, 3, 4] }),
-      out => writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: LetterEnd.cycle, numbers: [5] }),
+      out =>
+        writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: DeadLetterEnd.delivered, numbers: [1, 2, 3, 4] }),
+      out => writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: DeadLetterEnd.cycle, numbers: [5] }),
       // Told again by the next leader.
-      out => writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: LetterEnd.dropped, numbers: [4, 5, 6, 7] }),
+      out =>
+        writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: DeadLetterEnd.dropped, numbers: [4, 5, 6, 7] }),
     );
     expect(driver.machine.queueEndings(QUEUE)).toMatchObject({ deadLettered: 4, cycled: 1, dropped: 2 });
   });
@@ -118,13 +120,13 @@ describe('what became of the messages of a queue', () => {
 describe('what a leader hears of given up messages', () => {
   it('is their number by reason, and whether they are dead letters now', () => {
     const driver = new ShardDriver();
-    driver.run(ALICE, declare(QUEUE), declare(QUEUE, { ...TO_LETTERS, revision: 1 }), consume(1));
+    driver.run(ALICE, declare(QUEUE), declare(QUEUE, { ...TO_DEAD_LETTERS, revision: 1 }), consume(1));
     driver.run(ALICE, enqueue('a'), enqueue('b'), enqueue('c'));
     const { givenUp } = driver.run(ALICE, settle(Settlement.discard, 1, 1, 3));
     expect(givenUp).toMatchObject([{ id: QUEUE, reason: 'rejected', isKept: true, count: 3 }]);
-    const { lettersEnded } = driver.lead(out =>
-      writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: LetterEnd.delivered, numbers: [1, 2, 9] }),
+    const { deadLettersEnded } = driver.lead(out =>
+      writeCommand(out, { kind: 'letters-done', queue: QUEUE, how: DeadLetterEnd.delivered, numbers: [1, 2, 9] }),
     );
-    expect(lettersEnded).toMatchObject([{ id: QUEUE, how: LetterEnd.delivered, count: 2 }]);
+    expect(deadLettersEnded).toMatchObject([{ id: QUEUE, how: DeadLetterEnd.delivered, count: 2 }]);
   });
 });

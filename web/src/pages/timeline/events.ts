@@ -73,7 +73,7 @@ const isAttempt = ({ state, took_ms: tookMs }: Status): boolean =>
 /** `number`: that of the last attempt. */
 function eventsOfStatus(queue: string, number: number, status: Status): JobEvent[] {
   const { state, at, worker, took_ms: tookMs, result, sent_to: target, cause = '' } = status;
-  const letter: JobEvent[] =
+  const deadLetter: JobEvent[] =
     target === undefined
       ? []
       : [{ at, kind: 'bad', title: `Dead-lettered to ${targetText(target)}`, queue, text: REASONS[cause] }];
@@ -101,13 +101,13 @@ function eventsOfStatus(queue: string, number: number, status: Status): JobEvent
     }
     case 'failed': {
       const dropped: JobEvent = { at, kind: 'bad', title: 'Discarded', queue, text: 'no dead-letter exchange' };
-      return [failure(queue, number, status), letter[0] ?? dropped];
+      return [failure(queue, number, status), deadLetter[0] ?? dropped];
     }
     default: {
       const kind = state === 'delivered' ? 'good' : state === 'moved' ? 'plain' : 'warning';
       return [
         { at, kind, title: ENDS[state] ?? state, queue, worker: isAttempt(status) ? worker : undefined },
-        ...letter,
+        ...deadLetter,
       ];
     }
   }

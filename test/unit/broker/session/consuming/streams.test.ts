@@ -194,7 +194,7 @@ describe('a stream', () => {
     const client = await Client.connect();
     await gateway.answer(client.session.deleteQueue({ name: 's', ifEmpty: false, ifUnused: false }));
     await client.declare('s', { 'x-max-length-bytes': int(250) });
-    await client.publish(...['a', 'b', 'c', 'd'].map(letter => letter.repeat(100)));
+    await client.publish(...['a', 'b', 'c', 'd'].map(deadLetter => deadLetter.repeat(100)));
     await client.consume(text('first'));
     expect(client.taken.map(taken => taken.slice(0, 3))).toEqual(['2:c', '3:d']);
   });

@@ -10,16 +10,16 @@ const SETTINGS = { groupHeader: 'customer', deduplication: { header: 'id', windo
 const GROUP = { messageGroups: [{ header: 'customer', number: 7 }] };
 const ID = { ids: [{ header: 'id', digest: digestOf('order 1') }] };
 const MARK = { producerSequence: { publisher: [1_000, 3], number: 12, settledTo: 0 } } as const;
-const LETTER = { letter: { source: 50, number: 12 } };
+const DEAD_LETTER = { letter: { source: 50, number: 12 } };
 
 const keyOf = (message: Keyed): number | undefined => partitionKeyOf(message, SETTINGS);
 
 describe('the partition of a message', () => {
   it('follows from its group, else from its id, its publisher or the queue that sent it', () => {
     expect(keyOf({ ...GROUP, ...ID, ...MARK })).toBe(7);
-    expect(keyOf({ ...ID, ...MARK, ...LETTER })).toBe(digestOf('order 1')[0]);
-    expect(keyOf({ ...MARK, ...LETTER })).toBe(500);
-    expect(keyOf(LETTER)).toBe(50);
+    expect(keyOf({ ...ID, ...MARK, ...DEAD_LETTER })).toBe(digestOf('order 1')[0]);
+    expect(keyOf({ ...MARK, ...DEAD_LETTER })).toBe(500);
+    expect(keyOf(DEAD_LETTER)).toBe(50);
     expect(keyOf({})).toBeUndefined();
   });
 
@@ -56,8 +56,8 @@ describe('the partition of a message', () => {
   it('is the same for a message that is also delayed, and for its neighbours among dead letters', () => {
     const delayed = { producerSequence: { ...MARK.producerSequence, publisher: [1_001, 3] } } as const;
     expect(keyOf(delayed)).toBe(keyOf(MARK));
-    const letters = [0, 255, 256].map(number => keyOf({ letter: { source: 50, number } }));
-    expect(letters).toEqual([50, 50, 51]);
+    const deadLetters = [0, 255, 256].map(number => keyOf({ letter: { source: 50, number } }));
+    expect(deadLetters).toEqual([50, 50, 51]);
   });
 
   it('only moves to new partitions when their number grows, and all partitions get a share', () => {

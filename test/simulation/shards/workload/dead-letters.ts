@@ -2,9 +2,9 @@ import type { Decision, Home } from '../../../../src/broker/gateway/gateway.ts';
 import type {
   Attempt,
   DeadLetterOffice,
-  LetterResult,
-  OnLetterResult,
-  OutgoingLetter,
+  DeadLetterResult,
+  OnDeadLetterResult,
+  OutgoingDeadLetter,
 } from '../../../../src/broker/service/dead-letter-publisher.ts';
 import type { QueueId } from '../../../../src/lib/ids.ts';
 import type { Random } from '../../../../src/lib/random.ts';
@@ -17,7 +17,7 @@ import { fieldsOf, type Message } from './message.ts';
 import type { End, WorkloadPart } from './part.ts';
 import type { Workload } from './workload.ts';
 
-/** The number of routing keys of letters. */
+/** The number of routing keys of dead letters. */
 const KEYS = 3;
 const LOST_MS = 1_500;
 
@@ -34,10 +34,10 @@ export function deadLetterOf(
 }
 
 /**
- * Dead letters on their way to the last queue, published by the leaders of their shards, each of which may repeat letters of another. For
- * all others, a letter is a normal message that enters its queue once.
+ * Dead letters on their way to the last queue, published by the leaders of their shards, each of which may repeat dead letters of another. For
+ * all others, a dead letter is a normal message that enters its queue once.
  */
-export class Letters implements WorkloadPart {
+export class DeadLetterWorkload implements WorkloadPart {
   readonly departures: readonly End[] = [];
   readonly #workload: Workload;
   readonly #random: Random;
@@ -75,12 +75,13 @@ export class Letters implements WorkloadPart {
 
   /** How the leaders on this node publish them. */
   officeOf(node: SimNode): Pick<DeadLetterOffice, 'send' | 'postpone' | 'over'> | undefined {
-    const send = (letter: OutgoingLetter, done: OnLetterResult): Attempt => this.#send(node, letter, done);
-    // A letter that was to wait for longer is sent all the same: the queues here have few of them.
-    return node.gateway && { send, postpone: (letter, _delayMs, done) => send(letter, done), over };
+    const send = (deadLetter: OutgoingDeadLetter, done: OnDeadLetterResult): Attempt =>
+      this.#send(node, deadLetter, done);
+    // A dead letter that was to wait for longer is sent all the same: the queues here have few of them.
+    return node.gateway && { send, postpone: (deadLetter, _delayMs, done) => send(deadLetter, done), over };
   }
 
-  #send(node: SimNode, { source, number, config }: OutgoingLetter, done: OnLetterResult): Attempt {
+  #send(node: SimNode, { source, number, config }: OutgoingDeadLetter, done: OnDeadLetterResult): Attempt {
     const key = number % KEYS;
     if (this.#isLost(key)) {
       done(number, 'no-route', [], `${key}`);
@@ -115,7 +116,7 @@ export class Letters implements WorkloadPart {
     const message: Message = {
       id,
       source: drawSource(this.#workload.swarm.doubles, id, this.#random),
-      // Letters that are sent again lose their place in the order.
+      // Dead letters that are sent again lose their place in the order.
       connection: this.#workload.nextConnection(),
       queues: [target],
       bodyBytes: 8,
@@ -134,7 +135,7 @@ function over({ source, through }: { source: QueueId; through: number }, homes: 
     home.request(out => writeCommand(out, { kind: 'letters-over', source, through }), undefined);
 }
 
-function resultOf(outcome: Decision | undefined): LetterResult {
+function resultOf(outcome: Decision | undefined): DeadLetterResult {
   if (outcome === undefined) return 'delivered';
   return outcome.kind === 'no-such-queue' ? 'no-route' : 'interrupted';
 }

@@ -1,12 +1,12 @@
 import type { QueueId } from '../../../../src/lib/ids.ts';
 import type { DeathReason } from '../../../../src/message/death-headers.ts';
 import type { CommandOf } from '../../../../src/queue/commands/command-table.ts';
-import { LetterEnd } from '../../../../src/queue/commands/commands.ts';
+import { DeadLetterEnd } from '../../../../src/queue/commands/commands.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import type { ModelListener, ModelMessage, ModelQueue } from './model-state.ts';
 import type { ModelTotals } from './model-totals.ts';
 
-export interface ModelLetter {
+export interface ModelDeadLetter {
   readonly message: ModelMessage;
   readonly reason: DeathReason;
   readonly timeMs: number;
@@ -16,14 +16,14 @@ export interface ModelLetter {
 
 export interface ModelBox {
   last: number;
-  readonly letters: Map<number, ModelLetter>;
+  readonly letters: Map<number, ModelDeadLetter>;
 }
 
-/** A minute: then the first letter has not found its way, and the queue stops waiting for room. */
+/** A minute: then the first dead letter has not found its way, and the queue stops waiting for room. */
 const STUCK_MS = 60_000;
 
 /** Dead letters of queues until they have reached their target, and messages that came from other queues. */
-export class ModelLetters {
+export class ModelDeadLetters {
   readonly boxes = new Map<QueueId, ModelBox>();
   readonly known = new Set<string>();
   readonly #max: number;
@@ -44,12 +44,12 @@ export class ModelLetters {
 
   setAside({ queue, numbers }: CommandOf<'letters-aside'>): void {
     for (const number of numbers) {
-      const letter = this.boxes.get(queue)?.letters.get(number);
-      if (letter !== undefined) letter.isAside = true;
+      const deadLetter = this.boxes.get(queue)?.letters.get(number);
+      if (deadLetter !== undefined) deadLetter.isAside = true;
     }
   }
 
-  #inRoom(queue: QueueId): ModelLetter[] {
+  #inRoom(queue: QueueId): ModelDeadLetter[] {
     return [...(this.boxes.get(queue)?.letters.values() ?? [])].filter(({ isAside }) => !isAside);
   }
 
@@ -68,9 +68,9 @@ export class ModelLetters {
   }
 
   isFull(id: QueueId, timeMs: number): boolean {
-    const letters = this.#inRoom(id);
-    if (letters.length >= this.#max) return true;
-    return !this.#hasRoomForExpired(id) && timeMs - letters[0]!.timeMs >= STUCK_MS;
+    const deadLetters = this.#inRoom(id);
+    if (deadLetters.length >= this.#max) return true;
+    return !this.#hasRoomForExpired(id) && timeMs - deadLetters[0]!.timeMs >= STUCK_MS;
   }
 
   /** Whether what has expired may leave its queue now. */
@@ -86,16 +86,18 @@ export class ModelLetters {
     { queue, how, numbers }: CommandOf<'letters-done'>,
     counters: MessageCounters,
     totals: ModelTotals | undefined,
-    { letterDelivered }: Pick<ModelListener, 'letterDelivered'>,
+    { deadLetterDelivered }: Pick<ModelListener, 'deadLetterDelivered'>,
   ): void {
-    const letters = this.boxes.get(queue)?.letters;
+    const deadLetters = this.boxes.get(queue)?.letters;
     for (const number of numbers) {
-      if (letters?.delete(number) !== true) continue;
+      if (deadLetters?.delete(number) !== true) continue;
       counters.dead--;
-      if (how === LetterEnd.delivered) letterDelivered(queue, number);
-      counters[how === LetterEnd.delivered ? 'deadLettered' : how === LetterEnd.cycle ? 'cycled' : 'discarded']++;
+      if (how === DeadLetterEnd.delivered) deadLetterDelivered(queue, number);
+      counters[
+        how === DeadLetterEnd.delivered ? 'deadLettered' : how === DeadLetterEnd.cycle ? 'cycled' : 'discarded'
+      ]++;
       if (totals !== undefined)
-        totals[how === LetterEnd.delivered ? 'deadLettered' : how === LetterEnd.cycle ? 'cycled' : 'dropped']++;
+        totals[how === DeadLetterEnd.delivered ? 'deadLettered' : how === DeadLetterEnd.cycle ? 'cycled' : 'dropped']++;
     }
   }
 }

@@ -26,7 +26,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true, force: true });
 });
 
-/** Messages that are in no queue any more: the letters of queues that were deleted, too, and of exchanges that delay. */
+/** Messages that are in no queue any more: the dead letters of queues that were deleted, too, and of exchanges that delay. */
 it('brings back dead letters that wait for an exchange, a binding or room', async () => {
   const client = await first.connect('guest');
   const channel = await client.createConfirmChannel();
@@ -68,9 +68,9 @@ it('brings back dead letters that wait for an exchange, a binding or room', asyn
     [first, second],
     [second, third],
   ] as const) {
-    const letters = join(directory, 'letters');
-    expect(await runWarren(from, 'backup', letters)).toMatchObject(all14);
-    expect(await runWarren(to, 'restore', letters)).toMatchObject(all14);
+    const deadLetters = join(directory, 'letters');
+    expect(await runWarren(from, 'backup', deadLetters)).toMatchObject(all14);
+    expect(await runWarren(to, 'restore', deadLetters)).toMatchObject(all14);
     await expect.poll(() => waiting(to)).toEqual(stuck);
   }
 
@@ -105,7 +105,7 @@ it('brings back dead letters that wait for an exchange, a binding or room', asyn
     came.set(headers!.from, [...(came.get(headers!.from) ?? []), message!.content.toString()]);
   });
   const all = ['a', 'b', LARGE.toString()];
-  // The letters go to the present target of the queue with that name.
+  // The dead letters go to the present target of the queue with that name.
   await restored.deleteQueue('in-memory');
   await restored.assertQueue('in-memory', { deadLetterExchange: 'unbound', deadLetterRoutingKey: 'key' });
   await restored.bindQueue('found', 'unbound', 'key');

@@ -1,5 +1,5 @@
 import type { Actor } from '../../broker/audit/audit-trail.ts';
-import type { LeftLetterPage, LeftLetterRow } from '../../broker/operators/left-letters.ts';
+import type { LeftDeadLetterPage, LeftDeadLetterRow } from '../../broker/operators/left-dead-letters.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed } from '../../broker/port/broker-error.ts';
 import type { QueueHome } from '../../broker/records/topology-records.ts';
@@ -16,28 +16,28 @@ const PAUSE_MS = 50;
 /** The request fails after this number of consecutive attempts that drop nothing. */
 const IDLE_MAX = 100;
 
-export interface LeftLettersDependencies extends AskingDependencies {
+export interface LeftDeadLettersDependencies extends AskingDependencies {
   readonly questions: Pick<ClusterQuestions, 'ask' | 'homes'>;
   /** The operator whom the audit trail names for dropped dead letters. */
   readonly by?: Actor | undefined;
 }
 
 /** Lists and drops dead letters of deleted queues that cannot be sent. */
-export class LeftLetters {
-  readonly #deps: LeftLettersDependencies;
+export class LeftDeadLetters {
+  readonly #deps: LeftDeadLettersDependencies;
 
-  constructor(deps: LeftLettersDependencies) {
+  constructor(deps: LeftDeadLettersDependencies) {
     this.#deps = deps;
   }
 
   /** Lists at most `LISTED_MAX` of the matching queues. */
   async list(
-    isWanted: (row: LeftLetterRow) => boolean,
-  ): Promise<Result<{ readonly rows: readonly LeftLetterRow[]; readonly isWhole: boolean }>> {
-    const rows: LeftLetterRow[] = [];
+    isWanted: (row: LeftDeadLetterRow) => boolean,
+  ): Promise<Result<{ readonly rows: readonly LeftDeadLetterRow[]; readonly isWhole: boolean }>> {
+    const rows: LeftDeadLetterRow[] = [];
     for (const home of this.#deps.questions.homes()) {
       for (let from: QueueId | undefined = queueId(0); from !== undefined; ) {
-        const page: Result<LeftLetterPage> = await this.#page(home, from);
+        const page: Result<LeftDeadLetterPage> = await this.#page(home, from);
         if (!page.ok) return page;
         rows.push(...page.value.rows.filter(isWanted));
         if (rows.length > LISTED_MAX) return { ok: true, value: { rows: rows.slice(0, LISTED_MAX), isWhole: false } };
@@ -49,8 +49,8 @@ export class LeftLetters {
 
   /** Drops the dead letters of deleted queues with these names, or of all deleted queues. */
   async drop(vhost: string, names: readonly string[] | 'all'): Promise<Result<{ readonly messageCount: number }>> {
-    const dropped = new Map<QueueId, LeftLetterRow>();
-    const isWanted = (row: LeftLetterRow): boolean =>
+    const dropped = new Map<QueueId, LeftDeadLetterRow>();
+    const isWanted = (row: LeftDeadLetterRow): boolean =>
       row.vhost === vhost && (names === 'all' || names.includes(row.name));
     let failure: Result<never> | undefined;
     for (const home of this.#deps.questions.homes()) {
@@ -68,13 +68,13 @@ export class LeftLetters {
 
   async #dropIn(
     home: QueueHome,
-    isWanted: (row: LeftLetterRow) => boolean,
-    dropped: Map<QueueId, LeftLetterRow>,
+    isWanted: (row: LeftDeadLetterRow) => boolean,
+    dropped: Map<QueueId, LeftDeadLetterRow>,
   ): Promise<Result<never> | undefined> {
     const { questions, clock } = this.#deps;
     let [from, left, idle]: [QueueId | undefined, number, number] = [queueId(0), 0, 0];
     while (from !== undefined) {
-      const page: Result<LeftLetterPage> = await this.#page(home, from);
+      const page: Result<LeftDeadLetterPage> = await this.#page(home, from);
       if (!page.ok) return page;
       const rows = page.value.rows.filter(isWanted);
       const now = rows.reduce((sum, { messages }) => sum + messages, 0);
@@ -93,7 +93,7 @@ export class LeftLetters {
   }
 
   /** A node that is gone has no queues left. */
-  async #page(home: QueueHome, from: QueueId): Promise<Result<LeftLetterPage>> {
+  async #page(home: QueueHome, from: QueueId): Promise<Result<LeftDeadLetterPage>> {
     const page = await leaderAnswer(this.#deps, 'left-letters', { home }, { from }, TRIES_MAX);
     return page.ok || home.kind === 'shard' ? page : { ok: true, value: { rows: [], next: undefined } };
   }

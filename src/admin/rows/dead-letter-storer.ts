@@ -1,21 +1,21 @@
 import type { ClusterGateway, Decision, Home } from '../../broker/gateway/gateway.ts';
-import type { DeadLetterSource } from '../../broker/operators/waiting-letter.ts';
+import type { DeadLetterSource } from '../../broker/operators/waiting-dead-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed } from '../../broker/port/broker-error.ts';
-import { restoredQueueConfig, restoredQueueId } from '../../broker/topology/restored-letters.ts';
+import { restoredQueueConfig, restoredQueueId } from '../../broker/topology/restored-dead-letters.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { GroupId, QueueId } from '../../lib/ids.ts';
 import { type MessageFields, messageBlockBytes } from '../../message/message-block.ts';
 import type { QueueConfig } from '../../queue/commands/queue-config.ts';
 
-interface LetterStorerDependencies {
+interface DeadLetterStorerDependencies {
   readonly gateway: Pick<ClusterGateway, 'home' | 'whenRouting'>;
   readonly clock: Pick<Clock, 'wallMs'>;
   readonly shards: () => readonly GroupId[];
 }
 
-/** Far below the limits of `LetterBox`, because a queue drops dead letters beyond them. */
-const LETTERS_MAX = 5_000;
+/** Far below the limits of `DeadLetterBox`, because a queue drops dead letters beyond them. */
+const DEAD_LETTERS_MAX = 5_000;
 const BYTES_MAX = 32 * 1024 * 1024;
 
 /** A temporary queue that dead-letters messages in the name of another one. */
@@ -29,12 +29,12 @@ interface Substitute {
 }
 
 /** Stores dead letters from a backup as waiting dead letters, in their order. */
-export class LetterStorer {
-  readonly #deps: LetterStorerDependencies;
+export class DeadLetterStorer {
+  readonly #deps: DeadLetterStorerDependencies;
   #substitute: Substitute | undefined;
   #lastMoment = 0;
 
-  constructor(deps: LetterStorerDependencies) {
+  constructor(deps: DeadLetterStorerDependencies) {
     this.#deps = deps;
   }
 
@@ -73,7 +73,7 @@ export class LetterStorer {
 
 const UNAVAILABLE: Result<never> = failed({ code: 'unavailable', text: 'the node has no place in the cluster' });
 
-const isFull = ({ letters, bytes }: Substitute): boolean => letters >= LETTERS_MAX || bytes >= BYTES_MAX;
+const isFull = ({ letters, bytes }: Substitute): boolean => letters >= DEAD_LETTERS_MAX || bytes >= BYTES_MAX;
 
 function publish(substitute: Substitute, message: MessageFields): Promise<Decision | undefined> {
   const { id, home, config } = substitute;

@@ -2,30 +2,30 @@ import { hashOf } from '../../broker/exchange-types/routing-hash.ts';
 import type { Home } from '../../broker/gateway/gateway.ts';
 import type {
   DeadLetterOffice,
-  LetterResult,
-  LetterTrouble,
-  OnLetterResult,
+  DeadLetterProblem,
+  DeadLetterResult,
+  OnDeadLetterResult,
 } from '../../broker/service/dead-letter-publisher.ts';
-import { isRestoredQueue } from '../../broker/topology/restored-letters.ts';
+import { isRestoredQueue } from '../../broker/topology/restored-dead-letters.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { LetterEnd } from '../../queue/commands/commands.ts';
-import { ASIDE_LETTERS_MAX, ASIDE_WAYS } from '../../queue/commands/limits.ts';
-import { LetterArgument, type QueueConfig } from '../../queue/commands/queue-config.ts';
+import { DeadLetterEnd } from '../../queue/commands/commands.ts';
+import { ASIDE_DEAD_LETTERS_MAX, ASIDE_WAYS } from '../../queue/commands/limits.ts';
+import { DeadLetterArgument, type QueueConfig } from '../../queue/commands/queue-config.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { LetterBox } from '../../queue/state/dead-letters.ts';
-import type { Letter } from '../../queue/state/letter.ts';
+import type { DeadLetterBox } from '../../queue/state/dead-letters.ts';
+import type { PendingDeadLetter } from '../../queue/state/pending-dead-letter.ts';
 import type { BodyReader } from './body-reader.ts';
-import { LetterBodies } from './letter-bodies.ts';
+import { DeadLetterBodies } from './dead-letter-bodies.ts';
 import type { SettingsSource } from './settings-updates.ts';
 
 /**
  * A dead letter leaves one shard and may enter another, and no entry can change both. So it stays in the state of its
- * shard, with a number, until its target has confirmed it (R29). A letter is in one of these states:
+ * shard, with a number, until its target has confirmed it (R29). A dead letter is in one of these states:
  *
- * - Waiting in the `LetterBox` of its queue. The box is bounded, because more letters would only fill memory while a
+ * - Waiting in the `DeadLetterBox` of its queue. The box is bounded, because more dead letters would only fill memory while a
  *   target is slow.
  * - In transit: the leader has published it with its number. A command removes it from the box after the confirm.
  * - Undeliverable: it has no route, or its target is full. It is counted and tried again. One of a deleted exclusive or
@@ -33,53 +33,53 @@ import type { SettingsSource } from './settings-updates.ts';
  * - Set aside: it no longer takes room in the box, and waits with others that have the same obstacle, the routing key
  *   or the full queue.
  *
- * Only the leader's memory knows which letters are in transit. The next leader sends all of them again, and a target
- * that has a letter recognises its number.
+ * Only the leader's memory knows which dead letters are in transit. The next leader sends all of them again, and a target
+ * that has a dead letter recognises its number.
  *
- * The letters of a deleted queue still leave. Its settings tell which of them it was declared with, so policies can
+ * The dead letters of a deleted queue still leave. Its settings tell which of them it was declared with, so policies can
  * still replace the others.
  */
 
-/** The maximum number of letters of one queue that are in transit, and that are examined in one turn. */
+/** The maximum number of dead letters of one queue that are in transit, and that are examined in one turn. */
 const UNDER_WAY_MAX = 1_000;
 /**
- * The pause before undeliverable letters are tried again, and the maximum number that are tried for each queue. More follow when one was
+ * The pause before undeliverable dead letters are tried again, and the maximum number that are tried for each queue. More follow when one was
  * delivered.
  */
 const RETRY_MS = 1_000;
 const RETRIED_MAX = 100;
-/** When a target has accepted nothing for this time, letters for other targets pass its letters. */
+/** When a target has accepted nothing for this time, dead letters for other targets pass those for it. */
 const ASIDE_AFTER_MS = 250;
 /** When more delayed messages than this are undeliverable to one queue, or take half of the room, they are postponed by `POSTPONED_MS`. */
 const CROWD = 1_000;
 const POSTPONED_MS = 10_000;
-/** The number of finished letters after which the homes that took letters are told. */
+/** The number of finished dead letters after which the homes that took them are told. */
 const TOLD_EVERY = 1_000;
-/** The maximum number of letters that one command sets aside, and that an operator drops in one step. */
+/** The maximum number of dead letters that one command sets aside, and that an operator drops in one step. */
 const STEP_MAX = 10_000;
 /** The maximum pause between attempts for a deleted queue. Each pause is twice as long as the one before. */
 const PAUSE_MS_MAX = 60_000;
-/** The maximum time that one reconciliation spends on letters; the other queues follow with the next reconciliation. */
+/** The maximum time that one reconciliation spends on dead letters; the other queues follow with the next reconciliation. */
 const RECONCILE_MS_MAX = 8;
 
-export interface LetterSenderDependencies extends LetterEndsDependencies {
+export interface DeadLetterSenderDependencies extends DeadLetterEndsDependencies {
   readonly machine: ShardMachine;
   readonly bodies: BodyReader;
   /** Undefined while this node has no incarnation. */
   readonly office: () => Pick<DeadLetterOffice, 'send' | 'postpone' | 'over'> | undefined;
-  /** Asks the shard to set these letters aside; returns false if that cannot be proposed now. */
+  /** Asks the shard to set these dead letters aside; returns false if that cannot be proposed now. */
   readonly setAside: (queue: QueueId, way: number, numbers: readonly number[]) => boolean;
   readonly settings: Pick<SettingsSource, 'version' | 'ofDeleted'>;
   readonly monotonicMs: () => number;
   /** Called when the reason changes why a queue's dead letters cannot be delivered. Undefined: they can be delivered again. */
-  readonly troubled: (box: LetterBox, trouble: LetterTrouble | undefined) => void;
+  readonly troubled: (box: DeadLetterBox, trouble: DeadLetterProblem | undefined) => void;
 }
 
-/** Letters of one queue that cannot be delivered. */
-export interface StuckLetters {
-  readonly box: LetterBox;
-  readonly trouble: LetterTrouble;
-  /** The settings that apply to the letters now. */
+/** Dead letters of one queue that cannot be delivered. */
+export interface StuckDeadLetters {
+  readonly box: DeadLetterBox;
+  readonly trouble: DeadLetterProblem;
+  /** The settings that apply to the dead letters now. */
   readonly config: QueueConfig;
   readonly isDeleted: boolean;
 }
@@ -87,61 +87,61 @@ export interface StuckLetters {
 interface Retry {
   readonly number: number;
   readonly trial: Trial;
-  /** Whether the letter is not tried now, but postponed. */
+  /** Whether the dead letter is not tried now, but postponed. */
   readonly isPostponed: boolean;
 }
 
-/** The arguments of `OnLetterResult`. */
+/** The arguments of `OnDeadLetterResult`. */
 interface Ended {
   readonly number: number;
-  readonly result: LetterResult;
+  readonly result: DeadLetterResult;
   readonly homes: readonly Home[];
   readonly noRoute: string | undefined;
 }
 
-/** The progress of the letters of one queue. */
+/** The progress of the dead letters of one queue. */
 interface Course {
-  /** Every letter up to this number was sent at least once. */
+  /** Every dead letter up to this number was sent at least once. */
   tried: number;
-  readonly bodies: LetterBodies;
-  readonly done: OnLetterResult;
-  /** Letters that were sent, each with what stands for its queues. */
+  readonly bodies: DeadLetterBodies;
+  readonly done: OnDeadLetterResult;
+  /** Dead letters that were sent, each with what stands for its queues. */
   readonly underWay: Map<number, QueueId | undefined>;
-  /** Retried letters in `underWay`, with the trial that they belong to. */
+  /** Retried dead letters in `underWay`, with the trial that they belong to. */
   readonly again: Map<number, Trial>;
-  /** Undeliverable letters by their obstacle, in the order in which they failed: the obstacle of some letters does not stop others. */
+  /** Undeliverable dead letters by their obstacle, in the order in which they failed: the obstacle of some dead letters does not stop others. */
   readonly failed: Map<Obstacle, Trial>;
   readonly aside: AsideTrials;
-  /** Failed letters whose turn it is. */
+  /** Failed dead letters whose turn it is. */
   retried: Retry[];
   /** The time since which each target has accepted nothing. */
   readonly fullSinceMs: Map<QueueId | undefined, number>;
-  trouble: LetterTrouble | undefined;
+  trouble: DeadLetterProblem | undefined;
   /** The last pause, for a deleted queue. */
   pauseMs: number;
-  /** Homes that took letters. They are told from time to time which letters will not be sent again. */
+  /** Homes that took dead letters. They are told from time to time which dead letters will not be sent again. */
   readonly homes: Set<Home>;
   toldThrough: number;
 }
 
 /** Sends the dead letters of the queues of one shard while this node leads it. */
-export class LetterSender {
-  readonly #deps: LetterSenderDependencies;
+export class DeadLetterSender {
+  readonly #deps: DeadLetterSenderDependencies;
   readonly #courses = new Map<QueueId, Course>();
-  /** Queues whose letters continue with a later reconciliation, and the time of that; 0: with the next reconciliation. */
+  /** Queues whose dead letters continue with a later reconciliation, and the time of that; 0: with the next reconciliation. */
   readonly #held = new Map<QueueId, number>();
-  readonly #ends: LetterEnds;
+  readonly #ends: DeadLetterEnds;
   #isServing = false;
   #settingsVersion = 0;
 
-  constructor(deps: LetterSenderDependencies) {
+  constructor(deps: DeadLetterSenderDependencies) {
     this.#deps = deps;
-    this.#ends = new LetterEnds(deps);
+    this.#ends = new DeadLetterEnds(deps);
   }
 
   serve(): void {
     this.#isServing = true;
-    for (const box of this.#deps.machine.letterBoxes()) if (box.size > 0) this.#takeOn(box, this.#course(box));
+    for (const box of this.#deps.machine.deadLetterBoxes()) if (box.size > 0) this.#takeOn(box, this.#course(box));
   }
 
   stop(): void {
@@ -164,12 +164,12 @@ export class LetterSender {
     for (const queue of due) {
       if (monotonicMs() > nowMs + RECONCILE_MS_MAX) return;
       this.#held.delete(queue);
-      const box = machine.letterBox(queue);
+      const box = machine.deadLetterBox(queue);
       if (box !== undefined) this.#retry(box, this.#course(box));
     }
   }
 
-  /** Called when policies changed, which may give letters another target. */
+  /** Called when policies changed, which may give dead letters another target. */
   #hurry(): void {
     for (const queue of this.#held.keys()) {
       this.#held.set(queue, 0);
@@ -180,11 +180,11 @@ export class LetterSender {
     }
   }
 
-  /** Called when letters of these queues were added, removed or set aside. */
+  /** Called when dead letters of these queues were added, removed or set aside. */
   changed(queues: readonly QueueId[]): void {
     if (!this.#isServing) return;
     for (const queue of queues) {
-      const box = this.#deps.machine.letterBox(queue);
+      const box = this.#deps.machine.deadLetterBox(queue);
       if (box === undefined) this.#courses.delete(queue);
       else {
         const course = this.#course(box);
@@ -195,18 +195,18 @@ export class LetterSender {
   }
 
   /**
-   * Sends new letters, and has those that are set aside reconciled. A reconciliation between the command that sets letters aside and its entry finds
-   * nothing to try, and plans no further reconciliation.
+   * Sends new dead letters, and has those that are set aside reconciled. A reconciliation between the command that sets dead letters aside and
+   * its entry finds nothing to try, and plans no further reconciliation.
    */
-  #takeOn(box: LetterBox, course: Course): void {
+  #takeOn(box: DeadLetterBox, course: Course): void {
     this.#send(box, course);
     if (box.aside.size > 0 && !this.#held.has(box.queue)) this.#held.set(box.queue, 0);
   }
 
-  /** Returns the queues whose letters cannot be delivered. */
-  *stuck(): IterableIterator<StuckLetters> {
+  /** Returns the queues whose dead letters cannot be delivered. */
+  *stuck(): IterableIterator<StuckDeadLetters> {
     for (const [queue, { trouble }] of this.#courses) {
-      const box = trouble && this.#deps.machine.letterBox(queue);
+      const box = trouble && this.#deps.machine.deadLetterBox(queue);
       // The box of a temporary queue stays until the queue expires: see `restoredQueueConfig`.
       if (trouble !== undefined && box !== undefined && box.size > 0) {
         yield { box, trouble, config: this.#configOf(box), isDeleted: this.#isDeleted(box) };
@@ -214,35 +214,35 @@ export class LetterSender {
     }
   }
 
-  /** Drops letters of a deleted queue for an operator, at most `max`. Returns their number. */
+  /** Drops dead letters of a deleted queue for an operator, at most `max`. Returns their number. */
   drop(queue: QueueId, max: number): number {
-    const box = this.#deps.machine.letterBox(queue);
+    const box = this.#deps.machine.deadLetterBox(queue);
     if (!this.#isServing || box === undefined || !this.#isDeleted(box)) return 0;
     let dropped = 0;
     for (const { number } of box.all()) {
       if (dropped === max) break;
-      this.#ends.note(queue, LetterEnd.dropped, number);
+      this.#ends.note(queue, DeadLetterEnd.dropped, number);
       dropped++;
     }
     return dropped;
   }
 
-  #isDeleted({ queue }: LetterBox): boolean {
+  #isDeleted({ queue }: DeadLetterBox): boolean {
     return isRestoredQueue(queue) || this.#deps.machine.settingsRevision(queue) === undefined;
   }
 
-  #configOf(box: LetterBox): QueueConfig {
+  #configOf(box: DeadLetterBox): QueueConfig {
     return this.#isDeleted(box) ? this.#deps.settings.ofDeleted(box.config) : box.config;
   }
 
-  #course(box: LetterBox): Course {
+  #course(box: DeadLetterBox): Course {
     const { queue } = box;
     const known = this.#courses.get(queue);
     if (known !== undefined) return known;
     const { machine, bodies } = this.#deps;
     const course: Course = {
       tried: box.firstNumber - 1,
-      bodies: new LetterBodies(box, {
+      bodies: new DeadLetterBodies(box, {
         machine,
         bodies,
         isCurrent: () => this.#courses.get(queue) === course,
@@ -264,22 +264,22 @@ export class LetterSender {
     return course;
   }
 
-  #send(box: LetterBox, course: Course): void {
-    // The loop is bounded by `left`, because letters that finish at once never count as in transit.
+  #send(box: DeadLetterBox, course: Course): void {
+    // The loop is bounded by `left`, because dead letters that finish at once never count as in transit.
     for (let left = UNDER_WAY_MAX; course.underWay.size < UNDER_WAY_MAX; left--) {
-      const letter = box.inRoomFrom(course.tried + 1);
-      if (letter === undefined) return;
+      const deadLetter = box.inRoomFrom(course.tried + 1);
+      if (deadLetter === undefined) return;
       if (left === 0) {
         this.#held.set(box.queue, 0);
         return;
       }
-      if (!this.#post(box, course, letter, undefined)) return;
-      course.tried = letter.number;
+      if (!this.#post(box, course, deadLetter, undefined)) return;
+      course.tried = deadLetter.number;
     }
   }
 
-  /** Retries the first undeliverable letters of each obstacle, when their pause is over. */
-  #retry(box: LetterBox, course: Course): void {
+  /** Retries the first undeliverable dead letters of each obstacle, when their pause is over. */
+  #retry(box: DeadLetterBox, course: Course): void {
     const nowMs = this.#deps.monotonicMs();
     if (course.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, course, nowMs));
     else if (course.underWay.size === 0) this.#noteTrouble(box, course, undefined);
@@ -292,7 +292,7 @@ export class LetterSender {
       if (nowMs < trial.retryMs) continue;
       trial.retryMs = nowMs + RETRY_MS;
       const isPostponed = box.config.delays === true && (trial.numbers.size > CROWD || box.size > box.sizeMax / 2);
-      // Letters for the same queues keep their order.
+      // Dead letters for the same queues keep their order.
       const isOrdered = typeof obstacle === 'number' && !isPostponed;
       const numbers = isOrdered ? [...trial.numbers].sort((a, b) => a - b) : trial.numbers;
       let left = isPostponed ? UNDER_WAY_MAX : RETRIED_MAX;
@@ -305,14 +305,14 @@ export class LetterSender {
   }
 
   /** Returns the time of the next attempt. */
-  #nextMs(box: LetterBox, course: Course, nowMs: number): number {
+  #nextMs(box: DeadLetterBox, course: Course, nowMs: number): number {
     if (!this.#isDeleted(box)) return 0;
     course.pauseMs = Math.min(2 * Math.max(course.pauseMs, RETRY_MS), PAUSE_MS_MAX);
     return nowMs + course.pauseMs;
   }
 
-  /** Sets undeliverable letters aside, so that others have room. */
-  #setAside({ queue, config, aside }: LetterBox, { failed }: Course): void {
+  /** Sets undeliverable dead letters aside, so that others have room. */
+  #setAside({ queue, config, aside }: DeadLetterBox, { failed }: Course): void {
     const { machine, setAside } = this.#deps;
     if (machine.version < VERSIONS.lettersAside || config.delays === true) return;
     const ways = new Map<number, Trial[]>();
@@ -320,7 +320,7 @@ export class LetterSender {
       if (obstacle === undefined) continue;
       getOrCreate(ways, wayOf(obstacle), () => []).push(trial);
     }
-    let left = Math.min(ASIDE_LETTERS_MAX - aside.size, STEP_MAX);
+    let left = Math.min(ASIDE_DEAD_LETTERS_MAX - aside.size, STEP_MAX);
     for (const [way, trials] of ways) {
       const numbers = trials.flatMap(trial => [...trial.numbers]).slice(0, Math.max(0, left));
       numbers.sort((a, b) => a - b);
@@ -330,13 +330,13 @@ export class LetterSender {
     }
   }
 
-  /** Sends letters: first those that are tried again, then new ones. */
-  #goOn(box: LetterBox, course: Course): void {
+  /** Sends dead letters: first those that are tried again, then new ones. */
+  #goOn(box: DeadLetterBox, course: Course): void {
     let done = 0;
     for (const retry of course.retried) {
       const { number, trial } = retry;
-      const letter = trial.numbers.delete(number) ? box.get(number) : undefined;
-      if (letter !== undefined && !this.#post(box, course, letter, retry)) {
+      const deadLetter = trial.numbers.delete(number) ? box.get(number) : undefined;
+      if (deadLetter !== undefined && !this.#post(box, course, deadLetter, retry)) {
         trial.numbers.add(number);
         break;
       }
@@ -347,16 +347,16 @@ export class LetterSender {
     this.#send(box, course);
   }
 
-  /** Sends one letter. Returns false if that is impossible now; then it continues when the body was read, or with the next reconciliation. */
-  #post(box: LetterBox, course: Course, letter: Letter, retry: Retry | undefined): boolean {
+  /** Sends one dead letter. Returns false if that is impossible now; then it continues when the body was read, or with the next reconciliation. */
+  #post(box: DeadLetterBox, course: Course, deadLetter: PendingDeadLetter, retry: Retry | undefined): boolean {
     if (course.bodies.isReading) return false;
     const office = this.#deps.office();
-    const pieces = office && course.bodies.find(letter);
+    const pieces = office && course.bodies.find(deadLetter);
     if (office === undefined || pieces === undefined) {
       if (!course.bodies.isReading) this.#held.set(box.queue, 0);
       return false;
     }
-    const { number, reason, timeMs, failure } = letter;
+    const { number, reason, timeMs, failure } = deadLetter;
     const [content, ...more] = pieces;
     course.underWay.set(number, undefined);
     if (retry !== undefined) course.again.set(number, retry.trial);
@@ -390,13 +390,13 @@ export class LetterSender {
     return true;
   }
 
-  /** Whether the target has accepted nothing for a time after which letters for other targets may pass. */
+  /** Whether the target has accepted nothing for a time after which dead letters for other targets may pass. */
   #isAside(course: Course, to: QueueId | undefined): boolean {
     const nowMs = this.#deps.monotonicMs();
     return nowMs - getOrCreate(course.fullSinceMs, to, () => nowMs) >= ASIDE_AFTER_MS;
   }
 
-  #failed(box: LetterBox, course: Course, number: number, obstacle: Obstacle): void {
+  #failed(box: DeadLetterBox, course: Course, number: number, obstacle: Obstacle): void {
     const tried = course.again.get(number);
     course.again.delete(number);
     course.underWay.delete(number);
@@ -407,7 +407,7 @@ export class LetterSender {
     if (tried !== undefined) failed.retryMs = this.#deps.monotonicMs() + RETRY_MS;
   }
 
-  #ended(box: LetterBox, course: Course, { number, result, homes, noRoute }: Ended): void {
+  #ended(box: DeadLetterBox, course: Course, { number, result, homes, noRoute }: Ended): void {
     if (this.#courses.get(box.queue) !== course) return;
     const end = this.#endOf(box, result, noRoute);
     if (end === undefined) {
@@ -418,7 +418,7 @@ export class LetterSender {
         result === 'no-exchange' ? NO_EXCHANGE : (noRoute ?? course.underWay.get(number)),
       );
     } else {
-      // A retried letter was delivered, so those after it are tried at once.
+      // A retried dead letter was delivered, so those after it are tried at once.
       const tried = course.again.get(number);
       if (tried !== undefined) {
         tried.retryMs = 0;
@@ -436,14 +436,14 @@ export class LetterSender {
     this.#noteTrouble(box, course, isStuck ? result : isAnyLeft ? course.trouble : undefined);
   }
 
-  #noteTrouble(box: LetterBox, course: Course, trouble: LetterTrouble | undefined): void {
+  #noteTrouble(box: DeadLetterBox, course: Course, trouble: DeadLetterProblem | undefined): void {
     if (trouble === course.trouble) return;
     course.trouble = trouble;
     this.#deps.troubled(box, trouble);
   }
 
-  /** Tells the homes which letters will not be sent again, so that they can forget them. */
-  #tellHomes(box: LetterBox, course: Course): void {
+  /** Tells the homes which dead letters will not be sent again, so that they can forget them. */
+  #tellHomes(box: DeadLetterBox, course: Course): void {
     const through = box.firstNumber - 1;
     if (through < course.toldThrough + TOLD_EVERY) return;
     course.toldThrough = through;
@@ -451,53 +451,53 @@ export class LetterSender {
     if (moves !== undefined) this.#deps.office()?.over({ source: box.queue, moves, through }, course.homes);
   }
 
-  /** Returns how the letter ended; undefined if it must be sent again. `noRoute`: the routing key, if no queue matches it. */
-  #endOf(box: LetterBox, result: LetterResult, noRoute: string | undefined): LetterEnd | undefined {
-    if (result === 'delivered') return LetterEnd.delivered;
-    if (result === 'cycle') return LetterEnd.cycle;
-    if (result === 'dropped') return LetterEnd.dropped;
+  /** Returns how the dead letter ended; undefined if it must be sent again. `noRoute`: the routing key, if no queue matches it. */
+  #endOf(box: DeadLetterBox, result: DeadLetterResult, noRoute: string | undefined): DeadLetterEnd | undefined {
+    if (result === 'delivered') return DeadLetterEnd.delivered;
+    if (result === 'cycle') return DeadLetterEnd.cycle;
+    if (result === 'dropped') return DeadLetterEnd.dropped;
     if (result === 'interrupted') return undefined;
     const { autoDelete, exclusive, deadLetter } = this.#configOf(box);
     const { atMostOnce, declared = 0 } = deadLetter!;
-    if (atMostOnce) return LetterEnd.dropped;
+    if (atMostOnce) return DeadLetterEnd.dropped;
     // A deleted temporary queue will not get a route any more.
-    const isLost = (autoDelete || exclusive) && this.#isDeleted(box) && (declared & LetterArgument.strategy) === 0;
-    return isLost && (result === 'no-exchange' || noRoute !== undefined) ? LetterEnd.dropped : undefined;
+    const isLost = (autoDelete || exclusive) && this.#isDeleted(box) && (declared & DeadLetterArgument.strategy) === 0;
+    return isLost && (result === 'no-exchange' || noRoute !== undefined) ? DeadLetterEnd.dropped : undefined;
   }
 }
 
-/** Letters of one way that are tried at a time while all fail: different ones each time, because a way may stand for several obstacles. */
+/** Dead letters of one way that are tried at a time while all fail: different ones each time, because a way may stand for several obstacles. */
 const TRIED_MAX = 4;
-/** Letters of one way that are tried at a time after one of them was delivered. */
+/** Dead letters of one way that are tried at a time after one of them was delivered. */
 const FLOWING_MAX = 1_000;
 
-/** A queue that accepts nothing, or a routing key without a queue. Undefined: an obstacle that all letters share. */
+/** A queue that accepts nothing, or a routing key without a queue. Undefined: an obstacle that all dead letters share. */
 type Obstacle = QueueId | string | undefined;
-/** Without their exchange, all letters wait like those with one routing key. */
+/** Without their exchange, all dead letters wait like those with one routing key. */
 const NO_EXCHANGE: Obstacle = '';
 
-/** The number under which `AsideLetters` stores letters with this obstacle. */
+/** The number under which `AsideDeadLetters` stores dead letters with this obstacle. */
 const wayOf = (obstacle: QueueId | string): number =>
   (typeof obstacle === 'string' ? hashOf(obstacle) : obstacle) % ASIDE_WAYS;
 
-/** Letters that are tried again together. */
+/** Dead letters that are tried again together. */
 interface Trial {
   readonly numbers: Set<number>;
-  /** The monotonic time of the next attempt. 0 after one of the letters was delivered. */
+  /** The monotonic time of the next attempt. 0 after one of the dead letters was delivered. */
   retryMs: number;
 }
 
 interface AsideTrial extends Trial {
-  /** The number of the letter that was tried last. */
+  /** The number of the dead letter that was tried last. */
   passed: number;
 }
 
-/** Finds out when letters that were set aside can be delivered: a few of each way are tried, and the others follow. */
+/** Finds out when dead letters that were set aside can be delivered: a few of each way are tried, and the others follow. */
 class AsideTrials {
   readonly #trials = new Map<number, AsideTrial>();
 
-  /** Yields the letters whose turn it is. The next turn is after `pauseMs`, or as soon as one of them was delivered. */
-  *due({ aside }: LetterBox, nowMs: number, pauseMs: number): Generator<Trial> {
+  /** Yields the dead letters whose turn it is. The next turn is after `pauseMs`, or as soon as one of them was delivered. */
+  *due({ aside }: DeadLetterBox, nowMs: number, pauseMs: number): Generator<Trial> {
     for (const way of aside.ways) {
       const create = () => ({ numbers: new Set<number>(), retryMs: Number.NEGATIVE_INFINITY, passed: 0 });
       const trial = getOrCreate(this.#trials, way, create);
@@ -506,10 +506,10 @@ class AsideTrials {
       trial.retryMs = nowMs + pauseMs;
       if (aside.from(trial.passed + 1, way) === undefined) trial.passed = 0;
       while (trial.numbers.size < max) {
-        const letter = aside.from(trial.passed + 1, way);
-        if (letter === undefined) break;
-        trial.passed = letter.number;
-        trial.numbers.add(letter.number);
+        const deadLetter = aside.from(trial.passed + 1, way);
+        if (deadLetter === undefined) break;
+        trial.passed = deadLetter.number;
+        trial.numbers.add(deadLetter.number);
       }
       yield trial;
     }
@@ -520,23 +520,23 @@ class AsideTrials {
   }
 }
 
-/** Finished letters are reported to the shard together, after this time, in commands that fit into an entry. */
+/** Finished dead letters are reported to the shard together, after this time, in commands that fit into an entry. */
 const REPORT_MS = 5;
 const REPORTED_MAX = 10_000;
 
-interface LetterEndsDependencies {
-  /** Asks the shard to remove these letters; returns false if that cannot be proposed now. */
-  readonly report: (queue: QueueId, how: LetterEnd, numbers: readonly number[]) => boolean;
+interface DeadLetterEndsDependencies {
+  /** Asks the shard to remove these dead letters; returns false if that cannot be proposed now. */
+  readonly report: (queue: QueueId, how: DeadLetterEnd, numbers: readonly number[]) => boolean;
   readonly after: Clock['after'];
 }
 
-/** Collects letters that are finished, until the shard has been told. */
-class LetterEnds {
-  readonly #deps: LetterEndsDependencies;
-  readonly #ends = new Map<QueueId, Map<LetterEnd, number[]>>();
+/** Collects dead letters that are finished, until the shard has been told. */
+class DeadLetterEnds {
+  readonly #deps: DeadLetterEndsDependencies;
+  readonly #ends = new Map<QueueId, Map<DeadLetterEnd, number[]>>();
   #isReporting = false;
 
-  constructor(deps: LetterEndsDependencies) {
+  constructor(deps: DeadLetterEndsDependencies) {
     this.#deps = deps;
   }
 
@@ -544,8 +544,8 @@ class LetterEnds {
     this.#ends.clear();
   }
 
-  note(queue: QueueId, end: LetterEnd, number: number): void {
-    const ends = getOrCreate(this.#ends, queue, () => new Map<LetterEnd, number[]>());
+  note(queue: QueueId, end: DeadLetterEnd, number: number): void {
+    const ends = getOrCreate(this.#ends, queue, () => new Map<DeadLetterEnd, number[]>());
     getOrCreate(ends, end, () => []).push(number);
     if (this.#isReporting) return;
     this.#isReporting = true;

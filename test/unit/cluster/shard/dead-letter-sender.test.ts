@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type {
   Attempt,
-  LetterResult,
-  OnLetterResult,
-  OutgoingLetter,
+  DeadLetterResult,
+  OnDeadLetterResult,
+  OutgoingDeadLetter,
 } from '../../../../src/broker/service/dead-letter-publisher.ts';
 import type { ShardLink } from '../../../../src/cluster/shard/shard-link.ts';
 import { incarnation, queueId } from '../../../../src/lib/ids.ts';
@@ -37,14 +37,14 @@ const NOBODY: ShardLink = {
 describe('the leader of a shard with dead letters', () => {
   let shard: LeadingShard;
   let sender: ShardDriver;
-  /** The immediate result of a letter. */
-  let resultOf: (number: number) => LetterResult;
+  /** The immediate result of a dead letter. */
+  let resultOf: (number: number) => DeadLetterResult;
   let sent: number[];
-  /** Letters that were to wait for longer. */
+  /** Dead letters that were to wait for longer. */
   let postponed: number[];
-  /** The target of a letter, and whether it takes anything. Undefined: there is none, and the result is known at once. */
+  /** The target of a dead letter, and whether it takes anything. Undefined: there is none, and the result is known at once. */
   let targetOf: ((number: number) => { readonly to: number; readonly isFull: boolean }) | undefined;
-  /** The routing key of a letter for which there is no queue. */
+  /** The routing key of a dead letter for which there is no queue. */
   let keyOf: (number: number) => string | undefined;
 
   beforeEach(() => {
@@ -55,7 +55,7 @@ describe('the leader of a shard with dead letters', () => {
     targetOf = undefined;
     keyOf = () => undefined;
     const office = {
-      send: ({ number }: OutgoingLetter, done: OnLetterResult): Attempt => {
+      send: ({ number }: OutgoingDeadLetter, done: OnDeadLetterResult): Attempt => {
         const { to, isFull } = targetOf?.(number) ?? { to: undefined, isFull: false };
         if (isFull) return { state: 'full', to: queueId(to!) };
         sent.push(number);
@@ -66,7 +66,7 @@ describe('the leader of a shard with dead letters', () => {
         shard.clock.after(1, () => done(number, resultOf(number), []));
         return { state: 'sent', to: queueId(to) };
       },
-      postpone: ({ number }: OutgoingLetter, _delayMs: number, done: OnLetterResult): Attempt => {
+      postpone: ({ number }: OutgoingDeadLetter, _delayMs: number, done: OnDeadLetterResult): Attempt => {
         postponed.push(number);
         shard.clock.after(1, () => done(number, 'delivered', []));
         return { state: 'sent', to: QUEUE };
@@ -74,7 +74,7 @@ describe('the leader of a shard with dead letters', () => {
       over: () => {},
     };
     const monotonicMs = (): number => shard.clock.monotonicMs();
-    shard.letters = { office: () => office, monotonicMs, troubled: () => {}, isOver: () => false, heard: () => {} };
+    shard.deadLetters = { office: () => office, monotonicMs, troubled: () => {}, isOver: () => false, heard: () => {} };
     shard.changeLeader();
     const attach = { attach: 1, answeredThrough: 0, consumers: [] };
     shard.leader.attach({ node: ALICE, incarnation: incarnation(1), ...attach }, NOBODY);
@@ -94,7 +94,7 @@ describe('the leader of a shard with dead letters', () => {
     run(settle(Settlement.discard, 1, 1, count));
   }
 
-  /** `commitMs`: the time between two commits. The leader reviews its letters every 50 ms. */
+  /** `commitMs`: the time between two commits. The leader reviews its dead letters every 50 ms. */
   function wait(ms: number, commitMs = 50): void {
     for (let passed = 50; passed <= ms; passed += 50) {
       shard.clock.advance(50);
@@ -123,7 +123,7 @@ describe('the leader of a shard with dead letters', () => {
     expect(messages()).toMatchObject({ dead: 0, deadLettered: 1_000 });
   });
 
-  it('keeps the order of letters that a full queue has refused for a while', () => {
+  it('keeps the order of dead letters that a full queue has refused for a while', () => {
     targetOf = () => ({ to: 8, isFull: false });
     resultOf = () => 'refused';
     reject(300);
@@ -170,23 +170,23 @@ describe('the leader of a shard with dead letters', () => {
     expect(messages().dead).toBeLessThanOrEqual(1_000);
   });
 
-  it.each([50, 150, 1_000])('tries letters again that it has set aside, if a commit takes %i ms', commitMs => {
+  it.each([50, 150, 1_000])('tries dead letters again that it has set aside, if a commit takes %i ms', commitMs => {
     keyOf = () => 'gone';
     resultOf = () => 'no-route';
     reject(1_000);
-    shard.machine.letterBox(QUEUE)!.sizeMax = 5_000;
+    shard.machine.deadLetterBox(QUEUE)!.sizeMax = 5_000;
     wait(3_000, commitMs);
-    expect(shard.machine.letterBox(QUEUE)!.aside.size).toBe(1_000);
+    expect(shard.machine.deadLetterBox(QUEUE)!.aside.size).toBe(1_000);
     resultOf = () => 'delivered';
     wait(6_000, commitMs);
     expect(messages()).toMatchObject({ dead: 0, deadLettered: 1_000 });
   });
 
-  it('gives the room of letters without an exchange to others, and sends them when it exists', () => {
+  it('gives the room of dead letters without an exchange to others, and sends them when it exists', () => {
     resultOf = () => 'no-exchange';
     reject(12_000);
     wait(3_000);
-    expect(shard.machine.letterBox(QUEUE)!.isFull({ timeMs: shard.timeMs, version: shard.machine.version })).toBe(
+    expect(shard.machine.deadLetterBox(QUEUE)!.isFull({ timeMs: shard.timeMs, version: shard.machine.version })).toBe(
       false,
     );
     resultOf = () => 'delivered';
@@ -196,7 +196,7 @@ describe('the leader of a shard with dead letters', () => {
 
   describe('when thousands have no route', () => {
     const isForGone = (number: number): boolean => number % 4 !== 0;
-    const box = () => shard.machine.letterBox(QUEUE)!;
+    const box = () => shard.machine.deadLetterBox(QUEUE)!;
 
     beforeEach(() => {
       keyOf = number => (isForGone(number) ? `gone-${number % 2}` : 'alive');
@@ -248,7 +248,7 @@ describe('the leader of a shard with dead letters', () => {
   it('finds those that are left, however many have come and gone between them', () => {
     resultOf = () => 'no-route';
     reject(1);
-    shard.machine.letterBox(QUEUE)!.lastNumber = 2 ** 40;
+    shard.machine.deadLetterBox(QUEUE)!.lastNumber = 2 ** 40;
     run(enqueue('x'));
     run(settle(Settlement.discard, 1, 2, 2));
     sent = [];

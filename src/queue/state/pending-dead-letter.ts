@@ -6,7 +6,7 @@ import type { FailedAttempt } from '../../message/failure-reason.ts';
 import { type Notes, readNotes, writeNotes } from '../pages/notes.ts';
 
 /** A dead letter that waits for its targets: the columns of its reference, and why its queue gave it up. */
-export interface Letter {
+export interface PendingDeadLetter {
   readonly number: number;
   readonly entry: LogIndex;
   readonly position: number;
@@ -26,9 +26,9 @@ const FAILED = 0x80;
 /** Flag in the byte of the reason: the notes follow. */
 const NOTED = 0x40;
 
-export function writeLetter(
+export function writeDeadLetter(
   out: ByteWriter,
-  { number, entry, position, length, shares, reason, timeMs, failure, notes }: Letter,
+  { number, entry, position, length, shares, reason, timeMs, failure, notes }: PendingDeadLetter,
 ): void {
   out.u48(number);
   out.u48(entry);
@@ -44,7 +44,7 @@ export function writeLetter(
   if (notes !== undefined) writeNotes(out, notes);
 }
 
-export function readLetter(from: ByteReader): Letter {
+export function readDeadLetter(from: ByteReader): PendingDeadLetter {
   const number = from.u48();
   const reference = { entry: from.u48(), position: from.u32(), length: from.u32(), shares: from.u16() };
   const flagged = from.u8();

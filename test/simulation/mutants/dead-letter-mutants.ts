@@ -1,9 +1,9 @@
 import type { Mutant } from './mutant.ts';
 
 /** Dead letters on their way from one shard to another. */
-export const LETTER_MUTANTS: readonly Mutant[] = [
+export const DEAD_LETTER_MUTANTS: readonly Mutant[] = [
   {
-    name: 'letter-enters-twice',
+    name: 'dead-letter-enters-twice',
     breaks: 'a dead letter that another leader has sent before enters its queue once more (R29)',
     file: 'src/queue/rules/repeats.ts',
     find: 'if (!letters.has(repeatId.source, repeatId.number)) return undefined;',
@@ -11,17 +11,17 @@ export const LETTER_MUTANTS: readonly Mutant[] = [
     runsMax: 300,
   },
   {
-    name: 'letter-dropped-untaken',
+    name: 'dead-letter-dropped-untaken',
     breaks: 'a dead letter without a queue that would take it counts as delivered (R29)',
-    file: 'src/cluster/shard/letter-sender.ts',
-    find: "if (result === 'delivered') return LetterEnd.delivered;",
-    replace: "if (result !== 'cycle') return LetterEnd.delivered;",
+    file: 'src/cluster/shard/dead-letter-sender.ts',
+    find: "if (result === 'delivered') return DeadLetterEnd.delivered;",
+    replace: "if (result !== 'cycle') return DeadLetterEnd.delivered;",
     runsMax: 300,
   },
   {
-    name: 'letters-left-to-former-leader',
+    name: 'dead-letters-left-to-former-leader',
     breaks: 'a new leader sends only the last of the dead letters that an earlier one had under way (R29)',
-    file: 'src/cluster/shard/letter-sender.ts',
+    file: 'src/cluster/shard/dead-letter-sender.ts',
     find: 'tried: box.firstNumber - 1,',
     replace: 'tried: box.lastNumber - 1,',
     runsMax: 200,
@@ -43,7 +43,7 @@ export const LETTER_MUTANTS: readonly Mutant[] = [
     runsMax: 100,
   },
   {
-    name: 'aside-letters-forgotten-in-checkpoint',
+    name: 'aside-dead-letters-forgotten-in-checkpoint',
     breaks: 'dead letters that were set aside are gone after a restart (R14)',
     file: 'src/queue/state/shard-state.ts',
     find: 'yield* box.aside.pages();',
@@ -51,16 +51,16 @@ export const LETTER_MUTANTS: readonly Mutant[] = [
     also: [
       {
         file: 'src/queue/state/dead-letters.ts',
-        find: '    tracker.touch(page);\n    page.add(letter);',
-        replace: '    page.add(letter);',
+        find: '    tracker.touch(page);\n    page.add(deadLetter);',
+        replace: '    page.add(deadLetter);',
       },
     ],
     runsMax: 300,
   },
   {
-    name: 'aside-letters-never-tried',
+    name: 'aside-dead-letters-never-tried',
     breaks: 'dead letters that were set aside stay where they are when there is a way for them (R29)',
-    file: 'src/cluster/shard/letter-sender.ts',
+    file: 'src/cluster/shard/dead-letter-sender.ts',
     find: 'if (nowMs < trial.retryMs || trial.numbers.size > 0) continue;',
     replace: 'if (nowMs < trial.retryMs || trial.passed >= 0) continue;',
     runsMax: 300,

@@ -1,38 +1,38 @@
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { CommandOf } from '../commands/command-table.ts';
-import { LetterEnd } from '../commands/commands.ts';
+import { DeadLetterEnd } from '../commands/commands.ts';
 import { LARGE } from '../pages/reference-chunks.ts';
-import type { LetterBox } from '../state/dead-letters.ts';
+import type { DeadLetterBox } from '../state/dead-letters.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { closeBox } from './deletion.ts';
-import { releaseLetter } from './drop-reference.ts';
+import { releaseDeadLetter } from './drop-reference.ts';
 import { noteDeadline } from './next-deadline.ts';
 
 /** Removes the dead letters whose end the leader has learned. An earlier leader may have reported some of them before. */
-export function lettersDone(state: ShardState, { queue: id, how, numbers }: CommandOf<'letters-done'>): void {
-  const box = state.letterBoxes.get(id);
+export function deadLettersDone(state: ShardState, { queue: id, how, numbers }: CommandOf<'letters-done'>): void {
+  const box = state.deadLetterBoxes.get(id);
   if (box === undefined) return;
   state.tracker.touch(box);
   let done = 0;
   for (const number of numbers) {
-    const letter = box.take(state.tracker, number);
-    if (letter === undefined) {
+    const deadLetter = box.take(state.tracker, number);
+    if (deadLetter === undefined) {
       reached('shard.letter-done-twice');
       continue;
     }
-    releaseLetter(state, letter);
+    releaseDeadLetter(state, deadLetter);
     done++;
     state.counters.dead--;
-    if (how === LetterEnd.delivered) state.counters.deadLettered++;
-    else if (how === LetterEnd.cycle) state.counters.cycled++;
+    if (how === DeadLetterEnd.delivered) state.counters.deadLettered++;
+    else if (how === DeadLetterEnd.cycle) state.counters.cycled++;
     else state.counters.discarded++;
     state.hash.mix(number ^ how);
   }
-  state.effects.addLetters(id);
+  state.effects.addDeadLetters(id);
   const queue = state.queues.get(id);
-  if (done > 0) state.effects.lettersEnded.push({ id, config: box.config, how, count: done });
+  if (done > 0) state.effects.deadLettersEnded.push({ id, config: box.config, how, count: done });
   if (queue !== undefined) {
     if (done > 0) countEnds(state, queue, how, done);
     roomMade(state, queue);
@@ -48,8 +48,8 @@ function roomMade(state: ShardState, queue: QueueState): void {
 }
 
 /** Sets undeliverable dead letters aside, because others need the room. */
-export function lettersAside(state: ShardState, { queue: id, way, numbers }: CommandOf<'letters-aside'>): void {
-  const box = state.letterBoxes.get(id);
+export function deadLettersAside(state: ShardState, { queue: id, way, numbers }: CommandOf<'letters-aside'>): void {
+  const box = state.deadLetterBoxes.get(id);
   if (box === undefined) return;
   state.tracker.touch(box);
   for (const number of numbers) {
@@ -57,28 +57,30 @@ export function lettersAside(state: ShardState, { queue: id, way, numbers }: Com
     state.hash.mix(number ^ way);
   }
   reached('shard.letters-aside');
-  state.effects.addLetters(id);
+  state.effects.addDeadLetters(id);
   const queue = state.queues.get(id);
   if (queue !== undefined) roomMade(state, queue);
 }
 
-function countEnds(state: ShardState, queue: QueueState, how: LetterEnd, count: number): void {
+function countEnds(state: ShardState, queue: QueueState, how: DeadLetterEnd, count: number): void {
   state.tracker.touch(queue);
   const totals = state.totalsOf(queue);
-  if (how === LetterEnd.delivered) totals.deadLettered += count;
-  else if (how === LetterEnd.cycle) totals.cycled += count;
+  if (how === DeadLetterEnd.delivered) totals.deadLettered += count;
+  else if (how === DeadLetterEnd.cycle) totals.cycled += count;
   else totals.dropped += count;
 }
 
-export function lettersOver(state: ShardState, { source, through }: CommandOf<'letters-over'>): void {
-  const moved = [...state.movedHere].map(({ repeats }) => repeats!.letters).filter(letters => letters.knows(source));
-  for (const letters of [state.repeats.letters, ...moved]) {
-    state.tracker.touch(letters);
-    letters.addThrough(source, through);
+export function forgetDeadLetters(state: ShardState, { source, through }: CommandOf<'letters-over'>): void {
+  const moved = [...state.movedHere]
+    .map(({ repeats }) => repeats!.letters)
+    .filter(deadLetters => deadLetters.knows(source));
+  for (const deadLetters of [state.repeats.letters, ...moved]) {
+    state.tracker.touch(deadLetters);
+    deadLetters.addThrough(source, through);
   }
 }
 
 /** The ids of large messages in dead letters, for a recount. */
-export function largeLetters(box: LetterBox): number[] {
+export function largeDeadLetters(box: DeadLetterBox): number[] {
   return [...box.all()].filter(({ shares }) => shares === LARGE).map(({ position }) => position);
 }

@@ -1,5 +1,5 @@
 import { beforeEach, expect, it } from 'vitest';
-import { LetterStorer } from '../../../../src/admin/rows/letter-storer.ts';
+import { DeadLetterStorer } from '../../../../src/admin/rows/dead-letter-storer.ts';
 import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { groupId } from '../../../../src/lib/ids.ts';
 import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
@@ -10,18 +10,22 @@ beforeEach(() => begin());
 const MORE = 200;
 
 it('finds room for more dead letters than one queue may have, and all of them go on', async () => {
-  const storer = new LetterStorer({ gateway, clock: { wallMs: () => 1_700_000_000_000 }, shards: () => [groupId(1)] });
+  const storer = new DeadLetterStorer({
+    gateway,
+    clock: { wallMs: () => 1_700_000_000_000 },
+    shards: () => [groupId(1)],
+  });
   const message = { exchange: utf8Encode('later'), routingKey: utf8Encode('k'), properties: Uint8Array.of(0, 0) };
-  const letters = Array.from({ length: STEP_SHARES.letters + MORE }, (_, i) => ({
+  const deadLetters = Array.from({ length: STEP_SHARES.letters + MORE }, (_, i) => ({
     ...message,
     body: [utf8Encode(`${i}`)],
   }));
   const source = { queue: 'gone', exchange: 'later', atMostOnce: false };
-  expect(await gateway.answer(storer.store('/', source, letters))).toEqual({ ok: true, value: undefined });
-  const waiting = () => [...gateway.machine('shard').letterBoxes()].reduce((sum, { size }) => sum + size, 0);
-  expect(waiting()).toBe(letters.length);
+  expect(await gateway.answer(storer.store('/', source, deadLetters))).toEqual({ ok: true, value: undefined });
+  const waiting = () => [...gateway.machine('shard').deadLetterBoxes()].reduce((sum, { size }) => sum + size, 0);
+  expect(waiting()).toBe(deadLetters.length);
   // Nothing is left in the queues that have given them up.
-  expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, dead: letters.length });
+  expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, dead: deadLetters.length });
   const client = await Client.connect();
   await client.declare('found');
   const later = { name: 'later', type: 'fanout', passive: false, durable: true, autoDelete: false, internal: false };
@@ -33,5 +37,5 @@ it('finds room for more dead letters than one queue may have, and all of them go
     gateway.reconcile();
     await gateway.settle();
   }
-  expect(await countOf('found')).toBe(`${letters.length}/0`);
+  expect(await countOf('found')).toBe(`${deadLetters.length}/0`);
 });

@@ -1,7 +1,7 @@
 import type { QueueId } from '../../lib/ids.ts';
 
 /** The dead letters of one deleted queue that cannot be sent. */
-export interface LeftLetterRow {
+export interface LeftDeadLetterRow {
   readonly queue: QueueId;
   readonly vhost: string;
   readonly name: string;
@@ -14,8 +14,8 @@ export interface LeftLetterRow {
 }
 
 /** In ascending order of queues. */
-export interface LeftLetterPage {
-  readonly rows: readonly LeftLetterRow[];
+export interface LeftDeadLetterPage {
+  readonly rows: readonly LeftDeadLetterRow[];
   /** Undefined on the last page. */
   readonly next: QueueId | undefined;
 }

@@ -4,14 +4,14 @@ import type { FailedAttempt } from '../../message/failure-reason.ts';
 import type { QueueConfig } from '../../queue/commands/queue-config.ts';
 
 /** The position of a dead letter among those of its shard. */
-export interface LetterPlace {
+export interface DeadLetterPosition {
   /** The queue that has dead-lettered the message. It may be deleted. */
   readonly queue: QueueId;
   readonly number: number;
 }
 
 /** A dead letter that waits for its target. */
-export interface WaitingLetterRow extends LetterPlace {
+export interface WaitingDeadLetterRow extends DeadLetterPosition {
   readonly source: Pick<QueueConfig, 'vhost' | 'name' | 'deadLetter' | 'delays'>;
   readonly reason: DeathReason;
   /** The time at which it was dead-lettered. */
@@ -24,14 +24,14 @@ export interface WaitingLetterRow extends LetterPlace {
   readonly block: Uint8Array;
 }
 
-export interface WaitingLetterPage {
-  readonly rows: readonly WaitingLetterRow[];
+export interface WaitingDeadLetterPage {
+  readonly rows: readonly WaitingDeadLetterRow[];
   /** Undefined on the last page. */
-  readonly next: LetterPlace | undefined;
+  readonly next: DeadLetterPosition | undefined;
 }
 
-export interface LetterPageRequest {
-  readonly from: LetterPlace;
+export interface DeadLetterPageRequest {
+  readonly from: DeadLetterPosition;
   readonly countMax: number;
   /** The bytes to leave out at the beginning of each message block. The part before the body is always included. */
   readonly skip: number;

@@ -1,29 +1,29 @@
-import type { LetterPlace, WaitingLetterPage } from '../../broker/operators/waiting-letter.ts';
+import type { DeadLetterPosition, WaitingDeadLetterPage } from '../../broker/operators/waiting-dead-letter.ts';
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
-import type { LetterBox } from '../../queue/state/dead-letters.ts';
-import type { Letter } from '../../queue/state/letter.ts';
+import type { DeadLetterBox } from '../../queue/state/dead-letters.ts';
+import type { PendingDeadLetter } from '../../queue/state/pending-dead-letter.ts';
 import type { Received } from './ask-leader.ts';
 import { PAGE_MAX, readBlocks } from './message-blocks.ts';
 
-interface WaitingLetter {
-  readonly box: LetterBox;
-  readonly letter: Letter;
+interface WaitingDeadLetter {
+  readonly box: DeadLetterBox;
+  readonly letter: PendingDeadLetter;
 }
 
 /** Returns dead letters that are not sent yet. */
-export async function letterPage(
+export async function deadLetterPage(
   { bodies, machine }: ShardLeaderRole,
   { from, countMax, skip }: Received<'letters'>,
-): Promise<WaitingLetterPage> {
+): Promise<WaitingDeadLetterPage> {
   const max = { ...PAGE_MAX, countMax: Math.min(countMax, PAGE_MAX.countMax) };
-  const { letters, next } = lettersFrom(machine.letterBoxes(), from, max);
+  const { letters, next } = deadLettersFrom(machine.deadLetterBoxes(), from, max);
   const references = letters.map(({ letter }) => machine.bodyOf(letter));
   const blocks = await readBlocks(bodies, references, skip, PAGE_MAX.bytesMax);
   const rows = letters.flatMap(({ box: { queue, config }, letter: { number, reason, timeMs, failure, length } }, i) => {
     const block = blocks[i];
-    // The letter was sent meanwhile.
+    // The dead letter was sent meanwhile.
     if (block === undefined) return [];
     const { vhost, name, deadLetter, delays } = config;
     const source = { vhost, name, deadLetter, delays };
@@ -43,12 +43,12 @@ export function homesOf({ replicas }: ClusterNode): readonly QueueHome[] {
 }
 
 /** Ordered by queue, and then by the time of death. */
-function lettersFrom(
-  boxes: Iterable<LetterBox>,
-  from: LetterPlace,
+function deadLettersFrom(
+  boxes: Iterable<DeadLetterBox>,
+  from: DeadLetterPosition,
   { countMax, bytesMax }: typeof PAGE_MAX,
-): { readonly letters: readonly WaitingLetter[]; readonly next: LetterPlace | undefined } {
-  const letters: WaitingLetter[] = [];
+): { readonly letters: readonly WaitingDeadLetter[]; readonly next: DeadLetterPosition | undefined } {
+  const letters: WaitingDeadLetter[] = [];
   let bytes = 0;
   const filled = [...boxes].filter(({ queue, size }) => size > 0 && queue >= from.queue);
   for (const box of filled.sort((a, b) => a.queue - b.queue)) {

@@ -6,11 +6,11 @@ import { PageKind, StatePage } from './checkpoint-pages.ts';
 import { addNumber, addRanges, addThrough, hasNumber, type NumberRanges } from './number-ranges.ts';
 
 /**
- * Dead letters of other queues that must not enter this shard again: it has stored them, or they have ended elsewhere (R29). Letters of a
+ * Dead letters of other queues that must not enter this shard again: it has stored them, or they have ended elsewhere (R29). Dead letters of a
  * deposed leader may arrive very late, so many numbers are kept (`KNOWN_SOURCES_MAX`), as ranges to save memory. One page of the checkpoint
  * after the first dead letter, and one for each queue that came from another shard.
  */
-export class KnownLetters extends StatePage {
+export class KnownDeadLetters extends StatePage {
   readonly pageKey: PageKey;
   /** Whether the shard has ever received a dead letter. */
   isUsed = false;
@@ -36,7 +36,7 @@ export class KnownLetters extends StatePage {
   add(source: QueueId, number: number): void {
     const ranges = this.#rangesOf(source);
     addNumber(ranges, number);
-    // Happens only if letters go to several shards, and one of these is unreachable for very long.
+    // Happens only if dead letters go to several shards, and one of these is unreachable for very long.
     if (ranges.length > KNOWN_RANGES_MAX * 2) ranges.splice(0, 2);
   }
 
@@ -66,7 +66,7 @@ export class KnownLetters extends StatePage {
 
   /** Adds what another table has written with `encode`. */
   learn(from: ByteReader): void {
-    const other = new KnownLetters();
+    const other = new KnownDeadLetters();
     other.decode(from);
     for (const [source, ranges] of other.#ranges) {
       const known = this.#rangesOf(source);

@@ -1,7 +1,7 @@
 import type { ShardLeaderRoleDependencies } from '../../../src/cluster/shard/shard-leader-role.ts';
 
 /** For shards whose queues have no dead letters. */
-export const NO_LETTERS: ShardLeaderRoleDependencies['letters'] = {
+export const NO_DEAD_LETTERS: ShardLeaderRoleDependencies['deadLetters'] = {
   office: () => undefined,
   monotonicMs: () => 0,
   troubled: () => {},

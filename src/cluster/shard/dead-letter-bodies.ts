@@ -3,38 +3,38 @@ import { withNotes } from '../../message/note-headers.ts';
 import { noteBlocks, piecesOf } from '../../queue/pages/notes.ts';
 import { LARGE } from '../../queue/pages/reference-chunks.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { LetterBox } from '../../queue/state/dead-letters.ts';
-import type { Letter } from '../../queue/state/letter.ts';
+import type { DeadLetterBox } from '../../queue/state/dead-letters.ts';
+import type { PendingDeadLetter } from '../../queue/state/pending-dead-letter.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { BodyReader } from './body-reader.ts';
 
 /** The maximum number of delayed messages whose bodies are read together. Each is stored in another place. */
 const TOGETHER_MAX = 500;
 const TOGETHER_BYTES_MAX = 4 * 1024 * 1024;
-/** The number of letters whose copies are kept until they are sent: the next new one, and the next one that is tried again. */
+/** The number of dead letters whose copies are kept until they are sent: the next new one, and the next one that is tried again. */
 const COPIED_MAX = 2;
 
-export interface LetterBodiesDependencies {
+export interface DeadLetterBodiesDependencies {
   readonly machine: ShardMachine;
   readonly bodies: BodyReader;
-  /** Whether this node still sends the letters. */
+  /** Whether this node still sends the dead letters. */
   readonly isCurrent: () => boolean;
   /** Called when bodies were read. */
   readonly read: () => void;
 }
 
-/** Loads the bodies of one queue's letters, with one read at a time. */
-export class LetterBodies {
-  readonly #deps: LetterBodiesDependencies;
+/** Loads the bodies of one queue's dead letters, with one read at a time. */
+export class DeadLetterBodies {
+  readonly #deps: DeadLetterBodiesDependencies;
   readonly #queue: QueueId;
   readonly #delays: boolean;
-  /** Bodies that were read ahead, by the letter's number. */
+  /** Bodies that were read ahead, by the dead letter's number. */
   readonly #ahead = new Map<number, Uint8Array>();
-  /** The pieces of letters that were read, oldest first. The cache of the shard may be smaller than one letter. */
+  /** The pieces of dead letters that were read, oldest first. The cache of the shard may be smaller than one dead letter. */
   readonly #copied = new Map<number, readonly Uint8Array[]>();
   #isReading = false;
 
-  constructor(box: LetterBox, deps: LetterBodiesDependencies) {
+  constructor(box: DeadLetterBox, deps: DeadLetterBodiesDependencies) {
     this.#queue = box.queue;
     this.#delays = box.config.delays === true;
     this.#deps = deps;
@@ -45,32 +45,32 @@ export class LetterBodies {
   }
 
   /** Returns the message block with its notes, and further pieces of a large body. Undefined while it is being read. */
-  find(letter: Letter): readonly Uint8Array[] | undefined {
-    const ahead = this.#ahead.get(letter.number);
+  find(deadLetter: PendingDeadLetter): readonly Uint8Array[] | undefined {
+    const ahead = this.#ahead.get(deadLetter.number);
     if (ahead !== undefined) return [ahead];
-    const pieces = this.#piecesOf(letter);
-    const blocks = this.#copied.get(letter.number) ?? this.#inMemory(pieces);
+    const pieces = this.#piecesOf(deadLetter);
+    const blocks = this.#copied.get(deadLetter.number) ?? this.#inMemory(pieces);
     if (blocks === undefined) {
       this.#isReading = true;
-      if (this.#delays && letter.shares !== LARGE) this.#readTogether(letter);
-      else void this.#read(letter.number, pieces);
+      if (this.#delays && deadLetter.shares !== LARGE) this.#readTogether(deadLetter);
+      else void this.#read(deadLetter.number, pieces);
       return undefined;
     }
-    if (letter.notes === undefined) return blocks;
-    const noted = blocks.length - piecesOf(letter.notes).length;
-    return [withNotes(blocks[0]!, noteBlocks(letter.notes, blocks.slice(noted))), ...blocks.slice(1, noted)];
+    if (deadLetter.notes === undefined) return blocks;
+    const noted = blocks.length - piecesOf(deadLetter.notes).length;
+    return [withNotes(blocks[0]!, noteBlocks(deadLetter.notes, blocks.slice(noted))), ...blocks.slice(1, noted)];
   }
 
-  /** Called when the letter with this number was sent. */
+  /** Called when the dead letter with this number was sent. */
   sent(number: number): void {
     this.#ahead.delete(number);
     this.#copied.delete(number);
   }
 
   /** The pieces of the body, and then those of the notes. */
-  #piecesOf(letter: Letter): readonly BodyPiece[] {
-    const body = this.#deps.machine.bodyOf(letter);
-    return [...(body.pieces ?? [body]), ...(letter.notes === undefined ? [] : piecesOf(letter.notes))];
+  #piecesOf(deadLetter: PendingDeadLetter): readonly BodyPiece[] {
+    const body = this.#deps.machine.bodyOf(deadLetter);
+    return [...(body.pieces ?? [body]), ...(deadLetter.notes === undefined ? [] : piecesOf(deadLetter.notes))];
   }
 
   #inMemory(pieces: readonly BodyPiece[]): readonly Uint8Array[] | undefined {
@@ -90,7 +90,7 @@ export class LetterBodies {
     this.#isReading = false;
     if (!isCurrent()) return;
     if (blocks.every(block => block !== undefined)) this.#copied.set(number, blocks);
-    else if (machine.letterBox(this.#queue)?.get(number) !== undefined) {
+    else if (machine.deadLetterBox(this.#queue)?.get(number) !== undefined) {
       bodies.lost(pieces[blocks.indexOf(undefined)]!);
       return;
     }
@@ -98,28 +98,29 @@ export class LetterBodies {
     read();
   }
 
-  /** Reads the body of a letter and of the letters after it: delayed messages are scattered over the journal. */
-  #readTogether(first: Letter): void {
+  /** Reads the body of a dead letter and of the dead letters after it: delayed messages are scattered over the journal. */
+  #readTogether(first: PendingDeadLetter): void {
     const { machine, bodies, isCurrent, read } = this.#deps;
-    const letters: Letter[] = [];
+    const deadLetters: PendingDeadLetter[] = [];
     const pieces = this.#piecesOf(first);
-    const box = machine.letterBox(this.#queue)!;
+    const box = machine.deadLetterBox(this.#queue)!;
     let bytes = 0;
     for (
-      let letter: Letter | undefined = first;
-      letter !== undefined && letters.length < TOGETHER_MAX;
-      letter = box.from(letter.number + 1)
+      let deadLetter: PendingDeadLetter | undefined = first;
+      deadLetter !== undefined && deadLetters.length < TOGETHER_MAX;
+      deadLetter = box.from(deadLetter.number + 1)
     ) {
-      if (letter.shares === LARGE) continue;
-      if (letters.length > 0 && bodies.find(letter.entry, letter.position, letter.length) !== undefined) continue;
-      bytes += letter.length;
-      if (letters.length > 0 && bytes > TOGETHER_BYTES_MAX) break;
-      letters.push(letter);
+      if (deadLetter.shares === LARGE) continue;
+      if (deadLetters.length > 0 && bodies.find(deadLetter.entry, deadLetter.position, deadLetter.length) !== undefined)
+        continue;
+      bytes += deadLetter.length;
+      if (deadLetters.length > 0 && bytes > TOGETHER_BYTES_MAX) break;
+      deadLetters.push(deadLetter);
     }
-    bodies.loadEach(letters, messages => {
+    bodies.loadEach(deadLetters, messages => {
       this.#ahead.clear();
-      for (let i = 0; i < letters.length; i++) {
-        if (messages[i] !== undefined) this.#ahead.set(letters[i]!.number, messages[i]!);
+      for (let i = 0; i < deadLetters.length; i++) {
+        if (messages[i] !== undefined) this.#ahead.set(deadLetters[i]!.number, messages[i]!);
       }
       if (messages[0] === undefined) {
         void this.#read(first.number, pieces);
