@@ -16,7 +16,7 @@ import { NEVER } from './commands/shard-time.ts';
 import type { Notes } from './pages/notes.ts';
 import { LARGE } from './pages/reference-chunks.ts';
 import type { HashMark } from './pages/running-hash.ts';
-import { consumersOnTrial, fullWindow } from './rules/circuit-breaker.ts';
+import { fullWindow, halfOpenConsumers } from './rules/circuit-breaker.ts';
 import { type ShortWindow, shortWindows } from './rules/deduplication.ts';
 import { isExpiryDue } from './rules/expiry.ts';
 import { contentOf, type Division, divisionOf } from './rules/moving.ts';
@@ -315,10 +315,10 @@ export class ShardReader {
     return consumers.filter(({ isAlone }) => isAlone).map(({ address }) => address);
   }
 
-  /** Consumers that get only trials from the queue's circuit breaker. */
-  consumersOnTrial(id: QueueId): ConsumerAddress[] {
+  /** Consumers that get only probes from the queue's circuit breaker. */
+  halfOpenConsumers(id: QueueId): ConsumerAddress[] {
     const queue = this.state.queues.get(id);
-    return queue === undefined ? [] : consumersOnTrial(queue).map(({ address }) => address);
+    return queue === undefined ? [] : halfOpenConsumers(queue).map(({ address }) => address);
   }
 
   /** The most frequent reason why messages that are still in the queue have failed, if consumers gave one. */

@@ -83,7 +83,7 @@ it('the circuit of a queue is open while all of its jobs fail, and the queue giv
   await expect.poll(problems).toMatch(resting);
   const { out } = await runWarren(cluster, 'queues', 'list', '--columns', 'name,circuitOpenSince', '--json');
   expect(JSON.parse(out)).toContainEqual({ name: 'payments', circuitOpenSince: expect.anything() });
-  // The second trial confirms the outage.
+  // The second probe confirms the outage.
   await expect.poll(() => taken.length).toBeGreaterThan(4);
   isDown = false;
   await expect.poll(() => rowOf('payments')).toMatchObject({ messages: 0 });

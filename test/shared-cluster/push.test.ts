@@ -313,13 +313,13 @@ it('an endpoint that is down gets few calls, and all messages when it works', as
   expect((await rowOf('down')).exact_state).toBe('running');
 });
 
-it('an endpoint that backs off gets its trial from a single consumer', async () => {
+it('an endpoint that backs off gets its probe from a single consumer', async () => {
   let isResting = false;
-  let trials = 0;
+  let probes = 0;
   const answer: Reply = response => {
     if (!isResting) response.writeHead(500).end();
-    // A trial stays without an answer.
-    else trials++;
+    // A probe stays without an answer.
+    else probes++;
   };
   const bodies = Array.from({ length: 500 }, (_, i) => `job ${i}`);
   const receiver = await Receiver.start(Object.fromEntries(bodies.map(body => [body, answer])));
@@ -328,7 +328,7 @@ it('an endpoint that backs off gets its trial from a single consumer', async () 
   await eventually('the endpoint to rest', async () => (await rowOf('trial')).exact_state === 'blocked');
   await eventually('the end of all calls', async () => (await rowOf('trial')).pending === 0);
   isResting = true;
-  await eventually('the trial', () => trials > 0);
+  await eventually('the trial', () => probes > 0);
   expect((await channel.checkQueue('trial')).consumerCount).toBe(1);
 });
 

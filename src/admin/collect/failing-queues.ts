@@ -29,7 +29,7 @@ export function failingQueuesOf(node: ClusterNode, max: number): LedFailing[] {
     const about = { vhost: record.vhost, queue: record.name };
     const sinceMs = withPartition(machine.queueCounts(id) ?? UNUSED, machine.otherPartition(id)).circuitOpenSinceMs;
     if (sinceMs !== undefined) return [{ ...about, sinceMs, reason: machine.frequentReason(id) }];
-    return machine.consumersOnTrial(id).map(consumer => ({ ...about, consumer }));
+    return machine.halfOpenConsumers(id).map(consumer => ({ ...about, consumer }));
   });
   return found.slice(0, max);
 }

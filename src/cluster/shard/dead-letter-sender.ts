@@ -86,7 +86,7 @@ export interface StuckDeadLetters {
 
 interface Retry {
   readonly number: number;
-  readonly trial: Trial;
+  readonly probe: Probe;
   /** Whether the dead letter is not tried now, but postponed. */
   readonly isPostponed: boolean;
 }
@@ -107,11 +107,11 @@ interface Course {
   readonly done: OnDeadLetterResult;
   /** Dead letters that were sent, each with what stands for its queues. */
   readonly underWay: Map<number, QueueId | undefined>;
-  /** Retried dead letters in `underWay`, with the trial that they belong to. */
-  readonly again: Map<number, Trial>;
+  /** Retried dead letters in `underWay`, with the probe that they belong to. */
+  readonly again: Map<number, Probe>;
   /** Undeliverable dead letters by their obstacle, in the order in which they failed: the obstacle of some dead letters does not stop others. */
-  readonly failed: Map<Obstacle, Trial>;
-  readonly aside: AsideTrials;
+  readonly failed: Map<Obstacle, Probe>;
+  readonly aside: AsideProbes;
   /** Failed dead letters whose turn it is. */
   retried: Retry[];
   /** The time since which each target has accepted nothing. */
@@ -176,7 +176,7 @@ export class DeadLetterSender {
       const course = this.#courses.get(queue);
       if (course === undefined) continue;
       course.pauseMs = 0;
-      for (const trial of course.failed.values()) trial.retryMs = 0;
+      for (const probe of course.failed.values()) probe.retryMs = 0;
     }
   }
 
@@ -252,7 +252,7 @@ export class DeadLetterSender {
       underWay: new Map(),
       again: new Map(),
       failed: new Map(),
-      aside: new AsideTrials(),
+      aside: new AsideProbes(),
       retried: [],
       fullSinceMs: new Map(),
       trouble: undefined,
@@ -284,21 +284,21 @@ export class DeadLetterSender {
     if (course.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, course, nowMs));
     else if (course.underWay.size === 0) this.#noteTrouble(box, course, undefined);
     if (box.isCrowded) this.#setAside(box, course);
-    for (const trial of course.aside.due(box, nowMs, RETRY_MS)) {
-      for (const number of trial.numbers) course.retried.push({ number, trial, isPostponed: false });
+    for (const probe of course.aside.due(box, nowMs, RETRY_MS)) {
+      for (const number of probe.numbers) course.retried.push({ number, probe, isPostponed: false });
     }
-    for (const [obstacle, trial] of course.failed) {
+    for (const [obstacle, probe] of course.failed) {
       if (course.retried.length >= UNDER_WAY_MAX) break;
-      if (nowMs < trial.retryMs) continue;
-      trial.retryMs = nowMs + RETRY_MS;
-      const isPostponed = box.config.delays === true && (trial.numbers.size > CROWD || box.size > box.sizeMax / 2);
+      if (nowMs < probe.retryMs) continue;
+      probe.retryMs = nowMs + RETRY_MS;
+      const isPostponed = box.config.delays === true && (probe.numbers.size > CROWD || box.size > box.sizeMax / 2);
       // Dead letters for the same queues keep their order.
       const isOrdered = typeof obstacle === 'number' && !isPostponed;
-      const numbers = isOrdered ? [...trial.numbers].sort((a, b) => a - b) : trial.numbers;
+      const numbers = isOrdered ? [...probe.numbers].sort((a, b) => a - b) : probe.numbers;
       let left = isPostponed ? UNDER_WAY_MAX : RETRIED_MAX;
       for (const number of numbers) {
         if (left-- === 0) break;
-        course.retried.push({ number, trial, isPostponed });
+        course.retried.push({ number, probe, isPostponed });
       }
     }
     this.#goOn(box, course);
@@ -315,18 +315,18 @@ export class DeadLetterSender {
   #setAside({ queue, config, aside }: DeadLetterBox, { failed }: Course): void {
     const { machine, setAside } = this.#deps;
     if (machine.version < VERSIONS.lettersAside || config.delays === true) return;
-    const ways = new Map<number, Trial[]>();
-    for (const [obstacle, trial] of failed) {
+    const ways = new Map<number, Probe[]>();
+    for (const [obstacle, probe] of failed) {
       if (obstacle === undefined) continue;
-      getOrCreate(ways, wayOf(obstacle), () => []).push(trial);
+      getOrCreate(ways, wayOf(obstacle), () => []).push(probe);
     }
     let left = Math.min(ASIDE_DEAD_LETTERS_MAX - aside.size, STEP_MAX);
-    for (const [way, trials] of ways) {
-      const numbers = trials.flatMap(trial => [...trial.numbers]).slice(0, Math.max(0, left));
+    for (const [way, probes] of ways) {
+      const numbers = probes.flatMap(probe => [...probe.numbers]).slice(0, Math.max(0, left));
       numbers.sort((a, b) => a - b);
       if (numbers.length === 0 || !setAside(queue, way, numbers)) return;
       left -= numbers.length;
-      for (const trial of trials) for (const number of numbers) trial.numbers.delete(number);
+      for (const probe of probes) for (const number of numbers) probe.numbers.delete(number);
     }
   }
 
@@ -334,10 +334,10 @@ export class DeadLetterSender {
   #goOn(box: DeadLetterBox, course: Course): void {
     let done = 0;
     for (const retry of course.retried) {
-      const { number, trial } = retry;
-      const deadLetter = trial.numbers.delete(number) ? box.get(number) : undefined;
+      const { number, probe } = retry;
+      const deadLetter = probe.numbers.delete(number) ? box.get(number) : undefined;
       if (deadLetter !== undefined && !this.#post(box, course, deadLetter, retry)) {
-        trial.numbers.add(number);
+        probe.numbers.add(number);
         break;
       }
       done++;
@@ -359,7 +359,7 @@ export class DeadLetterSender {
     const { number, reason, timeMs, failure } = deadLetter;
     const [content, ...more] = pieces;
     course.underWay.set(number, undefined);
-    if (retry !== undefined) course.again.set(number, retry.trial);
+    if (retry !== undefined) course.again.set(number, retry.probe);
     const outgoing = {
       source: box.queue,
       number,
@@ -481,42 +481,42 @@ const wayOf = (obstacle: QueueId | string): number =>
   (typeof obstacle === 'string' ? hashOf(obstacle) : obstacle) % ASIDE_WAYS;
 
 /** Dead letters that are tried again together. */
-interface Trial {
+interface Probe {
   readonly numbers: Set<number>;
   /** The monotonic time of the next attempt. 0 after one of the dead letters was delivered. */
   retryMs: number;
 }
 
-interface AsideTrial extends Trial {
+interface AsideProbe extends Probe {
   /** The number of the dead letter that was tried last. */
   passed: number;
 }
 
 /** Finds out when dead letters that were set aside can be delivered: a few of each way are tried, and the others follow. */
-class AsideTrials {
-  readonly #trials = new Map<number, AsideTrial>();
+class AsideProbes {
+  readonly #probes = new Map<number, AsideProbe>();
 
   /** Yields the dead letters whose turn it is. The next turn is after `pauseMs`, or as soon as one of them was delivered. */
-  *due({ aside }: DeadLetterBox, nowMs: number, pauseMs: number): Generator<Trial> {
+  *due({ aside }: DeadLetterBox, nowMs: number, pauseMs: number): Generator<Probe> {
     for (const way of aside.ways) {
       const create = () => ({ numbers: new Set<number>(), retryMs: Number.NEGATIVE_INFINITY, passed: 0 });
-      const trial = getOrCreate(this.#trials, way, create);
-      if (nowMs < trial.retryMs || trial.numbers.size > 0) continue;
-      const max = trial.retryMs === 0 ? FLOWING_MAX : TRIED_MAX;
-      trial.retryMs = nowMs + pauseMs;
-      if (aside.from(trial.passed + 1, way) === undefined) trial.passed = 0;
-      while (trial.numbers.size < max) {
-        const deadLetter = aside.from(trial.passed + 1, way);
+      const probe = getOrCreate(this.#probes, way, create);
+      if (nowMs < probe.retryMs || probe.numbers.size > 0) continue;
+      const max = probe.retryMs === 0 ? FLOWING_MAX : TRIED_MAX;
+      probe.retryMs = nowMs + pauseMs;
+      if (aside.from(probe.passed + 1, way) === undefined) probe.passed = 0;
+      while (probe.numbers.size < max) {
+        const deadLetter = aside.from(probe.passed + 1, way);
         if (deadLetter === undefined) break;
-        trial.passed = deadLetter.number;
-        trial.numbers.add(deadLetter.number);
+        probe.passed = deadLetter.number;
+        probe.numbers.add(deadLetter.number);
       }
-      yield trial;
+      yield probe;
     }
   }
 
-  has(trial: Trial | undefined): boolean {
-    return trial !== undefined && 'passed' in trial;
+  has(probe: Probe | undefined): boolean {
+    return probe !== undefined && 'passed' in probe;
   }
 }
 

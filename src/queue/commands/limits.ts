@@ -77,7 +77,7 @@ export const CIRCUIT_BREAKER_MIN = 2;
 export const CIRCUIT_BREAKER_MAX = 1_000;
 /** The maximum number of messages whose failures a circuit breaker forgives when it detects an outage. */
 export const CIRCUIT_ROW_MAX = 2 * CIRCUIT_BREAKER_MAX;
-/** The first pause of a circuit breaker between two trials. It doubles up to the maximum. */
+/** The first pause of a circuit breaker between two probes. It doubles up to the maximum. */
 export const CIRCUIT_PAUSE_MS = 5_000;
 export const CIRCUIT_PAUSE_MAX_MS = 60_000;
 /** When a circuit has been open for this time, failures count again. This removes invalid messages in the end. */

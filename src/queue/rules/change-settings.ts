@@ -53,7 +53,7 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
   changeRate(state, queue, config.rate);
   if (config.groupRate !== undefined && config.groupRate !== settings.groupRate) endPauses(state, queue);
   if (config.groupRate !== settings.groupRate) lineUpAll(state, queue);
-  // Consumers on trial may have left the service order.
+  // Half-open consumers may have left the service order.
   if (config.circuitBreaker !== settings.circuitBreaker) {
     for (const consumer of queue.consumers?.values() ?? []) joinRing(queue, consumer);
   }

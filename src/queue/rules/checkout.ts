@@ -7,7 +7,7 @@ import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { FAILED_TRIALS, isOnTrial, standLastForTrials } from './circuit-breaker.ts';
+import { FAILED_PROBES, isHalfOpen, standLastForProbes } from './circuit-breaker.ts';
 import { noteShareWaitBefore } from './earlier-shares.ts';
 import { expireDue, hasReady } from './expiry.ts';
 import { admit, give, isLeftToOthers, KINDS, kindFor, standstillOf, takerWait } from './gate.ts';
@@ -91,7 +91,7 @@ function checkout(state: ShardState, queue: QueueState): boolean {
   const isPaused = standstill === 'paused';
   if (queue.isStream) return isPaused || serveReaders(state, queue);
   if (!isPaused && !circuit?.isLimiting && queue.messages.suspects > 0 && !serveSuspects(state, queue)) return false;
-  if (circuit !== undefined && !isPaused && !serveTrial(state, queue, hasReady(state, queue))) return false;
+  if (circuit !== undefined && !isPaused && !serveProbe(state, queue, hasReady(state, queue))) return false;
   // Expired messages leave before surplus ones, also while the queue is paused.
   for (;;) {
     const isReady = hasReady(state, queue);
@@ -152,35 +152,35 @@ function serveSuspects(state: ShardState, queue: QueueState): boolean {
   return true;
 }
 
-/** Delivers one message as a trial, if it is time for one. Returns false if this `apply` reaches its limit. */
-function serveTrial(state: ShardState, queue: QueueState, isReady: boolean): boolean {
+/** Delivers one message as a probe, if it is time for one. Returns false if this `apply` reaches its limit. */
+function serveProbe(state: ShardState, queue: QueueState, isReady: boolean): boolean {
   const circuit = queue.circuit!;
   state.tracker.touch(queue);
   circuit.heldUntilMs = NEVER;
   if (!isReady && queue.messages.kept === undefined) return true;
   const kindOf = (one: QueueConsumer) => kindFor(state, queue, one, isReady, true);
   const mayTake = (one: QueueConsumer): boolean => one.canTake && !takerWait(state, queue, one, kindOf(one), true);
-  const consumer = takerOfTrial(state, queue, mayTake);
+  const consumer = takerOfProbe(state, queue, mayTake);
   if (consumer === undefined) return true;
   const wait = admit(state, queue, consumer, kindOf(consumer), true);
   if (wait === undefined) {
     give(state, queue, consumer, kindOf(consumer), state.effects.deliveries, true);
-    if (state.version === VERSIONS.v0_4_0) standLastForTrials(queue, consumer);
-  } else if (wait === 'outage' || wait === 'recovering') circuit.heldUntilMs = circuit.nextTrialMs;
+    if (state.version === VERSIONS.v0_4_0) standLastForProbes(queue, consumer);
+  } else if (wait === 'outage' || wait === 'recovering') circuit.heldUntilMs = circuit.nextProbeMs;
   return wait !== 'left-over';
 }
 
-/** A consumer that has not failed too often comes first. If the trials that confirm an outage have not helped, all consumers take turns. */
-function takerOfTrial(state: ShardState, queue: QueueState, mayTake: (one: QueueConsumer) => boolean) {
-  const { isLimiting, isOpen, failures, trials } = queue.circuit!;
-  const isForAll = isOpen && trials >= FAILED_TRIALS && state.version >= VERSIONS.v0_4_0;
-  const sound = isLimiting ? firstInOrder(queue, one => mayTake(one) && !isOnTrial(queue, one)) : undefined;
+/** A consumer that has not failed too often comes first. If the probes that confirm an outage have not helped, all consumers take turns. */
+function takerOfProbe(state: ShardState, queue: QueueState, mayTake: (one: QueueConsumer) => boolean) {
+  const { isLimiting, isOpen, failures, probes } = queue.circuit!;
+  const isForAll = isOpen && probes >= FAILED_PROBES && state.version >= VERSIONS.v0_4_0;
+  const sound = isLimiting ? firstInOrder(queue, one => mayTake(one) && !isHalfOpen(queue, one)) : undefined;
   if (sound !== undefined && !isForAll) return sound;
-  const hasTurn = (one: QueueConsumer): boolean => isForAll || isOnTrial(queue, one);
+  const hasTurn = (one: QueueConsumer): boolean => isForAll || isHalfOpen(queue, one);
   if (state.version >= VERSIONS.v0_5_0 && (isForAll || failures.size > 0)) {
-    // The number of the trial selects the consumer, so one that connects again loses no turn. A busy one leaves it to the next.
+    // The number of the probe selects the consumer, so one that connects again loses no turn. A busy one leaves it to the next.
     const able = [...(queue.consumers?.values() ?? [])].filter(one => one.isConsuming && hasTurn(one));
-    const at = trials % Math.max(1, able.length);
+    const at = probes % Math.max(1, able.length);
     return findTaker(queue, [...able.slice(at), ...able.slice(0, at)], mayTake);
   }
   if (failures.size === 0) return sound;

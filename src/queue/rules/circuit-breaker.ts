@@ -13,11 +13,11 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { hasFailed } from './retry-pause.ts';
 
-/** The maximum number of positions at which a trial looks for a new message, and then for another one. */
+/** The maximum number of positions at which a probe looks for a new message, and then for another one. */
 const SEARCH_MAX = 1_000;
 
-/** An outage is confirmed when this many trials have failed. */
-export const FAILED_TRIALS = 2;
+/** An outage is confirmed when this many probes have failed. */
+export const FAILED_PROBES = 2;
 
 /** The ways in which the messages of a consumer return that has ended. */
 const ENDS: ReadonlySet<Settlement> = new Set([Settlement.lost, Settlement.ended, Settlement.spared]);
@@ -27,9 +27,9 @@ const ENDS: ReadonlySet<Settlement> = new Set([Settlement.lost, Settlement.ended
  * helped to open the circuit.
  *
  * - The message: others succeed. Its failures count.
- * - The consumer: it has failed N new messages in a row, while others succeed. It gets only trials.
+ * - The consumer: it has failed N new messages in a row, while others succeed. It gets only probes.
  * - The outside, for example a provider: N new messages have failed in a row, whoever consumed them. The circuit opens, and the queue delivers one
- *   message at a time as a trial. If the first trials fail as well, there is an outage, and none of these failures counts.
+ *   message at a time as a probe. If the first probes fail as well, there is an outage, and none of these failures counts.
  *
  * While other groups have work, the messages of one group are at most half of a row, so the failures of one customer do not stop the queue
  * for others.
@@ -40,15 +40,15 @@ const ENDS: ReadonlySet<Settlement> = new Set([Settlement.lost, Settlement.ended
  * messages, so that they are not replaced all at once.
  */
 
-/** Whether the consumer gets only trials. */
-export const isOnTrial = ({ circuit, config }: QueueState, { serial }: QueueConsumer): boolean =>
+/** Whether the consumer gets only probes. */
+export const isHalfOpen = ({ circuit, config }: QueueState, { serial }: QueueConsumer): boolean =>
   circuit !== undefined && (circuit.failures.get(serial) ?? 0) >= config.circuitBreaker!;
 
-/** While the circuit is open, all consumers get trials, so none of them is listed. */
-export const consumersOnTrial = (queue: QueueState): QueueConsumer[] =>
+/** While the circuit is open, all consumers get probes, so none of them is listed. */
+export const halfOpenConsumers = (queue: QueueState): QueueConsumer[] =>
   queue.circuit === undefined || queue.circuit.isOpen
     ? []
-    : [...(queue.consumers?.values() ?? [])].filter(consumer => isOnTrial(queue, consumer));
+    : [...(queue.consumers?.values() ?? [])].filter(consumer => isHalfOpen(queue, consumer));
 
 /** Whether the circuit breaker keeps ready messages from all consumers. */
 export const isHeldBack = ({ circuit, messages }: QueueState): boolean =>
@@ -70,15 +70,15 @@ export function judge(
   const queue = consumer.queue!;
   const circuit = queue.circuit!;
   if (how === Settlement.settle) succeeded(state, queue, consumer);
-  // A trial without a result tells nothing, so the next one follows at once.
-  if (how === Settlement.neutral && chunk.positionAt(i) === circuit.lastTried) circuit.nextTrialMs = 0;
+  // A probe without a result tells nothing, so the next one follows at once.
+  if (how === Settlement.neutral && chunk.positionAt(i) === circuit.lastTried) circuit.nextProbeMs = 0;
   if (!hasFailed(how)) {
     if (state.version >= VERSIONS.longJobs && circuit.window > 1 && ENDS.has(how)) circuit.window--;
     return how;
   }
   const { row, failures } = circuit;
   const position = chunk.positionAt(i);
-  if (circuit.isOpen && circuit.trials >= FAILED_TRIALS && position === circuit.lastTried) confirmOutage(state, queue);
+  if (circuit.isOpen && circuit.probes >= FAILED_PROBES && position === circuit.lastTried) confirmOutage(state, queue);
   if (circuit.isOpen && row.size === 0) {
     return state.timeMs < circuit.openSinceMs + CIRCUIT_OPEN_MAX_MS ? Settlement.released : how;
   }
@@ -112,7 +112,7 @@ export function judge(
 
 /**
  * Whether only the group of this failed message has messages that are out or could be delivered. A group with a concurrency of 1 never counts
- * as the only one: no trial could pass its invalid message, so the circuit would stay open.
+ * as the only one: no probe could pass its invalid message, so the circuit would stay open.
  */
 function isOnlyGroup({ turns, messages, config }: QueueState, chunk: ReferenceChunk, i: number): boolean {
   const turn = config.groupConcurrency === undefined ? undefined : turns?.turnWith(chunk, i);
@@ -129,23 +129,23 @@ function isOnlyGroup({ turns, messages, config }: QueueState, chunk: ReferenceCh
 
 /**
  * Called before a message joins its group. The failures of the only group may be its own, so the message of a second one is tried at once.
- * If the last trial has left the queue, the only group may never have failed.
+ * If the last probe has left the queue, the only group may never have failed.
  */
 export function noteArrival({ version }: ShardState, { circuit, grouped }: QueueState, messageGroup: number): void {
   const isSecond = grouped!.groupCount === 1 && grouped!.frontOf(messageGroup) === undefined;
   if (!circuit!.isOpen || !isSecond || !grouped!.has(circuit!.lastTried) || version < VERSIONS.v0_5_0) return;
-  circuit!.nextTrialMs = 0;
-  // A trial with an even number takes the newest message.
-  circuit!.trials += circuit!.trials % 2;
+  circuit!.nextProbeMs = 0;
+  // A probe with an even number takes the newest message.
+  circuit!.probes += circuit!.probes % 2;
 }
 
 /** The number of messages of one group. Those without a group have nothing in common. */
 const countOf = (row: Circuit['row'], messageGroup: number): number =>
   messageGroup === 0 ? 0 : [...row.values()].filter(other => other === messageGroup).length;
 
-function beginPauses(circuit: Circuit, nextTrialMs: number): void {
-  circuit.trials = 0;
-  circuit.nextTrialMs = nextTrialMs;
+function beginPauses(circuit: Circuit, nextProbeMs: number): void {
+  circuit.probes = 0;
+  circuit.nextProbeMs = nextProbeMs;
 }
 
 function succeeded({ version, timeMs }: ShardState, queue: QueueState, { serial }: QueueConsumer): void {
@@ -164,7 +164,7 @@ function succeeded({ version, timeMs }: ShardState, queue: QueueState, { serial 
   beginPauses(circuit, timeMs + CIRCUIT_PAUSE_MS);
 }
 
-/** Called when trials have failed as well, so the failures before them do not count either. */
+/** Called when probes have failed as well, so the failures before them do not count either. */
 function confirmOutage(state: ShardState, queue: QueueState): void {
   changeRow(state, queue, (storage, slot) => {
     storage.pardonColumn()[slot] = storage.counts[slot]!;
@@ -187,21 +187,21 @@ function changeRow(
   }
 }
 
-/** Called when the message at `position` was delivered as a trial. */
-export function noteTrial({ timeMs }: ShardState, queue: QueueState, position: number): void {
+/** Called when the message at `position` was delivered as a probe. */
+export function noteProbe({ timeMs }: ShardState, queue: QueueState, position: number): void {
   const circuit = queue.circuit!;
   circuit.lastTried = position;
-  circuit.nextTrialMs = timeMs + Math.min(CIRCUIT_PAUSE_MS * 2 ** circuit.trials, CIRCUIT_PAUSE_MAX_MS);
-  circuit.trials++;
-  // The next trial may already have its message and consumer.
-  circuit.heldUntilMs = circuit.nextTrialMs;
+  circuit.nextProbeMs = timeMs + Math.min(CIRCUIT_PAUSE_MS * 2 ** circuit.probes, CIRCUIT_PAUSE_MAX_MS);
+  circuit.probes++;
+  // The next probe may already have its message and consumer.
+  circuit.heldUntilMs = circuit.nextProbeMs;
 }
 
 /**
- * Called in logs of version `v0_4_0` when the consumer has got a trial. All others come before its next one. A busy consumer keeps its place,
+ * Called in logs of version `v0_4_0` when the consumer has got a probe. All others come before its next one. A busy consumer keeps its place,
  * and one that connects again joins at the end.
  */
-export function standLastForTrials(queue: QueueState, taker: QueueConsumer): void {
+export function standLastForProbes(queue: QueueState, taker: QueueConsumer): void {
   const { failures, isOpen } = queue.circuit!;
   if (isOpen) for (const { serial } of consumersInOrder(queue)) if (!failures.has(serial)) failures.set(serial, 0);
   const count = failures.get(taker.serial);
@@ -211,16 +211,16 @@ export function standLastForTrials(queue: QueueState, taker: QueueConsumer): voi
 
 /**
  * The oldest new message or, while the circuit is open, in turns the newest and the oldest one, because invalid messages often stand together.
- * If there is none: the next one after the last trial, or else the first one. A deferred message is not new here: it may be a retry that
- * a worker has published, and trials would use up the attempts of its job.
+ * If there is none: the next one after the last probe, or else the first one. A deferred message is not new here: it may be a retry that
+ * a worker has published, and probes would use up the attempts of its job.
  */
 export function nextToTry({ timeMs, version }: ShardState, queue: QueueState): number {
   const { messages, circuit, grouped } = queue;
-  const { isOpen, trials, lastTried } = circuit!;
+  const { isOpen, probes, lastTried } = circuit!;
   // The list of a queue with groups does not tell where its new messages begin.
   const isGrouped = grouped !== undefined && version >= VERSIONS.v0_5_0;
   const [head, tail] = [isGrouped ? messages.leastWanted : messages.head, messages.tail];
-  const isNewest = isOpen && trials % 2 === 0;
+  const isNewest = isOpen && probes % 2 === 0;
   const mayTry = (position: number, isNew: boolean): boolean => {
     if (!messages.isReady(position) && !(isGrouped && isOpen && isNew && followsFailed(queue, position))) return false;
     const chunk = messages.chunkOfHeld(position);
@@ -242,7 +242,7 @@ export function nextToTry({ timeMs, version }: ShardState, queue: QueueState): n
 
 /**
  * Whether the message waits only because earlier ones of its group, which have all been tried, take the free places. If these are invalid, no
- * other trial could close the circuit.
+ * other probe could close the circuit.
  */
 function followsFailed({ turns, messages, config, queuedIds }: QueueState, position: number): boolean {
   if (config.groupConcurrency === undefined || !messages.isBehind(position)) return false;

@@ -208,14 +208,14 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
   if (standstillOf(state, queue, getter) !== undefined) return 'empty';
   if (isOnlyLate(state, queue) && state.version >= VERSIONS.namedMessages) return 'late';
   const isReady = mayGo(state, queue) && hasReady(state, queue);
-  // A getter that must wait gets the trial of the circuit breaker, if one is due.
+  // A getter that must wait gets the probe of the circuit breaker, if one is due.
   const wait = queue.circuit && waitFor(state, queue, getter, kindFor(state, queue, getter, isReady));
   // As for consumers, suspects come first. Otherwise, they would wait behind a backlog until their isolation ends.
   const isAlone =
     queue.isolation !== undefined && !isExempt(state, getter) && !waitFor(state, queue, getter, 'suspects');
-  const isTrial = !isAlone && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
-  const kind = isAlone ? 'suspects' : kindFor(state, queue, getter, isReady, isTrial);
-  const refusal = admit(state, queue, getter, kind, isTrial);
+  const isProbe = !isAlone && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
+  const kind = isAlone ? 'suspects' : kindFor(state, queue, getter, isReady, isProbe);
+  const refusal = admit(state, queue, getter, kind, isProbe);
   if (refusal !== undefined && hasShare) noteShareWait(state, queue, getter);
   if (refusal !== undefined) {
     noteDeadline(state, queue);
@@ -223,7 +223,7 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
     return refusal === 'shared-limit' ? 'late' : isPaced ? 'not-empty' : 'empty';
   }
   addConsumer(state, getter);
-  give(state, queue, getter, kind, list, isTrial);
+  give(state, queue, getter, kind, list, isProbe);
   return undefined;
 }
 

@@ -440,7 +440,7 @@ function appendWithTerms(state: ShardState, queue: QueueState): number {
   else if (queue.grouped !== undefined)
     joinMessageGroup(state, queue, place, arrivingGroup(state, queue), message.isBarrier);
   watchExpiry(state, queue, place, timeMs);
-  // Consumers on trial are not in the service order.
+  // Half-open consumers are not in the service order.
   const isWanted = queue.ringFront !== undefined || queue.circuit !== undefined;
   if (isWanted || queue.config.length !== undefined) state.pending.touch(queue);
   holdBack(state, queue, place, timeMs, notBeforeMs);

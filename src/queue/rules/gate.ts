@@ -5,7 +5,7 @@ import type { ConsumerWait, QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { isHeldBack, isOnTrial, nextToTry, noteTrial } from './circuit-breaker.ts';
+import { isHalfOpen, isHeldBack, nextToTry, noteProbe } from './circuit-breaker.ts';
 import { wake } from './delayed-messages.ts';
 import { deliver, deliverChosen, deliverKept } from './delivery.ts';
 import { noteGivenBefore, wasAboveShare } from './earlier-shares.ts';
@@ -27,12 +27,12 @@ export type Kind = (typeof KINDS)[number];
 export type QueueWait = 'moving' | 'regrouping' | 'paused' | 'rate' | 'outage' | 'recovering';
 export type Wait = ConsumerWait | 'trials' | 'stopped-release' | 'share' | 'busy' | 'release' | QueueWait;
 
-/** Why the taker may not have a message of this kind now. `isTrial`: it would be a trial of the circuit breaker. */
-export const waitFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isTrial = false) =>
-  takerWait(state, queue, taker, kind, isTrial) ??
+/** Why the taker may not have a message of this kind now. `isProbe`: it would be a probe of the circuit breaker. */
+export const waitFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) =>
+  takerWait(state, queue, taker, kind, isProbe) ??
   standstillOf(state, queue, taker) ??
   (mayGo(state, queue) ? undefined : 'rate') ??
-  (queue.circuit === undefined || isExempt(state, taker) ? undefined : breakerWait(state, queue, kind, isTrial));
+  (queue.circuit === undefined || isExempt(state, taker) ? undefined : breakerWait(state, queue, kind, isProbe));
 
 /** The reasons that concern this taker alone. */
 export function takerWait(
@@ -40,19 +40,19 @@ export function takerWait(
   queue: QueueState,
   taker: QueueConsumer,
   kind: Kind,
-  isTrial = false,
+  isProbe = false,
 ): Wait | undefined {
   if (!isExempt(state, taker)) {
     const wait = taker.isPseudo ? (taker.isAlone ? 'alone' : undefined) : taker.wait;
     if (wait !== undefined) return wait;
-    const isFree = isTrial || (kind === 'suspects' && state.version < VERSIONS.v0_4_0);
-    if (!isFree && isOnTrial(queue, taker)) return 'trials';
+    const isFree = isProbe || (kind === 'suspects' && state.version < VERSIONS.v0_4_0);
+    if (!isFree && isHalfOpen(queue, taker)) return 'trials';
     if (isStopped(queue, taker)) return 'stopped-release';
     if (kind === 'suspects' && hasSuspectOut(queue)) return 'busy';
   }
-  if (kind === 'ready') return isLeftToOthers(state, queue, taker, kind, isTrial) ? 'share' : undefined;
+  if (kind === 'ready') return isLeftToOthers(state, queue, taker, kind, isProbe) ? 'share' : undefined;
   if (kind === 'suspects' && taker.unsettled.count > 0) return 'busy';
-  if (keptFor(state, queue, taker, kind, isTrial) !== undefined) return undefined;
+  if (keptFor(state, queue, taker, kind, isProbe) !== undefined) return undefined;
   return queue.messages.kept?.[kind].firstFor(taker.release) === undefined ? 'release' : 'share';
 }
 
@@ -66,10 +66,10 @@ export function standstillOf({ version }: ShardState, queue: QueueState, taker?:
   return isLater && taker?.isPseudo && version === VERSIONS.rateOfBoth ? 'moving' : undefined;
 }
 
-export function breakerWait({ timeMs }: ShardState, queue: QueueState, kind: Kind, isTrial = false) {
+export function breakerWait({ timeMs }: ShardState, queue: QueueState, kind: Kind, isProbe = false) {
   const { circuit } = queue;
   if (circuit === undefined) return undefined;
-  const isHeld = isTrial ? circuit.nextTrialMs > timeMs : kind === 'suspects' ? circuit.isLimiting : isHeldBack(queue);
+  const isHeld = isProbe ? circuit.nextProbeMs > timeMs : kind === 'suspects' ? circuit.isLimiting : isHeldBack(queue);
   return isHeld ? (circuit.isOpen ? 'outage' : 'recovering') : undefined;
 }
 
@@ -83,36 +83,36 @@ export function isLeftToOthers(
   queue: QueueState,
   taker: QueueConsumer,
   kind: Kind,
-  isTrial = false,
+  isProbe = false,
   need: ReleaseNumber = NO_RELEASE,
 ): boolean {
   if (queue.shares === undefined || isExempt(state, taker)) return false;
   if (state.version >= VERSIONS.v0_4_0) return isAboveShare(queue, taker, need);
-  return !isTrial && kind !== 'reserved' && wasAboveShare(queue, taker);
+  return !isProbe && kind !== 'reserved' && wasAboveShare(queue, taker);
 }
 
 /** The position of the first message of this kind that the release of the taker may have. */
-const keptFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isTrial: boolean) =>
+const keptFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe: boolean) =>
   queue.messages.kept?.[kind === 'suspects' ? kind : 'reserved'].firstFor(taker.release, need =>
-    isLeftToOthers(state, queue, taker, kind, isTrial, need),
+    isLeftToOthers(state, queue, taker, kind, isProbe, need),
   );
 
 /** The kind of the taker's next message, or `suspects` if there is no other. `isReady`: the first ready message has not expired. */
-export function kindFor(state: ShardState, queue: QueueState, taker: QueueConsumer, isReady: boolean, isTrial = false) {
+export function kindFor(state: ShardState, queue: QueueState, taker: QueueConsumer, isReady: boolean, isProbe = false) {
   const { messages } = queue;
-  const mayBeReady = isReady && !isLeftToOthers(state, queue, taker, 'ready', isTrial);
-  const reserved = messages.reserved === 0 ? undefined : keptFor(state, queue, taker, 'reserved', isTrial);
+  const mayBeReady = isReady && !isLeftToOthers(state, queue, taker, 'ready', isProbe);
+  const reserved = messages.reserved === 0 ? undefined : keptFor(state, queue, taker, 'reserved', isProbe);
   if (reserved === undefined) return mayBeReady ? 'ready' : 'suspects';
-  return mayBeReady && (isTrial || messages.precedes(messages.firstReady, reserved)) ? 'ready' : 'reserved';
+  return mayBeReady && (isProbe || messages.precedes(messages.firstReady, reserved)) ? 'ready' : 'reserved';
 }
 
 /**
  * Like `waitFor`, and uses a permit of the shared limit. If the answer is undefined, `give` must follow. `left-over`: this `apply` has reached
  * its limit.
  */
-export function admit(state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isTrial = false) {
+export function admit(state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) {
   const isUngated = !queue.isGated && kind === 'ready' && taker.canTake;
-  const wait = isUngated ? standstillOf(state, queue, taker) : waitFor(state, queue, taker, kind, isTrial);
+  const wait = isUngated ? standstillOf(state, queue, taker) : waitFor(state, queue, taker, kind, isProbe);
   if (taker.isPseudo) return wait ?? (takePermitForGet(state, queue) ? undefined : 'shared-limit');
   state.tracker.touch(queue);
   if (wait === 'rate') hold(queue);
@@ -128,16 +128,16 @@ export function give(
   taker: QueueConsumer,
   kind: Kind,
   list: DeliveryList,
-  isTrial = false,
+  isProbe = false,
 ): void {
-  if (kind === 'ready' && !isTrial) deliver(state, queue, taker, list);
+  if (kind === 'ready' && !isProbe) deliver(state, queue, taker, list);
   else {
-    const position = kind === 'ready' ? nextToTry(state, queue) : keptFor(state, queue, taker, kind, isTrial)!;
+    const position = kind === 'ready' ? nextToTry(state, queue) : keptFor(state, queue, taker, kind, isProbe)!;
     if (queue.messages.isBehind(position)) wake(state, queue, position);
     const chunk = queue.messages.chunkOfHeld(position);
     if (queue.pace !== undefined) noteStep(state, queue, chunk, chunk.slotOf(position));
     (kind === 'ready' ? deliverChosen : deliverKept)(state, queue, taker, position, list);
-    if (isTrial) noteTrial(state, queue, position);
+    if (isProbe) noteProbe(state, queue, position);
   }
   if (taker.isPseudo) state.totalsOf(queue).got++;
   else {
@@ -146,5 +146,5 @@ export function give(
   }
   if (queue.shares === undefined || isExempt(state, taker)) return;
   if (state.version >= VERSIONS.v0_4_0) noteGiven(queue.shares, taker);
-  else if (!isTrial && kind !== 'suspects') noteGivenBefore(queue.shares, taker);
+  else if (!isProbe && kind !== 'suspects') noteGivenBefore(queue.shares, taker);
 }

@@ -1,6 +1,6 @@
 import { NEVER } from '../commands/shard-time.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { consumersOnTrial } from './circuit-breaker.ts';
+import { halfOpenConsumers } from './circuit-breaker.ts';
 import { arrivalMs } from './history-copies.ts';
 import { withoutRelease } from './needed-releases.ts';
 
@@ -33,7 +33,7 @@ export interface QueueCounts extends MessageCounts {
   readonly rateHoldsUntilMs: number | undefined;
   /** When the circuit breaker stopped the queue, because all messages failed. Undefined: the circuit is not open. */
   readonly circuitOpenSinceMs: number | undefined;
-  /** Consumers that get only trials, because they failed while others succeeded. Undefined: there is no circuit breaker. */
+  /** Consumers that get only probes, because they failed while others succeeded. Undefined: there is no circuit breaker. */
   readonly consumersOnTrial: number | undefined;
   /** Dead letters that wait for their targets. */
   readonly deadLetters: number;
@@ -88,7 +88,7 @@ export function queueCounts(queue: QueueState): QueueCounts {
     rateLimit: config.rate?.perSecond,
     rateHoldsUntilMs: pace === undefined || pace.heldUntilMs === NEVER ? undefined : pace.heldUntilMs,
     circuitOpenSinceMs: circuit?.isOpen ? circuit.openSinceMs : undefined,
-    consumersOnTrial: circuit === undefined ? undefined : consumersOnTrial(queue).length,
+    consumersOnTrial: circuit === undefined ? undefined : halfOpenConsumers(queue).length,
     deadLetters: deadLetters?.size ?? 0,
     historyMessages: history?.messages,
     historyBytes: history?.bytes,

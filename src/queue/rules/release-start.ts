@@ -10,7 +10,7 @@ import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { comesBefore, type ReleaseShare, type ReleaseShares, WAITED, WHOLE } from '../state/release-shares.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { isOnTrial } from './circuit-breaker.ts';
+import { isHalfOpen } from './circuit-breaker.ts';
 import { noteReleaseBefore, verdictBefore } from './earlier-shares.ts';
 
 /**
@@ -35,12 +35,12 @@ export const isStopped = ({ shares }: QueueState, taker: QueueConsumer): boolean
 
 /** Whether a worker of an earlier release is connected, is not suspended, and could take a message that needs this release. */
 function hasEarlier(queue: QueueState, own: ReleaseShare, need: ReleaseNumber): boolean {
-  // Outside an outage, workers that get only trials are broken, and a release that works replaces them.
+  // Outside an outage, workers that get only probes are broken, and a release that works replaces them.
   const areAllAble = own.share === 0 || queue.circuit?.isOpen !== false;
   for (const other of queue.consumers?.values() ?? []) {
     const isThere = other.isWorker && (other.state === 'getter' || (other.isConsuming && !other.isSuspended));
     if (!isThere || !comesBefore(queue.shares!.of(other), own) || !isAtLeast(other.release, need)) continue;
-    if (areAllAble || !isOnTrial(queue, other)) return true;
+    if (areAllAble || !isHalfOpen(queue, other)) return true;
   }
   return false;
 }

@@ -6,23 +6,23 @@ export class Circuit {
   /** Shard time at which the circuit opened. 0: it is not open. */
   openSinceMs = 0;
   /**
-   * The new messages that have failed since the last success: their positions, and their narrow groups or 0. Empty once trials have confirmed the
+   * The new messages that have failed since the last success: their positions, and their narrow groups or 0. Empty once probes have confirmed the
    * outage.
    */
   readonly row = new Map<number, number>();
-  /** By serial of a consumer: the number of new messages that it has failed since its last success. See also `standLastForTrials`. */
+  /** By serial of a consumer: the number of new messages that it has failed since its last success. See also `standLastForProbes`. */
   readonly failures = new Map<number, number>();
   /** After an outage: the maximum number of unacknowledged messages. 0: unlimited. */
   window = 0;
   /** The window does not grow until then, because there were failures. */
   steadyUntilMs = 0;
 
-  /** The number of trials in a row, and when the next one may begin. */
-  trials = 0;
-  nextTrialMs = 0;
+  /** The number of probes in a row, and when the next one may begin. */
+  probes = 0;
+  nextProbeMs = 0;
   /** The position of the message that was tried last. */
   lastTried = 0;
-  /** When to begin the next trial; `NEVER` if no message or consumer is ready. */
+  /** When to begin the next probe; `NEVER` if no message or consumer is ready. */
   heldUntilMs = NEVER;
 
   get isOpen(): boolean {
@@ -38,7 +38,7 @@ export class Circuit {
   shift(aheadMs: number): void {
     if (this.isOpen) this.openSinceMs += aheadMs;
     this.steadyUntilMs += aheadMs;
-    this.nextTrialMs += aheadMs;
+    this.nextProbeMs += aheadMs;
     this.heldUntilMs += aheadMs;
   }
 
@@ -56,8 +56,8 @@ export class Circuit {
     }
     out.u32(this.window);
     out.f64(this.steadyUntilMs);
-    out.u32(this.trials);
-    out.f64(this.nextTrialMs);
+    out.u32(this.probes);
+    out.f64(this.nextProbeMs);
     out.u48(this.lastTried);
     out.f64(this.heldUntilMs);
   }
@@ -68,8 +68,8 @@ export class Circuit {
     for (let count = from.u32(); count > 0; count--) this.failures.set(from.u48(), from.u32());
     this.window = from.u32();
     this.steadyUntilMs = from.f64();
-    this.trials = from.u32();
-    this.nextTrialMs = from.f64();
+    this.probes = from.u32();
+    this.nextProbeMs = from.f64();
     this.lastTried = from.u48();
     this.heldUntilMs = from.f64();
   }

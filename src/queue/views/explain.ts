@@ -2,7 +2,7 @@ import type { ConsumerAddress } from '../commands/effects.ts';
 import { hasGroup } from '../commands/group-number.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
-import { isOnTrial } from '../rules/circuit-breaker.ts';
+import { isHalfOpen } from '../rules/circuit-breaker.ts';
 import { nextPosition } from '../rules/delivery.ts';
 import { breakerWait, KINDS, type QueueWait, standstillOf, takerWait, type Wait, waitFor } from '../rules/gate.ts';
 import { missingRelease, withoutRelease } from '../rules/needed-releases.ts';
@@ -81,7 +81,7 @@ function idleReason(state: ShardState, queue: QueueState, consumer: QueueConsume
   const { messages } = queue;
   const standstill = consumer.wait ?? standstillOf(state, queue) ?? (queue.circuit?.isOpen ? 'outage' : undefined);
   if (standstill !== undefined) return standstill;
-  if (isOnTrial(queue, consumer)) return 'trials';
+  if (isHalfOpen(queue, consumer)) return 'trials';
   if (consumer.isReader) return nextPosition(queue, consumer) < messages.tail ? 'next' : 'none';
   const kinds = KINDS.filter(kind => messages[kind] > 0);
   const kind = kinds.find(one => takerWait(state, queue, consumer, one) === undefined) ?? kinds[0];

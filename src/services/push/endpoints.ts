@@ -2,7 +2,7 @@ import type { Verdict } from './answers.ts';
 
 /** When this many different messages in a row got no answer, or one of 5xx, an endpoint backs off. */
 const FAILURES_MAX = 5;
-/** The time before the first trial: after failures, and after a 429 that names no time. Each further one is twice as long. */
+/** The time before the first probe: after failures, and after a 429 that names no time. Each further one is twice as long. */
 const BACKOFF_MS_MIN = 5_000;
 const SLOW_DOWN_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 300_000;
@@ -24,14 +24,14 @@ export interface Endpoint {
   readonly shown: string;
 }
 
-/** A time in which an endpoint gets single calls as trials. */
+/** A time in which an endpoint gets single calls as probes. */
 interface Backoff {
   readonly sinceMs: number;
-  /** The time between the last two trials. */
+  /** The time between the last two probes. */
   lengthMs: number;
-  trialMs: number;
-  isOnTrial: boolean;
-  /** Whether the endpoint has asked for the pause, so that only a trial ends it. */
+  probeMs: number;
+  isHalfOpen: boolean;
+  /** Whether the endpoint has asked for the pause, so that only a probe ends it. */
   isAsked: boolean;
 }
 
@@ -51,7 +51,7 @@ export interface EndpointCall {
   /** Identifies the message. */
   readonly message: string;
   /** The backoffs that end if the call succeeds. */
-  readonly trials: readonly Backoff[];
+  readonly probes: readonly Backoff[];
 }
 
 /** An endpoint that gets one call at times, until it works. */
@@ -77,13 +77,13 @@ export class Endpoints {
     return this.#backoffsOf(endpoint, nowMs).length > 0;
   }
 
-  /** The time until the next trial of an endpoint that backs off. 0: it does not back off, or its trial is due or under way. */
-  trialInMs(endpoint: Endpoint, nowMs: number): number {
-    return this.#backoffsOf(endpoint, nowMs).reduce((most, { trialMs }) => Math.max(most, trialMs - nowMs), 0);
+  /** The time until the next probe of an endpoint that backs off. 0: it does not back off, or its probe is due or under way. */
+  probeInMs(endpoint: Endpoint, nowMs: number): number {
+    return this.#backoffsOf(endpoint, nowMs).reduce((most, { probeMs }) => Math.max(most, probeMs - nowMs), 0);
   }
 
   mayCall(endpoint: Endpoint, nowMs: number): boolean {
-    return this.#backoffsOf(endpoint, nowMs).every(({ trialMs, isOnTrial }) => !isOnTrial && trialMs <= nowMs);
+    return this.#backoffsOf(endpoint, nowMs).every(({ probeMs, isHalfOpen }) => !isHalfOpen && probeMs <= nowMs);
   }
 
   /** The maximum number of calls under way to the URL. */
@@ -92,15 +92,15 @@ export class Endpoints {
   }
 
   begin(endpoint: Endpoint, message: string, nowMs: number): EndpointCall {
-    const trials = this.#backoffsOf(endpoint, nowMs);
-    for (const backoff of trials) backoff.isOnTrial = true;
-    return { endpoint, message, trials };
+    const probes = this.#backoffsOf(endpoint, nowMs);
+    for (const backoff of probes) backoff.isHalfOpen = true;
+    return { endpoint, message, probes };
   }
 
   /** Returns whether a failure counts for the message. It does not while the endpoint backs off. */
   end(call: EndpointCall, verdict: Verdict, nowMs: number): boolean {
     const { origin, url, shown } = call.endpoint;
-    for (const backoff of call.trials) backoff.isOnTrial = false;
+    for (const backoff of call.probes) backoff.isHalfOpen = false;
     if (verdict.how === 'fail' && verdict.down === 'host') {
       return failed(troubleOf(this.#hosts, origin, origin, verdict.reason), call, nowMs);
     }
@@ -147,46 +147,46 @@ function troubleOf(known: Map<string, Trouble>, key: string, shown: string, reas
 const newBackoff = (nowMs: number): Backoff => ({
   sinceMs: nowMs,
   lengthMs: 0,
-  trialMs: nowMs,
-  isOnTrial: false,
+  probeMs: nowMs,
+  isHalfOpen: false,
   isAsked: false,
 });
 
-/** The next trial never comes earlier than before. */
+/** The next probe never comes earlier than before. */
 function prolong(backoff: Backoff, lengthMs: number, nowMs: number): void {
   backoff.lengthMs = Math.min(lengthMs, BACKOFF_MS_MAX);
-  backoff.trialMs = Math.max(backoff.trialMs, nowMs + backoff.lengthMs);
+  backoff.probeMs = Math.max(backoff.probeMs, nowMs + backoff.lengthMs);
 }
 
 /** Notes a call without an answer, or with 5xx. Returns whether it counts for the message. */
-function failed(trouble: Trouble, { message, trials }: EndpointCall, nowMs: number): boolean {
+function failed(trouble: Trouble, { message, probes }: EndpointCall, nowMs: number): boolean {
   const isBegin = trouble.backoff === undefined;
   if (isBegin && trouble.row.add(message).size < FAILURES_MAX) return true;
   trouble.backoff ??= newBackoff(nowMs);
   const { backoff } = trouble;
   // Calls that began before the backoff tell nothing new.
-  if (isBegin || trials.includes(backoff)) {
-    backoff.isAsked &&= backoff.trialMs > nowMs;
+  if (isBegin || probes.includes(backoff)) {
+    backoff.isAsked &&= backoff.probeMs > nowMs;
     prolong(backoff, Math.max(2 * backoff.lengthMs, BACKOFF_MS_MIN), nowMs);
   }
   return isTooLong(backoff, nowMs);
 }
 
 /** Notes that the endpoint wants no calls. Returns whether this counts for the message. */
-function asked(trouble: Trouble, { trials }: EndpointCall, pauseMs: number | undefined, nowMs: number): boolean {
+function asked(trouble: Trouble, { probes }: EndpointCall, pauseMs: number | undefined, nowMs: number): boolean {
   trouble.backoff ??= newBackoff(nowMs);
   const { backoff } = trouble;
   if (pauseMs !== undefined) prolong(backoff, pauseMs, nowMs);
-  else if (!backoff.isAsked || trials.includes(backoff))
+  else if (!backoff.isAsked || probes.includes(backoff))
     prolong(backoff, Math.max(2 * backoff.lengthMs, SLOW_DOWN_MS_MIN), nowMs);
   backoff.isAsked = true;
   return isTooLong(backoff, nowMs);
 }
 
 /** Notes an answer that shows that the URL works. Returns whether nothing is left to remember. */
-function isOverAfter(trouble: Trouble, { trials }: EndpointCall, nowMs: number): boolean {
+function isOverAfter(trouble: Trouble, { probes }: EndpointCall, nowMs: number): boolean {
   const { backoff } = trouble;
-  if (backoff?.isAsked === true && (!trials.includes(backoff) || backoff.trialMs > nowMs)) return false;
+  if (backoff?.isAsked === true && (!probes.includes(backoff) || backoff.probeMs > nowMs)) return false;
   trouble.row.clear();
   trouble.backoff = undefined;
   trouble.callsMax = backoff === undefined ? trouble.callsMax + 1 : CALLS_AFTER_BACKOFF;

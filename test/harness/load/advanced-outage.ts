@@ -5,7 +5,7 @@ import { delay, eventually } from '../waiting.ts';
 const WORKERS = 10;
 /** Test brokers jump over longer times than 5.5 s only. */
 const STEP_S = 10;
-/** The real time that workers have for the trials of a step. */
+/** The real time that workers have for the probes of a step. */
 const STEP_MS = 100;
 const WINDOW = 2_000;
 

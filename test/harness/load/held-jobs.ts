@@ -193,12 +193,12 @@ export const HOLDS: Readonly<Record<string, Hold>> = {
     appliesTo: taker => isDeclared(taker) && keeps(taker),
     declared: { 'x-parts': 2 },
   },
-  'a queue that rests delivers nothing between its trials': {
+  'a queue that rests delivers nothing between its probes': {
     policy: () => ({ 'circuit-breaker': 2 }),
     async begin(stage) {
       const { jobs, channel, end } = await stage.oldWorker({ fails: true });
       channel.nack(jobs[1]!, true);
-      await eventually('the first trial', () => jobs.length > 2);
+      await eventually('the first probe', () => jobs.length > 2);
       await end();
     },
     most: 0,

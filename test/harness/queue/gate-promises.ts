@@ -84,16 +84,16 @@ export const SITUATIONS = {
     job: { needs: '1.3' },
   },
   outage: {
-    promise: 'a queue that rests delivers one job at a time as a trial',
+    promise: 'a queue that rests delivers one job at a time as a probe',
     isKept: got => got.filter(body => body !== 'first').length <= 1,
     settings: { circuitBreaker: 2 },
     before: jobs => jobs.publish(2, () => ({ body: 'first' })),
-    // Each worker fails one job, so neither is on trial.
+    // Each worker fails one job, so neither is on probe.
     begin: jobs => void (jobs.ask(OLD, Settlement.failed) + jobs.ask(NEW, Settlement.failed)),
     work: jobs => void jobs.ask(NEW, Settlement.spared, JOBS),
   },
-  trials: {
-    promise: 'a worker that fails while others succeed gets only trials',
+  probes: {
+    promise: 'a worker that fails while others succeed gets only probes',
     isKept: most(2),
     settings: { circuitBreaker: 2 },
     begin(jobs) {

@@ -61,8 +61,8 @@ export const DEAD_LETTER_MUTANTS: readonly Mutant[] = [
     name: 'aside-dead-letters-never-tried',
     breaks: 'dead letters that were set aside stay where they are when there is a way for them (R29)',
     file: 'src/cluster/shard/dead-letter-sender.ts',
-    find: 'if (nowMs < trial.retryMs || trial.numbers.size > 0) continue;',
-    replace: 'if (nowMs < trial.retryMs || trial.passed >= 0) continue;',
+    find: 'if (nowMs < probe.retryMs || probe.numbers.size > 0) continue;',
+    replace: 'if (nowMs < probe.retryMs || probe.passed >= 0) continue;',
     runsMax: 300,
   },
 ];

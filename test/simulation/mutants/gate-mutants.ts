@@ -20,13 +20,13 @@ const REGROUPING = { file: GATE, find: "if (queue.isRegrouping) return 'regroupi
 export const GATE_MUTANTS: readonly Mutant[] = [
   without('ignores-prefetch', 'a consumer gets jobs that it has no room for', 'taker.wait', { replace: 'undefined' }),
   without('getter-not-alone', 'a worker that polls gets other jobs beside a suspect', 'taker.isAlone'),
-  without('ignores-trials', 'a failing worker gets more than trials', '!isFree && isOnTrial(queue, taker)'),
+  without('ignores-probes', 'a failing worker gets more than probes', '!isFree && isHalfOpen(queue, taker)'),
   without('ignores-stop', 'a stopped release gets jobs', 'isStopped(queue, taker)'),
   without('ignores-share', 'a new release gets all jobs', 'isAboveShare(queue, taker, need)'),
   without(
     'kept-jobs-ignore-share',
     'a new release gets all suspects, and all jobs that need a release',
-    'isLeftToOthers(state, queue, taker, kind, isTrial, need)',
+    'isLeftToOthers(state, queue, taker, kind, isProbe, need)',
   ),
   without('ignores-need', 'a job reaches a worker of an earlier release', 'taker.release, need =>', {
     replace: '[9, 9, 9, 9], need =>',
@@ -68,7 +68,7 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   without('ignores-rate', 'a queue delivers above its rate', 'mayGo(state, queue)', { replace: 'true' }),
   without('ignores-outage', 'a queue that rests delivers', 'isHeldBack(queue)'),
   without('suspects-ignore-outage', 'a queue that rests delivers its suspects', 'circuit.isLimiting'),
-  without('trials-without-pause', 'trials follow each other at once', 'circuit.nextTrialMs > timeMs'),
+  without('probes-without-pause', 'probes follow each other at once', 'circuit.nextProbeMs > timeMs'),
   without('consumer-needs-no-permit', 'consumers pass a shared limit', 'takePermit(state, queue)', { replace: 'true' }),
   without('getter-needs-no-permit', 'workers that poll pass a shared limit', 'takePermitForGet(state, queue)', {
     replace: 'true',
@@ -78,6 +78,6 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     'suspects and jobs that need a release do not count for the rate',
     'queue.pace !== undefined',
   ),
-  without('trial-not-recorded', 'a trial does not begin a pause', 'noteTrial(state, queue, position)'),
+  without('probe-not-recorded', 'a probe does not begin a pause', 'noteProbe(state, queue, position)'),
   without('share-not-recorded', 'the jobs of a release do not count for its share', 'noteGiven(queue.shares, taker)'),
 ];

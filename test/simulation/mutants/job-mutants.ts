@@ -57,10 +57,10 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     runsMax,
   },
   {
-    name: 'trials-for-oldest-consumer',
-    breaks: 'a broken worker gets all trials while the others connect again',
+    name: 'probes-for-oldest-consumer',
+    breaks: 'a broken worker gets all probes while the others connect again',
     file: 'src/queue/rules/checkout.ts',
-    find: 'trials % Math.max(1, able.length)',
+    find: 'probes % Math.max(1, able.length)',
     replace: '0',
     runsMax,
   },

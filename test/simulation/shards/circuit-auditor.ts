@@ -1,6 +1,6 @@
 import type { QueueId } from '../../../src/lib/ids.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
-import { isExempt, isOnTrial } from './model/model-circuits.ts';
+import { isExempt, isHalfOpen } from './model/model-circuits.ts';
 import { available } from './model/model-message-groups.ts';
 import type { ModelConsumer, ModelMessage, ModelQueue } from './model/model-state.ts';
 import { canTake } from './model/model-turns.ts';
@@ -80,7 +80,7 @@ export class CircuitAuditor {
   #check(queue: ModelQueue, timeMs: number, nextMs: number): void {
     const found = this.#queues.get(queue.id)!;
     const isWaiting = queue.consumers.some(
-      one => canTake(one) && (queue.circuit!.openSinceMs !== undefined || !isOnTrial(queue, one)),
+      one => canTake(one) && (queue.circuit!.openSinceMs !== undefined || !isHalfOpen(queue, one)),
     );
     // An expired message without room among the dead letters holds up all others.
     const [next] = available(queue, timeMs);

@@ -19,8 +19,8 @@ export class ModelCircuit {
   /** How many messages consumers may hold after an outage; 0: as many as they can. */
   window = 0;
   steadyUntilMs = 0;
-  trials = 0;
-  nextTrialMs = 0;
+  probes = 0;
+  nextProbeMs = 0;
   lastTried: ModelMessage | undefined;
 
   get isLimiting(): boolean {
@@ -33,30 +33,30 @@ export function changeCircuit(queue: ModelQueue): void {
   queue.circuit = queue.config.circuitBreaker === undefined ? undefined : (queue.circuit ?? new ModelCircuit());
 }
 
-export const isOnTrial = ({ circuit, config }: ModelQueue, consumer: ModelConsumer): boolean =>
+export const isHalfOpen = ({ circuit, config }: ModelQueue, consumer: ModelConsumer): boolean =>
   circuit !== undefined && (circuit.failures.get(consumer) ?? 0) >= config.circuitBreaker!;
 
 /** Whether circuit breakers ignore the consumer. */
 export const isExempt = ({ state }: Pick<ModelConsumer, 'state'>, version: number): boolean =>
   state === 'taker' || (state === 'getter' && version < VERSIONS.v0_4_0);
 
-/** Whether the consumer may get a suspect outside a trial. */
+/** Whether the consumer may get a suspect outside a probe. */
 export const mayBeAlone = (queue: ModelQueue, consumer: ModelConsumer, version: number): boolean =>
   queue.circuit?.isLimiting !== true &&
   consumer.held.size === 0 &&
-  (version < VERSIONS.v0_4_0 || !isOnTrial(queue, consumer));
+  (version < VERSIONS.v0_4_0 || !isHalfOpen(queue, consumer));
 
 const heldOf = ({ consumers }: ModelQueue): number => consumers.reduce((sum, one) => sum + one.held.size, 0);
 
-/** Whether the queue gives the consumer trials only. */
+/** Whether the queue gives the consumer probes only. */
 export function isHeldBack(queue: ModelQueue, consumer: ModelConsumer): boolean {
   const { circuit } = queue;
   if (circuit === undefined) return false;
   const isFull = circuit.window > 0 && heldOf(queue) >= circuit.window;
-  return circuit.openSinceMs !== undefined || isFull || isOnTrial(queue, consumer);
+  return circuit.openSinceMs !== undefined || isFull || isHalfOpen(queue, consumer);
 }
 
-/** The messages of which any may be a trial. In an open circuit, a new one may overtake those of its group that have all been tried. */
+/** The messages of which any may be a probe. In an open circuit, a new one may overtake those of its group that have all been tried. */
 export function mayBeTried(queue: ModelQueue, timeMs: number, version: number): readonly ModelMessage[] {
   const ready = available(queue, timeMs);
   const isOpen = queue.circuit?.openSinceMs !== undefined;
@@ -70,8 +70,8 @@ export function mayBeTried(queue: ModelQueue, timeMs: number, version: number): 
   return [...ready, ...queue.ready.filter(isNext)];
 }
 
-/** What the consumer gets as a trial. */
-export const trialFor = (
+/** What the consumer gets as a probe. */
+export const probeFor = (
   queue: ModelQueue,
   consumer: ModelConsumer,
   front: ModelMessage | undefined,
@@ -81,7 +81,7 @@ export const trialFor = (
   nextFor(queue, consumer, undefined, timeMs) ??
   (consumer.held.size === 0 ? firstSuspect(queue, consumer) : undefined);
 
-/** Consumers of which one gets a message as a trial now; none: it is not time for a trial. `front`: the first one for any consumer. */
+/** Consumers of which one gets a message as a probe now; none: it is not time for a probe. `front`: the first one for any consumer. */
 export function trialists(
   queue: ModelQueue,
   front: ModelMessage | undefined,
@@ -89,21 +89,21 @@ export function trialists(
   version: number,
 ): ModelConsumer[] {
   const { circuit, ring, consumers } = queue;
-  if (circuit === undefined || queue.isPaused || circuit.nextTrialMs > timeMs) return [];
-  const mayTake = (one: ModelConsumer): boolean => canTake(one) && trialFor(queue, one, front, timeMs) !== undefined;
+  if (circuit === undefined || queue.isPaused || circuit.nextProbeMs > timeMs) return [];
+  const mayTake = (one: ModelConsumer): boolean => canTake(one) && probeFor(queue, one, front, timeMs) !== undefined;
   // Without an outage, suspects come first.
   const isFree = (one: ModelConsumer): boolean =>
     canTake(one) && mayBeAlone(queue, one, version) && firstSuspect(queue, one) !== undefined;
   if (ring.some(isFree)) return [];
   if (circuit.openSinceMs !== undefined && version >= VERSIONS.v0_4_0) return consumers.filter(mayTake);
-  const others = circuit.isLimiting ? ring.filter(one => mayTake(one) && !isOnTrial(queue, one)) : [];
-  return others.length > 0 ? others : consumers.filter(one => mayTake(one) && isOnTrial(queue, one));
+  const others = circuit.isLimiting ? ring.filter(one => mayTake(one) && !isHalfOpen(queue, one)) : [];
+  return others.length > 0 ? others : consumers.filter(one => mayTake(one) && isHalfOpen(queue, one));
 }
 
-export function noteTrial(circuit: ModelCircuit, message: ModelMessage, timeMs: number): void {
+export function noteProbe(circuit: ModelCircuit, message: ModelMessage, timeMs: number): void {
   circuit.lastTried = message;
-  circuit.nextTrialMs = timeMs + Math.min(CIRCUIT_PAUSE_MS * 2 ** circuit.trials, CIRCUIT_PAUSE_MAX_MS);
-  circuit.trials++;
+  circuit.nextProbeMs = timeMs + Math.min(CIRCUIT_PAUSE_MS * 2 ** circuit.probes, CIRCUIT_PAUSE_MAX_MS);
+  circuit.probes++;
 }
 
 /** A consumer has done with the message. Returns how that counts for it; `isLast`: it would be given up. */
@@ -121,10 +121,10 @@ export function judge(
   if (how === Settlement.settle) succeeded(queue, circuit, consumer, timeMs, version);
   const hasEnded = how === Settlement.lost || how === Settlement.ended || how === Settlement.spared;
   if (hasEnded && circuit.window > 1 && version >= VERSIONS.longJobs) circuit.window--;
-  if (how === Settlement.neutral && circuit.lastTried === message) circuit.nextTrialMs = 0;
+  if (how === Settlement.neutral && circuit.lastTried === message) circuit.nextProbeMs = 0;
   if (!hasFailed(how)) return how;
   if (circuit.openSinceMs !== undefined) {
-    if (circuit.trials >= 2 && circuit.lastTried === message) confirmOutage(circuit);
+    if (circuit.probes >= 2 && circuit.lastTried === message) confirmOutage(circuit);
     if (circuit.row.length === 0) {
       return timeMs < circuit.openSinceMs + CIRCUIT_OPEN_MAX_MS ? Settlement.released : how;
     }
@@ -188,7 +188,7 @@ function confirmOutage(circuit: ModelCircuit): void {
   circuit.window = 0;
 }
 
-function beginPauses(circuit: ModelCircuit, nextTrialMs: number): void {
-  circuit.trials = 0;
-  circuit.nextTrialMs = nextTrialMs;
+function beginPauses(circuit: ModelCircuit, nextProbeMs: number): void {
+  circuit.probes = 0;
+  circuit.nextProbeMs = nextProbeMs;
 }

@@ -7,7 +7,7 @@ import { isHistory } from '../../../../src/queue/commands/histories.ts';
 import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { NO_TERMS } from '../../../../src/queue/commands/settle-terms.ts';
-import { changeCircuit, isExempt, isHeldBack, mayBeAlone, mayBeTried, noteTrial, trialFor } from './model-circuits.ts';
+import { changeCircuit, isExempt, isHeldBack, mayBeAlone, mayBeTried, noteProbe, probeFor } from './model-circuits.ts';
 import { countFor, firstSuspect, wake } from './model-delays.ts';
 import { changeHistory, named, readable } from './model-histories.ts';
 import { forgetIds, isFollower, remember } from './model-ids.ts';
@@ -40,7 +40,7 @@ function newConsumer(
   return { session, queue, ...start, ...added };
 }
 
-/** Which of these messages the machine has chosen for the trial of a `get`. */
+/** Which of these messages the machine has chosen for the probe of a `get`. */
 export type Tried = (messages: readonly ModelMessage[]) => ModelMessage | undefined;
 
 /** Commands of nodes about queues and consumers, except publishes and settlements. */
@@ -150,7 +150,7 @@ export class ModelCommands {
     changeTracking(queue, this.#queues.timeMs);
     changeCircuit(queue);
     changePermits(queue);
-    // Those that got trials only were out of the ring.
+    // Those that got probes only were out of the ring.
     if (news.circuitBreaker !== config.circuitBreaker) for (const one of queue.consumers) this.#queues.offer(one);
   }
 
@@ -255,7 +255,7 @@ export class ModelCommands {
     queue: ModelQueue,
     getter: ModelConsumer,
     tried: Tried,
-  ): { message?: ModelMessage | undefined; isTrial?: boolean } {
+  ): { message?: ModelMessage | undefined; isProbe?: boolean } {
     const { timeMs, version } = this.#queues;
     const front = this.#queues.front(queue);
     const next = nextFor(queue, getter, front, timeMs);
@@ -266,9 +266,9 @@ export class ModelCommands {
     if (isIsolating && suspect !== undefined && mayBeAlone(queue, getter, version)) return { message: suspect };
     const isFree = next === undefined ? mayBeAlone(queue, getter, version) : !isHeldBack(queue, getter);
     if (isFree) return { message: next ?? suspect };
-    if (queue.circuit === undefined || queue.circuit.nextTrialMs > timeMs) return {};
-    const trial = trialFor(queue, getter, front, timeMs);
-    return { message: (front && tried(mayBeTried(queue, timeMs, version))) ?? trial, isTrial: true };
+    if (queue.circuit === undefined || queue.circuit.nextProbeMs > timeMs) return {};
+    const probe = probeFor(queue, getter, front, timeMs);
+    return { message: (front && tried(mayBeTried(queue, timeMs, version))) ?? probe, isProbe: true };
   }
 
   #get(
@@ -311,9 +311,9 @@ export class ModelCommands {
       message.wasChosen = true;
       if (!queue.ready.includes(message)) wake(queue, message, this.#queues.counters);
     } else noteRates(queue, message, this.#queues.timeMs);
-    if (next?.isTrial) {
+    if (next?.isProbe) {
       message.wasChosen = true;
-      noteTrial(queue.circuit!, message, this.#queues.timeMs);
+      noteProbe(queue.circuit!, message, this.#queues.timeMs);
     }
     if (known === undefined) this.#queues.addConsumer(getter);
     const number = this.#queues.handOutMessage(queue, getter, message);

@@ -70,8 +70,8 @@ export function drawTurn(queue: ModelQueue, messageGroup: number | undefined, ve
     const { ready, resting, suspects, consumers, circuit } = queue;
     const all = [...ready, ...resting, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
     if (present.length === 1 && present[0] !== messageGroup && all.some(one => one === circuit.lastTried)) {
-      queue.circuit.nextTrialMs = 0;
-      queue.circuit.trials += queue.circuit.trials % 2;
+      queue.circuit.nextProbeMs = 0;
+      queue.circuit.probes += queue.circuit.probes % 2;
     }
   }
   if (membersOf(queue, messageGroup).length === 0) queue.turns.set(messageGroup, ++queue.lastTurn);

@@ -9,7 +9,7 @@ import { NO_TERMS, type SettleTerms } from '../../../../src/queue/commands/settl
 import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
 import { isAttempt, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
-import { isHeldBack, isOnTrial, judge, mayBeAlone, trialists } from './model-circuits.ts';
+import { isHalfOpen, isHeldBack, judge, mayBeAlone, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';
 import { ModelDeadLetters } from './model-dead-letters.ts';
 import { firstSuspect, rest, waits, wake } from './model-delays.ts';
@@ -108,8 +108,8 @@ export class ModelQueues {
   /** A message that could be handed out and a consumer that could take it; undefined if there is no such pair. */
   unserved(): { readonly queue: ModelQueue; readonly consumer: ModelConsumer } | undefined {
     for (const queue of this.all.values()) {
-      const [onTrial] = this.trialists(queue);
-      const consumer = onTrial ?? queue.consumers.find(one => canTake(one) && this.offered(queue, one) !== undefined);
+      const [halfOpen] = this.trialists(queue);
+      const consumer = halfOpen ?? queue.consumers.find(one => canTake(one) && this.offered(queue, one) !== undefined);
       if (consumer !== undefined) return { queue, consumer };
     }
     return undefined;
@@ -145,7 +145,7 @@ export class ModelQueues {
     if (free !== undefined) return free;
     const isReserved = (one: ModelConsumer): boolean => canTake(one) && this.offered(queue, one) !== undefined;
     if (this.front(queue) === undefined && queue.ring.some(isReserved)) return queue.ring.find(isReserved);
-    while (queue.ring.length > 0 && (!canTake(queue.ring[0]!) || isOnTrial(queue, queue.ring[0]!))) queue.ring.shift();
+    while (queue.ring.length > 0 && (!canTake(queue.ring[0]!) || isHalfOpen(queue, queue.ring[0]!))) queue.ring.shift();
     return queue.ring[0];
   }
 
@@ -161,7 +161,7 @@ export class ModelQueues {
     if (canTake(consumer) && ring?.includes(consumer) === false) takeTurn(ring, consumer);
   }
 
-  /** Consumers of which one gets a message as a trial now. */
+  /** Consumers of which one gets a message as a probe now. */
   trialists(queue: ModelQueue, isPermitted = hasPermit(queue)): readonly ModelConsumer[] {
     return this.mayGo(queue) && isPermitted ? trialists(queue, this.front(queue), this.timeMs, this.version) : [];
   }

@@ -26,7 +26,7 @@ import { readTerms, settlementOf } from '../../../../src/queue/commands/settle-t
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { DeliveryReader, type ListedDelivery } from './delivery-reader.ts';
-import { mayBeTried, noteTrial, trialFor } from './model-circuits.ts';
+import { mayBeTried, noteProbe, probeFor } from './model-circuits.ts';
 import type { ModelDeadLetters } from './model-dead-letters.ts';
 import { countFor, wakeDue } from './model-delays.ts';
 import { named } from './model-histories.ts';
@@ -226,17 +226,17 @@ export class ShardModel {
             `${consumer.last} of ${deliverThrough}`,
         );
       }
-      const onTrial = this.#all.trialists(queue);
-      const isTrial = onTrial.length > 0;
-      const message = isTrial ? this.#tried(queue, consumer, next, deliveries) : this.#all.offered(queue, consumer);
+      const halfOpen = this.#all.trialists(queue);
+      const isProbe = halfOpen.length > 0;
+      const message = isProbe ? this.#tried(queue, consumer, next, deliveries) : this.#all.offered(queue, consumer);
       if (message === undefined) this.#fail(`${name}: queue ${queue.id} has no message ready`);
-      const served = isTrial ? onTrial.find(one => one === consumer) : this.#all.next(queue);
+      const served = isProbe ? halfOpen.find(one => one === consumer) : this.#all.next(queue);
       const isTurn = served === consumer || (!this.#isOrderKnown && served?.priority === consumer.priority);
       if (!isTurn) this.#fail(`${name}: it is the turn of consumer ${served?.id}`);
       if (address.queue !== queue.id) this.#fail(`${name} comes from queue ${address.queue}, not ${queue.id}`);
-      message.wasChosen ||= isTrial;
+      message.wasChosen ||= isProbe;
       const number = this.#all.handOut(queue, consumer, message);
-      if (isTrial) noteTrial(queue.circuit!, message, this.timeMs);
+      if (isProbe) noteProbe(queue.circuit!, message, this.timeMs);
       else this.#all.rotate(queue, consumer);
       this.#handedOut++;
       const problem = deliveries.compare(next, number, message, {
@@ -262,8 +262,8 @@ export class ShardModel {
   ): ModelMessage | undefined {
     const first = this.#all.front(queue);
     const ready = mayBeTried(queue, this.timeMs, this.version).filter(({ expiryMs }) => expiryMs > this.timeMs);
-    const trial = trialFor(queue, consumer, first, this.timeMs);
-    return first === undefined ? trial : (deliveries.find(next, ready) ?? first);
+    const probe = probeFor(queue, consumer, first, this.timeMs);
+    return first === undefined ? probe : (deliveries.find(next, ready) ?? first);
   }
 
   #batch(reader: ByteReader, header: BatchHeader, end: number, deliveries: DeliveryReader): void {

@@ -257,7 +257,7 @@ it('long jobs from before an outage do not delay others after it', () => {
   expect(all.driver.machine.fullWindow(QUEUE)).toBe(long + 1);
   expect(all.driver.machine.browser.explain(QUEUE, 1)!.waiting).toMatchObject([{ reason: 'recovering' }]);
   all.workUntil(endMs + 2 * MINUTE);
-  // A trial comes within a minute. The others are busy soon after it.
+  // A probe comes within a minute. The others are busy soon after it.
   expect(all.done.size).toBeGreaterThan(short * 30);
   all.workUntil(endMs + 15 * MINUTE);
   expect(all.parked).toBe(0);
@@ -287,7 +287,7 @@ it.each([1, 2, 5])(
   },
 );
 
-it('gives trials to all failing consumers in turn, so a broken one does not keep another from its work', () => {
+it('gives probes to all failing consumers in turn, so a broken one does not keep another from its work', () => {
   for (const broken of [1, 2]) {
     const work = ({ worker, atMs }: Call) => (worker === broken || (worker < 3 && atMs < MINUTE) ? failed() : done());
     const all = new Workforce(5, CONFIG, work);
@@ -298,7 +298,7 @@ it('gives trials to all failing consumers in turn, so a broken one does not keep
   }
 });
 
-it.each([1, 2, 3, 4])('gives trials to consumer %d of four, too, while the others need 90 s to fail theirs', sound => {
+it.each([1, 2, 3, 4])('gives probes to consumer %d of four, too, while the others need 90 s to fail theirs', sound => {
   const work = ({ worker, atMs }: Call) =>
     atMs < 11 * MINUTE ? failed() : worker === sound ? done() : failed(90 * SECOND);
   const all = new Workforce(4, CONFIG, work);

@@ -167,7 +167,7 @@ it('asks for a permit only when the circuit breaker would deliver', () => {
   driver.run(ALICE, settle(Settlement.failed, 1, 1, 1), settle(Settlement.failed, 1, 2, 2));
   const tried = permit(driver);
   expect(driver.bodies(tried)).toHaveLength(1);
-  // The next trial is some seconds away.
+  // The next probe is some seconds away.
   expect(use(driver)).toMatchObject({ wish: Wish.none });
 });
 

@@ -256,7 +256,7 @@ it('recognises the releases of connected workers when the cluster reaches the ve
   expect(driver.machine.browser.releasesOf(QUEUE)).toMatchObject([{ release: '43', share: 100 }]);
 });
 
-it('gives a release that an operator has stopped no job that needs it, and no trial', () => {
+it('gives a release that an operator has stopped no job that needs it, and no probe', () => {
   const fleet = new Fleet({ circuitBreaker: 2 });
   fleet.start('1.42', 1);
   fleet.start('1.43', 1);

@@ -20,7 +20,7 @@ const call = (endpoints: Endpoints, verdict: Verdict, nowMs: number, endpoint = 
 /** Calls an endpoint once a second, whenever it may be called. Returns the number of calls, and of those that count. */
 function callFor(endpoints: Endpoints, verdict: Verdict, fromMs: number, toMs: number) {
   let [calls, counted] = [0, 0];
-  for (let nowMs = fromMs; nowMs < toMs; nowMs += Math.max(1_000, endpoints.trialInMs(A, nowMs))) {
+  for (let nowMs = fromMs; nowMs < toMs; nowMs += Math.max(1_000, endpoints.probeInMs(A, nowMs))) {
     calls++;
     if (call(endpoints, verdict, nowMs)) counted++;
   }
@@ -43,9 +43,9 @@ describe.each([
     expect(endpoints.backingOff()).toEqual([{ endpoint: A.origin, sinceMs: 4, reason: 'down' }]);
     expect(endpoints.mayCall(NEIGHBOUR, 5)).toBe(!isHost);
     expect([endpoints.mayCall(A, 5_003), endpoints.mayCall(A, 5_004)]).toEqual([false, true]);
-    const trial = begin(endpoints, 5_004);
+    const probe = begin(endpoints, 5_004);
     expect(endpoints.mayCall(A, 5_005)).toBe(false);
-    endpoints.end(trial, ACCEPTED, 5_010);
+    endpoints.end(probe, ACCEPTED, 5_010);
     expect([endpoints.mayCall(A, 5_010), endpoints.backingOff()]).toEqual([true, []]);
   });
 
@@ -53,7 +53,7 @@ describe.each([
     const endpoints = new Endpoints(() => true);
     const calls = Array.from({ length: 10 }, () => begin(endpoints, 0));
     expect(calls.filter(one => endpoints.end(one, verdict, 1))).toHaveLength(4);
-    expect(endpoints.trialInMs(A, 1)).toBe(5_000);
+    expect(endpoints.probeInMs(A, 1)).toBe(5_000);
   });
 
   it('does not back off because of one message', () => {
@@ -79,9 +79,9 @@ describe('an endpoint that asks for a pause', () => {
   it('gets it, but at most five minutes, and its neighbours do not wait', () => {
     const endpoints = new Endpoints(() => true);
     expect(call(endpoints, later(7_000), 0)).toBe(false);
-    expect([endpoints.trialInMs(A, 0), endpoints.mayCall(NEIGHBOUR, 0)]).toEqual([7_000, true]);
+    expect([endpoints.probeInMs(A, 0), endpoints.mayCall(NEIGHBOUR, 0)]).toEqual([7_000, true]);
     call(endpoints, later(HOUR_MS), 7_000);
-    expect(endpoints.trialInMs(A, 7_000)).toBe(300_000);
+    expect(endpoints.probeInMs(A, 7_000)).toBe(300_000);
   });
 
   it.each([ACCEPTED, BROKEN, later(1_000), later()])('keeps it after the late answer %j', late => {
@@ -89,12 +89,12 @@ describe('an endpoint that asks for a pause', () => {
     const earlier = begin(endpoints, 0);
     call(endpoints, later(30_000), 0);
     endpoints.end(earlier, late, 1);
-    expect(endpoints.trialInMs(A, 0)).toBe(30_000);
+    expect(endpoints.probeInMs(A, 0)).toBe(30_000);
   });
 
   it('without a time gets growing pauses, and then more and more calls', () => {
     const endpoints = new Endpoints(() => true);
-    const pauses = [0, 1_000, 3_000].map(nowMs => [call(endpoints, later(), nowMs), endpoints.trialInMs(A, nowMs)]);
+    const pauses = [0, 1_000, 3_000].map(nowMs => [call(endpoints, later(), nowMs), endpoints.probeInMs(A, nowMs)]);
     expect(pauses).toEqual([
       [false, 1_000],
       [false, 2_000],
