@@ -38,14 +38,14 @@ export async function setAgain(
   { paused, rate, parts, stoppedReleases }: SetByOperator,
 ): Promise<Result<void>> {
   const { vhost, name } = queue;
-  const hasShares = management.parameters
+  const hasCanary = management.parameters
     .settingsOf(queue, undefined)
     .some(setting => setting.name === 'x-release-start');
   const stop = (release: string) => () =>
     management.orderQueue(vhost, name, order('shareRelease', { release, hasAll: false }));
   const changes = [
     // Warren 0.3.0 has accepted any string as a release.
-    ...(hasShares ? stoppedReleases.filter(isRelease).map(stop) : []),
+    ...(hasCanary ? stoppedReleases.filter(isRelease).map(stop) : []),
     paused ? () => management.orderQueue(vhost, name, order('pause', true)) : undefined,
     rate === undefined ? undefined : () => management.orderQueue(vhost, name, order('rate', rate)),
     parts === undefined ? undefined : () => management.work.changePartitions({ queue, count: parts }),

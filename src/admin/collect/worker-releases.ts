@@ -35,7 +35,7 @@ export function workersWithoutReleaseOf(node: ClusterNode, max: number) {
   const found = ledBy(node).flatMap(({ browser }) => [...browser.workersWithoutRelease()]);
   return found.slice(0, max).flatMap(({ queue: id, workers }) => {
     const record = topology.queueById(id);
-    // A worker that has polled since before the queue had shares has told only its release.
+    // A worker that has polled since before the queue had a canary deployment has told only its release.
     const worker = workers.find(name => name !== '@');
     return record === undefined ? [] : [{ vhost: record.vhost, queue: record.name, workers: workers.length, worker }];
   });

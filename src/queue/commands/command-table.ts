@@ -191,7 +191,7 @@ const COMMANDS = new Variants({
       entry: flagged(number('u48')),
       /** As in `consume`, or only its release if the queue does not need the name. */
       worker,
-      /** The message is for an operator, so circuit breakers and the shares of releases do not apply. */
+      /** The message is for an operator, so circuit breakers and canary deployments do not apply. */
       isOperator: flagged(flag),
     },
   ],

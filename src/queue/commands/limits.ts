@@ -196,17 +196,17 @@ export const NEEDED_RELEASES_MAX = 255;
 /** The maximum number of releases of workers that a queue knows. It forgets the oldest one first. */
 export const RELEASES_KNOWN_MAX = 100;
 /** The shares of a new release in percent. It grows after this number of ended messages and this time. */
-export const SHARE_STEPS = [10, 25, 50, 100] as const;
-export const SHARE_ENDS_MIN = 20;
-export const SHARE_MS_MIN = 60_000;
+export const CANARY_STEPS = [10, 25, 50, 100] as const;
+export const CANARY_ENDS_MIN = 20;
+export const CANARY_MS_MIN = 60_000;
 /**
  * A new release gets no more messages if its failures exceed the expected number by this many, plus this many standard deviations. The
  * deviation grows with the square root of the expected number.
  */
-export const SHARE_FAILURES_MAX = 5;
-export const SHARE_DEVIATIONS = 3.3;
+export const CANARY_FAILURES_MAX = 5;
+export const CANARY_DEVIATIONS = 3.3;
 /** A new release leaves messages to the others for this time. If these take none, it gets one more. */
-export const SHARE_WAIT_MS = 30_000;
+export const CANARY_WAIT_MS = 30_000;
 
 /** The maximum delivery count, which is stored in 16 bits. */
 export const DELIVERY_COUNT_MAX = 0xffff;

@@ -1,10 +1,11 @@
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { keepsLast, type QueueConfig } from '../commands/queue-config.ts';
+import { WHOLE } from '../state/canary-deployment.ts';
 import { joinRing } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { WHOLE } from '../state/release-shares.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { noteRelease } from './canary.ts';
 import { changeTracking } from './change-tracking.ts';
 import { changeDeduplication } from './deduplication.ts';
 import { endIsolation, endPauses } from './delayed-messages.ts';
@@ -15,7 +16,6 @@ import { noteDeadline, noteUse } from './next-deadline.ts';
 import { useOwnRepeats } from './partition-changes.ts';
 import { changeLimit } from './permits.ts';
 import { regroup } from './regroup.ts';
-import { noteRelease } from './release-start.ts';
 import { changeRate, withSetRate } from './set-rate.ts';
 
 /** Settings that the old shard of a queue ignores after the queue has moved. */

@@ -1,21 +1,21 @@
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { SHARE_WAIT_MS } from '../commands/limits.ts';
+import { CANARY_WAIT_MS } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { appendToRing, consumersInOrder, leaveRing } from '../state/consumer-rings.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { findTaker, isStopped } from './canary.ts';
 import { FAILED_PROBES, isHalfOpen, standLastForProbes } from './circuit-breaker.ts';
-import { noteShareWaitBefore } from './earlier-shares.ts';
+import { noteCanaryWaitBefore } from './earlier-canaries.ts';
 import { expireDue, hasReady } from './expiry.ts';
 import { admit, give, isLeftToOthers, KINDS, kindFor, standstillOf, takerWait } from './gate.ts';
 import { hasSuspectOut } from './isolation.ts';
 import { dropSurplus } from './length-limit.ts';
 import { mayExpire, noteDeadline } from './next-deadline.ts';
 import { isLeftOver, noteWish } from './permits.ts';
-import { findTaker, isStopped } from './release-start.ts';
 import { serveReaders } from './stream-readers.ts';
 
 /**
@@ -51,9 +51,9 @@ function checkoutTouched(state: ShardState): void {
     }
     let isDone = queue.isDeleted || serve(state, queue);
     // Deliveries to the others make room for a release with a small share, which may take a suspect.
-    if (isDone && !queue.isDeleted && queue.shares !== undefined && queue.messages.suspects > 0)
+    if (isDone && !queue.isDeleted && queue.canary !== undefined && queue.messages.suspects > 0)
       isDone = serve(state, queue);
-    if (isDone && !queue.isDeleted && queue.shares !== undefined) noteShareWait(state, queue);
+    if (isDone && !queue.isDeleted && queue.canary !== undefined) noteCanaryWait(state, queue);
     if (queue.waitsUntilMs === WAIT_OVER && isDone && !queue.isDeleted) {
       state.tracker.touch(queue);
       queue.totals!.waitsUntilMs = 0;
@@ -116,7 +116,7 @@ function checkout(state: ShardState, queue: QueueState): boolean {
 
 /** The first consumer in order whose release may have another message, while one is ready. */
 function nextInOrder(state: ShardState, queue: QueueState): QueueConsumer | undefined {
-  if (queue.shares === undefined) return queue.ringFront;
+  if (queue.canary === undefined) return queue.ringFront;
   const hasNone = (one: QueueConsumer): boolean =>
     state.version >= VERSIONS.v0_4_0
       ? kindFor(state, queue, one, true) === 'suspects'
@@ -188,17 +188,17 @@ function takerOfProbe(state: ShardState, queue: QueueState, mayTake: (one: Queue
   return findTaker(queue, line, one => hasTurn(one) && mayTake(one)) ?? sound;
 }
 
-/** Called when the consumers of a queue with shares have taken what they can, or a getter has got nothing. */
-export function noteShareWait(state: ShardState, queue: QueueState, getter?: QueueConsumer): void {
-  const { shares, messages } = queue;
-  if (state.version < VERSIONS.v0_4_0) noteShareWaitBefore(state, queue);
-  else if (shares!.waitsUntilMs === NEVER && messages.waiting > 0) {
+/** Called when the consumers of a queue with a canary deployment have taken what they can, or a getter has got nothing. */
+export function noteCanaryWait(state: ShardState, queue: QueueState, getter?: QueueConsumer): void {
+  const { canary, messages } = queue;
+  if (state.version < VERSIONS.v0_4_0) noteCanaryWaitBefore(state, queue);
+  else if (canary!.waitsUntilMs === NEVER && messages.waiting > 0) {
     const isHeld = (one: QueueConsumer): boolean =>
-      shares!.of(one)?.share !== 0 &&
+      canary!.of(one)?.share !== 0 &&
       KINDS.some(kind => messages[kind] > 0 && takerWait(state, queue, one, kind) === 'share');
     if (getter === undefined ? firstInOrder(queue, isHeld) === undefined : !isHeld(getter)) return;
     state.tracker.touch(queue);
-    shares!.waitsUntilMs = state.timeMs + SHARE_WAIT_MS;
+    canary!.waitsUntilMs = state.timeMs + CANARY_WAIT_MS;
   }
 }
 

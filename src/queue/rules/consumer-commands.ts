@@ -10,7 +10,8 @@ import { type ConsumerOptions, NO_CURSOR, offer, QueueConsumer } from '../state/
 import { Wish } from '../state/permits.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { noteShareWait } from './checkout.ts';
+import { noteRelease } from './canary.ts';
+import { noteCanaryWait } from './checkout.ts';
 import { wake } from './delayed-messages.ts';
 import { stopConsumer } from './deletion.ts';
 import { deliverChosen } from './delivery.ts';
@@ -19,7 +20,6 @@ import { admit, give, isExempt, kindFor, standstillOf, waitFor } from './gate.ts
 import { noteDeadline, noteUse } from './next-deadline.ts';
 import { isOnlyLate, mayGo } from './pace.ts';
 import { takePermitForGet } from './permits.ts';
-import { noteRelease } from './release-start.ts';
 import { closeConsumer, takeBack } from './settlement.ts';
 import { handOverFrom, joinLine, passOver } from './single-active.ts';
 
@@ -146,7 +146,7 @@ export function withdraw(
   consumer.lastDelivery = Math.max(given, last);
   state.hash.mixWide(consumer.lastDelivery);
   // A new release need not wait for this consumer any more.
-  if (consumer.queue?.shares !== undefined) state.pending.touch(consumer.queue);
+  if (consumer.queue?.canary !== undefined) state.pending.touch(consumer.queue);
   takeBack(state, consumer, first, given);
 }
 
@@ -198,9 +198,9 @@ export function get(state: ShardState, queue: QueueState, session: ClientSession
  */
 function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, list: DeliveryList) {
   if (queue.isRegrouping) return 'late';
-  const hasShare = queue.shares !== undefined && !isExempt(state, getter);
+  const hasShare = queue.canary !== undefined && !isExempt(state, getter);
   if (hasShare) {
-    // A worker that polls counts for the shares even if it gets nothing. Its message may make room for a consumer.
+    // A worker that polls counts for the canary deployment even if it gets nothing. Its message may make room for a consumer.
     addConsumer(state, getter);
     noteRelease(state, queue, getter);
     state.pending.touch(queue);
@@ -216,7 +216,7 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
   const isProbe = !isAlone && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
   const kind = isAlone ? 'suspects' : kindFor(state, queue, getter, isReady, isProbe);
   const refusal = admit(state, queue, getter, kind, isProbe);
-  if (refusal !== undefined && hasShare) noteShareWait(state, queue, getter);
+  if (refusal !== undefined && hasShare) noteCanaryWait(state, queue, getter);
   if (refusal !== undefined) {
     noteDeadline(state, queue);
     const isPaced = !mayGo(state, queue) && leftFor(queue, getter) > 0 && state.version >= VERSIONS.v0_4_0;

@@ -108,7 +108,7 @@ export function stopConsumer(state: ShardState, consumer: QueueConsumer, mayDele
   consumer.state = 'cancelled';
   queue.consumerCount--;
   // The remaining consumers may get more.
-  if (queue.shares !== undefined) state.pending.touch(queue);
+  if (queue.canary !== undefined) state.pending.touch(queue);
   noteUse(state, queue);
   if (queue.exclusiveConsumer === consumer) queue.exclusiveConsumer = undefined;
   if (mayDelete && queue.consumerCount === 0 && queue.config.autoDelete) deleteQueue(state, queue);
@@ -130,7 +130,7 @@ export function forgetConsumer(state: ShardState, consumer: QueueConsumer): void
   consumer.unsettled.clear(state);
   queue.consumers!.delete(consumer.serial);
   queue.circuit?.failures.delete(consumer.serial);
-  if (queue.shares !== undefined && state.version >= VERSIONS.v0_4_0) state.pending.touch(queue);
+  if (queue.canary !== undefined && state.version >= VERSIONS.v0_4_0) state.pending.touch(queue);
   if (queue.consumers!.size === 0) queue.consumers = undefined;
   handOverFrom(state, queue, consumer);
   noteFollower(state, queue);

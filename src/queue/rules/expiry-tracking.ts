@@ -7,7 +7,7 @@ import { TimeOrder } from '../pages/time-order.ts';
 import type { MessageList } from '../state/message-list.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { readNames } from './earlier-shares.ts';
+import { readNames } from './earlier-canaries.ts';
 import { releaseHolders } from './isolation.ts';
 import { noteDeadline } from './next-deadline.ts';
 

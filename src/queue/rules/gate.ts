@@ -5,14 +5,14 @@ import type { ConsumerWait, QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { isAboveCanaryShare, isStopped, noteGiven } from './canary.ts';
 import { isHalfOpen, isHeldBack, nextToTry, noteProbe } from './circuit-breaker.ts';
 import { wake } from './delayed-messages.ts';
 import { deliver, deliverChosen, deliverKept } from './delivery.ts';
-import { noteGivenBefore, wasAboveShare } from './earlier-shares.ts';
+import { noteGivenBefore, wasAboveCanaryShare } from './earlier-canaries.ts';
 import { hasSuspectOut } from './isolation.ts';
 import { hold, mayGo, noteStep } from './pace.ts';
 import { isLeftOver, takePermit, takePermitForGet } from './permits.ts';
-import { isAboveShare, isStopped, noteGiven } from './release-start.ts';
 
 /**
  * The gate of a queue. A taker is a consumer, or the pseudo consumer of `get`. `waitFor` decides whether it may have a message, and `give`
@@ -73,7 +73,7 @@ export function breakerWait({ timeMs }: ShardState, queue: QueueState, kind: Kin
   return isHeld ? (circuit.isOpen ? 'outage' : 'recovering') : undefined;
 }
 
-/** Whether circuit breakers and shares ignore the taker, because it works for an operator. */
+/** Whether circuit breakers and canary deployments ignore the taker, because it works for an operator. */
 export const isExempt = ({ version }: ShardState, { state }: QueueConsumer): boolean =>
   state === 'taker' || (state === 'getter' && version < VERSIONS.v0_4_0);
 
@@ -86,9 +86,9 @@ export function isLeftToOthers(
   isProbe = false,
   need: ReleaseNumber = NO_RELEASE,
 ): boolean {
-  if (queue.shares === undefined || isExempt(state, taker)) return false;
-  if (state.version >= VERSIONS.v0_4_0) return isAboveShare(queue, taker, need);
-  return !isProbe && kind !== 'reserved' && wasAboveShare(queue, taker);
+  if (queue.canary === undefined || isExempt(state, taker)) return false;
+  if (state.version >= VERSIONS.v0_4_0) return isAboveCanaryShare(queue, taker, need);
+  return !isProbe && kind !== 'reserved' && wasAboveCanaryShare(queue, taker);
 }
 
 /** The position of the first message of this kind that the release of the taker may have. */
@@ -144,7 +144,7 @@ export function give(
     state.totalsOf(queue).delivered++;
     state.deliveriesLeft--;
   }
-  if (queue.shares === undefined || isExempt(state, taker)) return;
-  if (state.version >= VERSIONS.v0_4_0) noteGiven(queue.shares, taker);
-  else if (!isProbe && kind !== 'suspects') noteGivenBefore(queue.shares, taker);
+  if (queue.canary === undefined || isExempt(state, taker)) return;
+  if (state.version >= VERSIONS.v0_4_0) noteGiven(queue.canary, taker);
+  else if (!isProbe && kind !== 'suspects') noteGivenBefore(queue.canary, taker);
 }

@@ -121,7 +121,7 @@ function successorOf(state: ShardState, queue: QueueState): QueueState {
     usedMs,
     pausedMs,
     rateSet,
-    shares: queue.shares,
+    canary: queue.canary,
   });
   // A position names one message of the queue, in whichever shard that is.
   successor.messages.restoreEnd(messages.end + 1);

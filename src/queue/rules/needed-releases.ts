@@ -6,7 +6,7 @@ import type { QueueConsumer } from '../state/consumers.ts';
 import { withKept } from '../state/kept-messages.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { isStopped } from './release-start.ts';
+import { isStopped } from './canary.ts';
 
 /** A release of workers that consumers of a queue have, or that its messages need. */
 export interface ReleaseCounts {
@@ -22,16 +22,16 @@ export interface ReleaseCounts {
 }
 
 /** The releases of a queue, in no particular order. */
-export function releasesOf({ consumers, messages, shares }: QueueState): ReleaseCounts[] {
+export function releasesOf({ consumers, messages, canary }: QueueState): ReleaseCounts[] {
   const workers = new Map<string, number>();
   for (const { isConsuming, state, worker, releaseName: release } of consumers?.values() ?? []) {
     // Internal consumers have no name.
     if ((isConsuming || state === 'getter') && worker !== '') workers.set(release, (workers.get(release) ?? 0) + 1);
   }
   const waiting = messages.kept?.reserved.counts() ?? new Map<string, number>();
-  const used = [...(shares?.known ?? [])].filter(([, one]) => one.done + one.failed > 0 || one.isStopped);
+  const used = [...(canary?.known ?? [])].filter(([, one]) => one.done + one.failed > 0 || one.isStopped);
   return Array.from(new Set([...workers.keys(), ...waiting.keys(), ...used.map(([release]) => release)]), release => {
-    const { share, done, failed } = shares?.known.get(release) ?? {};
+    const { share, done, failed } = canary?.known.get(release) ?? {};
     const counts = { workers: workers.get(release) ?? 0, waiting: waiting.get(release) ?? 0 };
     return { release, ...counts, ...(share !== undefined && { share, done, failed }) };
   });

@@ -1,7 +1,7 @@
 import { NEVER } from '../commands/shard-time.ts';
+import { WAITED } from '../state/canary-deployment.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
-import { WAITED } from '../state/release-shares.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
 /** Shard time at which the next message expires. In version 1, a message expires only when it is the first ready one, as in RabbitMQ. */
@@ -31,13 +31,13 @@ export function unusedUntilMs({ config: { expiresMs }, consumerCount, usedMs }: 
   return expiresMs === undefined || consumerCount > 0 ? NEVER : usedMs + expiresMs;
 }
 
-/** When a rate, the circuit breaker or the shares of releases may let a message go, or kept permits end; `NEVER`: there are none. */
-export const heldUntilMs = ({ pace, circuit, permits, shares }: QueueState): number =>
+/** When a rate, the circuit breaker or canary deployments may let a message go, or kept permits end; `NEVER`: there are none. */
+export const heldUntilMs = ({ pace, circuit, permits, canary }: QueueState): number =>
   Math.min(
     pace === undefined ? NEVER : pace.heldUntilMs,
     circuit === undefined ? NEVER : circuit.heldUntilMs,
     permits === undefined ? NEVER : permits.dropMs,
-    shares === undefined || shares.waitsUntilMs === WAITED ? NEVER : shares.waitsUntilMs,
+    canary === undefined || canary.waitsUntilMs === WAITED ? NEVER : canary.waitsUntilMs,
   );
 
 /**

@@ -5,6 +5,7 @@ import type { Outcome } from '../commands/outcomes.ts';
 import type { ClientSession } from '../state/client-sessions.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { setCanaryShare } from './canary.ts';
 import { messageStatus } from './cancellation.ts';
 import { handOut } from './checkout.ts';
 import { cancel, close, consume, creditLeft, get, setCredit, withdraw } from './consumer-commands.ts';
@@ -19,7 +20,6 @@ import { forgetRelease, isStranded } from './needed-releases.ts';
 import { takeOver } from './partition-changes.ts';
 import { dropPermits, givePermits } from './permits.ts';
 import { countQueue, deleteQueueIf, ensureQueue, LOOK_AT_READY, pauseQueue } from './queue-commands.ts';
-import { shareRelease } from './release-start.ts';
 import { rememberEnds } from './remembered-ends.ts';
 import { rememberIds } from './remembered-ids.ts';
 import { setRate } from './set-rate.ts';
@@ -122,7 +122,7 @@ function executeIn(
     case 'pause':
       return pauseQueue(state, queue, command.isPaused);
     case 'share-release':
-      return shareRelease(state, queue, command);
+      return setCanaryShare(state, queue, command);
     case 'forget-release':
       return forgetRelease(state, queue, command.release);
     case 'is-stranded':

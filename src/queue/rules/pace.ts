@@ -2,9 +2,9 @@ import { reached } from '../../lib/reached.ts';
 import type { CommandOf } from '../commands/command-table.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
+import { WAITED } from '../state/canary-deployment.ts';
 import { stepMsOf } from '../state/pace.ts';
 import type { QueueState } from '../state/queue-state.ts';
-import { WAITED } from '../state/release-shares.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { pauseOffered } from './message-group-turns.ts';
 import { dropPermits } from './permits.ts';
@@ -28,8 +28,8 @@ export function goOn(state: ShardState, queue: QueueState): void {
   state.tracker.touch(queue);
   dropPermits(state, queue);
   for (const held of [queue.pace, queue.circuit]) if (held !== undefined) held.heldUntilMs = NEVER;
-  const { shares } = queue;
-  if (shares !== undefined && shares.waitsUntilMs <= state.timeMs) shares.waitsUntilMs = WAITED;
+  const { canary } = queue;
+  if (canary !== undefined && canary.waitsUntilMs <= state.timeMs) canary.waitsUntilMs = WAITED;
   state.pending.touch(queue);
 }
 

@@ -411,7 +411,7 @@ function decodeQueue(from: ByteReader): DecodedQueue {
   if (queue.config.expiresMs !== undefined) queue.usedMs = from.f64();
   queue.pace?.decode(from);
   queue.circuit?.decode(from);
-  queue.shares?.decode(from);
+  queue.canary?.decode(from);
   queue.permits?.decode(from);
   if (queue.turns?.isFair) queue.turns.lastTurn = from.u48();
   if (queue.config.track !== undefined) queue.decodeTracking(from);

@@ -17,6 +17,7 @@ import { offer } from '../state/consumers.ts';
 import type { ReturnWork } from '../state/pending-work.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { noteWork } from './canary.ts';
 import { judge } from './circuit-breaker.ts';
 import { delay, suspect } from './delayed-messages.ts';
 import { forgetConsumer } from './deletion.ts';
@@ -29,7 +30,6 @@ import { endAlone, mayIsolate } from './isolation.ts';
 import { isOutdated } from './last-messages.ts';
 import { comeBackToMessageGroup } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
-import { noteWork } from './release-start.ts';
 import { forgetResult } from './results.ts';
 import { hasFailed, isAttempt, pauseMsOf } from './retry-pause.ts';
 import { noteDeparture, noteEnd, noteFailedAttempt } from './tracking.ts';
@@ -224,7 +224,7 @@ function settleOne(
     ? judge(state, consumer, chunk, i, work, !isGone && isLastReturn(queue, chunk, i, told))
     : told;
   const how = isGone ? told : judged;
-  if (queue.shares !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, work);
+  if (queue.canary !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, work);
   if (how === Settlement.unseen) {
     const { lengths, notes } = storageOf(chunk);
     consumer.bytesDelivered -= lengths[i]! + noteBytes(notes?.get(i));

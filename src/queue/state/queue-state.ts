@@ -7,6 +7,7 @@ import { NEVER } from '../commands/shard-time.ts';
 import { PageKind, StatePage } from '../pages/checkpoint-pages.ts';
 import type { KnownDeadLetters } from '../pages/known-dead-letters.ts';
 import type { KnownPublishes } from '../pages/known-publishes.ts';
+import { CanaryDeployment } from './canary-deployment.ts';
 import { Circuit } from './circuit.ts';
 import { type ConsumerRings, consumersInOrder } from './consumer-rings.ts';
 import type { QueueConsumer } from './consumers.ts';
@@ -19,7 +20,6 @@ import { Permits } from './permits.ts';
 import type { QueueFailures } from './queue-failures.ts';
 import type { QueueTotals } from './queue-totals.ts';
 import type { QueuedIds } from './queued-ids.ts';
-import { ReleaseShares } from './release-shares.ts';
 import { StreamList } from './stream-list.ts';
 import { Tracking } from './tracking.ts';
 import { TurnList } from './turn-list.ts';
@@ -67,7 +67,7 @@ export class QueueState extends StatePage implements ConsumerRings {
   messageTtlMs = NEVER;
   /** Whether the queue may have no room for a new message. */
   mayRefuse = false;
-  /** Whether a rate, a circuit breaker, a shared limit or shares of releases may hold back a ready message. */
+  /** Whether a rate, a circuit breaker, a shared limit or a canary deployment may hold back a ready message. */
   isGated = false;
   /** Whether no setting concerns an arriving message: it is ready at once, comes last, and does not expire. */
   isPlain = false;
@@ -116,7 +116,7 @@ export class QueueState extends StatePage implements ConsumerRings {
   circuit: Circuit | undefined = undefined;
 
   /** Undefined: all releases of the workers get messages without a limit. */
-  shares: ReleaseShares | undefined = undefined;
+  canary: CanaryDeployment | undefined = undefined;
 
   /** Undefined: the queue shares no limit with others. */
   permits: Permits | undefined = undefined;
@@ -199,7 +199,7 @@ export class QueueState extends StatePage implements ConsumerRings {
   shiftTimes(aheadMs: number): void {
     this.pace?.shift(aheadMs);
     this.circuit?.shift(aheadMs);
-    this.shares?.shift(aheadMs);
+    this.canary?.shift(aheadMs);
     // Permits are valid in one shard only.
     if (this.permits !== undefined) this.permits = new Permits();
   }
@@ -211,9 +211,9 @@ export class QueueState extends StatePage implements ConsumerRings {
     this.mayRefuse = mayRefuse(config);
     this.pace = config.rate === undefined && config.groupRate === undefined ? undefined : (this.pace ?? new Pace());
     this.circuit = config.circuitBreaker === undefined ? undefined : (this.circuit ?? new Circuit());
-    this.shares = config.releaseStart === undefined ? undefined : (this.shares ?? new ReleaseShares());
+    this.canary = config.releaseStart === undefined ? undefined : (this.canary ?? new CanaryDeployment());
     this.permits = config.sharedLimit === undefined ? undefined : (this.permits ?? new Permits());
-    this.isGated = [this.pace, this.circuit, this.permits, this.shares].some(one => one !== undefined);
+    this.isGated = [this.pace, this.circuit, this.permits, this.canary].some(one => one !== undefined);
     const { stream, length, messageTtlMs, maxPriority, groupHeader } = config;
     this.isPlain = !this.isGated && (stream ?? length ?? messageTtlMs ?? maxPriority ?? groupHeader) === undefined;
     if (config.expiresMs !== undefined || this.isGated) this.deadline ??= new Deadline(this);
@@ -252,7 +252,7 @@ export class QueueState extends StatePage implements ConsumerRings {
     if (this.config.expiresMs !== undefined) out.f64(this.usedMs);
     this.pace?.encode(out);
     this.circuit?.encode(out);
-    this.shares?.encode(out);
+    this.canary?.encode(out);
     this.permits?.encode(out);
     if (this.turns?.isFair) out.u48(this.turns.lastTurn);
     if (this.config.track !== undefined) out.f64(this.tracking!.sinceMs);

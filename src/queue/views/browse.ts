@@ -143,16 +143,16 @@ export class QueueBrowser {
 
   /** Undefined: the queue has no `x-release-start`. */
   sharedReleases(id: QueueId): readonly ReleaseCounts[] | undefined {
-    return this.#state.queues.get(id)?.shares && this.releasesOf(id);
+    return this.#state.queues.get(id)?.canary && this.releasesOf(id);
   }
 
   /** Releases that get no more messages, because they failed too many of them, while they have workers. */
   *stoppedReleases(): Generator<{ readonly queue: QueueId } & ReleaseCounts> {
     for (const queue of this.#state.queues.values()) {
-      const { id, shares } = queue;
-      if (shares === undefined) continue;
+      const { id, canary } = queue;
+      if (canary === undefined) continue;
       for (const row of releasesOf(queue)) {
-        const isTold = row.share === 0 && row.workers > 0 && shares.known.get(row.release)?.isStopped === false;
+        const isTold = row.share === 0 && row.workers > 0 && canary.known.get(row.release)?.isStopped === false;
         if (isTold) yield { queue: id, ...row };
       }
     }
@@ -160,15 +160,15 @@ export class QueueBrowser {
 
   /** The releases that an operator has stopped. */
   releasesStoppedIn(id: QueueId): string[] {
-    return [...(this.#state.queues.get(id)?.shares?.known ?? [])].flatMap(([release, one]) =>
+    return [...(this.#state.queues.get(id)?.canary?.known ?? [])].flatMap(([release, one]) =>
       one.isStopped ? release : [],
     );
   }
 
   /** Queues with `x-release-start`, and the names of their workers that have no release. */
   *workersWithoutRelease(): Generator<{ readonly queue: QueueId; readonly workers: readonly string[] }> {
-    for (const { id, shares, consumers } of this.#state.queues.values()) {
-      if (shares === undefined) continue;
+    for (const { id, canary, consumers } of this.#state.queues.values()) {
+      if (canary === undefined) continue;
       const all = [...(consumers?.values() ?? [])].filter(one => one.isConsuming || one.state === 'getter');
       const workers = all.filter(one => one.isWorker && one.releaseName === '').map(({ worker }) => worker);
       if (workers.length > 0) yield { queue: id, workers };

@@ -22,7 +22,7 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   without('getter-not-alone', 'a worker that polls gets other jobs beside a suspect', 'taker.isAlone'),
   without('ignores-probes', 'a failing worker gets more than probes', '!isFree && isHalfOpen(queue, taker)'),
   without('ignores-stop', 'a stopped release gets jobs', 'isStopped(queue, taker)'),
-  without('ignores-share', 'a new release gets all jobs', 'isAboveShare(queue, taker, need)'),
+  without('ignores-share', 'a new release gets all jobs', 'isAboveCanaryShare(queue, taker, need)'),
   without(
     'kept-jobs-ignore-share',
     'a new release gets all suspects, and all jobs that need a release',
@@ -79,5 +79,5 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     'queue.pace !== undefined',
   ),
   without('probe-not-recorded', 'a probe does not begin a pause', 'noteProbe(state, queue, position)'),
-  without('share-not-recorded', 'the jobs of a release do not count for its share', 'noteGiven(queue.shares, taker)'),
+  without('share-not-recorded', 'the jobs of a release do not count for its share', 'noteGiven(queue.canary, taker)'),
 ];

@@ -44,7 +44,7 @@ interface Getter {
   uses: number;
   /** Whether the last request found a message. */
   hasFound: boolean;
-  /** Whether the shard counts the worker for the shares of releases. */
+  /** Whether the shard counts the worker for the canary deployment. */
   isCounted?: boolean;
 }
 

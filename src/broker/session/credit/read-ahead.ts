@@ -17,7 +17,7 @@
  * (`mayReadAhead`):
  *
  * - in queues with `x-max-priority`, because a more urgent message may arrive in the meantime;
- * - in queues with message groups, a rate, a circuit breaker, shares for releases or a shared limit, and for consumers
+ * - in queues with message groups, a rate, a circuit breaker, a canary deployment or a shared limit, and for consumers
  *   with a priority, because the next message may be for another consumer, or for a later time;
  * - in queues with a delivery limit of 0, and for exclusive consumers of queues with any limit, because messages that
  *   are lost with the node would be dead-lettered although no client has seen them.

@@ -14,7 +14,7 @@ const forgetRelease = action('management', (call: Call) =>
   orderQueue(call, order('forgetRelease', call.path.release!)),
 );
 
-const shareRelease = action(
+const setCanaryShare = action(
   'management',
   (call: Call<{ readonly messages: string }>) =>
     orderQueue(call, order('shareRelease', { release: call.path.release!, hasAll: call.body.messages === 'all' })),
@@ -30,7 +30,7 @@ export const RELEASES: Endpoints = {
   '/warren/queues/:vhost/:queue/releases/:release': {
     about:
       'Gives this release all messages that it can take, or none; `DELETE` delivers those that need it to all workers',
-    PUT: shareRelease,
+    PUT: setCanaryShare,
     DELETE: forgetRelease,
   },
 };

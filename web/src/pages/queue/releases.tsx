@@ -31,7 +31,7 @@ const COLUMNS: readonly Column<ReleaseRow>[] = [
   { title: 'Waiting', width: 84, from: 430, isNumber: true, cell: ({ waiting }) => <Count of={waiting} /> },
 ];
 
-const SHARES: readonly Column<ReleaseRow>[] = [
+const CANARY_SHARES: readonly Column<ReleaseRow>[] = [
   { title: 'Canary', width: 80, from: 510, isNumber: true, cell: ({ share }) => share !== undefined && `${share} %` },
   { title: 'Done', width: 96, from: 760, isNumber: true, cell: ({ done }) => <Count of={done} /> },
   { title: 'Failed', width: 96, from: 760, isNumber: true, cell: ({ failed }) => <Count of={failed} /> },
@@ -43,7 +43,7 @@ export function Releases({ vhost, name, mayChange }: ReleasesProps) {
   const { data = [], reload } = usePolled<readonly ReleaseRow[]>(path);
   const [forgotten, setForgotten] = useState<ReleaseRow | undefined>();
   if (data.every(({ release }) => release === '')) return null;
-  const hasShares = data.some(({ share }) => share !== undefined);
+  const hasCanary = data.some(({ share }) => share !== undefined);
   const ownPath = (release: string): string => `${path}/${at`${release}`}`;
   const change = async (release: string, messages: 'all' | 'none'): Promise<void> => {
     try {
@@ -85,7 +85,7 @@ export function Releases({ vhost, name, mayChange }: ReleasesProps) {
       <h2>Worker releases</h2>
       <Table
         label="Worker releases"
-        columns={[...COLUMNS, ...(hasShares ? SHARES : []), ...(mayChange ? [button] : [])]}
+        columns={[...COLUMNS, ...(hasCanary ? CANARY_SHARES : []), ...(mayChange ? [button] : [])]}
         rows={listed(data)}
         keyOf={({ release }) => release}
         heightMax={HEIGHT_MAX}

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { SHARE_ENDS_MIN, SHARE_MS_MIN, SHARE_STEPS } from '../../../../src/queue/commands/limits.ts';
-import { ReleaseShares, WHOLE } from '../../../../src/queue/state/release-shares.ts';
+import { CANARY_ENDS_MIN, CANARY_MS_MIN, CANARY_STEPS } from '../../../../src/queue/commands/limits.ts';
+import { CanaryDeployment, WHOLE } from '../../../../src/queue/state/canary-deployment.ts';
 
 const DEPLOYS = 1_000;
 
@@ -12,27 +12,27 @@ const dice = (seed: number) => (): number => {
 
 /** Deploys a release beside one without a past. Returns the jobs that it had when it was stopped; undefined if it was not. */
 function deploy(random: () => number, perMinute: number, oldRate: number, newRate: number): number | undefined {
-  const shares = new ReleaseShares();
-  shares.add('old', WHOLE, 0);
-  shares.add('new', 5, 0);
-  const [old, own] = [shares.known.get('old')!, shares.known.get('new')!];
+  const canary = new CanaryDeployment();
+  canary.add('old', WHOLE, 0);
+  canary.add('new', 5, 0);
+  const [old, own] = [canary.known.get('old')!, canary.known.get('new')!];
   for (let job = 0; own.share < WHOLE; job++) {
-    const taker = shares.hasRoom(own) ? own : old;
+    const taker = canary.hasRoom(own) ? own : old;
     const isFailure = random() < (taker === own ? newRate : oldRate);
-    shares.deliveries++;
+    canary.deliveries++;
     taker.given++;
     taker.ended++;
     if (isFailure) taker.failed++;
     else taker.done++;
-    shares.compare(taker, isFailure);
+    canary.compare(taker, isFailure);
     const nowMs = (job * 60_000) / perMinute;
-    const mayGrow = own.ended >= SHARE_ENDS_MIN && nowMs >= own.sinceMs + SHARE_MS_MIN;
+    const mayGrow = own.ended >= CANARY_ENDS_MIN && nowMs >= own.sinceMs + CANARY_MS_MIN;
     if (taker === old) continue;
-    const verdict = shares.verdictOf(own);
+    const verdict = canary.verdictOf(own);
     if (verdict === 'faulty') return own.done + own.failed;
     if (verdict === 'doubtful' || !mayGrow) continue;
-    shares.endStep(own);
-    shares.set(own, SHARE_STEPS.find(step => step > own.share)!, nowMs);
+    canary.endStep(own);
+    canary.set(own, CANARY_STEPS.find(step => step > own.share)!, nowMs);
   }
   return undefined;
 }

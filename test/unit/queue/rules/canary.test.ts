@@ -76,7 +76,7 @@ class Fleet {
 
   /** A queue with this number of messages a minute. Returns the share of the release in each minute. */
   minutes(count: number, perMinute: number, failing?: string): number[] {
-    const shares: number[] = [];
+    const canary: number[] = [];
     for (let minute = 0; minute < count; minute++) {
       const before = this.given.get('1.43') ?? 0;
       for (let i = 0; i < perMinute; i++) {
@@ -84,10 +84,10 @@ class Fleet {
         this.run(enqueue('x'));
         this.work(failing);
       }
-      shares.push(((this.given.get('1.43') ?? 0) - before) / perMinute);
+      canary.push(((this.given.get('1.43') ?? 0) - before) / perMinute);
       if (minute % 3 === 2) this.driver.restore();
     }
-    return shares;
+    return canary;
   }
 
   get rows() {

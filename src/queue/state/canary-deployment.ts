@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import type { ReleaseNumber } from '../../message/worker-release.ts';
-import { RELEASES_KNOWN_MAX, SHARE_DEVIATIONS, SHARE_FAILURES_MAX } from '../commands/limits.ts';
+import { CANARY_DEVIATIONS, CANARY_FAILURES_MAX, RELEASES_KNOWN_MAX } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 
 /** The share of a release that gets as many messages as its workers can take. */
@@ -26,8 +26,8 @@ interface Comparison {
 const COMPARISON = ['failed', 'othersEnded', 'othersFailed', 'excess', 'variance'] as const;
 const newComparison = (): Comparison => ({ failed: 0, othersEnded: 0, othersFailed: 0, excess: 0, variance: 0 });
 
-/** What a queue knows of a release of its workers. Its rules are in `rules/release-start.ts`. */
-export interface ReleaseShare {
+/** What a queue knows of a release of its workers. Its rules are in `rules/canary.ts`. */
+export interface CanaryRelease {
   /** Lower for releases that the queue has seen earlier. Not stored. */
   readonly place: number;
   /** The maximum share of the messages in percent. 0: the release gets none, because it fails too many, or because an operator says so. */
@@ -46,18 +46,18 @@ export interface ReleaseShare {
   comparison: Comparison;
 }
 
-const rankOf = ({ share }: ReleaseShare): number => (share === WHOLE ? 2 : Math.sign(share));
+const rankOf = ({ share }: CanaryRelease): number => (share === WHOLE ? 2 : Math.sign(share));
 
 /**
  * Whether a release limits another one. Releases with a whole share come first, and those that have failed last; otherwise, the one that the
  * queue has seen first. Undefined: a release that the queue has forgotten.
  */
-export const comesBefore = (one: ReleaseShare | undefined, other: ReleaseShare): boolean =>
+export const comesBefore = (one: CanaryRelease | undefined, other: CanaryRelease): boolean =>
   one === undefined || (!one.isStopped && (rankOf(one) - rankOf(other) || other.place - one.place) > 0);
 
 /** The releases of the workers of a queue, the oldest first. */
-export class ReleaseShares {
-  readonly known = new Map<string, ReleaseShare>();
+export class CanaryDeployment {
+  readonly known = new Map<string, CanaryRelease>();
   /** The number of deliveries to all workers. */
   deliveries = 0;
   /**
@@ -66,15 +66,15 @@ export class ReleaseShares {
    */
   waitsUntilMs = NEVER;
   /** During a search for a consumer, by release and by need: whether an earlier release could take the message. Not stored. */
-  earlierFound: Map<ReleaseShare, Map<ReleaseNumber, boolean>> | undefined = undefined;
+  earlierFound: Map<CanaryRelease, Map<ReleaseNumber, boolean>> | undefined = undefined;
   #places = 0;
 
-  of({ releaseName }: { readonly releaseName: string }): ReleaseShare | undefined {
+  of({ releaseName }: { readonly releaseName: string }): CanaryRelease | undefined {
     return this.known.get(releaseName);
   }
 
   /** Whether the release has had less than its share. */
-  hasRoom({ given, share, before }: ReleaseShare): boolean {
+  hasRoom({ given, share, before }: CanaryRelease): boolean {
     return given * WHOLE < share * (this.deliveries - before);
   }
 
@@ -88,13 +88,13 @@ export class ReleaseShares {
     this.known.set(release, { place, share, isStopped: false, sinceMs: nowMs, ...counts, comparison });
   }
 
-  set(own: ReleaseShare, share: number, nowMs: number, isStopped = false): void {
+  set(own: CanaryRelease, share: number, nowMs: number, isStopped = false): void {
     Object.assign(own, { share, isStopped, sinceMs: nowMs, before: this.deliveries, given: 0, ended: 0 });
     if (share === 0 || share === WHOLE) own.comparison = newComparison();
   }
 
   /** Counts a message that the release has ended, for itself and for the later releases that are compared with it. */
-  compare(release: ReleaseShare, isFailure: boolean): void {
+  compare(release: CanaryRelease, isFailure: boolean): void {
     for (const one of this.known.values()) {
       if (one.share === 0 || one.share === WHOLE) continue;
       if (one === release) one.comparison.failed += Number(isFailure);
@@ -106,19 +106,19 @@ export class ReleaseShares {
   }
 
   /** `faulty`: chance does not explain the failures of the release. `doubtful`: it is half way there. */
-  verdictOf(own: ReleaseShare): 'faulty' | 'doubtful' | 'sound' {
+  verdictOf(own: CanaryRelease): 'faulty' | 'doubtful' | 'sound' {
     const { excess, variance } = this.#excessOf(own);
-    const bound = SHARE_FAILURES_MAX + SHARE_DEVIATIONS * Math.sqrt(variance);
+    const bound = CANARY_FAILURES_MAX + CANARY_DEVIATIONS * Math.sqrt(variance);
     return excess >= bound ? 'faulty' : excess >= bound / 2 ? 'doubtful' : 'sound';
   }
 
   /** Called before the share of the release grows. */
-  endStep(own: ReleaseShare): void {
+  endStep(own: CanaryRelease): void {
     own.comparison = { ...newComparison(), ...this.#excessOf(own) };
   }
 
   /** A test of two proportions. The failure rate of earlier releases is that of the same time, or that of their whole life if it is higher. */
-  #excessOf(own: ReleaseShare): Pick<Comparison, 'excess' | 'variance'> {
+  #excessOf(own: CanaryRelease): Pick<Comparison, 'excess' | 'variance'> {
     const { failed, othersEnded, othersFailed, excess, variance } = own.comparison;
     let [ends, failures] = [0, 0];
     for (const other of this.known.values()) {
