@@ -64,7 +64,7 @@ try {
     nodesMax: 4,
     directory: scratch,
 
-    environment: stored.PUSH_HOSTS,
+    environment: stored.WEBHOOK_HOSTS,
   });
   const names = cluster.nodes.map(({ name }) => name);
   try {

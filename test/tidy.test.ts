@@ -130,7 +130,7 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
     'task',
     'federation',
     'bridge',
-    'push',
+    'webhooks',
     'outbox',
     'ends',
     'pump',

@@ -23,7 +23,6 @@ import {
   LEFT_UNSETTLED,
   open,
   PROPERTIES,
-  PUSH_HOSTS,
   queueOfWebhook,
   RATE_MAX,
   RESTARTED_AFTER_MS,
@@ -31,6 +30,7 @@ import {
   storeStandby,
   UNPAID,
   WAITING,
+  WEBHOOK_HOSTS,
   WEBHOOK_SECRET,
   WITHOUT_ADDITIONS,
   WITHOUT_DEPLOYS,
@@ -80,7 +80,7 @@ function clockOf(directory: string) {
   const storedMs = statSync(join(directory, 'warren-0/formation')).mtimeMs;
   return {
     nodeArguments: ['--require', join(import.meta.dirname, '../harness/process/shifted-clock.cjs')],
-    environment: { ...PUSH_HOSTS, CLOCK_AHEAD_MS: `${storedMs + RESTARTED_AFTER_MS - Date.now()}` },
+    environment: { ...WEBHOOK_HOSTS, CLOCK_AHEAD_MS: `${storedMs + RESTARTED_AFTER_MS - Date.now()}` },
   };
 }
 

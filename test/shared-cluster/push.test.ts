@@ -87,7 +87,7 @@ afterAll(async () => {
   certificates.remove();
 });
 
-async function push(name: string, value: object, options: Options.AssertQueue = {}): Promise<void> {
+async function addWebhook(name: string, value: object, options: Options.AssertQueue = {}): Promise<void> {
   await channel.assertQueue(`${name}-dead`);
   await channel.assertQueue(name, { deadLetterExchange: '', deadLetterRoutingKey: `${name}-dead`, ...options });
   const definition = { 'src-uri': 'amqp://', 'src-queue': name, ...value };
@@ -143,7 +143,7 @@ describe('each answer', () => {
     const replies = Object.entries(failures).map(([body, reply]) => [body, once(reply)] as const);
     const receiver = await Receiver.start(Object.fromEntries(replies));
     const uri = { 'dest-uri': `http://${receiver.authority}/in`, 'dest-timeout': 1, 'src-prefetch-count': 1 };
-    await push('answers', uri, RETRIES);
+    await addWebhook('answers', uri, RETRIES);
     const bodies = ['good', ...Object.keys(failures)];
     await send('answers', bodies);
     await eventually('all messages to be accepted', async () => (await rowOf('answers')).forwarded === 9);
@@ -161,7 +161,7 @@ describe('each answer', () => {
 
   it('makes a dead letter with the reason at 410, and after the last attempt', async () => {
     const receiver = await Receiver.start({ gone: status(410), wrong: status(422) });
-    await push('refusals', { 'dest-uri': `http://${receiver.authority}/in` }, RETRIES);
+    await addWebhook('refusals', { 'dest-uri': `http://${receiver.authority}/in` }, RETRIES);
     await send('refusals', ['gone', 'wrong']);
     const reasons = new Map<string, unknown>();
     await eventually('two dead letters', async () => {
@@ -200,7 +200,7 @@ describe('each answer', () => {
   it('does not trust a wrong certificate, and trusts that of a named authority', async () => {
     const receiver = await Receiver.start({}, true);
     const retries = { arguments: { 'x-delayed-retry-min': 1 } };
-    await push('secured', { 'dest-uri': `https://${receiver.authority}/in` }, retries);
+    await addWebhook('secured', { 'dest-uri': `https://${receiver.authority}/in` }, retries);
     const bodies = ['1', '2', '3', '4', '5'];
     await send('secured', bodies);
     await eventually('a failure', async () => (await rowOf('secured')).exact_state === 'blocked');
@@ -277,7 +277,7 @@ it('a definition of LavinMQ works unchanged', async () => {
 
 it('messages name their addresses, and each endpoint has a secret of its own', async () => {
   const [one, other] = [await Receiver.start(), await Receiver.start()];
-  await push('customers', { 'dest-uri-header': 'callback' });
+  await addWebhook('customers', { 'dest-uri-header': 'callback' });
   const url = `http://${one.authority}/a`;
   const secret = await runWarren(cluster, 'shovels', 'secret', 'customers', '--endpoint', url);
   expect(secret).toMatchObject({ code: 0, out: expect.stringMatching(/^whsec_\S{44}\n$/) });
@@ -302,7 +302,7 @@ it('an endpoint that is down gets few calls, and all messages when it works', as
   const answer: Reply = response => response.writeHead(isDown ? 502 : 204).end();
   const bodies = Array.from({ length: 200 }, (_, i) => `job ${i}`);
   const receiver = await Receiver.start(Object.fromEntries(bodies.map(body => [body, answer])));
-  await push('down', { 'dest-uri': `http://${receiver.authority}/` }, { arguments: { 'x-delivery-limit': 3 } });
+  await addWebhook('down', { 'dest-uri': `http://${receiver.authority}/` }, { arguments: { 'x-delivery-limit': 3 } });
   await send('down', bodies);
   await eventually('the endpoint to rest', async () => (await rowOf('down')).exact_state === 'blocked');
   expect(receiver.calls.length).toBeLessThanOrEqual(14);
@@ -323,7 +323,7 @@ it('an endpoint that backs off gets its probe from a single consumer', async () 
   };
   const bodies = Array.from({ length: 500 }, (_, i) => `job ${i}`);
   const receiver = await Receiver.start(Object.fromEntries(bodies.map(body => [body, answer])));
-  await push('trial', { 'dest-uri': `http://${receiver.authority}/`, 'src-prefetch-count': 100 });
+  await addWebhook('trial', { 'dest-uri': `http://${receiver.authority}/`, 'src-prefetch-count': 100 });
   await send('trial', bodies);
   await eventually('the endpoint to rest', async () => (await rowOf('trial')).exact_state === 'blocked');
   await eventually('the end of all calls', async () => (await rowOf('trial')).pending === 0);
@@ -335,7 +335,7 @@ it('an endpoint that backs off gets its probe from a single consumer', async () 
 it('a message that no endpoint can take does not hold up later ones', async () => {
   const receiver = await Receiver.start({ poison: status(500) });
   const retries = { arguments: { 'x-delayed-retry-min': 1, 'x-delayed-retry-max': 1 } };
-  await push('poisoned', { 'dest-uri': `http://${receiver.authority}/` }, retries);
+  await addWebhook('poisoned', { 'dest-uri': `http://${receiver.authority}/` }, retries);
   await send('poisoned', ['poison']);
   await eventually('the dead letter', async () => (await countOf('poisoned-dead')) === 1);
   expect(receiver.of('poison')).toHaveLength(21);
@@ -459,7 +459,7 @@ it('customers that hang, fail or want a pause do not stop another one on their h
     busy: status(429, { 'retry-after': '300' }),
   });
   const value = { 'dest-uri-header': 'callback', 'dest-timeout': 600, 'src-prefetch-count': 20 };
-  await push('neighbours', value, { arguments: { 'x-circuit-breaker': 2 } });
+  await addWebhook('neighbours', value, { arguments: { 'x-circuit-breaker': 2 } });
   const to = (path: string) => ({ headers: { callback: `http://${receiver.authority}/${path}` } });
   for (const body of ['hang', 'fail', 'busy'])
     await send(

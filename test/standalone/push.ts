@@ -65,7 +65,7 @@ async function channelTo(cluster: WarrenCluster, node: string): Promise<ConfirmC
   return channel;
 }
 
-async function push(cluster: WarrenCluster, name: string, value: object): Promise<void> {
+async function addWebhook(cluster: WarrenCluster, name: string, value: object): Promise<void> {
   const definition = { 'src-uri': 'amqp://', 'src-queue': name, ...value };
   await cluster.ask(admin => admin.api('PUT', `parameters/shovel/%2F/${name}`, { value: definition }));
 }
@@ -87,7 +87,7 @@ async function rate(cluster: WarrenCluster): Promise<Criterion[]> {
   const channel = await channelTo(cluster, 'warren-0');
   await channel.assertQueue('rate');
   await send(channel, 'rate', MESSAGES);
-  await push(cluster, 'rate', { 'dest-uri': urlOf(server), 'src-prefetch-count': 50 });
+  await addWebhook(cluster, 'rate', { 'dest-uri': urlOf(server), 'src-prefetch-count': 50 });
   await eventually('all calls', () => calls >= MESSAGES, { timeoutMs: WAIT_MS });
   server.close();
   return [atLeast('calls per second', (MESSAGES * 1_000) / (lastMs - firstMs), 2_000)];
@@ -115,7 +115,7 @@ async function dead(cluster: WarrenCluster): Promise<Criterion[]> {
   const servers = await Promise.all(Array.from({ length: ENDPOINTS }, () => endpoint(called)));
   const channel = await channelTo(cluster, 'warren-0');
   await channel.assertQueue('dead');
-  await push(cluster, 'dead', { 'dest-uri-header': 'callback' });
+  await addWebhook(cluster, 'dead', { 'dest-uri-header': 'callback' });
   const urls = servers.map(urlOf);
   const count = 4_000;
   await medianMs(channel, urls, delaysMs, 1_000);
@@ -152,7 +152,7 @@ async function kills(): Promise<Criterion[]> {
     const perSecond = Math.ceil(MESSAGES / (KILLS * 5));
     const policy = { pattern: '^kills$', 'apply-to': 'queues', definition: { 'rate-limit': perSecond } };
     await cluster.ask(admin => admin.api('PUT', 'policies/%2F/rate', policy));
-    await push(cluster, 'kills', { 'dest-uri': urlOf(server) });
+    await addWebhook(cluster, 'kills', { 'dest-uri': urlOf(server) });
     await eventually('the first calls', () => calls > 0, { timeoutMs: WAIT_MS });
     for (let i = 0; i < KILLS; i++) {
       await delay(random.integer(1_000, 4_000));
@@ -200,7 +200,7 @@ async function receivers(cluster: WarrenCluster): Promise<Criterion[]> {
     const port = String(await freePort());
     const uri = `http://127.0.0.1:${port}/`;
     await channel.assertQueue(file);
-    await push(cluster, file, { 'dest-uri': uri, 'dest-timeout': 5 });
+    await addWebhook(cluster, file, { 'dest-uri': uri, 'dest-timeout': 5 });
     const secret = await secretOf(cluster, file);
     const env = { ...process.env, SECRET: `${newSecret()} ${secret}`, PORT: port, GOCACHE: folder, GO111MODULE: 'off' };
     const [program = '', ...words] = [...command(port), join(EXAMPLES, file)];
@@ -217,7 +217,7 @@ async function isAccepted(cluster: WarrenCluster, channel: ConfirmChannel, folde
   const calls: (readonly [headers: string, body: string])[] = [];
   const server = await endpoint((request, body) => void calls.push([JSON.stringify(request.headers), body]));
   await channel.assertQueue('library');
-  await push(cluster, 'library', { 'dest-uri': urlOf(server) });
+  await addWebhook(cluster, 'library', { 'dest-uri': urlOf(server) });
   const secret = await secretOf(cluster, 'library');
   await eventually(
     'a signed call',

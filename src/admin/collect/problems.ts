@@ -27,9 +27,9 @@ import { losingExchanges, losingProblem, togetherLost } from './losing-exchanges
 import { heldQueuesOf, immovableQueuesOf, shutQueuesOf } from './queue-places.ts';
 import { retryDroppingQueuesOf } from './retry-dropping-queues.ts';
 import { outboxProblem, troubledOutboxes } from './troubled-outboxes.ts';
-import { pushProblem, troubledPushes } from './troubled-pushes.ts';
 import { leftDeadLettersOf, stuckQueuesOf, togetherLeft } from './troubled-queues.ts';
 import { unroutableProblem, unroutableShovels } from './unroutable-shovels.ts';
+import { describeWebhookProblem, webhookProblems } from './webhook-problems.ts';
 import {
   oncePerRelease,
   queuesWithoutReleaseOf,
@@ -169,9 +169,9 @@ const PROBLEMS = {
     tell: outboxProblem,
   }),
   pushes: problemKind({
-    find: (_, max, { shovels, wallMs }) => troubledPushes(shovels(), wallMs(), max),
+    find: (_, max, { shovels, wallMs }) => webhookProblems(shovels(), wallMs(), max),
     join: withoutUnstarted,
-    tell: pushProblem,
+    tell: describeWebhookProblem,
   }),
   unroutableShovels: problemKind({
     find: (_, max, { shovels }) => unroutableShovels(shovels()).slice(0, max),

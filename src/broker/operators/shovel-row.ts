@@ -30,7 +30,7 @@ export interface LastAnswer {
 }
 
 /** The calls of a shovel whose destination is an HTTP endpoint. */
-export interface PushCounts {
+export interface WebhookCounts {
   readonly callsPerSecond: number;
   /** The number of calls without 2xx since this node runs the shovel. */
   readonly failedCalls: number;
@@ -77,5 +77,5 @@ export interface ShovelRow {
   /** Undefined while the node cannot read the table. */
   readonly outbox?: OutboxCounts | undefined;
   /** Undefined if the destination is a queue or an exchange. */
-  readonly push?: PushCounts | undefined;
+  readonly push?: WebhookCounts | undefined;
 }

@@ -25,10 +25,10 @@ import {
   text,
 } from './option-kinds.ts';
 import { buildProtocols, PROTOCOL_OPTIONS, type ProtocolConfig } from './protocol-options.ts';
-import { PUSH_OPTION, PUSH_PROXY_OPTION, proxyOf } from './push-option.ts';
 import { buildTls, checkTls, TLS_OPTIONS, type TlsConfig } from './tls-options.ts';
 import { buildTracing, checkTracing, TRACING_OPTIONS, type TracingConfig } from './tracing-options.ts';
 import { givenSettings, peersSetting, type UsedSetting } from './used-settings.ts';
+import { proxyOf, WEBHOOK_OPTION, WEBHOOK_PROXY_OPTION } from './webhook-option.ts';
 import { ZONE_OPTION } from './zone-option.ts';
 
 export interface Peer {
@@ -303,8 +303,8 @@ export const OPTIONS: readonly Option[] = [
     100,
     'memory use above which publishers are blocked, in percent of memoryBytesMax or of the heap limit of Node.js',
   ),
-  PUSH_OPTION,
-  PUSH_PROXY_OPTION,
+  WEBHOOK_OPTION,
+  WEBHOOK_PROXY_OPTION,
   ...TRACING_OPTIONS,
   milliseconds(
     'stopTimeoutMs',

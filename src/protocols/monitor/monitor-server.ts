@@ -17,11 +17,11 @@ import {
   outboxMetrics,
   peerMetrics,
   problemMetrics,
-  pushMetrics,
   raftMetrics,
   sharedLimitMetrics,
   standbyMetrics,
   trafficMetrics,
+  webhookMetrics,
   zoneMetrics,
 } from './node-metrics.ts';
 import { detailedMetrics, type Making, perObjectMetrics } from './object-metrics.ts';
@@ -160,7 +160,7 @@ export class MonitorServer {
     yield peerMetrics(this.#deps.peers());
     yield linkMetrics(this.#deps.links());
     yield outboxMetrics(this.#deps.shovels(), this.#deps.clock.wallMs());
-    yield pushMetrics(this.#deps.shovels());
+    yield webhookMetrics(this.#deps.shovels());
     yield trafficMetrics(this.#deps);
     yield deadLetterMetrics(this.#deps);
     yield raftMetrics(this.#deps);

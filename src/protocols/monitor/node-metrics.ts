@@ -246,7 +246,7 @@ export function outboxMetrics(shovels: readonly ShovelRow[], nowMs: number): str
 }
 
 /** The shovels of this node whose messages become HTTP calls. */
-export function pushMetrics(shovels: readonly ShovelRow[]): string {
+export function webhookMetrics(shovels: readonly ShovelRow[]): string {
   const accepted = new Family(
     'warren_push_accepted',
     'Messages that HTTP endpoints have accepted since the shovel started',

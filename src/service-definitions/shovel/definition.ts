@@ -5,7 +5,7 @@ import { type AmqpAddress, asLocal } from './amqp-address.ts';
 import type { DatabaseAddress } from './database-address.ts';
 import { isTableName } from './outbox-schema.ts';
 import { type DeleteAfter, ParameterFields } from './parameter-fields.ts';
-import { isPush, type PushDestination, readPush } from './push-destination.ts';
+import { isWebhook, readWebhook, type WebhookDestination } from './webhook-destination.ts';
 
 export type AckMode = 'on-confirm' | 'on-publish' | 'no-ack';
 
@@ -46,7 +46,7 @@ export interface ShovelDestination {
   /** Empty if the messages go to HTTP endpoints. */
   readonly addresses: readonly AmqpAddress[];
   /** Undefined if the messages go to a queue or an exchange. */
-  readonly push?: PushDestination | undefined;
+  readonly push?: WebhookDestination | undefined;
   readonly queue: string | undefined;
   /** Undefined if each message keeps its own. */
   readonly exchange: string | undefined;
@@ -96,7 +96,7 @@ export function parseShovel(name: string, value: JsonValue): ParsedShovel {
     destination,
   };
   const { source } = definition;
-  if (destination.push !== undefined) checkPush(fields, definition);
+  if (destination.push !== undefined) checkWebhook(fields, definition);
   if (source.table !== undefined) checkTable(fields, definition);
   else if (source.queue === undefined && !fields.has('src-exchange')) {
     // A URI that no AMQP client understands may be that of a database.
@@ -134,11 +134,11 @@ const NOT_WITH_TABLE = [
 ];
 
 /** Fields that cannot be combined with an HTTP endpoint. */
-const NOT_WITH_PUSH = ['src-table', 'bridge', UNROUTABLE_FIELD];
+const NOT_WITH_WEBHOOK = ['src-table', 'bridge', UNROUTABLE_FIELD];
 
-function checkPush(fields: ParameterFields, { source, destination }: ShovelDefinition): void {
+function checkWebhook(fields: ParameterFields, { source, destination }: ShovelDefinition): void {
   const wrong = [
-    ...NOT_WITH_PUSH.filter(field => fields.has(field)),
+    ...NOT_WITH_WEBHOOK.filter(field => fields.has(field)),
     ...(destination.addsForwardHeaders ? ['dest-add-forward-headers'] : []),
     ...(destination.addsTimestampHeader ? ['dest-add-timestamp-header'] : []),
   ];
@@ -195,11 +195,11 @@ const isOwnMachine = (address: AmqpAddress): boolean =>
   ['localhost', '127.0.0.1', '::1'].includes(address.host) &&
   address.port === (address.tls === undefined ? 5672 : 5671);
 
-function readSource(fields: ParameterFields, protocol: string, isPushed: boolean): ShovelSource {
+function readSource(fields: ParameterFields, protocol: string, hasWebhook: boolean): ShovelSource {
   const table = fields.text('src-table');
   const addresses = table === undefined ? fields.addresses('src-uri', protocol) : [];
   return {
-    addresses: isPushed ? addresses.map(one => (isOwnMachine(one) ? asLocal(one) : one)) : addresses,
+    addresses: hasWebhook ? addresses.map(one => (isOwnMachine(one) ? asLocal(one) : one)) : addresses,
     table: table === undefined ? undefined : { name: table, addresses: fields.databases('src-uri') },
     queue: fields.text('src-queue'),
     exchange: fields.text('src-exchange') ?? '',
@@ -214,7 +214,7 @@ function readSource(fields: ParameterFields, protocol: string, isPushed: boolean
 }
 
 function readDestination(fields: ParameterFields, protocol: string): ShovelDestination {
-  const push = isPush(fields) ? readPush(fields) : undefined;
+  const push = isWebhook(fields) ? readWebhook(fields) : undefined;
   return {
     addresses: push === undefined ? fields.addresses('dest-uri', protocol) : [],
     push,

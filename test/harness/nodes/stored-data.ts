@@ -388,7 +388,7 @@ export async function storeDeploys(cluster: ServerCluster): Promise<void> {
 }
 
 /** The setting that the nodes need for the webhooks of `storeWebhooks`. */
-export const PUSH_HOSTS = { WARREN_PUSH_HOSTS: '127.0.0.1' };
+export const WEBHOOK_HOSTS = { WARREN_PUSH_HOSTS: '127.0.0.1' };
 export const WEBHOOK_SECRET = `whsec_${Buffer.from('a secret that outlives a release').toString('base64')}`;
 
 /** Stores two webhooks that take their addresses from messages, one with a secret and one without. Neither has a message. */

@@ -1,6 +1,6 @@
 import type { Setter } from '../../../admin/parameters/agreed-work.ts';
 import type { ShovelStatus } from '../../../admin/parameters/shovel-administration.ts';
-import type { PushCounts } from '../../../broker/operators/shovel-row.ts';
+import type { WebhookCounts } from '../../../broker/operators/shovel-row.ts';
 import type { Result } from '../../../broker/port/broker.ts';
 import { noSuch } from '../../../broker/port/broker-error.ts';
 import type { NameInVhost } from '../../../service-definitions/consent/consent.ts';
@@ -56,7 +56,7 @@ function shovelJson(node: string, status: ShovelStatus): JsonObject {
   };
 }
 
-const callsJson = ({ callsPerSecond, failedCalls, resting, restingCount, lastAnswers }: PushCounts): JsonObject => ({
+const callsJson = ({ callsPerSecond, failedCalls, resting, restingCount, lastAnswers }: WebhookCounts): JsonObject => ({
   calls_per_second: Math.round(callsPerSecond * 10) / 10,
   failed_calls: failedCalls,
   endpoints_resting: restingCount,

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type ProblemReport, problemsIn } from '../../../../src/admin/collect/problems.ts';
 import { troubledOutboxes } from '../../../../src/admin/collect/troubled-outboxes.ts';
-import { troubledPushes } from '../../../../src/admin/collect/troubled-pushes.ts';
+import { webhookProblems } from '../../../../src/admin/collect/webhook-problems.ts';
 import { nextText } from '../../../../src/broker/operators/problem.ts';
 import { consumerId, incarnation, nodeId, queueId } from '../../../../src/lib/ids.ts';
 
@@ -235,15 +235,15 @@ it('reports HTTP endpoints that do not work, and messages that none accepts', as
     { ...running, state: 'starting', reason: "'push.hosts' allows no calls", push: calls } as const,
     { ...running, state: 'starting' } as const,
   ];
-  expect(await textsOf({ pushes: troubledPushes(shovels, nowMs, 20) })).toEqual([
+  expect(await textsOf({ pushes: webhookProblems(shovels, nowMs, 20) })).toEqual([
     'warning: shovel hooks: https://a.example, and 2 more have not worked since 2026-01-02T03:03:04Z',
     'warning: queue orders keeps messages of shovel hooks that no endpoint accepts, because it has no dead-letter exchange',
   ]);
-  expect((await told({ pushes: troubledPushes(shovels, nowMs, 2) })).map(({ failure }) => failure)).toEqual([
+  expect((await told({ pushes: webhookProblems(shovels, nowMs, 2) })).map(({ failure }) => failure)).toEqual([
     { text: '; last reason: 503', vhost: 'shop', queues: ['orders'] },
     { text: '; last reason: 410 Gone', vhost: 'shop', queues: ['orders'] },
   ]);
-  expect(troubledPushes(shovels, nowMs, 1)).toHaveLength(1);
+  expect(webhookProblems(shovels, nowMs, 1)).toHaveLength(1);
 });
 
 it('adds up lost messages of an exchange, and says how to find out why', async () => {

@@ -169,12 +169,12 @@ describe('a shovel whose source is a table', () => {
 
 describe('a shovel to an HTTP endpoint', () => {
   const HERE = { 'src-uri': 'amqp://', 'src-queue': 'invoices' };
-  const pushOf = (value: Parameters<typeof parseShovel>[1]) => definitionOf(value).destination.push;
+  const webhookOf = (value: Parameters<typeof parseShovel>[1]) => definitionOf(value).destination.push;
 
   it('has few calls at a time, and a timeout', () => {
-    const push = pushOf({ ...HERE, 'dest-uri': 'https://hooks.example.com/in' });
-    expect(push).toMatchObject({ timeoutMs: 20_000, callsMax: 10, secrets: [], addressHeader: undefined });
-    expect(push!.addresses).toMatchObject([
+    const webhook = webhookOf({ ...HERE, 'dest-uri': 'https://hooks.example.com/in' });
+    expect(webhook).toMatchObject({ timeoutMs: 20_000, callsMax: 10, secrets: [], addressHeader: undefined });
+    expect(webhook!.addresses).toMatchObject([
       {
         url: 'https://hooks.example.com/in',
         host: 'hooks.example.com',
@@ -187,7 +187,7 @@ describe('a shovel to an HTTP endpoint', () => {
 
   it('separates the login and the files of certificates from the address', () => {
     const uri = 'https://me:p%40ss@[::1]:8443/?key=a+b&cacertfile=/ca.pem';
-    expect(pushOf({ ...HERE, 'dest-uri': uri })!.addresses).toMatchObject([
+    expect(webhookOf({ ...HERE, 'dest-uri': uri })!.addresses).toMatchObject([
       {
         url: 'https://[::1]:8443/?key=a+b',
         host: '::1',
@@ -204,7 +204,7 @@ describe('a shovel to an HTTP endpoint', () => {
     ['?keyfile=/k.pem&password=p', '', 'p'],
     ['?cacertfile=/ca.pem&password=p', '?password=p', undefined],
   ])('of the query %s, the endpoint gets %s', (query, sent, keyPassword) => {
-    const [address] = pushOf({ ...HERE, 'dest-uri': `https://a.example/secret${query}` })!.addresses;
+    const [address] = webhookOf({ ...HERE, 'dest-uri': `https://a.example/secret${query}` })!.addresses;
     expect(address).toMatchObject({ target: `/secret${sent}`, shown: 'https://a.example', tls: { keyPassword } });
   });
 
@@ -246,8 +246,8 @@ describe('a shovel to an HTTP endpoint', () => {
   });
 
   it('takes the address from a header of each message', () => {
-    const push = pushOf({ ...HERE, 'dest-uri-header': 'callback' });
-    expect(push).toMatchObject({ addresses: [], addressHeader: 'callback', callsMax: 1_000 });
+    const webhook = webhookOf({ ...HERE, 'dest-uri-header': 'callback' });
+    expect(webhook).toMatchObject({ addresses: [], addressHeader: 'callback', callsMax: 1_000 });
   });
 
   it.each([

@@ -19,9 +19,9 @@ import { checkedWith, dial } from '../../../../src/services/dial/dial.ts';
 import { reachAlone } from '../../../../src/services/ends/reach.ts';
 import { openMysql } from '../../../../src/services/outbox/mysql.ts';
 import { openPostgresql } from '../../../../src/services/outbox/postgresql.ts';
-import { HttpCaller } from '../../../../src/services/push/http-caller.ts';
-import { NameResolver } from '../../../../src/services/push/name-resolver.ts';
-import { PushHosts } from '../../../../src/services/push/push-hosts.ts';
+import { HttpCaller } from '../../../../src/services/webhooks/http-caller.ts';
+import { NameResolver } from '../../../../src/services/webhooks/name-resolver.ts';
+import { WebhookHosts } from '../../../../src/services/webhooks/webhook-hosts.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
 
 const HOST = '127.0.0.1';
@@ -82,7 +82,7 @@ const USERS: Readonly<Record<string, User>> = {
   'a webhook': {
     at: (port, file) => {
       const address = parseHttpAddress(`https://${HOST}:${port}/?cacertfile=${file}`) as HttpAddress;
-      const [hosts, names] = [new PushHosts([HOST]), new NameResolver(clock)];
+      const [hosts, names] = [new WebhookHosts([HOST]), new NameResolver(clock)];
       const caller = new HttpCaller({ clock, hosts, names, proxy: undefined, timeoutMs });
       return () => caller.call({ address, headers: {}, body: [] }).then(JSON.stringify);
     },

@@ -6,7 +6,7 @@ import {
   keySecret,
   signaturesOf,
 } from '../../../../src/service-definitions/shovel/webhook-signature.ts';
-import { callHeaders } from '../../../../src/services/push/call-headers.ts';
+import { callHeaders } from '../../../../src/services/webhooks/call-headers.ts';
 
 const ADDRESS = { url: 'https://a.example/', login: { user: 'a', password: 'b' } };
 const PLAIN = { addressHeader: undefined, keyHeader: undefined, headers: new Map<string, string>(), secrets: [] };
@@ -44,8 +44,14 @@ it('has the headers of LavinMQ and of Standard Webhooks', () => {
   });
 });
 
-const headersOf = (push: Parameters<typeof callHeaders>[2], properties: BasicProperties) =>
-  callHeaders('mine', { ...ADDRESS, login: undefined }, push, { properties, body: [], bodyBytes: 0, id: '1' }, 17);
+const headersOf = (destination: Parameters<typeof callHeaders>[2], properties: BasicProperties) =>
+  callHeaders(
+    'mine',
+    { ...ADDRESS, login: undefined },
+    destination,
+    { properties, body: [], bodyBytes: 0, id: '1' },
+    17,
+  );
 
 it('signs with the secret of the shovel, of the address, or of the key', () => {
   const withKey = { headers: new Map([['customer', text('customer-17/2')]]) };
@@ -80,14 +86,14 @@ it('leaves out the headers of the broker', () => {
 });
 
 it('no message replaces a fixed header', () => {
-  const push = {
+  const destination = {
     ...PLAIN,
     headers: new Map([
       ['authorization', 'Bearer t'],
       ['x-api-key', 'k'],
     ]),
   };
-  const sent = headersOf(push, { headers: new Map([['api-key', text('other')]]) });
+  const sent = headersOf(destination, { headers: new Map([['api-key', text('other')]]) });
   expect(sent).toMatchObject({ authorization: 'Bearer t', 'x-api-key': 'k' });
 });
 

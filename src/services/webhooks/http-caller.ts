@@ -12,8 +12,8 @@ import { basicAuthorization, type HttpAddress } from '../../service-definitions/
 import { agentOf, checkedWith, type DialOptions, dial } from '../dial/dial.ts';
 import type { EndpointAnswer, NoAnswer } from './answers.ts';
 import type { NameResolver } from './name-resolver.ts';
-import type { PushHosts } from './push-hosts.ts';
-import { type ProxySettings, proxyFor } from './push-proxy.ts';
+import type { WebhookHosts } from './webhook-hosts.ts';
+import { type ProxySettings, proxyFor } from './webhook-proxy.ts';
 
 /** The rest of a longer answer is not read, and its connection is not used again. */
 const ANSWER_BYTES_MAX = 64 * 1024;
@@ -33,7 +33,7 @@ export interface Call {
 
 export interface HttpCallerDependencies {
   readonly clock: Pick<Clock, 'after'>;
-  readonly hosts: PushHosts;
+  readonly hosts: WebhookHosts;
   readonly names: Pick<NameResolver, 'find'>;
   readonly proxy: ProxySettings | undefined;
   readonly timeoutMs: number;

@@ -1,7 +1,7 @@
 import { splitNames } from '../../lib/typed-values.ts';
 import { parseEndpoint } from '../../service-definitions/shovel/http-address.ts';
-import { parseHostEntry } from '../../services/push/push-hosts.ts';
-import type { ProxySettings } from '../../services/push/push-proxy.ts';
+import { parseHostEntry } from '../../services/webhooks/webhook-hosts.ts';
+import type { ProxySettings } from '../../services/webhooks/webhook-proxy.ts';
 import type { Environment } from './environment.ts';
 import { names, type Option, secret } from './option-kinds.ts';
 
@@ -11,7 +11,7 @@ const HOSTS_WANTED =
 const { parse, ...hosts } = names('push.hosts', '', 'hosts that shovels may call over HTTP; without it, none');
 const FROM_ENVIRONMENT = 'env';
 
-export const PUSH_OPTION: Option = {
+export const WEBHOOK_OPTION: Option = {
   ...hosts,
   wanted: `${hosts.wanted}: ${HOSTS_WANTED}`,
   parse: raw => {
@@ -20,7 +20,7 @@ export const PUSH_OPTION: Option = {
   },
 };
 
-export const PUSH_PROXY_OPTION: Option = {
+export const WEBHOOK_PROXY_OPTION: Option = {
   ...secret('push.proxy', 'proxy for the HTTP calls of shovels; without it, none is used'),
   wanted: `an address such as http://USER:PASSWORD@proxy:3128, or ${FROM_ENVIRONMENT} for HTTPS_PROXY and NO_PROXY`,
   parse: raw =>

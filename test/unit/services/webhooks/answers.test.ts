@@ -1,5 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
-import { verdictOf } from '../../../../src/services/push/answers.ts';
+import { verdictOf } from '../../../../src/services/webhooks/answers.ts';
 
 const NOW_MS = Date.UTC(2026, 0, 1);
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { PushHosts, parseHostEntry } from '../../../../src/services/push/push-hosts.ts';
+import { parseHostEntry, WebhookHosts } from '../../../../src/services/webhooks/webhook-hosts.ts';
 
 const at = (host: string, port = 443, isSecured = true) => ({ origin: host, isSecured, host, port });
 
@@ -31,14 +31,14 @@ const NOT_PUBLIC = [
 
 describe('without push.hosts', () => {
   it('no host may be called', () => {
-    const hosts = new PushHosts([]);
+    const hosts = new WebhookHosts([]);
     expect(hosts.refusalOf(at('hooks.example.com'))).toMatch(/allows no calls/);
     expect(hosts.refusalOf(at('127.0.0.1'))).toMatch(/allows no calls/);
   });
 });
 
 describe('*', () => {
-  const hosts = new PushHosts(['*']);
+  const hosts = new WebhookHosts(['*']);
 
   it.each(NOT_PUBLIC)('does not allow %s', address => {
     expect(hosts.allows(at('hooks.example.com'), address)).toBe(false);
@@ -52,7 +52,7 @@ describe('*', () => {
 });
 
 describe('a name', () => {
-  const hosts = new PushHosts(['*.bank.internal', 'Hooks.example.com', '10.0.0.7']);
+  const hosts = new WebhookHosts(['*.bank.internal', 'Hooks.example.com', '10.0.0.7']);
 
   it.each([
     ['a.bank.internal', true],
@@ -70,7 +70,7 @@ describe('a name', () => {
   it('may lead to private addresses, but not to those of a link', () => {
     const addresses = ['10.0.0.8', '127.0.0.1', '169.254.1.1', 'fe80::1'];
     expect(addresses.map(address => hosts.allows(at('a.bank.internal'), address))).toEqual([true, true, false, false]);
-    expect(new PushHosts(['a.internal', '169.254.1.1']).allows(at('a.internal'), '169.254.1.1')).toBe(true);
+    expect(new WebhookHosts(['a.internal', '169.254.1.1']).allows(at('a.internal'), '169.254.1.1')).toBe(true);
   });
 });
 
@@ -92,7 +92,7 @@ it.each([
     ['*.test', 'a.test'],
     ['*', 'a.test'],
   ]) {
-    const hosts = new PushHosts([entry.replace('127.0.0.1', name!)]);
+    const hosts = new WebhookHosts([entry.replace('127.0.0.1', name!)]);
     expect(ways.map(way => hosts.refusalOf(at(host!, way[0], way[1])) === undefined)).toEqual(allowed);
   }
 });

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
-import { proxyOf } from '../../../../src/node/config/push-option.ts';
-import { type ProxySettings, proxyFor } from '../../../../src/services/push/push-proxy.ts';
+import { proxyOf } from '../../../../src/node/config/webhook-option.ts';
+import { type ProxySettings, proxyFor } from '../../../../src/services/webhooks/webhook-proxy.ts';
 
 const originFor = (proxy: string, environment: Readonly<Record<string, string>>, host = 'a.bank.test') =>
   proxyFor(proxyOf(proxy, environment) as ProxySettings, { host, port: 443 })?.origin;

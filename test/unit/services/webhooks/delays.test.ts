@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Deferrals, retryDelayMs } from '../../../../src/services/push/delays.ts';
+import { Deferrals, retryDelayMs } from '../../../../src/services/webhooks/delays.ts';
 
 it('the delays after failures grow from 5 seconds to 5 minutes, with a random part', () => {
   expect([0, 1, 20].map(failures => [retryDelayMs(failures, 1), retryDelayMs(failures, 0)])).toEqual([

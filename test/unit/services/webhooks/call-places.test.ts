@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type Callable, CallPlaces } from '../../../../src/services/push/call-places.ts';
+import { type Callable, CallPlaces } from '../../../../src/services/webhooks/call-places.ts';
 
 const job = (host: string, path: string | number = '', bytes = 1): Callable => ({
   endpoint: { origin: host, url: `${host}/${path}`, shown: host },

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { pushProblem, troubledPushes } from '../../../../src/admin/collect/troubled-pushes.ts';
+import { describeWebhookProblem, webhookProblems } from '../../../../src/admin/collect/webhook-problems.ts';
 
 it('the answers in problems belong to the virtual host of the queue, not to that of the shovel', () => {
   const resting = [{ endpoint: 'https://a.example', sinceMs: 0, reason: '500' }];
@@ -14,12 +14,12 @@ it('the answers in problems belong to the virtual host of the queue, not to that
     keptReason: '410',
   };
   const progress = { sinceMs: 0, sourceUri: '', destinationUri: '', forwarded: 0, pending: 0, reason: undefined };
-  const found = troubledPushes(
+  const found = webhookProblems(
     [{ vhost: 'near', name: 's', consent: '', state: 'blocked', ...progress, push }],
     100_000,
     20,
   );
-  expect(found.map(pushProblem)).toMatchObject([
+  expect(found.map(describeWebhookProblem)).toMatchObject([
     { about: { kind: 'shovel', vhost: 'near' }, failure: { vhost: 'far' } },
     { about: { kind: 'queue', vhost: 'far' }, failure: { vhost: 'far' } },
   ]);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
-import { NameResolver } from '../../../../src/services/push/name-resolver.ts';
+import { NameResolver } from '../../../../src/services/webhooks/name-resolver.ts';
 import { nameServer } from '../../../harness/shovels/name-server.ts';
 
 const NAMES: Readonly<Record<string, string>> = {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { ANSWERS_MAX, LastAnswers } from '../../../../src/services/push/last-answers.ts';
+import { ANSWERS_MAX, LastAnswers } from '../../../../src/services/webhooks/last-answers.ts';
 
 it('has the last answer of each endpoint', () => {
   const answers = new LastAnswers();

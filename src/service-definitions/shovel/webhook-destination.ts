@@ -4,7 +4,7 @@ import type { ParameterFields } from './parameter-fields.ts';
 import { isSecret } from './webhook-signature.ts';
 
 /** The endpoints of a shovel that makes an HTTP request of each message. */
-export interface PushDestination {
+export interface WebhookDestination {
   /** Tried in this order. Empty if each message has its own address. */
   readonly addresses: readonly HttpAddress[];
   /** The header with the address of each message. */
@@ -43,9 +43,9 @@ const RESERVED =
   /^(?:host|content-length|transfer-encoding|connection|keep-alive|upgrade|expect|te|trailer|webhook-(?:id|timestamp|signature))$/;
 
 /** Whether the destination is an HTTP endpoint. */
-export const isPush = (fields: ParameterFields): boolean => fields.has(HEADER) || fields.some('dest-uri', isHttp);
+export const isWebhook = (fields: ParameterFields): boolean => fields.has(HEADER) || fields.some('dest-uri', isHttp);
 
-export function readPush(fields: ParameterFields): PushDestination {
+export function readWebhook(fields: ParameterFields): WebhookDestination {
   const addressHeader = fields.text(HEADER);
   if (addressHeader !== undefined && fields.has('dest-uri')) fields.wrong(`Cannot specify 'dest-uri' and '${HEADER}'`);
   if (addressHeader === '') fields.wrong(`${HEADER} must be the name of a header`);

@@ -2,7 +2,7 @@ import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { isMadeByDeaths } from '../../message/first-life.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
-import { HEADER_NAME, type PushDestination } from '../../service-definitions/shovel/push-destination.ts';
+import { HEADER_NAME, type WebhookDestination } from '../../service-definitions/shovel/webhook-destination.ts';
 import { callId, endpointSecret, keySecret, signaturesOf } from '../../service-definitions/shovel/webhook-signature.ts';
 import type { PumpedMessage } from '../pump/ends.ts';
 
@@ -74,7 +74,7 @@ export interface CallMessage {
 /** The customer's key in a message. Undefined if it has none. */
 export function customerKeyIn(
   headers: FieldTable | undefined,
-  { keyHeader }: Pick<PushDestination, 'keyHeader'>,
+  { keyHeader }: Pick<WebhookDestination, 'keyHeader'>,
 ): string | undefined {
   const field = keyHeader === undefined ? undefined : headers?.get(keyHeader);
   return field === undefined || field.type === 'void' ? undefined : textOf(field) || undefined;
@@ -84,11 +84,11 @@ export function customerKeyIn(
 export function callHeaders(
   shovel: string,
   { url, login }: Pick<HttpAddress, 'url' | 'login'>,
-  push: Pick<PushDestination, 'addressHeader' | 'keyHeader' | 'headers' | 'secrets'>,
+  destination: Pick<WebhookDestination, 'addressHeader' | 'keyHeader' | 'headers' | 'secrets'>,
   { properties, body, bodyBytes, id: given }: CallMessage,
   seconds: number,
 ): Record<string, string> {
-  const { addressHeader, keyHeader, secrets } = push;
+  const { addressHeader, keyHeader, secrets } = destination;
   const { contentType, contentEncoding = '', messageId } = properties;
   const headers: Record<string, string> = {};
   for (const [name, value] of properties.headers ?? []) {
@@ -101,12 +101,12 @@ export function callHeaders(
   if (contentType) headers['content-type'] = inHeader(contentType);
   if (CODINGS.test(contentEncoding)) headers['content-encoding'] = contentEncoding;
   if (messageId) headers['x-message-id'] = inHeader(messageId);
-  for (const [name, value] of push.headers) headers[name] = inHeader(value);
+  for (const [name, value] of destination.headers) headers[name] = inHeader(value);
   if (login !== undefined) headers.authorization = basicAuthorization(login);
   const id = callId(given);
   headers['webhook-id'] = id;
   headers['webhook-timestamp'] = `${seconds}`;
-  const key = customerKeyIn(properties.headers, push);
+  const key = customerKeyIn(properties.headers, destination);
   const derived = (secret: string): string =>
     key === undefined ? endpointSecret(secret, url) : keySecret(secret, key);
   const own = addressHeader === undefined ? secrets : secrets.map(derived);

@@ -6,8 +6,8 @@ import { afterAll, afterEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../../../src/lib/clock.ts';
 import { type HttpAddress, parseEndpoint } from '../../../../src/service-definitions/shovel/http-address.ts';
 import { checkedWith } from '../../../../src/services/dial/dial.ts';
-import { HttpCaller, type HttpCallerDependencies } from '../../../../src/services/push/http-caller.ts';
-import { PushHosts } from '../../../../src/services/push/push-hosts.ts';
+import { HttpCaller, type HttpCallerDependencies } from '../../../../src/services/webhooks/http-caller.ts';
+import { WebhookHosts } from '../../../../src/services/webhooks/webhook-hosts.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
 
 const certificates = new Certificates();
@@ -27,7 +27,7 @@ afterEach(() => {
 function callerOf(entries: readonly string[], more: Partial<HttpCallerDependencies> = {}) {
   const caller = new HttpCaller({
     clock: new SystemClock(),
-    hosts: new PushHosts(entries),
+    hosts: new WebhookHosts(entries),
     names: answering('127.0.0.1'),
     proxy: undefined,
     timeoutMs: 60_000,

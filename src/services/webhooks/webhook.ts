@@ -14,8 +14,8 @@ import type { LocalAddress } from '../../service-definitions/shovel/amqp-address
 import { type ShovelDefinition, shownDestination } from '../../service-definitions/shovel/definition.ts';
 import { type HttpAddress, parseEndpoint, withPath } from '../../service-definitions/shovel/http-address.ts';
 import { ownQueueOf } from '../../service-definitions/shovel/own-queue.ts';
-import type { PushDestination } from '../../service-definitions/shovel/push-destination.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
+import type { WebhookDestination } from '../../service-definitions/shovel/webhook-destination.ts';
 import { openFirst } from '../ends/first-end.ts';
 import { messageOf, type OpenQueue, type OwnQueue, openLocalQueue } from '../ends/local-end.ts';
 import type { Opened, TakenMessage } from '../pump/ends.ts';
@@ -42,7 +42,7 @@ const PATH_HEADER = 'uri_path';
 
 type QueueConfig = ReturnType<ClusterGateway['settings']['of']>;
 
-export interface PushDependencies
+export interface WebhookDependencies
   extends ShovelDependencies,
     Pick<OwnQueue, 'isDeleted'>,
     Pick<HttpCallerDependencies, 'hosts' | 'names' | 'proxy'> {
@@ -77,11 +77,11 @@ interface Job extends Taken, Callable {
  * A shovel whose destination is an HTTP endpoint: each message is a call. In contrast to a pump, it returns a message that was not accepted to
  * the queue, whose settings determine further attempts.
  */
-export class Push {
+export class Webhook {
   readonly #place: NameInVhost;
   readonly #definition: ShovelDefinition;
-  readonly #push: PushDestination;
-  readonly #deps: PushDependencies;
+  readonly #destination: WebhookDestination;
+  readonly #deps: WebhookDependencies;
   readonly #caller: HttpCaller;
   readonly #endpoints = new Endpoints(() => this.#givesUp);
   /** Undefined unless the addresses come from the messages, so that endpoints must not wait for each other. */
@@ -115,17 +115,22 @@ export class Push {
   #isStopping = false;
   #drained: (() => void) | undefined;
 
-  constructor(place: NameInVhost, definition: ShovelDefinition, push: PushDestination, deps: PushDependencies) {
+  constructor(
+    place: NameInVhost,
+    definition: ShovelDefinition,
+    destination: WebhookDestination,
+    deps: WebhookDependencies,
+  ) {
     const { source, reconnectDelayMs: pauseMs } = definition;
     const { clock, hosts, names, proxy, changed } = deps;
     this.#place = place;
     this.#definition = definition;
-    this.#push = push;
+    this.#destination = destination;
     this.#deps = deps;
-    this.#fixed = push.addresses.map(address => endpointOf(address));
+    this.#fixed = destination.addresses.map(address => endpointOf(address));
     this.#sourceUri = source.addresses[0]!.shown;
-    this.#caller = new HttpCaller({ clock, hosts, names, proxy, timeoutMs: push.timeoutMs });
-    this.#places = push.addressHeader === undefined ? undefined : this.#newPlaces();
+    this.#caller = new HttpCaller({ clock, hosts, names, proxy, timeoutMs: destination.timeoutMs });
+    this.#places = destination.addressHeader === undefined ? undefined : this.#newPlaces();
     this.#left = typeof source.deleteAfter === 'number' ? source.deleteAfter : undefined;
     this.#line = new Line<Source>({
       clock,
@@ -138,7 +143,7 @@ export class Push {
         this.#spareWaiting();
       },
     });
-    const refusals = push.addresses.map(address => hosts.refusalOf(address));
+    const refusals = destination.addresses.map(address => hosts.refusalOf(address));
     this.#refusal = refusals.includes(undefined) ? undefined : (refusals[0] ?? hosts.refusal);
     if (this.#refusal === undefined) void this.#line.connect();
   }
@@ -208,7 +213,7 @@ export class Push {
       if (address.kind === 'remote') return { ok: false, reason: 'it is another broker' };
       this.#sourceUri = address.shown;
       // Without its certificates, the shovel takes no messages, whose calls would only fail.
-      for (const one of this.#push.addresses) {
+      for (const one of this.#destination.addresses) {
         const options = await tlsOptions(one);
         if (typeof options === 'string') return { ok: false, reason: `${one.shown}: ${options}` };
       }
@@ -279,7 +284,7 @@ export class Push {
 
   #wantedWindow(nowMs: number): number {
     const working = this.#fixed.find(one => !this.#endpoints.isBackingOff(one, nowMs));
-    const calls = working === undefined ? 1 : Math.min(this.#endpoints.callsMax(working), this.#push.callsMax);
+    const calls = working === undefined ? 1 : Math.min(this.#endpoints.callsMax(working), this.#destination.callsMax);
     return Math.max(1, Math.min(this.#places?.messagesMax ?? calls, this.#left ?? Number.POSITIVE_INFINITY));
   }
 
@@ -341,7 +346,7 @@ export class Push {
       this.#giveUp(taken, address);
       return;
     }
-    const endpoint = endpointOf(address, customerKeyIn(properties.headers, this.#push));
+    const endpoint = endpointOf(address, customerKeyIn(properties.headers, this.#destination));
     const job = Object.assign(taken, { properties, address, endpoint, bytes });
     if (this.#places !== undefined) this.#places.offer(job, nowMs);
     else if (this.#endpoints.mayCall(endpoint, nowMs)) void this.#call(job);
@@ -353,7 +358,7 @@ export class Push {
 
   /** Returns an error text if the message has no valid address. */
   #addressFor(headers: FieldTable | undefined, nowMs: number): HttpAddress | string {
-    const { addresses, addressHeader } = this.#push;
+    const { addresses, addressHeader } = this.#destination;
     if (addressHeader !== undefined) {
       const field = headers?.get(addressHeader);
       if (field === undefined) return `the message has no header ${addressHeader}`;
@@ -371,7 +376,7 @@ export class Push {
   }
 
   #newPlaces(): CallPlaces<Job> {
-    return new CallPlaces<Job>(this.#push.callsMax, {
+    return new CallPlaces<Job>(this.#destination.callsMax, {
       allowed: endpoint => {
         const nowMs = this.#deps.clock.monotonicMs();
         if (this.#endpoints.mayCall(endpoint, nowMs)) return this.#endpoints.callsMax(endpoint);
@@ -404,7 +409,13 @@ export class Push {
     const { body, bodyBytes } = message;
     const id = properties.messageId || this.#idOf(job);
     const seconds = Math.floor(clock.wallMs() / 1_000);
-    const headers = callHeaders(this.#place.name, address, this.#push, { properties, body, bodyBytes, id }, seconds);
+    const headers = callHeaders(
+      this.#place.name,
+      address,
+      this.#destination,
+      { properties, body, bodyBytes, id },
+      seconds,
+    );
     const call = this.#endpoints.begin(endpoint, job.place ?? id, nowMs);
     this.#rate.add(nowMs);
     this.#calls++;

@@ -5,7 +5,7 @@ import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 const BACKOFF_MS = 60_000;
 
 /** A problem of a shovel with an HTTP endpoint. */
-export interface TroubledPush extends Pick<ShovelRow, 'vhost' | 'name'> {
+export interface WebhookProblem extends Pick<ShovelRow, 'vhost' | 'name'> {
   readonly kind: 'resting' | 'kept';
   readonly sinceMs: number;
   /** The number of endpoints that back off. */
@@ -19,8 +19,8 @@ export interface TroubledPush extends Pick<ShovelRow, 'vhost' | 'name'> {
 }
 
 /** Returns at most `max` problems of the shovels of this node. */
-export function troubledPushes(shovels: readonly ShovelRow[], nowMs: number, max: number): TroubledPush[] {
-  const found = shovels.flatMap(({ vhost, name, reason, sinceMs, push }): TroubledPush[] => {
+export function webhookProblems(shovels: readonly ShovelRow[], nowMs: number, max: number): WebhookProblem[] {
+  const found = shovels.flatMap(({ vhost, name, reason, sinceMs, push }): WebhookProblem[] => {
     if (push === undefined) return [];
     const { restingCount: count, queue, queueVhost } = push;
     const about = { vhost, name, sinceMs, reason, count, place: '', queue, queueVhost };
@@ -36,8 +36,8 @@ export function troubledPushes(shovels: readonly ShovelRow[], nowMs: number, max
   return found.slice(0, max);
 }
 
-export function pushProblem(push: TroubledPush): FoundProblem {
-  const { vhost, name, kind, sinceMs, count, place, reason, queue, queueVhost = vhost } = push;
+export function describeWebhookProblem(webhook: WebhookProblem): FoundProblem {
+  const { vhost, name, kind, sinceMs, count, place, reason, queue, queueVhost = vhost } = webhook;
   const about = { kind: 'shovel', vhost, name } as const;
   if (kind === 'kept') {
     return {

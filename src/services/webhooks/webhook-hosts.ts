@@ -74,7 +74,7 @@ export function parseHostEntry(text: string): HostEntry | undefined {
 }
 
 /** The hosts that shovels may call: names, `*.NAME`, IP addresses, or `*` for all public addresses. */
-export class PushHosts {
+export class WebhookHosts {
   readonly #entries: readonly HostEntry[];
 
   constructor(entries: readonly string[]) {
