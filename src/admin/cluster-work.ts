@@ -1,7 +1,7 @@
 import type { Actor } from '../broker/audit/audit-trail.ts';
 import type { MemberStanding } from '../broker/operators/member-row.ts';
 import type { ShardRecovery, ShardRecoveryRequest } from '../broker/operators/shard-recovery.ts';
-import type { CancelledHandOver, HandedOver, HandOverRequest } from '../broker/operators/standby-row.ts';
+import type { CancelledSwitchover, SwitchoverRequest, SwitchoverResult } from '../broker/operators/standby-row.ts';
 import type { Result } from '../broker/port/broker.ts';
 import type { QueueRecord } from '../broker/records/topology-records.ts';
 import type { ManagementDependencies } from './management.ts';
@@ -43,13 +43,13 @@ const CLUSTER_WORK = {
       acceptsLoss ? { event: 'shard.recovered', object: `${shard}`, after } : undefined,
   }),
   /** Lets clients finish their messages, and then refuses them until a standby has taken over or declined. */
-  handOver: work<HandOverRequest, HandedOver>({
+  switchover: work<SwitchoverRequest, SwitchoverResult>({
     event: ({ name: object }) => ({ event: 'cluster.handed-over', object }),
   }),
   /** Asks the standby with this name to take over. The new primary records that itself. */
-  finishHandOver: work<string>({ event: () => undefined }),
-  /** Lets the cluster serve clients again, during or after `handOver`. */
-  cancelHandOver: work<void, CancelledHandOver>({
+  finishSwitchover: work<string>({ event: () => undefined }),
+  /** Lets the cluster serve clients again, during or after `switchover`. */
+  cancelSwitchover: work<void, CancelledSwitchover>({
     event: (_, { standby: object }) =>
       object === undefined ? undefined : { event: 'cluster.hand-over.cancelled', object },
   }),

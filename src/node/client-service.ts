@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { PlannedTakeOver } from '../admin/collect/hand-over.ts';
 import { changePartitions, relocateQueue } from '../admin/collect/queue-places.ts';
+import { SwitchoverCoordinator } from '../admin/collect/switchover.ts';
 import { Management } from '../admin/management.ts';
 import { type AccessAdministration, ClusterAccessAdministration } from '../broker/access/administration.ts';
 import type { IdentitySource } from '../broker/access/identity-source.ts';
@@ -93,7 +93,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
     },
   );
   const administration = new ClusterAccessAdministration(nodeSession, passwords);
-  const planned = new PlannedTakeOver(cluster, { state: () => questions.state(), clock, newClusterId });
+  const planned = new SwitchoverCoordinator(cluster, { state: () => questions.state(), clock, newClusterId });
   const management = new Management({
     audit,
     administration,
@@ -112,9 +112,9 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       relocateQueue: queue => relocateQueue(cluster.members.queueMoves, queue),
       changePartitions: ({ queue, count }) =>
         changePartitions(cluster.members.partitionChanges, nodeSession, queue, count),
-      handOver: request => planned.begin(request),
-      finishHandOver: name => planned.finish(name),
-      cancelHandOver: () => planned.cancel(),
+      switchover: request => planned.begin(request),
+      finishSwitchover: name => planned.finish(name),
+      cancelSwitchover: () => planned.cancel(),
       changeMember: ({ name, standing }) => cluster.members.change(name, standing),
       recoverShard: request => cluster.members.lostShards.recover(request),
       finishUpgrade: () => cluster.upgrade.finish(),

@@ -58,8 +58,8 @@ export interface NodeDependencies {
   readonly memoryGauge: MemoryGauge;
   /** Called for a fault that this process cannot repair. It must end with this message. */
   readonly fatal: (sentence: string) => void;
-  /** Called on a standby that has accepted a hand-over: the node must be stopped and started again, which finishes the take-over. */
-  readonly takesOver?: () => void;
+  /** Called on a standby that has accepted a switchover: the node must be stopped and started again, which finishes the take-over. */
+  readonly switchoverAccepted?: () => void;
 }
 
 const ANSWER_CHECK_MS = 5;
@@ -346,8 +346,8 @@ export class RunningNode {
         accessChanged: () => this.#broker.service?.recheckAccess(),
         queueMoved: queue => this.#broker.service?.queueMoved(queue),
         membersChanged: () => links.membersChanged(),
-        takesOver: () => this.#deps.takesOver?.(),
-        handedOver: (reason, endsInMs) => this.#network.supersede(reason, endsInMs),
+        switchoverAccepted: () => this.#deps.switchoverAccepted?.(),
+        superseded: (reason, endsInMs) => this.#network.supersede(reason, endsInMs),
       },
       service: () => this.#broker.service,
       management: () => this.#management,

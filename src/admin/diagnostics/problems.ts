@@ -142,7 +142,7 @@ function* ofStandbys({ standbys, awaitedMessages }: Facts): Generator<Problem> {
     if (standby.isHandedOver) {
       yield {
         level: 'error',
-        text: `the cluster is handed over to standby ${name}, and serves no clients`,
+        text: `the cluster is handed over to standby ${name} in a switchover, and serves no clients`,
         next: 'repeat the switchover; or, if the standby serves no clients, stop it and cancel the switchover with --cancel',
         command: `warren cluster switchover ${name}`,
       };

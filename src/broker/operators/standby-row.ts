@@ -27,8 +27,8 @@ export interface StandbyRow {
   readonly alarm?: 'disk' | 'memory' | undefined;
 }
 
-/** The request for a planned take-over. */
-export interface HandOverRequest {
+/** The request for a switchover. */
+export interface SwitchoverRequest {
   readonly name: string;
   /** The maximum time for clients to finish their messages. */
   readonly waitMs: number;
@@ -38,16 +38,16 @@ export interface HandOverRequest {
   readonly hasGone: () => boolean;
 }
 
-/** The result of cancelling a planned take-over. */
-export interface CancelledHandOver {
+/** The result of cancelling a switchover. */
+export interface CancelledSwitchover {
   /** Undefined if no switchover was in progress. */
   readonly standby: string | undefined;
   /** Whether the standby may have taken over, because it was asked and has not answered. */
   readonly isInDoubt: boolean;
 }
 
-/** The result of a planned take-over. */
-export interface HandedOver {
+/** The result of a switchover. */
+export interface SwitchoverResult {
   /** The messages that clients still had. They are delivered again after the take-over. */
   readonly unacked: number;
 }

@@ -78,7 +78,7 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
         logger,
         fatal,
         memoryGauge: new ProcessMemory(config.memoryBytesMax),
-        takesOver: () => {
+        switchoverAccepted: () => {
           // The next start finishes the take-over, also in another process.
           const ended = node!.end();
           node = undefined;

@@ -1,12 +1,12 @@
 import type { NodeStart } from '../../broker/records/topology-records.ts';
 import { type Incarnation, incarnation, type LogIndex, type NodeId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { afterStep, NO_HAND_OVERS } from './hand-overs.ts';
 import { obstacleToJoining, obstacleToStanding } from './leaving.ts';
 import type { MemberList, MemberRecord } from './member-list.ts';
 import type { CommandOf } from './metadata-commands.ts';
 import type { MetadataPages, MetadataState } from './metadata-pages.ts';
 import { DONE, type GrowingEffects, type MetadataReply, refused } from './metadata-replies.ts';
+import { afterStep, NO_SWITCHOVERS } from './switchovers.ts';
 
 /** The maximum number of queues that one request removes with their node; the leader continues with further requests (R10, R21). */
 const QUEUES_ENDED_PER_STEP = 400;
@@ -72,7 +72,7 @@ export function join(machine: ChangedMachine, joining: CommandOf<'join'>): Metad
 export function takeOver(machine: ChangedMachine, { node }: CommandOf<'take-over'>): MetadataReply {
   const { members, shards } = machine.state;
   for (const part of ['cluster', 'members', 'shards'] as const) machine.pages.beforeClusterChange(part);
-  machine.state.handOvers = NO_HAND_OVERS;
+  machine.state.switchovers = NO_SWITCHOVERS;
   for (const member of members.withStandbys()) {
     fenceLast(machine, member);
     members.setStanding(member.id, member.id === node ? 'staying' : 'removed');
@@ -83,11 +83,11 @@ export function takeOver(machine: ChangedMachine, { node }: CommandOf<'take-over
   return DONE;
 }
 
-export function handOver(machine: ChangedMachine, step: CommandOf<'hand-over'>, index: LogIndex): MetadataReply {
-  const after = afterStep(machine.state.handOvers, step, index, machine.state.members);
+export function switchover(machine: ChangedMachine, step: CommandOf<'hand-over'>, index: LogIndex): MetadataReply {
+  const after = afterStep(machine.state.switchovers, step, index, machine.state.members);
   if (typeof after === 'string') return refused({ code: 'unavailable', text: after });
   machine.pages.beforeClusterChange('cluster');
-  machine.state.handOvers = after;
+  machine.state.switchovers = after;
   return DONE;
 }
 

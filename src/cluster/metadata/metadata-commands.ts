@@ -147,7 +147,7 @@ const COMMANDS = new Variants({
   /** Written by an operator's command to the log of the only node that is left: it continues the cluster without the others. */
   'take-over': [24, { node }],
   /**
-   * A step of a planned take-over by the standby `node` (R35). `seal`: all clients have their answers. `decline`: the standby has said no.
+   * A step of a switchover by the standby `node` (R35). `seal`: all clients have their answers. `decline`: the standby has said no.
    * `revoke`: an operator has cancelled it without an answer of the standby.
    */
   'hand-over': [25, { step: oneOf(['begin', 'seal', 'decline', 'revoke'] as const), node, clusterId: text() }],
@@ -182,7 +182,7 @@ export const registerStart = make('register-start');
 export const expireIncarnation = make('expire-incarnation');
 export const join = make('join');
 export const takeOver = make('take-over');
-export const handOver = make('hand-over');
+export const switchover = make('hand-over');
 export const updateAddress = make('update-address');
 export const setStanding = make('set-standing');
 export const setZone = make('set-zone');

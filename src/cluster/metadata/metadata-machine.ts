@@ -24,18 +24,17 @@ import { knownVersion, VERSIONS } from '../../lib/versions.ts';
 import type { Checkpointable, CheckpointCut, CheckpointScope, Page } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { ApplyMeta, StateMachine } from '../../raft/state-machine.ts';
-import { type HandOvers, handedOverText } from './hand-overs.ts';
 import {
   type ChangedMachine,
   changeMember,
   expireIncarnation,
-  handOver,
   join,
   recoverShard,
   registerStart,
   setShardReplicas,
   setStanding,
   startsToEnd,
+  switchover,
   takeOver,
 } from './member-changes.ts';
 import type { MemberListView } from './member-list.ts';
@@ -45,6 +44,7 @@ import { emptyState, MetadataPages, type MetadataState } from './metadata-pages.
 import { DONE, FENCED, type MetadataEffects, type MetadataReply, noEffects, refused } from './metadata-replies.ts';
 import { chooseShard } from './placement.ts';
 import type { ShardMapView } from './shard-map.ts';
+import { type Switchovers, switchoverText } from './switchovers.ts';
 import { addVhost, continueVhostRemoval } from './vhost-life.ts';
 
 /** All pages of a checkpoint, in any order, and the index of its last entry. */
@@ -53,7 +53,7 @@ export interface RestoredMetadata {
   readonly at: LogIndex;
 }
 
-/** The changes that clients and operators ask for. They are refused during a hand-over, because the standby would not get them. */
+/** The changes that clients and operators ask for. They are refused during a switchover, because the standby would not get them. */
 const OF_CLIENTS: ReadonlySet<MetadataCommand['kind']> = new Set([
   'change-access',
   'change-parameter',
@@ -160,8 +160,8 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     return this.#state.members;
   }
 
-  get handOvers(): HandOvers {
-    return this.#state.handOvers;
+  get switchovers(): Switchovers {
+    return this.#state.switchovers;
   }
 
   get shards(): ShardMapView {
@@ -236,12 +236,12 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     if ('vhost' in command && access.vhost(command.vhost)?.isLeaving) {
       return refused({ code: 'no-vhost', vhost: command.vhost });
     }
-    const { current } = this.#state.handOvers;
+    const { current } = this.#state.switchovers;
     if (current !== undefined && OF_CLIENTS.has(command.kind))
-      return refused({ code: 'unavailable', text: handedOverText(this.#state.members.get(current.to)!.name) });
+      return refused({ code: 'unavailable', text: switchoverText(this.#state.members.get(current.to)!.name) });
     switch (command.kind) {
       case 'hand-over':
-        return handOver(machine, command, this.#applied);
+        return switchover(machine, command, this.#applied);
       case 'bootstrap':
         return this.#bootstrap(command);
       case 'register-start':

@@ -17,11 +17,11 @@ import { knownVersion, VERSIONS } from '../../lib/versions.ts';
 import { PageTracker, StatePage } from '../../queue/pages/checkpoint-pages.ts';
 import type { CheckpointCut, CheckpointScope, Page, PageKey } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
-import { type HandOvers, handOversLayout, NO_HAND_OVERS } from './hand-overs.ts';
 import { KnownRequests } from './known-requests.ts';
 import { MemberList } from './member-list.ts';
 import { exchangeLayout, readBinding, readQueue, writeBinding, writeQueue } from './record-codec.ts';
 import { ShardMap } from './shard-map.ts';
+import { NO_SWITCHOVERS, type Switchovers, switchoversLayout } from './switchovers.ts';
 
 /** The contents of a page of group 0's state. Stored, so numbers must never change. */
 const MetadataPageKind = {
@@ -49,7 +49,7 @@ export interface MetadataState {
   version: number;
   /** Empty until the cluster is formed. */
   clusterId: string;
-  handOvers: HandOvers;
+  switchovers: Switchovers;
   readonly members: MemberList;
   readonly shards: ShardMap;
   readonly topology: Topology;
@@ -61,7 +61,7 @@ export interface MetadataState {
 export const emptyState = (topology: Topology, access: AccessControl, parameters: Parameters): MetadataState => ({
   version: VERSIONS.first,
   clusterId: '',
-  handOvers: NO_HAND_OVERS,
+  switchovers: NO_SWITCHOVERS,
   members: new MemberList(),
   shards: new ShardMap(),
   topology,
@@ -229,16 +229,16 @@ export class MetadataPages {
     out.u48(nextQueue);
     out.u48(nextExchange);
     out.u48(nextBinding);
-    // Earlier releases know no hand-overs.
-    const { handOvers } = this.#state;
-    if (handOvers.current !== undefined || handOvers.revoked.length > 0) handOversLayout.write(out, handOvers);
+    // Earlier releases know no switchovers.
+    const { switchovers } = this.#state;
+    if (switchovers.current !== undefined || switchovers.revoked.length > 0) switchoversLayout.write(out, switchovers);
   }
 
   #readCluster(reader: ByteReader): Topology['counters'] {
     this.#state.version = knownVersion(reader.u16());
     this.#state.clusterId = reader.string();
     const counters = { nextQueue: queueId(reader.u48()), nextExchange: reader.u48(), nextBinding: reader.u48() };
-    if (reader.remaining > 0) this.#state.handOvers = handOversLayout.read(reader);
+    if (reader.remaining > 0) this.#state.switchovers = switchoversLayout.read(reader);
     return counters;
   }
 

@@ -15,7 +15,7 @@ export interface BegunTakeOver {
 
 /** The decision of a standby. It is durable before another node hears of it, and before the take-over changes the disk (R35). */
 export interface Decision {
-  /** The standby never accepts a hand-over with this number or a lower one. */
+  /** The standby never accepts a switchover with this number or a lower one. */
   readonly declinedThrough?: number;
   readonly takeOver?: BegunTakeOver;
 }

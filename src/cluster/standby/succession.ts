@@ -1,6 +1,6 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
-import type { HandOver } from '../metadata/hand-overs.ts';
+import type { Switchover } from '../metadata/switchovers.ts';
 import { type Decision, loadDecision, saveDecision } from './decision.ts';
 import type { MomentFollower } from './moment-follower.ts';
 
@@ -8,21 +8,21 @@ import type { MomentFollower } from './moment-follower.ts';
 const LAST_ANSWER_MS = 200;
 
 /** The question to a standby. `isWithdrawn`: it must say no, unless it has said yes before. */
-export interface Offer extends HandOver {
+export interface Offer extends Switchover {
   readonly isWithdrawn: boolean;
 }
 
-/** `yes` and `no` are final for a hand-over, also after a restart. `not-yet`: the standby lacks entries, or receives a snapshot. */
+/** `yes` and `no` are final for a switchover, also after a restart. `not-yet`: the standby lacks entries, or receives a snapshot. */
 export type OfferAnswer = 'yes' | 'no' | 'not-yet';
 
 export interface SuccessionDependencies {
   readonly follower: Pick<MomentFollower, 'pinMomentFrom'>;
   readonly store: Pick<NodeStore, 'moments'>;
   readonly clock: Pick<Clock, 'after' | 'wallMs'>;
-  readonly listener: { takesOver(): void };
+  readonly listener: { switchoverAccepted(): void };
 }
 
-/** A standby's answers to hand-overs (R35). */
+/** A standby's answers to switchovers (R35). */
 export class Succession {
   readonly #deps: SuccessionDependencies;
   #decision: Decision = {};
@@ -41,7 +41,7 @@ export class Succession {
     return undefined;
   }
 
-  /** Returns undefined while the standby takes over because of another hand-over. */
+  /** Returns undefined while the standby takes over because of another switchover. */
   async answer(offer: Offer): Promise<OfferAnswer | undefined> {
     const answer = this.#decide(offer);
     await this.#saved;
@@ -59,7 +59,7 @@ export class Succession {
     }
     if (sealedAt === 0 || !follower.pinMomentFrom(sealedAt)) return 'not-yet';
     this.#save({ takeOver: { clusterId, atMs: Math.floor(clock.wallMs()) } });
-    void this.#saved.then(() => clock.after(LAST_ANSWER_MS, () => listener.takesOver()));
+    void this.#saved.then(() => clock.after(LAST_ANSWER_MS, () => listener.switchoverAccepted()));
     return 'yes';
   }
 

@@ -198,10 +198,10 @@ export const DISASTER_MUTANTS: readonly Mutant[] = [
     runsMax: 60,
   },
   {
-    name: 'hand-over-only-in-memory',
-    breaks: 'only the preparation of a planned take-over holds clients, so the primary confirms again (R35)',
+    name: 'switchover-only-in-memory',
+    breaks: 'only the preparation of a switchover holds clients, so the primary confirms again (R35)',
     file: 'src/cluster/standby/handed-clients.ts',
-    find: 'if (this.#deps.handOvers().current !== undefined) return true;',
+    find: 'if (this.#deps.switchovers().current !== undefined) return true;',
     replace: '',
     also: [
       {

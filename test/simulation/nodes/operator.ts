@@ -1,5 +1,5 @@
-import { PlannedTakeOver } from '../../../src/admin/collect/hand-over.ts';
-import type { HandOverRequest } from '../../../src/broker/operators/standby-row.ts';
+import { SwitchoverCoordinator } from '../../../src/admin/collect/switchover.ts';
+import type { SwitchoverRequest } from '../../../src/broker/operators/standby-row.ts';
 import type { Result } from '../../../src/broker/port/broker.ts';
 import { hasJobs } from '../../../src/broker/session/consuming/suspended-workers.ts';
 import type { ShellCluster } from './shell-cluster.ts';
@@ -14,7 +14,7 @@ export async function untilFollowed(cluster: ShellCluster): Promise<void> {
   await cluster.world.until('the standby has everything until now', () => (state()?.upToMs ?? 0) > nowMs, 120_000);
 }
 
-/** Runs the commands of a planned take-over on simulated nodes. */
+/** Runs the commands of a switchover on simulated nodes. */
 export class Operator {
   readonly #cluster: ShellCluster;
   readonly primary: readonly string[];
@@ -26,7 +26,7 @@ export class Operator {
   }
 
   /** `warren cluster take-over --planned`. Never resolves if the node ends meanwhile. */
-  async planned(at: string, more: Partial<HandOverRequest> = {}): Promise<Result<unknown>> {
+  async planned(at: string, more: Partial<SwitchoverRequest> = {}): Promise<Result<unknown>> {
     const request = { name: SITE, waitMs: 60_000, isForced: false, hasGone: () => false, ...more };
     const command = this.#on(this.#cluster.node(at));
     const begun = await command.begin(request);
@@ -34,7 +34,7 @@ export class Operator {
   }
 
   /** `warren cluster take-over --cancel`. Never resolves if the node ends meanwhile. */
-  cancel(at: string): ReturnType<PlannedTakeOver['cancel']> {
+  cancel(at: string): ReturnType<SwitchoverCoordinator['cancel']> {
     return this.#on(this.#cluster.node(at)).cancel();
   }
 
@@ -46,7 +46,7 @@ export class Operator {
     for (const name of this.primary) this.#cluster.network.heal(name, SITE);
   }
 
-  #on({ cluster, clock }: ShellNode): PlannedTakeOver {
+  #on({ cluster, clock }: ShellNode): SwitchoverCoordinator {
     const state = async () => {
       const counts = cluster!.replicas.metadata.machine.shards.groups.map(group =>
         this.#cluster.leaderOf(group)?.cluster?.replicas.shard(group)?.machine.unackedIn(hasJobs),
@@ -54,6 +54,6 @@ export class Operator {
       const sum = counts.reduce<number>((before, count = Number.NaN) => before + count, 0);
       return { awaitedMessages: Number.isNaN(sum) ? undefined : sum };
     };
-    return new PlannedTakeOver(cluster!, { state, clock, newClusterId: () => `planned-${this.#commands++}` });
+    return new SwitchoverCoordinator(cluster!, { state, clock, newClusterId: () => `planned-${this.#commands++}` });
   }
 }

@@ -274,8 +274,8 @@ export class ShellNode {
         accessChanged: () => this.broker.service?.recheckAccess(),
         queueMoved: queue => this.broker.service?.queueMoved(queue),
         membersChanged: () => links.membersChanged(),
-        takesOver: () => this.#restart(false),
-        handedOver: (reason, endsInMs) => this.#supersede(reason, endsInMs),
+        switchoverAccepted: () => this.#restart(false),
+        superseded: (reason, endsInMs) => this.#supersede(reason, endsInMs),
       },
     });
     await cluster.start();

@@ -58,7 +58,7 @@ describe('a standby', () => {
     expect(await runDisaster(seed)).toMatchObject({ violation: undefined });
   });
 
-  it('takes over without any loss or repetition after a hand-over', async () => {
+  it('takes over without any loss or repetition after a switchover', async () => {
     const cluster = await ShellCluster.formed();
     const { world } = cluster;
     cluster.follow(SITE);
@@ -95,7 +95,7 @@ describe('a standby', () => {
     expect(all).toEqual(Array.from({ length: sent }, (_, i) => i));
   });
 
-  it('lets the cluster continue if the node that prepares a planned take-over fails', async () => {
+  it('lets the cluster continue if the node that prepares a switchover fails', async () => {
     const cluster = await ShellCluster.formed();
     const { world } = cluster;
     cluster.follow(SITE);

@@ -21,7 +21,7 @@ export interface TakeOverReport {
   readonly confirmed: number;
 }
 
-/** Two of three seeds draw a planned take-over, the third one a return to an earlier time. */
+/** Two of three seeds draw a switchover, the third one a return to an earlier time. */
 export async function runTakeOver(seed: number): Promise<TakeOverReport> {
   const random = new SeededRandom(seed).fork('operator');
   const isEarlier = seed % 3 === 0;
@@ -201,15 +201,15 @@ class Run {
   /** Waits for a while, or until a step of the protocol, so that the next command or fault hits it. */
   async #wait(): Promise<void> {
     const cluster = this.#cluster;
-    const handOver = () => cluster.leaderOf()?.cluster?.replicas.metadata.machine.handOvers.current;
+    const switchover = () => cluster.leaderOf()?.cluster?.replicas.metadata.machine.switchovers.current;
     const standby = cluster.node(SITE);
     const { formation } = cluster.diskOf(SITE);
     const isReached = pick(this.#random, [
       () => false,
-      () => handOver() !== undefined,
-      () => (handOver()?.sealedAt ?? 0) > 0,
+      () => switchover() !== undefined,
+      () => (switchover()?.sealedAt ?? 0) > 0,
       () =>
-        standby.cluster?.standbys.follower?.hasMomentFrom(handOver()?.sealedAt || Number.POSITIVE_INFINITY) === true,
+        standby.cluster?.standbys.follower?.hasMomentFrom(switchover()?.sealedAt || Number.POSITIVE_INFINITY) === true,
       () => standby.life.isOver,
       () => cluster.diskOf(SITE).formation !== formation,
     ]);
@@ -230,7 +230,7 @@ class Run {
     return answer?.ok === true;
   }
 
-  /** Gives each incarnation of the node a client, and another one after a hand-over that has ended. */
+  /** Gives each incarnation of the node a client, and another one after a switchover that has ended. */
   #work(name: string, served: unknown): void {
     if (!this.#isWorking) return;
     const node = this.#cluster.node(name);

@@ -110,7 +110,7 @@ async function printSteps(client: AdminClient, standby: string, answer: Promise<
     process.stderr.write(
       step === 'waiting'
         ? `Deliveries have stopped. Waiting for consumers to finish ${count ? messagesText(count) : 'their messages'}; Ctrl+C cancels.\n`
-        : `The primary is handed over, and disconnects its clients. Waiting for ${standby} to catch up.\n`,
+        : `The switchover has begun: the primary disconnects its clients. Waiting for ${standby} to catch up.\n`,
     );
   }
 }

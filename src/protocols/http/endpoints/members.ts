@@ -6,7 +6,7 @@ import { fields, flag, oneOf, usually, whole } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
 
 /** The maximum time for clients to finish their messages. */
-const HAND_OVER_WAIT_MS_MAX = 3_600_000;
+const SWITCHOVER_WAIT_MS_MAX = 3_600_000;
 
 const listMembers = action('monitoring', async ({ management }: Call) => {
   const members = await management.members();
@@ -55,20 +55,20 @@ const listStandbys = action('monitoring', async ({ management }: Call) => {
   );
 });
 
-const handOver = action(
+const switchover = action(
   'administrator',
   async ({ management, path, body, connection }) => {
     const name = path.standby!;
     const request = { name, waitMs: body.wait_ms, isForced: body.force, hasGone: () => connection.isOver };
-    const { unacked } = orRefuse(await management.work.handOver(request));
-    orRefuse(await management.work.finishHandOver(name));
+    const { unacked } = orRefuse(await management.work.switchover(request));
+    orRefuse(await management.work.finishSwitchover(name));
     return ok({ unacked });
   },
-  fields({ wait_ms: whole(0, HAND_OVER_WAIT_MS_MAX), force: usually(false, flag) }),
+  fields({ wait_ms: whole(0, SWITCHOVER_WAIT_MS_MAX), force: usually(false, flag) }),
 );
 
-const cancelHandOver = action('administrator', async ({ management }: Call) => {
-  const { standby = null, isInDoubt } = orRefuse(await management.work.cancelHandOver());
+const cancelSwitchover = action('administrator', async ({ management }: Call) => {
+  const { standby = null, isInDoubt } = orRefuse(await management.work.cancelSwitchover());
   return ok({ standby, may_have_taken_over: isInDoubt });
 });
 
@@ -82,12 +82,12 @@ export const MEMBERS: Endpoints = {
   '/warren/standbys': { about: 'The [standbys](operate/standby.md) in other sites', GET: listStandbys },
   '/warren/standbys/take-over': {
     about: 'Cancels a switchover that waits for consumers, or whose standby has not answered',
-    DELETE: cancelHandOver,
+    DELETE: cancelSwitchover,
   },
   '/warren/standbys/:standby/take-over': {
     about:
       'Starts a switchover: deliveries stop, then clients are disconnected, and the standby catches up and becomes the primary; with `force`, also if clients still have messages after `wait_ms`',
-    POST: handOver,
+    POST: switchover,
   },
   '/warren/recover-shard': {
     about:

@@ -1,16 +1,16 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { lengthText, messagesText } from '../../broker/operators/problem.ts';
 import {
-  type CancelledHandOver,
-  type HandedOver,
-  type HandOverRequest,
+  type CancelledSwitchover,
+  type SwitchoverRequest,
+  type SwitchoverResult,
   standbyAlarmText,
 } from '../../broker/operators/standby-row.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, NO_PLACE } from '../../broker/port/broker-error.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { type HandOver, handedOverText } from '../../cluster/metadata/hand-overs.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
+import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
 import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
 import type { Preparing } from '../../cluster/standby/handed-clients.ts';
 import type { StandbyState } from '../../cluster/standby/moment-maker.ts';
@@ -30,7 +30,7 @@ const ANSWER = { forMs: 3_000, everyMs: CHECK_MS };
  */
 const LAST_WORDS_MS = 10_000;
 
-export interface HandOverDependencies {
+export interface SwitchoverDependencies {
   readonly state: () => Promise<Pick<ClusterState, 'awaitedMessages'>>;
   readonly clock: Clock;
   /** Returns a random id for a cluster. */
@@ -41,23 +41,23 @@ const DONE: Result<void> = { ok: true, value: undefined };
 const refusal = (text: string) => failed({ code: 'unavailable', text });
 
 /**
- * A planned take-over, on the node of the primary that an operator has asked (R35). `begin` lets clients finish, and commits the hand-over
+ * A switchover, on the node of the primary that an operator has asked (R35). `begin` lets clients finish, and commits the switchover
  * in group 0. `finish` asks the standby. Any node can repeat both, because they keep no state of their own.
  */
-export class PlannedTakeOver {
+export class SwitchoverCoordinator {
   readonly #node: ClusterNode;
-  readonly #deps: HandOverDependencies;
+  readonly #deps: SwitchoverDependencies;
 
-  constructor(node: ClusterNode, deps: HandOverDependencies) {
+  constructor(node: ClusterNode, deps: SwitchoverDependencies) {
     this.#node = node;
     this.#deps = deps;
   }
 
   /** If this fails before its commit, clients continue at once. */
-  async begin(request: HandOverRequest): Promise<Result<HandedOver>> {
+  async begin(request: SwitchoverRequest): Promise<Result<SwitchoverResult>> {
     const { handedTo } = this.#node.standbys;
     if (handedTo === request.name) return { ok: true, value: { unacked: (await this.#unacked()) ?? 0 } };
-    if (handedTo !== undefined) return refusal(`${handedOverText(handedTo)}: ${nextSteps(handedTo)}`);
+    if (handedTo !== undefined) return refusal(`${switchoverText(handedTo)}: ${nextSteps(handedTo)}`);
     const { members } = this.#machine;
     const standby = members.named(request.name);
     if (standby?.standing !== 'standby') return refusal(`node ${request.name} is not a standby`);
@@ -77,46 +77,49 @@ export class PlannedTakeOver {
   async finish(name: string): Promise<Result<void>> {
     const { clock } = this.#deps;
     const { standbys } = this.#node;
-    const handOver = this.#machine.handOvers.current;
-    if (handOver === undefined || standbys.handedTo !== name) return refusal('the switchover was cancelled');
+    const switchover = this.#machine.switchovers.current;
+    if (switchover === undefined || standbys.handedTo !== name) return refusal('the switchover was cancelled');
     if (standbys.accepted !== undefined) return DONE;
     // The audit trail stores the command meanwhile, so that the standby gets the event.
     await pause(clock, CHECK_MS);
-    const sealed = await until(clock, () => this.#seal(handOver), STEP);
+    const sealed = await until(clock, () => this.#seal(switchover), STEP);
     const offered = typeof sealed === 'object' ? await until(clock, () => this.#offer(sealed, false), STEP) : undefined;
-    const answer = offered ?? (await until(clock, () => this.#offer(handOver, true), ANSWER));
-    if (answer === 'yes') return this.#accepted(handOver);
+    const answer = offered ?? (await until(clock, () => this.#offer(switchover, true), ANSWER));
+    if (answer === 'yes') return this.#accepted(switchover);
     if (answer === 'over') return refusal('the switchover was cancelled');
     if (answer === undefined)
       return refusal(
         `standby ${name} has not answered, and may have been promoted, so the cluster serves no clients: ${nextSteps(name)}`,
       );
-    const lifted = await this.#commit('decline', handOver);
+    const lifted = await this.#commit('decline', switchover);
     if (!lifted.ok) return lifted;
     const reason = sealed === undefined ? 'a node does not answer' : `standby ${name} does not follow`;
     return refusal(offered === 'no' ? 'the switchover was cancelled' : `${reason}; the cluster continues`);
   }
 
   /** Lets clients continue, unless the standby says that it has taken over. */
-  async cancel(): Promise<Result<CancelledHandOver>> {
+  async cancel(): Promise<Result<CancelledSwitchover>> {
     const { standbys, nodeSession } = this.#node;
     // A preparation ends after its commit, if that was in flight already.
     const [prepared] = await this.#cancelPreparations();
     if (prepared && !(await until(this.#deps.clock, async () => (await this.#cancelPreparations()).length === 0, STEP)))
       return refusal(`the switchover to ${prepared} is still in progress: interrupt its command with Ctrl+C`);
-    // Without a lease, this node may not know of the hand-over yet.
+    // Without a lease, this node may not know of the switchover yet.
     if (standbys.accepted === undefined && nodeSession?.mayRoute() !== true) return failed(NO_PLACE);
-    const handOver = this.#machine.handOvers.current;
+    const switchover = this.#machine.switchovers.current;
     const standby = standbys.handedTo ?? prepared;
-    if (handOver === undefined) return { ok: true, value: { standby, isInDoubt: false } };
-    const answer = await until(this.#deps.clock, () => this.#offer(handOver, true), ANSWER);
+    if (switchover === undefined) return { ok: true, value: { standby, isInDoubt: false } };
+    const answer = await until(this.#deps.clock, () => this.#offer(switchover, true), ANSWER);
     if (answer === 'yes') {
-      const accepted = await this.#accepted(handOver);
+      const accepted = await this.#accepted(switchover);
       return accepted.ok ? refusal(`standby ${standby} is the primary already: point the clients to it`) : accepted;
     }
-    const lifted = await this.#commit(answer === 'no' ? 'decline' : 'revoke', handOver);
+    const lifted = await this.#commit(answer === 'no' ? 'decline' : 'revoke', switchover);
     if (!lifted.ok) return lifted;
-    return { ok: true, value: { standby, isInDoubt: this.#machine.handOvers.revoked.includes(handOver.clusterId) } };
+    return {
+      ok: true,
+      value: { standby, isInDoubt: this.#machine.switchovers.revoked.includes(switchover.clusterId) },
+    };
   }
 
   get #machine() {
@@ -129,7 +132,7 @@ export class PlannedTakeOver {
   }
 
   /** Clients get no more messages, and finish those that they have. Then publishers are blocked. */
-  async #prepare(standby: NodeId, token: string, request: HandOverRequest): Promise<Result<HandedOver>> {
+  async #prepare(standby: NodeId, token: string, request: SwitchoverRequest): Promise<Result<SwitchoverResult>> {
     const { name, waitMs, isForced } = request;
     const hasGone = (): boolean => request.hasGone() || this.#node.standbys.clients.isCancelled(token);
     const { clock } = this.#deps;
@@ -171,7 +174,7 @@ export class PlannedTakeOver {
     return state.upToMs === undefined ? `standby ${name} is catching up` : undefined;
   }
 
-  /** The nodes that may have clients. A node that starts later applies the hand-over before it gets an incarnation. */
+  /** The nodes that may have clients. A node that starts later applies the switchover before it gets an incarnation. */
   #running(): NodeId[] {
     const { members } = this.#machine;
     return members.list().flatMap(({ id }) => (members.currentIncarnation(id) === undefined ? [] : [id]));
@@ -188,47 +191,47 @@ export class PlannedTakeOver {
   /** Resolves when this node has applied the step. */
   async #commit(
     step: CommandOf<'hand-over'>['step'],
-    { to, clusterId }: Pick<HandOver, 'to' | 'clusterId'>,
+    { to, clusterId }: Pick<Switchover, 'to' | 'clusterId'>,
   ): Promise<Result<void>> {
     const { nodeSession } = this.#node;
-    const done = (await nodeSession?.handOver({ step, node: to, clusterId })) ?? failed(NO_PLACE);
+    const done = (await nodeSession?.switchover({ step, node: to, clusterId })) ?? failed(NO_PLACE);
     // A node with a lease has applied every answered change (R2).
     const isApplied = done.ok && (await until(this.#deps.clock, () => nodeSession?.mayRoute(), ANSWER));
     if (isApplied) return DONE;
     const { text } = done.ok || !('text' in done.error) ? NO_PLACE : done.error;
-    return refusal(`${text}; warren status shows whether the cluster is handed over`);
+    return refusal(`${text}; warren status shows whether the switchover has begun`);
   }
 
-  /** Returns the hand-over when an entry of group 0 follows the last answer to a client, and `over` if it has ended. */
-  async #seal({ to, clusterId, number }: HandOver): Promise<HandOver | 'over' | undefined> {
-    if (this.#machine.handOvers.current?.sealedAt === 0) {
+  /** Returns the switchover when an entry of group 0 follows the last answer to a client, and `over` if it has ended. */
+  async #seal({ to, clusterId, number }: Switchover): Promise<Switchover | 'over' | undefined> {
+    if (this.#machine.switchovers.current?.sealedAt === 0) {
       const drained = await this.#node.calls.all('is-drained', number, this.#running());
       if (drained.every(({ answer }) => answer === true)) await this.#commit('seal', { to, clusterId });
     }
-    const { current } = this.#machine.handOvers;
+    const { current } = this.#machine.switchovers;
     if (current?.number !== number) return 'over';
     return current.sealedAt > 0 ? current : undefined;
   }
 
-  /** Returns the standby's final answer, and `over` if the hand-over has ended. */
-  async #offer(handOver: HandOver, isWithdrawn: boolean): Promise<'yes' | 'no' | 'over' | undefined> {
+  /** Returns the standby's final answer, and `over` if the switchover has ended. */
+  async #offer(switchover: Switchover, isWithdrawn: boolean): Promise<'yes' | 'no' | 'over' | undefined> {
     if (this.#node.standbys.accepted !== undefined) return 'yes';
-    if (this.#machine.handOvers.current?.number !== handOver.number) return 'over';
-    const offer: Offer = { ...handOver, isWithdrawn };
-    const answer = (await this.#node.calls.call(handOver.to, 'hand-over', offer, ANSWER.forMs)) as
+    if (this.#machine.switchovers.current?.number !== switchover.number) return 'over';
+    const offer: Offer = { ...switchover, isWithdrawn };
+    const answer = (await this.#node.calls.call(switchover.to, 'hand-over', offer, ANSWER.forMs)) as
       | OfferAnswer
       | undefined;
     return answer === 'not-yet' ? undefined : answer;
   }
 
   /** Ends all nodes of the primary. */
-  async #accepted(handOver: HandOver): Promise<Result<void>> {
+  async #accepted(switchover: Switchover): Promise<Result<void>> {
     const { standbys, calls, peers } = this.#node;
-    if (!standbys.end(handOver, LAST_WORDS_MS))
+    if (!standbys.end(switchover, LAST_WORDS_MS))
       return refusal(
         'the standby was promoted after the switchover was cancelled: stop it, and empty its data directory',
       );
-    const tell = (): void => void calls.all('accepted', handOver, peers.nodes());
+    const tell = (): void => void calls.all('accepted', switchover, peers.nodes());
     tell();
     this.#deps.clock.every(CHECK_MS, tell);
     return DONE;

@@ -16,14 +16,14 @@ async function followed(options: ShellClusterOptions = {}) {
   cluster.follow(SITE);
   await untilFollowed(cluster);
   const leader = () => cluster.leaderOf()!.cluster!;
-  const handOver = () => leader().replicas.metadata.machine.handOvers.current;
+  const switchover = () => leader().replicas.metadata.machine.switchovers.current;
   const row = () => leader().standbys.rows()[0]!;
-  return { cluster, world: cluster.world, client, operator: new Operator(cluster), handOver, row };
+  return { cluster, world: cluster.world, client, operator: new Operator(cluster), switchover, row };
 }
 
 const refusedWith = (text: string) => ({ ok: false, error: { text: expect.stringContaining(text) } });
 
-describe('a planned take-over', () => {
+describe('a switchover', () => {
   it.each([1, 2, 3])('survives a nervous operator, restarts and breaks of the line (seed %i)', async seed => {
     expect(await runTakeOver(seed)).toMatchObject({ violation: undefined });
   });
@@ -33,9 +33,9 @@ describe('a planned take-over', () => {
   });
 
   it('has no clients without an answer, also after mistyped names and restarts, until it is cancelled', async () => {
-    const { cluster, world, client, operator, handOver } = await followed({ change: withFewEntries });
+    const { cluster, world, client, operator, switchover } = await followed({ change: withFewEntries });
     const first = operator.planned('node-1');
-    await world.until('the hand-over is committed', () => handOver() !== undefined);
+    await world.until('the hand-over is committed', () => switchover() !== undefined);
     operator.cutLine();
     expect(await world.answer('the command', first)).toMatchObject(refusedWith('has not answered'));
     expect(await world.answer('a mistyped name', operator.planned('node-0', { name: 'x' }))).toMatchObject(
@@ -71,11 +71,11 @@ describe('a planned take-over', () => {
   });
 
   it.each([30, 33, 36, 39, 42])('waits for a snapshot that is on its way to the standby (%i ms)', async lateMs => {
-    const { cluster, world, operator, handOver } = await followed({ change: withFewEntries });
+    const { cluster, world, operator, switchover } = await followed({ change: withFewEntries });
     const first = operator.planned('node-0');
     const follower = () => cluster.node(SITE).cluster!.standbys.follower!;
     await world.until('the standby could say yes', () =>
-      follower().hasMomentFrom(handOver()?.sealedAt || Number.POSITIVE_INFINITY),
+      follower().hasMomentFrom(switchover()?.sealedAt || Number.POSITIVE_INFINITY),
     );
     cluster.kill(SITE, 'process');
     // The logs grow, and lose their older entries.
@@ -91,9 +91,9 @@ describe('a planned take-over', () => {
   });
 
   it('ends a standby that has taken over although that was cancelled, and not the primary', async () => {
-    const { cluster, world, operator, handOver } = await followed();
+    const { cluster, world, operator, switchover } = await followed();
     void operator.planned('node-0');
-    await world.until('the standby is asked', () => (handOver()?.sealedAt ?? 0) > 0);
+    await world.until('the standby is asked', () => (switchover()?.sealedAt ?? 0) > 0);
     const standby = cluster.node(SITE);
     for (const name of operator.primary) cluster.network.slowLinks.set(keyOf(name, SITE), 400);
     await world.until('the standby has said yes', () => standby.life.isOver);
@@ -106,7 +106,7 @@ describe('a planned take-over', () => {
   });
 
   it('switches nothing while a worker has a job, unless it is forced, or when the operator has gone', async () => {
-    const { world, client, operator, handOver } = await followed();
+    const { world, client, operator, switchover } = await followed();
     client.publish('q', 'long job');
     await client.consume('q', 1);
     await world.until('the worker has it', () => client.received.length === 1);
@@ -115,7 +115,7 @@ describe('a planned take-over', () => {
     const goneMs = world.nowMs + 1_000;
     const gone = operator.planned('node-1', { isForced: true, hasGone: () => world.nowMs > goneMs });
     expect(await world.answer('Ctrl C', gone, 5_000)).toMatchObject(refusedWith('cancelled'));
-    expect([handOver(), client.connection.mayPublish]).toEqual([undefined, true]);
+    expect([switchover(), client.connection.mayPublish]).toEqual([undefined, true]);
     const forced = operator.planned('node-1', { waitMs: 0, isForced: true });
     expect(await world.answer('--force', forced)).toMatchObject({ ok: true });
   });
