@@ -58,7 +58,7 @@ export interface NodeDependencies {
   readonly memoryGauge: MemoryGauge;
   /** Called for a fault that this process cannot repair. It must end with this message. */
   readonly fatal: (sentence: string) => void;
-  /** Called on a standby that has accepted a switchover: the node must be stopped and started again, which finishes the take-over. */
+  /** Called on a standby that has accepted a switchover: the node must be stopped and started again, which finishes the promotion. */
   readonly switchoverAccepted?: () => void;
 }
 

@@ -1,6 +1,6 @@
 import type { Formation } from '../cluster/metadata/formation.ts';
 import { lastEntries, newestMs } from '../cluster/recovery/last-entries.ts';
-import { finishTakeOver } from '../cluster/standby/take-over.ts';
+import { finishPromotion } from '../cluster/standby/promotion.ts';
 import type { Clock } from '../lib/clock.ts';
 import { Pulse } from '../lib/pulse.ts';
 import { pulseOptions } from './cluster-options.ts';
@@ -82,7 +82,7 @@ type OpenedStore =
   | { readonly ok: true; readonly store: DiskStore; readonly formation: Formation | undefined }
   | { readonly ok: false; readonly error: string };
 
-/** Opens the data directory, and finishes the take-over that a standby has begun in it. */
+/** Opens the data directory, and finishes the promotion that a standby has begun in it. */
 async function openStore(config: Config, stored: StoredFormation, deps: DiskStoreDependencies): Promise<OpenedStore> {
   if (!stored.ok) return stored;
   const { logger } = deps;
@@ -92,8 +92,8 @@ async function openStore(config: Config, stored: StoredFormation, deps: DiskStor
     deps,
   );
   if (!opened.ok) return opened;
-  const mayTakeOver = formation?.isStandby === true || formation?.recoveries?.at(-1)?.by === config.nodeName;
-  const finished = mayTakeOver && (await finishTakeOver(opened.store));
+  const mayBePromoted = formation?.isStandby === true || formation?.recoveries?.at(-1)?.by === config.nodeName;
+  const finished = mayBePromoted && (await finishPromotion(opened.store));
   if (finished === false) return { ...opened, formation };
   await opened.store.close();
   if (finished !== true)

@@ -17,9 +17,9 @@ beforeAll(async () => {
 afterAll(() => cluster.stop());
 
 /** Shows what the standby would do while it is stopped, or has it take over. */
-const takeOver = (standby: string, ...more: string[]): Promise<string> => takeOverWith({}, standby, ...more);
+const failOver = (standby: string, ...more: string[]): Promise<string> => failOverWith({}, standby, ...more);
 
-async function takeOverWith(env: NodeJS.ProcessEnv, standby: string, ...more: string[]): Promise<string> {
+async function failOverWith(env: NodeJS.ProcessEnv, standby: string, ...more: string[]): Promise<string> {
   const words = ['cluster', 'failover', '--config', join(cluster.directory, `${standby}.yaml`), ...more];
   return (await promisify(execFile)(process.execPath, [PROGRAM, ...words], { env: { ...process.env, ...env } })).stdout;
 }
@@ -44,9 +44,9 @@ it('takes over with everything when the site is lost, and the nodes of that site
   await channel.waitForConfirms();
   await followed(site, standby);
   await Promise.all([site, standby].map(name => cluster.stopNode(name)));
-  expect(await takeOver(standby)).toContain('Nothing was changed.');
-  expect(await takeOver(standby, '--accept-loss')).toContain(`${standby} continues the cluster`);
-  expect(await takeOver(standby, '--accept-loss')).toContain(`${standby} is already promoted`);
+  expect(await failOver(standby)).toContain('Nothing was changed.');
+  expect(await failOver(standby, '--accept-loss')).toContain(`${standby} continues the cluster`);
+  expect(await failOver(standby, '--accept-loss')).toContain(`${standby} is already promoted`);
   cluster.startNode(standby);
   await cluster.serving(standby);
   const other = await connect(cluster.url(standby));
@@ -100,8 +100,8 @@ it('leaves the primary running beside a copy, returns to the time before a wrong
   const settings = readFileSync(file, 'utf8');
   cpSync(cluster.dataDirectory(standby), copy, { recursive: true });
   writeFileSync(file, settings.replace(/^dataDir: .*/m, `dataDir: ${copy}`));
-  expect(await takeOver(standby, '--as-copy', '--accept-loss')).toContain(`${standby} is a copy of the cluster`);
-  await expect(takeOver(standby, '--accept-loss')).rejects.toThrow('cannot become the primary');
+  expect(await failOver(standby, '--as-copy', '--accept-loss')).toContain(`${standby} is a copy of the cluster`);
+  await expect(failOver(standby, '--accept-loss')).rejects.toThrow('cannot become the primary');
   cluster.startNode(standby);
   await cluster.serving(standby);
   expect(await state(standby)).toBe('paused');
@@ -114,10 +114,10 @@ it('leaves the primary running beside a copy, returns to the time before a wrong
     NODE_OPTIONS: `--require ${join(import.meta.dirname, '../harness/process/shifted-clock.cjs')}`,
     CLOCK_AHEAD_MS: String(-2 * 3_600_000),
   };
-  expect(await takeOverWith(lateClock, standby, '--at', before)).toContain(
+  expect(await failOverWith(lateClock, standby, '--at', before)).toContain(
     `as it was at ${before}, which the clock of this machine has not reached`,
   );
-  expect(await takeOver(standby, '--at', before, '--accept-loss')).toContain(`as it was at ${before}`);
+  expect(await failOver(standby, '--at', before, '--accept-loss')).toContain(`as it was at ${before}`);
   cluster.startNode(standby);
   await cluster.serving(standby);
   const other = await connect(cluster.url(standby));

@@ -55,7 +55,7 @@ function healLine(): void {
   }
 }
 
-const takeOver = (words: string, at = PRIMARY) =>
+const failOver = (words: string, at = PRIMARY) =>
   promisify(execFile)(process.execPath, [
     PROGRAM,
     ...`cluster take-over ${words} --address 127.0.0.1:${cluster.node(at).grpc}`.split(' '),
@@ -102,21 +102,21 @@ it('switches nothing after --wait or Ctrl C while a worker has a job, and delive
     return probe !== false;
   };
   const job = (await channel.get('jobs')) as GetMessage;
-  await expect(takeOver(`--planned ${STANDBY} --wait 1s`)).rejects.toThrow('still had 1 message');
+  await expect(failOver(`--planned ${STANDBY} --wait 1s`)).rejects.toThrow('still had 1 message');
   expect(await delivers()).toBe(true);
 
-  const interrupted = takeOver(`--planned ${STANDBY} --wait 10m --force`);
+  const interrupted = failOver(`--planned ${STANDBY} --wait 10m --force`);
   await eventually('deliveries to stop', async () => !(await delivers()));
   interrupted.child.kill('SIGINT');
   await expect(interrupted).rejects.toMatchObject({ signal: 'SIGINT' });
   await eventually('deliveries to continue', delivers);
 
-  const cancelled = takeOver(`--planned ${STANDBY} --wait 10m`);
+  const cancelled = failOver(`--planned ${STANDBY} --wait 10m`);
   const [step] = await once(cancelled.child.stderr!, 'data');
   expect(step).toContain('Waiting for consumers to finish 1 message');
   expect(JSON.stringify(await api('GET', 'warren/attention'))).toContain('waits for consumers to finish 1 message');
   const refused = expect(cancelled).rejects.toThrow('the switchover was cancelled');
-  expect((await takeOver('--cancel')).stdout).toContain(`The switchover to ${STANDBY} is cancelled`);
+  expect((await failOver('--cancel')).stdout).toContain(`The switchover to ${STANDBY} is cancelled`);
   await refused;
   expect(await delivers()).toBe(true);
   channel.ack(job);
@@ -124,7 +124,7 @@ it('switches nothing after --wait or Ctrl C while a worker has a job, and delive
   await followed(STANDBY, PRIMARY);
 
   expect(await channel.get('jobs')).not.toBe(false);
-  expect((await takeOver(`--planned ${STANDBY} --wait 1s --force`)).stdout).toBe(
+  expect((await failOver(`--planned ${STANDBY} --wait 1s --force`)).stdout).toBe(
     `Clients still had 1 message, which will be delivered again.\n${STANDBY} has everything, and is promoted: point clients to it.\n`,
   );
   await ended(PRIMARY);
@@ -135,14 +135,14 @@ it('has no clients when the line breaks at the offer, also after a restart, unti
   const client = await connect(cluster.url(PRIMARY));
   const closed = once(client, 'close');
   for (const port of line.values()) port.onBytes = bytes => OFFER.test(bytes.toString('latin1')) && cutLine();
-  await expect(takeOver(`--planned ${STANDBY}`)).rejects.toThrow('may have been promoted');
+  await expect(failOver(`--planned ${STANDBY}`)).rejects.toThrow('may have been promoted');
   expect((await closed)[0]).toMatchObject({ code: 320, message: expect.stringContaining('is handed over') });
   await expect(api('DELETE', 'queues/%2F/jobs/contents')).rejects.toThrow('is handed over');
   expect(await api('GET', 'queues/%2F/jobs')).toMatchObject({ name: 'jobs' });
   await cluster.stopNode(PRIMARY);
   cluster.startNode(PRIMARY);
   await eventually('the node to know of the hand-over', () =>
-    takeOver('--planned mistyped').then(
+    failOver('--planned mistyped').then(
       () => false,
       (error: Error) => error.message.includes(`is handed over to standby ${STANDBY}`),
     ),
@@ -150,23 +150,23 @@ it('has no clients when the line breaks at the offer, also after a restart, unti
   await expect(connect(cluster.url(PRIMARY))).rejects.toThrow();
 
   await cluster.stopNode(STANDBY);
-  const { stdout } = await takeOver('--cancel');
+  const { stdout } = await failOver('--cancel');
   expect(stdout).toContain('is cancelled: the primary serves clients again');
   expect(stdout).toContain('start it only with an empty data directory');
   expect(await jobsAt(PRIMARY)).toBe(1);
   await publish(await channelTo(PRIMARY), 'jobs');
-  expect((await takeOver('--cancel')).stdout).toContain('nothing was changed');
+  expect((await failOver('--cancel')).stdout).toContain('nothing was changed');
 
   empty(STANDBY);
   healLine();
   cluster.startNode(STANDBY);
   await followed(STANDBY, PRIMARY);
-  await takeOver(`--planned ${STANDBY}`);
+  await failOver(`--planned ${STANDBY}`);
   expect(await jobsAt(STANDBY)).toBe(2);
 }, 300_000);
 
 it('forms no second cluster without a line if the operator does what the log says, and switches back', async () => {
-  await takeOver(`--planned ${STANDBY}`);
+  await failOver(`--planned ${STANDBY}`);
   cutLine();
   await ended(PRIMARY);
   const advice = /^warren: .*/m.exec(logOf(PRIMARY))![0];
@@ -185,7 +185,7 @@ it('forms no second cluster without a line if the operator does what the log say
 
   healLine();
   await followed(PRIMARY, STANDBY);
-  await takeOver(`--planned ${PRIMARY}`, STANDBY);
+  await failOver(`--planned ${PRIMARY}`, STANDBY);
   expect(await jobsAt(PRIMARY)).toBe(1);
 }, 300_000);
 
@@ -199,7 +199,7 @@ it('forms no second cluster on an empty disk if the standby is among the peers o
   expect(await jobsAt(PRIMARY)).toBe(1);
   cluster.startNode(STANDBY);
   await followed(STANDBY, PRIMARY);
-  await takeOver(`--planned ${STANDBY}`);
+  await failOver(`--planned ${STANDBY}`);
   cutLine();
   await ended(PRIMARY);
 

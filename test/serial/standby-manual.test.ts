@@ -141,11 +141,11 @@ it('gets back one queue from a copy of the standby, reads a former primary, and 
   const copy = join(cluster.directory, 'copy');
   cpSync(cluster.dataDirectory(standby), copy, { recursive: true });
   configure(standby, text => withOtherSecret(text).replace(/^dataDir: .*/m, `dataDir: ${copy}`));
-  const takeOver = ['cluster', 'take-over', '--config', configOf(standby), '--accept-loss'];
-  await expect(run(...takeOver, '--at', before)).rejects.toThrow('of the primary still answer');
-  await expect(run(...takeOver, '--at', '2999-01-01')).rejects.toThrow('in the future');
+  const failOver = ['cluster', 'take-over', '--config', configOf(standby), '--accept-loss'];
+  await expect(run(...failOver, '--at', before)).rejects.toThrow('of the primary still answer');
+  await expect(run(...failOver, '--at', '2999-01-01')).rejects.toThrow('in the future');
   await expect(run('cluster', 'take-over', '--planned', standby, '--at', before)).rejects.toThrow('newest state');
-  await run(...takeOver, '--at', before, '--old-site-is-cut-off');
+  await run(...failOver, '--at', before, '--old-site-is-cut-off');
   cluster.startNode(standby);
   await cluster.serving(standby);
   expect([await payments(standby), await payments(primary)]).toEqual([MESSAGES, 0]);
@@ -156,7 +156,7 @@ it('gets back one queue from a copy of the standby, reads a former primary, and 
 
   await cluster.stopNode(standby);
   await payments(primary, 1);
-  await run(...takeOver, '--old-site-is-cut-off');
+  await run(...failOver, '--old-site-is-cut-off');
   cluster.startNode(standby);
   await ended(primary);
   rmSync(join(cluster.dataDirectory(primary), 'superseded'));

@@ -14,8 +14,8 @@ import { type Switchover, switchoverText } from '../../cluster/metadata/switchov
 import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
 import type { Preparing } from '../../cluster/standby/handed-clients.ts';
 import type { StandbyState } from '../../cluster/standby/moment-maker.ts';
+import { queuesAtRisk } from '../../cluster/standby/promotion.ts';
 import type { Offer, OfferAnswer } from '../../cluster/standby/succession.ts';
-import { queuesAtRisk } from '../../cluster/standby/take-over.ts';
 import { type Clock, pause, until } from '../../lib/clock.ts';
 import type { NodeId } from '../../lib/ids.ts';
 

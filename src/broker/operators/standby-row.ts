@@ -32,7 +32,7 @@ export interface SwitchoverRequest {
   readonly name: string;
   /** The maximum time for clients to finish their messages. */
   readonly waitMs: number;
-  /** Whether the take-over happens although clients still have messages then. */
+  /** Whether the switchover happens although clients still have messages then. */
   readonly isForced: boolean;
   /** Whether the operator no longer waits for the answer. */
   readonly hasGone: () => boolean;
@@ -48,7 +48,7 @@ export interface CancelledSwitchover {
 
 /** The result of a switchover. */
 export interface SwitchoverResult {
-  /** The messages that clients still had. They are delivered again after the take-over. */
+  /** The messages that clients still had. They are delivered again after the switchover. */
   readonly unacked: number;
 }
 

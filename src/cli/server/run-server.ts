@@ -79,7 +79,7 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
         fatal,
         memoryGauge: new ProcessMemory(config.memoryBytesMax),
         switchoverAccepted: () => {
-          // The next start finishes the take-over, also in another process.
+          // The next start finishes the promotion, also in another process.
           const ended = node!.end();
           node = undefined;
           ended

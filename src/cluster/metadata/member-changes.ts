@@ -69,7 +69,7 @@ export function join(machine: ChangedMachine, joining: CommandOf<'join'>): Metad
 }
 
 /** Called for the only node that is left. The jobs of the others are free at once, because their incarnations end. */
-export function takeOver(machine: ChangedMachine, { node }: CommandOf<'take-over'>): MetadataReply {
+export function promoteStandby(machine: ChangedMachine, { node }: CommandOf<'take-over'>): MetadataReply {
   const { members, shards } = machine.state;
   for (const part of ['cluster', 'members', 'shards'] as const) machine.pages.beforeClusterChange(part);
   machine.state.switchovers = NO_SWITCHOVERS;

@@ -29,13 +29,13 @@ import {
   changeMember,
   expireIncarnation,
   join,
+  promoteStandby,
   recoverShard,
   registerStart,
   setShardReplicas,
   setStanding,
   startsToEnd,
   switchover,
-  takeOver,
 } from './member-changes.ts';
 import type { MemberListView } from './member-list.ts';
 import { decodePayload } from './metadata-command-codec.ts';
@@ -251,7 +251,7 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
       case 'join':
         return join(machine, command);
       case 'take-over':
-        return takeOver(machine, command);
+        return promoteStandby(machine, command);
       case 'update-address':
         return changeMember(machine, command.node, members => members.updateAddress(command.node, command.address));
       case 'set-zone':

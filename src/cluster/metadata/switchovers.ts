@@ -17,13 +17,13 @@ import type { CommandOf } from './metadata-commands.ts';
  *    (`cluster/standby/succession.ts`). It stores the answer first, and never changes it.
  * 5. Ended: a no ends the switchover, and a yes ends the nodes. Without an answer, only an operator can end it.
  *
- * Each start of a standby finishes a take-over that it has stored.
+ * Each start of a standby finishes a promotion that it has stored.
  */
 
 const switchover = record({
   /** The standby that takes over. */
   to: number<NodeId>('u32'),
-  /** The id that the cluster has after the take-over. */
+  /** The id that the cluster has after the promotion. */
   clusterId: text(),
   /** The index of the entry that began the switchover. */
   number: number('u48'),

@@ -18,9 +18,9 @@ import { encodeRequest, METADATA_HEAD_BYTES, writeMetadataHead } from '../metada
 import {
   changeParameter,
   type MetadataCommand,
+  promoteStandby,
   raiseVersion,
   setShardReplicas,
-  takeOver,
 } from '../metadata/metadata-commands.ts';
 import { MetadataMachine } from '../metadata/metadata-machine.ts';
 import { readEntry, restOf, type ShardRest } from './damaged-shard.ts';
@@ -129,7 +129,7 @@ export async function goOnAlone(
   const members = formation.members.filter(({ id }) => !asCopy || id === self);
   const isStandby = metadata.members.get(self)?.standing === 'standby';
   const version = isStandby ? metadata.version : NEWEST_VERSION;
-  // An interrupted take-over is repeated with the same id.
+  // An interrupted promotion is repeated with the same id.
   if (formation.clusterId !== clusterId)
     await store.saveFormation(
       encodeFormation({ ...formation, clusterId, members, recoveries, version, isStandby: false }),
@@ -147,10 +147,10 @@ export async function goOnAlone(
     .list()
     .map(({ group }) => setShardReplicas({ group, replicas: [self], preferredLeader: self }));
   // Group 0 comes last: while it has its former members, the whole procedure can be repeated.
-  const commands = isStandby ? [takeOver({ node: self })] : [raiseVersion(NEWEST_VERSION), ...map];
+  const commands = isStandby ? [promoteStandby({ node: self })] : [raiseVersion(NEWEST_VERSION), ...map];
   const command = payloadOf([...commands, ...(isEarlier || asCopy ? pauses(metadata) : [])]);
   await continueAlone(recovered.get(METADATA_GROUP)!, self, store, { command, at: checkpoints.get(METADATA_GROUP) });
-  // A later take-over must not return to them.
+  // A later promotion must not return to them.
   await store.moments.clear();
 }
 

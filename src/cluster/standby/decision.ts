@@ -1,8 +1,8 @@
 import { utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 
-/** A take-over that a standby has begun. Each start of the node continues it until it is finished. */
-export interface BegunTakeOver {
+/** A promotion that a standby has begun. Each start of the node continues it until it is finished. */
+export interface BegunPromotion {
   /** The id of the cluster that continues. */
   readonly clusterId: string;
   /** The time of the decision, by the standby's clock. */
@@ -13,11 +13,11 @@ export interface BegunTakeOver {
   readonly asCopy?: boolean | undefined;
 }
 
-/** The decision of a standby. It is durable before another node hears of it, and before the take-over changes the disk (R35). */
+/** The decision of a standby. It is durable before another node hears of it, and before the promotion changes the disk (R35). */
 export interface Decision {
   /** The standby never accepts a switchover with this number or a lower one. */
   readonly declinedThrough?: number;
-  readonly takeOver?: BegunTakeOver;
+  readonly takeOver?: BegunPromotion;
 }
 
 type Store = Pick<NodeStore, 'moments'>;

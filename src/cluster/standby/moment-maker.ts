@@ -18,13 +18,13 @@ import type { Moment, MomentEnd } from './moment.ts';
  * 2. When all groups are named, the nodes apply entries again, and a majority of each group confirms that its leader
  *    has not changed.
  * 3. The standbys get the moment. A standby applies entries only up to a moment that it has completely, and its
- *    take-over removes the later ones (`moment-follower.ts`).
+ *    failover removes the later ones (`moment-follower.ts`).
  *
  * Leaders write and send entries meanwhile, so confirms hardly wait. A node that is not told to go on does so by itself
  * after 100 ms. Then there is no moment, and the next attempt gets twice the time, up to 6.4 s.
  *
  * Each request to begin a moment names the newest one that all standbys have. So each node knows which of its answers
- * they have, and a reader of a database outbox deletes no other rows (`followed-answers.ts`). After a take-over, the
+ * they have, and a reader of a database outbox deletes no other rows (`followed-answers.ts`). After a failover, the
  * shards recognise the numbers of the rows that they have (R23).
  */
 

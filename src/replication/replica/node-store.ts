@@ -134,7 +134,7 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
       added: readonly { readonly atMs: number; readonly bytes: Uint8Array }[],
       deleted: readonly number[],
     ): Promise<void>;
-    /** Returns what the standby has decided about take-overs. */
+    /** Returns what the standby has decided about promotions. */
     loadDecision(): Promise<Uint8Array | 'none' | 'damaged'>;
     /** Resolves when the decision is durable. */
     saveDecision(bytes: Uint8Array): Promise<void>;

@@ -55,7 +55,7 @@ function recoveredState(group: GroupId, start: ReplicaStart, members: Membership
   };
 }
 
-/** Whether the recovered state has at most a term and a vote, like a shard that a take-over has discarded. */
+/** Whether the recovered state has at most a term and a vote, like a shard that a promotion has discarded. */
 function isBlank({ base, log }: RecoveredGroup): boolean {
   const { voters, learners } = base.membership;
   const hasMembers = voters.length + learners.length > 0;

@@ -84,7 +84,7 @@ export class OutboxTable {
 
   /**
    * Makes this connection the last of these readers, and returns undefined, or the reason why it cannot be the reader. An earlier connection
-   * of any of them loses the table. After a take-over, nodes of the former site may still run: they do not know the last reader.
+   * of any of them loses the table. After a failover, nodes of the former site may still run: they do not know the last reader.
    */
   async enter(readers: readonly string[]): Promise<string | undefined> {
     const { count } = await this.#database.query(

@@ -17,7 +17,7 @@ export interface Followers {
 export type PublishedRow = Pick<OutboxRow, 'id'> & PublishNumber;
 
 /**
- * Published rows that are still in the table. If there are standbys, the rows stay until these have the messages. After a take-over, the next
+ * Published rows that are still in the table. If there are standbys, the rows stay until these have the messages. After a failover, the next
  * reader publishes the rows again, and the shards store only the messages that they have lost.
  */
 export class PublishedRows {

@@ -18,7 +18,7 @@ export const Prefix = {
   straggler: 3,
   /** u48 time -> a moment to which a standby can return. */
   moment: 4,
-  /** One key -> what a standby has decided about take-overs. */
+  /** One key -> what a standby has decided about promotions. */
   decision: 5,
   /** One key -> the stamps of this node's starts and of other nodes (R38). */
   stamps: 6,

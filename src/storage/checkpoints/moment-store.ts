@@ -7,7 +7,7 @@ export interface StoredMoment {
   readonly bytes: Uint8Array;
 }
 
-/** The moments to which a standby can return, and its decision about take-overs, as bytes. */
+/** The moments to which a standby can return, and its decision about promotions, as bytes. */
 export class MomentStore {
   readonly #store: KeyValueStore;
 

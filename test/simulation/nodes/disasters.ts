@@ -35,7 +35,7 @@ export interface DisasterReport {
   readonly moved: number;
   /** Jobs that the standby was said to have. */
   readonly followed: number;
-  /** The time between the moment of the take-over and the disaster. */
+  /** The time between the moment of the failover and the disaster. */
   readonly behindMs: number;
 }
 
@@ -103,7 +103,7 @@ export async function runDisaster(seed: number): Promise<DisasterReport> {
   const wallMs = cluster.node(SITE).clock.wallMs();
   const kept = [...followed].flatMap(([job, isFollowed]) => (isFollowed() ? [job] : []));
   for (const name of [...cluster.names, SITE]) if (!cluster.node(name).life.isOver) cluster.kill(name);
-  const behindMs = wallMs - (await cluster.takeOver(SITE));
+  const behindMs = wallMs - (await cluster.failOver(SITE));
   cluster.start(SITE);
   await cluster.allReady();
   const reader = await cluster.client(SITE);

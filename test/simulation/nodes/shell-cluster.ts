@@ -12,7 +12,7 @@ import { decodeFormation } from '../../../src/cluster/metadata/formation.ts';
 import type { NodeSession } from '../../../src/cluster/node-session/node-session.ts';
 import { lastEntries, newestMs } from '../../../src/cluster/recovery/last-entries.ts';
 import { goOnAlone, inspectSurvivor, type Survivor } from '../../../src/cluster/recovery/sole-survivor.ts';
-import { takeOverStore } from '../../../src/cluster/standby/take-over.ts';
+import { promoteStore } from '../../../src/cluster/standby/promotion.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
@@ -104,28 +104,28 @@ export class ShellCluster {
   }
 
   /** What `warren cluster take-over --accept-loss` does on the machine of a standby that does not run. Returns the time of the moment. */
-  async takeOver(name: string, untilMs?: number): Promise<number> {
+  async failOver(name: string, untilMs?: number): Promise<number> {
     const atMs = this.node(name).clock.wallMs();
     return this.withDisk(name, async store => {
       const wanted = { clusterId: `taken-over-${this.#recoveries++}`, atMs, untilMs };
-      const successor = await takeOverStore(store, wanted, { isForReal: true });
+      const successor = await promoteStore(store, wanted, { isForReal: true });
       if (typeof successor === 'string') throw new Error(successor);
-      this.#tookOver(name);
+      this.#promoted(name);
       return successor.moment.atMs;
     });
   }
 
-  /** Like `takeOver`, but the machine fails after this time, and the command may have changed anything from nothing to all. */
-  async interruptTakeOver(name: string, afterMs: number, untilMs?: number): Promise<void> {
+  /** Like `failOver`, but the machine fails after this time, and the command may have changed anything from nothing to all. */
+  async interruptFailover(name: string, afterMs: number, untilMs?: number): Promise<void> {
     const wanted = { clusterId: `taken-over-${this.#recoveries++}`, atMs: this.node(name).clock.wallMs(), untilMs };
     await this.withDisk(name, async store => {
-      void takeOverStore(store, wanted, { isForReal: true });
+      void promoteStore(store, wanted, { isForReal: true });
       await new Promise<void>(resolve => this.world.schedule(afterMs, resolve));
     });
-    if (decodeFormation(this.diskOf(name).formation!)?.isStandby !== true) this.#tookOver(name);
+    if (decodeFormation(this.diskOf(name).formation!)?.isStandby !== true) this.#promoted(name);
   }
 
-  #tookOver(name: string): void {
+  #promoted(name: string): void {
     this.#standbys.delete(name);
     this.#names = [name];
   }
@@ -164,8 +164,8 @@ export class ShellCluster {
         random: this.random.fork(`${name}/${this.#starts++}`),
         disk,
         log: (from, text) => this.log.push(`${this.world.nowMs.toFixed(1)} ${from}: ${text}`),
-        restart: hasTakenOver => {
-          if (hasTakenOver) this.#tookOver(name);
+        restart: isPromoted => {
+          if (isPromoted) this.#promoted(name);
           this.start(name);
         },
       },

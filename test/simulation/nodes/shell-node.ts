@@ -8,7 +8,7 @@ import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { decodeFormation, encodeFormation, type Formation } from '../../../src/cluster/metadata/formation.ts';
 import { NodeLinks } from '../../../src/cluster/node-links.ts';
 import { lastEntries, newestMs } from '../../../src/cluster/recovery/last-entries.ts';
-import { finishTakeOver } from '../../../src/cluster/standby/take-over.ts';
+import { finishPromotion } from '../../../src/cluster/standby/promotion.ts';
 import { Pulse } from '../../../src/lib/pulse.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { linkControllerOptions, pulseOptions } from '../../../src/node/cluster-options.ts';
@@ -39,8 +39,8 @@ export interface ShellNodeDependencies {
   readonly random: Random;
   readonly disk: ShellDisk;
   readonly log: (node: string, text: string) => void;
-  /** Called when a standby has ended to start again: before and after the work of a take-over on its disk. */
-  readonly restart: (hasTakenOver: boolean) => void;
+  /** Called when a standby has ended to start again: before and after the work of a failover on its disk. */
+  readonly restart: (isPromoted: boolean) => void;
 }
 
 /** One life of one node's process: what `node.ts` puts together, without sockets and files. */
@@ -100,9 +100,9 @@ export class ShellNode {
     this.#deps.world.schedule(0, () => this.kill('process'), this.life);
   }
 
-  #restart(hasTakenOver: boolean): void {
+  #restart(isPromoted: boolean): void {
     this.kill('process');
-    this.#deps.restart(hasTakenOver);
+    this.#deps.restart(isPromoted);
   }
 
   #supersede(reason: string, endsInMs: number): void {
@@ -118,7 +118,7 @@ export class ShellNode {
     const formation = saved && decodeFormation(saved);
     if (formation?.isStandby || formation?.recoveries?.at(-1)?.by === name) {
       await this.store.settled;
-      const finished = await finishTakeOver(this.store);
+      const finished = await finishPromotion(this.store);
       if (typeof finished === 'string') this.#end(finished);
       else if (finished) this.#restart(true);
       if (finished !== false) return;

@@ -27,7 +27,7 @@ describe('a standby', () => {
     }
     expect(standby.cluster!.nodeSession).toBeUndefined();
     for (const name of [...cluster.names, SITE]) cluster.kill(name);
-    await cluster.takeOver(SITE);
+    await cluster.failOver(SITE);
     cluster.start(SITE);
     await cluster.allReady();
     const reader = await cluster.client(SITE);
@@ -131,7 +131,7 @@ describe('a standby', () => {
     await world.run(30_000);
     expect(client.received).toHaveLength(20);
     for (const name of [...cluster.names, SITE]) cluster.kill(name);
-    expect(await cluster.takeOver(SITE, beforeMs)).toBeGreaterThan(beforeMs - 3_000);
+    expect(await cluster.failOver(SITE, beforeMs)).toBeGreaterThan(beforeMs - 3_000);
     cluster.start(SITE);
     await cluster.allReady();
     expect(await (await cluster.client(SITE)).count('q')).toBe(20);
@@ -146,7 +146,7 @@ describe('a standby', () => {
     await untilFollowed(cluster);
     const former = cluster.names;
     for (const name of [...former, SITE]) cluster.kill(name);
-    await cluster.takeOver(SITE);
+    await cluster.failOver(SITE);
     // They serve clients until they hear of it.
     for (const name of former) cluster.start(name);
     await world.until('they serve clients', () => former.every(name => cluster.node(name).isReady), 60_000);

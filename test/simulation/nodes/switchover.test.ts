@@ -1,13 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { standbyState } from '../../../src/broker/operators/standby-row.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
-import { queuesAtRisk } from '../../../src/cluster/standby/take-over.ts';
+import { queuesAtRisk } from '../../../src/cluster/standby/promotion.ts';
 import { VERSIONS } from '../../../src/lib/versions.ts';
 import { withFewEntries, withShortLogs } from './disasters.ts';
 import { keyOf } from './network.ts';
 import { Operator, SITE, untilFollowed } from './operator.ts';
 import { ShellCluster, type ShellClusterOptions } from './shell-cluster.ts';
-import { runTakeOver } from './take-overs.ts';
+import { runSwitchover } from './switchovers.ts';
 
 async function followed(options: ShellClusterOptions = {}) {
   const cluster = await ShellCluster.formed(options);
@@ -25,11 +25,11 @@ const refusedWith = (text: string) => ({ ok: false, error: { text: expect.string
 
 describe('a switchover', () => {
   it.each([1, 2, 3])('survives a nervous operator, restarts and breaks of the line (seed %i)', async seed => {
-    expect(await runTakeOver(seed)).toMatchObject({ violation: undefined });
+    expect(await runSwitchover(seed)).toMatchObject({ violation: undefined });
   });
 
   it('is finished although a leader offers the standby a snapshot after its yes', async () => {
-    expect(await runTakeOver(852_644_204)).toMatchObject({ violation: undefined });
+    expect(await runSwitchover(852_644_204)).toMatchObject({ violation: undefined });
   });
 
   it('has no clients without an answer, also after mistyped names and restarts, until it is cancelled', async () => {
@@ -182,7 +182,7 @@ it.each([
   const { machine } = cluster.node(SITE).cluster!.replicas.metadata;
   expect(queuesAtRisk(machine)).toEqual(count === 'no-queue' ? ['events in /'] : []);
   for (const name of [...operator.primary, SITE]) cluster.kill(name);
-  await cluster.takeOver(SITE);
+  await cluster.failOver(SITE);
   cluster.start(SITE);
   await world.until('the standby serves', () => cluster.node(SITE).isReady);
   await world.run(1_000);

@@ -1,6 +1,6 @@
 import { lengthText, messagesText } from '../../../broker/operators/problem.ts';
 import { pause, SystemClock } from '../../../lib/clock.ts';
-import { type Promotion, type TakeOverReport, takeOver } from '../../../node/store/take-over.ts';
+import { type FailoverReport, type Promotion, promoteDataDirectory } from '../../../node/store/failover.ts';
 import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
 import type { Given } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../../lib/command.ts';
@@ -146,7 +146,7 @@ async function failOver(flags: Flags): Promise<number> {
     );
   const { config, logger } = beginOffline(flags);
   const untilMs = at === undefined ? undefined : timeMs('at', at);
-  const looked = await takeOver(config, { isForReal: false, untilMs, asCopy }, logger);
+  const looked = await promoteDataDirectory(config, { isForReal: false, untilMs, asCopy }, logger);
   if (!looked.ok) return complain(looked.error);
   if ('promotedAtMs' in looked.result) return repeated(config.nodeName, looked.result, flags);
   const { others, lastMs } = looked.result;
@@ -157,7 +157,7 @@ async function failOver(flags: Flags): Promise<number> {
   const alive = others.filter((_, i) => areThere[i]).map(({ name }) => name);
   if (isForReal && alive.length * 2 > others.length && !flags.has(CUT_OFF))
     return complain(`${alive.join(', ')} of the primary still answer: stop them first, or add --${CUT_OFF}`);
-  const done = isForReal ? await takeOver(config, { isForReal, untilMs, asCopy }, logger) : looked;
+  const done = isForReal ? await promoteDataDirectory(config, { isForReal, untilMs, asCopy }, logger) : looked;
   if (!done.ok) return complain(done.error);
   const report = done.result;
   if ('promotedAtMs' in report) return repeated(config.nodeName, report, flags);
@@ -182,7 +182,7 @@ function repeated(node: string, { promotedAtMs, asCopy }: Promotion, flags: Flag
   return EXIT_OK;
 }
 
-function warning({ node, atMs, firstMs, lastMs, lostQueues }: TakeOverReport): string[] {
+function warning({ node, atMs, firstMs, lastMs, lostQueues }: FailoverReport): string[] {
   const canReturn = lastMs - firstMs > 60_000;
   const ageMs = new SystemClock().wallMs() - atMs;
   const age = ageMs < 0 ? 'which the clock of this machine has not reached' : `${lengthText(ageMs)} ago`;
@@ -208,12 +208,12 @@ const primaryWarning = (alive: readonly string[]): string[] => [
   `Nothing was changed. To fail over, add --${ACCEPT_LOSS}.`,
 ];
 
-const copiedText = ({ node, atMs }: TakeOverReport): string[] => [
+const copiedText = ({ node, atMs }: FailoverReport): string[] => [
   `${node} is a copy of the cluster as it was at ${new Date(atMs).toISOString()}: start it.`,
   'It has no links to other nodes, and its schedules, shovels and federation upstreams are paused.',
 ];
 
-const doneText = ({ node, atMs }: TakeOverReport): string[] => [
+const doneText = ({ node, atMs }: FailoverReport): string[] => [
   `${node} continues the cluster as it was at ${new Date(atMs).toISOString()}: start it, and point clients to it.`,
   'Until two more nodes have joined, it has the only copy of the data.',
 ];

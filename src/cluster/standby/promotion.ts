@@ -6,7 +6,7 @@ import { decodeFormation, isCopy } from '../metadata/formation.ts';
 import type { MetadataMachine } from '../metadata/metadata-machine.ts';
 import { lastEntries, newestMs } from '../recovery/last-entries.ts';
 import { cutAt, goOnAlone, inspectSurvivor, type Survivor } from '../recovery/sole-survivor.ts';
-import { type BegunTakeOver, loadDecision, saveDecision } from './decision.ts';
+import { type BegunPromotion, loadDecision, saveDecision } from './decision.ts';
 import { decodeMoment, type Moment } from './moment.ts';
 
 /** The state of the cluster with which a standby would continue. */
@@ -21,12 +21,12 @@ export interface Successor {
 const timeText = (ms: number): string => new Date(ms).toISOString();
 
 /**
- * Makes a standby that does not run the only node of its cluster; without `isForReal`, only returns what would happen. A take-over that was
+ * Makes a standby that does not run the only node of its cluster; without `isForReal`, only returns what would happen. A promotion that was
  * interrupted is continued instead. Returns a sentence if it is impossible.
  */
-export async function takeOverStore(
+export async function promoteStore(
   store: NodeStore,
-  wanted: BegunTakeOver,
+  wanted: BegunPromotion,
   { isForReal }: { readonly isForReal: boolean },
 ): Promise<Successor | string> {
   const decision = await loadDecision(store);
@@ -49,30 +49,30 @@ export async function takeOverStore(
 }
 
 /**
- * Called at each start, before the node uses its store. Returns whether a take-over was begun and is finished now: the store must then be
+ * Called at each start, before the node uses its store. Returns whether a promotion was begun and is finished now: the store must then be
  * opened again. Returns a sentence if it cannot be finished.
  */
-export async function finishTakeOver(store: NodeStore): Promise<boolean | string> {
+export async function finishPromotion(store: NodeStore): Promise<boolean | string> {
   const decision = await loadDecision(store);
   if (typeof decision === 'string') return decision;
   if (decision.takeOver === undefined) return false;
-  const done = await takeOverStore(store, decision.takeOver, { isForReal: true });
+  const done = await promoteStore(store, decision.takeOver, { isForReal: true });
   return typeof done === 'string' ? done : true;
 }
 
-/** Returns the durable queues that a take-over deletes with their consumers, because the upgrade from 0.4.0 is unfinished. */
+/** Returns the durable queues that a promotion deletes with their consumers, because the upgrade from 0.4.0 is unfinished. */
 export const queuesAtRisk = ({ version, topology }: MetadataMachine): string[] =>
   (version < VERSIONS.v0_5_0 ? topology.queues() : [])
     .filter(({ autoDelete, home }) => autoDelete && home.kind === 'shard')
     .map(({ vhost, name }) => `${name} in ${vhost}`);
 
-/** A take-over that is finished. */
+/** A promotion that is finished. */
 export interface Promotion {
   readonly promotedAtMs: number;
   readonly asCopy: boolean;
 }
 
-/** Returns the take-over that has made this node the primary or a copy, if there is a finished one. */
+/** Returns the promotion that has made this node the primary or a copy, if there is a finished one. */
 export async function promotionOf(store: NodeStore, nodeName: string): Promise<Promotion | undefined> {
   const formation = decodeFormation(store.formation!)!;
   const last = formation.recoveries?.at(-1);

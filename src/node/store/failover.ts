@@ -1,12 +1,12 @@
-import { type Promotion, promotionOf, queuesAtRisk, takeOverStore } from '../../cluster/standby/take-over.ts';
+import { type Promotion, promoteStore, promotionOf, queuesAtRisk } from '../../cluster/standby/promotion.ts';
 import type { Config } from '../config/config.ts';
 import type { RootLogger } from '../log/logging.ts';
 import { newClusterId, workOnDisk } from './recover.ts';
 
 export type { Promotion };
 
-/** The result of a take-over by a standby. */
-export interface TakeOverReport {
+/** The result of a failover by a standby. */
+export interface FailoverReport {
   readonly node: string;
   /** The cluster continues as it was at this time, in milliseconds since 1970. */
   readonly atMs: number;
@@ -23,16 +23,16 @@ export interface TakeOverReport {
  * Makes a standby the only node of its cluster, as it was at the newest moment until `untilMs`; or only returns what would happen, without a
  * change to the disk. The standby must not be running. Only returns the promotion of a node that has taken over before.
  */
-export function takeOver(
+export function promoteDataDirectory(
   config: Config,
   mode: { readonly isForReal: boolean; readonly untilMs?: number | undefined; readonly asCopy: boolean },
   logger: RootLogger,
 ) {
-  return workOnDisk<TakeOverReport | Promotion>(config, mode, logger, async (store, clock) => {
+  return workOnDisk<FailoverReport | Promotion>(config, mode, logger, async (store, clock) => {
     const promotion = await promotionOf(store, config.nodeName);
     if (promotion !== undefined) return promotion;
     const wanted = { clusterId: newClusterId(), atMs: clock.wallMs(), untilMs: mode.untilMs, asCopy: mode.asCopy };
-    const found = await takeOverStore(store, wanted, mode);
+    const found = await promoteStore(store, wanted, mode);
     if (typeof found === 'string') return found;
     const { survivor, moment, firstMs, lastMs } = found;
     const others = survivor.metadata.members

@@ -13,7 +13,7 @@ const STEPS_MAX = 14;
 /** The operator gives up on a command after this time. */
 const PATIENCE_MS = 90_000;
 
-export interface TakeOverReport {
+export interface SwitchoverReport {
   readonly seed: number;
   readonly violation: string | undefined;
   /** What the operator and the faults have done. */
@@ -22,7 +22,7 @@ export interface TakeOverReport {
 }
 
 /** Two of three seeds draw a switchover, the third one a return to an earlier time. */
-export async function runTakeOver(seed: number): Promise<TakeOverReport> {
+export async function runSwitchover(seed: number): Promise<SwitchoverReport> {
   const random = new SeededRandom(seed).fork('operator');
   const isEarlier = seed % 3 === 0;
   const cluster = await ShellCluster.formed({
@@ -120,9 +120,9 @@ class Run {
     for (let times = this.#random.integer(0, 3); times > 0; times--) {
       const afterMs = this.#random.integer(0, 90);
       this.story.push(`take-over, interrupted after ${afterMs} ms`);
-      await cluster.interruptTakeOver(SITE, afterMs, untilMs);
+      await cluster.interruptFailover(SITE, afterMs, untilMs);
     }
-    if (decodeFormation(cluster.diskOf(SITE).formation!)?.isStandby) await cluster.takeOver(SITE, untilMs);
+    if (decodeFormation(cluster.diskOf(SITE).formation!)?.isStandby) await cluster.failOver(SITE, untilMs);
     cluster.start(SITE);
     await world.run(this.#random.integer(0, 150));
     cluster.kill(SITE);

@@ -2,7 +2,7 @@
  * Tells the operator of a node of the former primary why it has ended, and how to use it again. `peer` is a node of the new primary. The
  * configuration must change first, because an empty node with the former one cannot be told from the founder of a new cluster (R9).
  */
-export const tookOverText = (
+export const promotedText = (
   by: string,
   atMs: number,
   peer: { readonly name: string; readonly address: string },
