@@ -13,14 +13,14 @@ import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
 import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
 import type { Preparing } from '../../cluster/standby/handed-clients.ts';
-import type { StandbyState } from '../../cluster/standby/moment-maker.ts';
 import { queuesAtRisk } from '../../cluster/standby/promotion.ts';
+import type { StandbyState } from '../../cluster/standby/recovery-point-maker.ts';
 import type { Offer, OfferAnswer } from '../../cluster/standby/succession.ts';
 import { type Clock, pause, until } from '../../lib/clock.ts';
 import type { NodeId } from '../../lib/ids.ts';
 
 const CHECK_MS = 250;
-/** The time for each of: the end of a preparation, the disconnection of all clients, and the next moment on the standby. */
+/** The time for each of: the end of a preparation, the disconnection of all clients, and the next recovery point on the standby. */
 const STEP = { forMs: 15_000, everyMs: CHECK_MS };
 /** The time for an answer that needs no work. */
 const ANSWER = { forMs: 3_000, everyMs: CHECK_MS };

@@ -13,9 +13,9 @@ export interface StandbyRow {
   readonly behindMs: number;
   /** The setting `standbyBehindMs` of the standby. */
   readonly delayMs: number;
-  /** The number of the cluster's attempts since its last moment. */
+  /** The number of the cluster's attempts since its last recovery point. */
   readonly failedMoments: number;
-  /** Why the cluster finds no moment; undefined unless that has lasted for a while. */
+  /** Why the cluster finds no recovery point; undefined unless that has lasted for a while. */
   readonly momentTrouble?: string | undefined;
   /** Whether a switchover to it waits for consumers. Missing in 0.4.0. */
   readonly isPrepared?: boolean;

@@ -11,9 +11,9 @@ import type { CommandOf } from './metadata-commands.ts';
  *    (`cluster/standby/handed-clients.ts`). If the command ends here, clients continue.
  * 2. Begun: group 0 commits the switchover. Every node that has applied it answers and disconnects its clients, and
  *    refuses new ones. A node applies it before it gets an incarnation.
- * 3. Sealed: no node with an incarnation has clients, and a second entry says so. A moment with that entry has every
+ * 3. Sealed: no node with an incarnation has clients, and a second entry says so. A recovery point with that entry has every
  *    confirmed message.
- * 4. Answered: the standby says yes when it has such a moment, or no when the offer is withdrawn
+ * 4. Answered: the standby says yes when it has such a recovery point, or no when the offer is withdrawn
  *    (`cluster/standby/succession.ts`). It stores the answer first, and never changes it.
  * 5. Ended: a no ends the switchover, and a yes ends the nodes. Without an answer, only an operator can end it.
  *

@@ -151,7 +151,7 @@ export async function goOnAlone(
   const command = payloadOf([...commands, ...(isEarlier || asCopy ? pauses(metadata) : [])]);
   await continueAlone(recovered.get(METADATA_GROUP)!, self, store, { command, at: checkpoints.get(METADATA_GROUP) });
   // A later promotion must not return to them.
-  await store.moments.clear();
+  await store.recoveryPoints.clear();
 }
 
 /** Work without the consent of an operator is paused, as after `warren restore`. */

@@ -7,7 +7,7 @@ export interface BegunPromotion {
   readonly clusterId: string;
   /** The time of the decision, by the standby's clock. */
   readonly atMs: number;
-  /** The earlier time to which the cluster returns; undefined for the newest moment. */
+  /** The earlier time to which the cluster returns; undefined for the newest recovery point. */
   readonly untilMs?: number | undefined;
   /** Whether the result is a copy, beside which the primary continues. */
   readonly asCopy?: boolean | undefined;
@@ -20,14 +20,14 @@ export interface Decision {
   readonly takeOver?: BegunPromotion;
 }
 
-type Store = Pick<NodeStore, 'moments'>;
+type Store = Pick<NodeStore, 'recoveryPoints'>;
 
 /** Returns a sentence if the decision cannot be read. */
-export async function loadDecision({ moments }: Store): Promise<Decision | string> {
-  const found = await moments.loadDecision();
+export async function loadDecision({ recoveryPoints }: Store): Promise<Decision | string> {
+  const found = await recoveryPoints.loadDecision();
   if (found === 'damaged') return 'its record of a failover is damaged: warren cluster recover continues with its data';
   return found === 'none' ? {} : (JSON.parse(utf8Decode(found)) as Decision);
 }
 
-export const saveDecision = ({ moments }: Store, decision: Decision): Promise<void> =>
-  moments.saveDecision(utf8Encode(JSON.stringify(decision)));
+export const saveDecision = ({ recoveryPoints }: Store, decision: Decision): Promise<void> =>
+  recoveryPoints.saveDecision(utf8Encode(JSON.stringify(decision)));

@@ -1,13 +1,13 @@
-/** The maximum number of moments that are remembered until the standbys have them. Beyond it, the oldest one is forgotten. */
-const MOMENTS_MAX = 120;
+/** The maximum number of recovery points that are remembered until the standbys have them. Beyond it, the oldest one is forgotten. */
+const RECOVERY_POINTS_MAX = 120;
 
 /**
- * Knows which answers of this node the standbys have. Everything that was answered here before a moment began is part of that moment,
+ * Knows which answers of this node the standbys have. Everything that was answered here before a recovery point began is part of that recovery point,
  * because no node applies later entries until all nodes have taken part in it: see `HeldLeaders`.
  */
 export class FollowedAnswers {
   readonly #hasStandbys: () => boolean;
-  /** The moments that have begun here: their numbers, and the time at which they began, as counted by `now`. */
+  /** The recovery points that have begun here: their numbers, and the time at which they began, as counted by `now`. */
   readonly #begun = new Map<number, number>();
   #now = 0;
   #followed = 0;
@@ -16,15 +16,15 @@ export class FollowedAnswers {
     this.#hasStandbys = hasStandbys;
   }
 
-  /** Called when a moment begins on this node. `followed`: the number of the newest one that all standbys have. */
-  began(moment: number, followed: number): void {
+  /** Called when a recovery point begins on this node. `followed`: the number of the newest one that all standbys have. */
+  began(recoveryPoint: number, followed: number): void {
     this.#followed = this.#begun.get(followed) ?? this.#followed;
-    this.#begun.set(moment, ++this.#now);
+    this.#begun.set(recoveryPoint, ++this.#now);
     for (const [number, time] of this.#begun)
-      if (time < this.#followed || this.#begun.size > MOMENTS_MAX) this.#begun.delete(number);
+      if (time < this.#followed || this.#begun.size > RECOVERY_POINTS_MAX) this.#begun.delete(number);
   }
 
-  /** The present time, counted in moments. */
+  /** The present time, counted in recovery points. */
   get now(): number {
     return this.#now;
   }

@@ -4,9 +4,9 @@ import type { GroupDriver } from '../../replication/replica/group-driver.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import type { FollowedAnswers } from './followed-answers.ts';
-import type { MomentEnd } from './moment.ts';
+import type { RecoveryPointEnd } from './recovery-point.ts';
 
-/** The usual time after which a node goes on by itself. Then there is no moment, and the next one gets more time. */
+/** The usual time after which a node goes on by itself. Then there is no recovery point, and the next one gets more time. */
 export const HOLD_MS = 100;
 
 export interface HeldLeadersDependencies {
@@ -16,11 +16,11 @@ export interface HeldLeadersDependencies {
   readonly answers: Pick<FollowedAnswers, 'began'>;
 }
 
-/** The request to begin a moment. */
+/** The request to begin a recovery point. */
 export interface Beginning {
-  /** The number of the moment. */
+  /** The number of the recovery point. */
   readonly moment: number;
-  /** The number of the newest moment that all standbys have; 0 if there is none. */
+  /** The number of the newest recovery point that all standbys have; 0 if there is none. */
   readonly followed: number;
   /** The time after which the node goes on by itself. */
   readonly holdMs: number;
@@ -33,7 +33,7 @@ interface Hold {
 }
 
 /**
- * This node's part in finding a moment. An entry has effects only when its leader applies it. So while all leaders apply nothing after the
+ * This node's part in finding a recovery point. An entry has effects only when its leader applies it. So while all leaders apply nothing after the
  * entries that they name, nothing up to these entries can depend on later ones. Leaders go on writing and sending entries meanwhile; only
  * group 0 proposes none, because all nodes apply it.
  */
@@ -44,11 +44,11 @@ export class HeldLeaders {
   constructor(deps: HeldLeadersDependencies) {
     this.#deps = deps;
     deps.calls.answer('hold', (beginning: Beginning) => this.hold(beginning));
-    deps.calls.answer('go-on', (moment: number) => this.goOn(moment));
+    deps.calls.answer('go-on', (recoveryPoint: number) => this.goOn(recoveryPoint));
   }
 
   /** Returns the last entries of all groups that this node leads. It applies no later ones until `goOn`. */
-  hold({ moment, followed, holdMs }: Beginning): MomentEnd[] {
+  hold({ moment, followed, holdMs }: Beginning): RecoveryPointEnd[] {
     this.#release();
     const { replicas, clock, answers } = this.#deps;
     answers.began(moment, followed);
@@ -57,7 +57,9 @@ export class HeldLeaders {
     const leaders = drivers
       .filter(({ raft }) => raft.role === 'leader')
       .map(driver => ({ driver, term: driver.raft.term }));
-    const ends = leaders.map(({ driver: { group, raft } }): MomentEnd => [group, raft.lastId.index, raft.lastId.term]);
+    const ends = leaders.map(
+      ({ driver: { group, raft } }): RecoveryPointEnd => [group, raft.lastId.index, raft.lastId.term],
+    );
     for (const { driver } of leaders)
       driver.hold(driver.raft.lastId.index, { withProposals: driver.group === METADATA_GROUP });
     this.#held = { moment, leaders, cancel: clock.after(holdMs, () => this.#release()) };
@@ -65,9 +67,9 @@ export class HeldLeaders {
   }
 
   /** Applies entries again. Returns whether this node has held them until now, and still leads the groups. */
-  async goOn(moment: number): Promise<boolean> {
+  async goOn(recoveryPoint: number): Promise<boolean> {
     const held = this.#held;
-    if (held?.moment !== moment) return false;
+    if (held?.moment !== recoveryPoint) return false;
     this.#release();
     const answers = held.leaders.map(({ driver, term }) => driver.raft.term === term && driver.stillLeads());
     return (await Promise.all(answers)).every(Boolean);

@@ -7,13 +7,13 @@ import type { MetadataMachine } from '../metadata/metadata-machine.ts';
 import { lastEntries, newestMs } from '../recovery/last-entries.ts';
 import { cutAt, goOnAlone, inspectSurvivor, type Survivor } from '../recovery/sole-survivor.ts';
 import { type BegunPromotion, loadDecision, saveDecision } from './decision.ts';
-import { decodeMoment, type Moment } from './moment.ts';
+import { decodeRecoveryPoint, type RecoveryPoint } from './recovery-point.ts';
 
 /** The state of the cluster with which a standby would continue. */
 export interface Successor {
   readonly survivor: Survivor;
-  readonly moment: Moment;
-  /** The earliest and the latest moment to which the standby can return. */
+  readonly moment: RecoveryPoint;
+  /** The earliest and the latest recovery point to which the standby can return. */
   readonly firstMs: number;
   readonly lastMs: number;
 }
@@ -76,18 +76,18 @@ export interface Promotion {
 export async function promotionOf(store: NodeStore, nodeName: string): Promise<Promotion | undefined> {
   const formation = decodeFormation(store.formation!)!;
   const last = formation.recoveries?.at(-1);
-  if (formation.isStandby || last?.by !== nodeName || (await store.moments.load()).length > 0) return undefined;
+  if (formation.isStandby || last?.by !== nodeName || (await store.recoveryPoints.load()).length > 0) return undefined;
   return { promotedAtMs: last.atMs, asCopy: isCopy(formation) };
 }
 
-/** Finds the newest moment until `untilMs` to which a standby can return, without changing its disk. */
+/** Finds the newest recovery point until `untilMs` to which a standby can return, without changing its disk. */
 async function inspectStandby(store: NodeStore, untilMs = Number.POSITIVE_INFINITY): Promise<Successor | string> {
-  const moments = (await store.moments.load()).map(decodeMoment);
-  const last = moments.at(-1);
+  const recoveryPoints = (await store.recoveryPoints.load()).map(decodeRecoveryPoint);
+  const last = recoveryPoints.at(-1);
   if (last === undefined) return 'it is not a standby, or has never caught up';
-  // A snapshot replaces the log that earlier moments need.
-  const first = moments.find(one => groupsAt(one, store) !== undefined) ?? last;
-  const moment = moments.findLast(({ atMs }) => first.atMs <= atMs && atMs <= untilMs);
+  // A snapshot replaces the log that earlier recovery points need.
+  const first = recoveryPoints.find(one => groupsAt(one, store) !== undefined) ?? last;
+  const moment = recoveryPoints.findLast(({ atMs }) => first.atMs <= atMs && atMs <= untilMs);
   if (moment === undefined) return `it can only return to ${timeText(first.atMs)} and later recovery points`;
   const recovered = groupsAt(moment, store);
   const survivor = recovered && (await inspectSurvivor(store, recovered));
@@ -97,7 +97,7 @@ async function inspectStandby(store: NodeStore, untilMs = Number.POSITIVE_INFINI
   return 'it was catching up, and its shards are from different points in time: warren cluster recover continues with them as they are';
 }
 
-function groupsAt({ ends }: Moment, { recovered }: NodeStore): Map<GroupId, RecoveredGroup> | undefined {
+function groupsAt({ ends }: RecoveryPoint, { recovered }: NodeStore): Map<GroupId, RecoveredGroup> | undefined {
   const groups = new Map<GroupId, RecoveredGroup>();
   for (const [group, index, term] of ends) {
     const found = recovered.get(group);

@@ -2,7 +2,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import type { Switchover } from '../metadata/switchovers.ts';
 import { type Decision, loadDecision, saveDecision } from './decision.ts';
-import type { MomentFollower } from './moment-follower.ts';
+import type { RecoveryPointFollower } from './recovery-point-follower.ts';
 
 /** The time for the answer to reach the primary before the standby stops. */
 const LAST_ANSWER_MS = 200;
@@ -16,8 +16,8 @@ export interface Offer extends Switchover {
 export type OfferAnswer = 'yes' | 'no' | 'not-yet';
 
 export interface SuccessionDependencies {
-  readonly follower: Pick<MomentFollower, 'pinMomentFrom'>;
-  readonly store: Pick<NodeStore, 'moments'>;
+  readonly follower: Pick<RecoveryPointFollower, 'pinRecoveryPointFrom'>;
+  readonly store: Pick<NodeStore, 'recoveryPoints'>;
   readonly clock: Pick<Clock, 'after' | 'wallMs'>;
   readonly listener: { switchoverAccepted(): void };
 }
@@ -57,7 +57,7 @@ export class Succession {
       this.#save({ declinedThrough: number });
       return 'no';
     }
-    if (sealedAt === 0 || !follower.pinMomentFrom(sealedAt)) return 'not-yet';
+    if (sealedAt === 0 || !follower.pinRecoveryPointFrom(sealedAt)) return 'not-yet';
     this.#save({ takeOver: { clusterId, atMs: Math.floor(clock.wallMs()) } });
     void this.#saved.then(() => clock.after(LAST_ANSWER_MS, () => listener.switchoverAccepted()));
     return 'yes';

@@ -20,7 +20,7 @@ export interface FailoverReport {
 }
 
 /**
- * Makes a standby the only node of its cluster, as it was at the newest moment until `untilMs`; or only returns what would happen, without a
+ * Makes a standby the only node of its cluster, as it was at the newest recovery point until `untilMs`; or only returns what would happen, without a
  * change to the disk. The standby must not be running. Only returns the promotion of a node that has taken over before.
  */
 export function promoteDataDirectory(

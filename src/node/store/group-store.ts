@@ -24,7 +24,7 @@ import type {
 import { CheckpointStore } from '../../storage/checkpoints/checkpoint-store.ts';
 import type { KeyValueStore } from '../../storage/checkpoints/key-value-store.ts';
 import { STAMPS_KEY, TERM_HISTORIES_KEY } from '../../storage/checkpoints/keyspace.ts';
-import { MomentStore } from '../../storage/checkpoints/moment-store.ts';
+import { RecoveryPointStore } from '../../storage/checkpoints/recovery-point-store.ts';
 import { StoredValue } from '../../storage/checkpoints/stored-value.ts';
 import type { Location } from '../../storage/journal/group-log.ts';
 import type { JournalDriver, RecordPiece } from '../../storage/journal/journal-driver.ts';
@@ -61,7 +61,7 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
   readonly #journal: JournalDriver;
   readonly #checkpoints: CheckpointStore;
   readonly #mender: RecordMender;
-  readonly moments: MomentStore;
+  readonly recoveryPoints: RecoveryPointStore;
   readonly stamps: StoredValue;
   readonly termHistories: StoredValue;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;
@@ -80,7 +80,7 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
     this.#deps = deps;
     this.#journal = deps.journal;
     this.#checkpoints = new CheckpointStore(deps.level);
-    this.moments = new MomentStore(deps.level);
+    this.recoveryPoints = new RecoveryPointStore(deps.level);
     this.stamps = new StoredValue(deps.level, STAMPS_KEY);
     this.termHistories = new StoredValue(deps.level, TERM_HISTORIES_KEY);
     this.recovered = new Map(deps.groups.map(group => [group.group, group]));

@@ -125,11 +125,11 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
   readonly formation: Uint8Array | undefined;
   saveFormation(bytes: Uint8Array): Promise<void>;
 
-  /** The moments to which a standby can return. */
-  readonly moments: {
-    /** Returns all moments, ascending by time. */
+  /** The recovery points to which a standby can return. */
+  readonly recoveryPoints: {
+    /** Returns all recovery points, ascending by time. */
     load(): Promise<readonly Uint8Array[]>;
-    /** Adds moments and deletes others, named by their times. Resolves when that is durable. */
+    /** Adds recovery points and deletes others, named by their times. Resolves when that is durable. */
     change(
       added: readonly { readonly atMs: number; readonly bytes: Uint8Array }[],
       deleted: readonly number[],
@@ -138,7 +138,7 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
     loadDecision(): Promise<Uint8Array | 'none' | 'damaged'>;
     /** Resolves when the decision is durable. */
     saveDecision(bytes: Uint8Array): Promise<void>;
-    /** Deletes all moments and the decision in one step. Resolves when that is durable. */
+    /** Deletes all recovery points and the decision in one step. Resolves when that is durable. */
     clear(): Promise<void>;
   };
 

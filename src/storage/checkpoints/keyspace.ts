@@ -16,7 +16,7 @@ export const Prefix = {
   page: 2,
   /** u32 group, u48 index, u32 position -> a message moved out of a cleaned segment (R13). */
   straggler: 3,
-  /** u48 time -> a moment to which a standby can return. */
+  /** u48 time -> a recovery point to which a standby can return. */
   moment: 4,
   /** One key -> what a standby has decided about promotions. */
   decision: 5,
@@ -92,7 +92,7 @@ export const stragglersFrom = (
   to: stragglerKey(groupId(group + 1), 0, 0),
 });
 
-export const momentKey = (atMs: number): Uint8Array => {
+export const recoveryPointKey = (atMs: number): Uint8Array => {
   const out = new ByteWriter(7);
   out.u8(Prefix.moment);
   out.u48(atMs);
@@ -105,7 +105,10 @@ export const STAMPS_KEY = Uint8Array.of(Prefix.stamps);
 
 export const TERM_HISTORIES_KEY = Uint8Array.of(Prefix.termHistories);
 
-export const ALL_MOMENTS: KeyRange = { from: Uint8Array.of(Prefix.moment), to: Uint8Array.of(Prefix.moment + 1) };
+export const ALL_RECOVERY_POINTS: KeyRange = {
+  from: Uint8Array.of(Prefix.moment),
+  to: Uint8Array.of(Prefix.moment + 1),
+};
 
 function edge(prefix: number, group: GroupId, generation: number): Uint8Array {
   const out = new ByteWriter(9);

@@ -75,7 +75,7 @@ describe('a switchover', () => {
     const first = operator.planned('node-0');
     const follower = () => cluster.node(SITE).cluster!.standbys.follower!;
     await world.until('the standby could say yes', () =>
-      follower().hasMomentFrom(switchover()?.sealedAt || Number.POSITIVE_INFINITY),
+      follower().hasRecoveryPointFrom(switchover()?.sealedAt || Number.POSITIVE_INFINITY),
     );
     cluster.kill(SITE, 'process');
     // The logs grow, and lose their older entries.
@@ -355,7 +355,7 @@ describe('the state of a standby', () => {
     expect(standbyState(row())).toBe('unknown');
   });
 
-  it('follows when nodes answer slowly, and the cluster reports the moments that have failed', async () => {
+  it('follows when nodes answer slowly, and the cluster reports the recovery points that have failed', async () => {
     const { cluster, world, row } = await followed();
     const { name: leader } = cluster.leaderOf()!;
     const slow = cluster.node(cluster.names.find(name => name !== leader)!);

@@ -209,7 +209,8 @@ class Run {
       () => switchover() !== undefined,
       () => (switchover()?.sealedAt ?? 0) > 0,
       () =>
-        standby.cluster?.standbys.follower?.hasMomentFrom(switchover()?.sealedAt || Number.POSITIVE_INFINITY) === true,
+        standby.cluster?.standbys.follower?.hasRecoveryPointFrom(switchover()?.sealedAt || Number.POSITIVE_INFINITY) ===
+        true,
       () => standby.life.isOver,
       () => cluster.diskOf(SITE).formation !== formation,
     ]);

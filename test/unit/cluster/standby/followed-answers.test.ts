@@ -3,15 +3,15 @@ import { FollowedAnswers } from '../../../../src/cluster/standby/followed-answer
 
 const withStandbys = () => new FollowedAnswers(() => true);
 
-it('says that the standbys have what was answered before the last moment that they have', () => {
+it('says that the standbys have what was answered before the last recovery point that they have', () => {
   const answers = withStandbys();
   const times = [answers.now];
-  for (const [moment, followed] of [
+  for (const [recoveryPoint, followed] of [
     [1, 0],
     [2, 0],
     [3, 1],
   ] as const) {
-    answers.began(moment, followed);
+    answers.began(recoveryPoint, followed);
     times.push(answers.now);
   }
   expect(times.map(time => time < answers.before)).toEqual([true, false, false, false]);
@@ -19,7 +19,7 @@ it('says that the standbys have what was answered before the last moment that th
   expect(times.map(time => time < answers.before)).toEqual([true, true, true, false]);
 });
 
-it('relies on no moment that began without this node', () => {
+it('relies on no recovery point that began without this node', () => {
   const answers = withStandbys();
   const { now } = answers;
   answers.began(1, 0);
@@ -27,10 +27,10 @@ it('relies on no moment that began without this node', () => {
   expect(now < answers.before).toBe(false);
 });
 
-it('remembers a limited number of moments', () => {
+it('remembers a limited number of recovery points', () => {
   const answers = withStandbys();
   const { now } = answers;
-  for (let moment = 1; moment <= 1_000; moment++) answers.began(moment, 0);
+  for (let recoveryPoint = 1; recoveryPoint <= 1_000; recoveryPoint++) answers.began(recoveryPoint, 0);
   answers.began(1_001, 1);
   expect(now < answers.before).toBe(false);
   answers.began(1_002, 1_000);

@@ -1,35 +1,35 @@
 import { openValue, sealValue } from './checkpoint-codec.ts';
 import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts';
-import { ALL_MOMENTS, DECISION_KEY, momentKey } from './keyspace.ts';
+import { ALL_RECOVERY_POINTS, DECISION_KEY, recoveryPointKey } from './keyspace.ts';
 
-export interface StoredMoment {
+export interface StoredRecoveryPoint {
   readonly atMs: number;
   readonly bytes: Uint8Array;
 }
 
-/** The moments to which a standby can return, and its decision about promotions, as bytes. */
-export class MomentStore {
+/** The recovery points to which a standby can return, and its decision about promotions, as bytes. */
+export class RecoveryPointStore {
   readonly #store: KeyValueStore;
 
   constructor(store: KeyValueStore) {
     this.#store = store;
   }
 
-  /** Returns all moments, ascending by time. Damaged ones are left out. */
+  /** Returns all recovery points, ascending by time. Damaged ones are left out. */
   async load(): Promise<Uint8Array[]> {
     const found: Uint8Array[] = [];
-    for await (const [key, sealed] of this.#store.iterate(ALL_MOMENTS)) {
+    for await (const [key, sealed] of this.#store.iterate(ALL_RECOVERY_POINTS)) {
       const bytes = openValue(key, sealed);
       if (bytes !== undefined) found.push(bytes);
     }
     return found;
   }
 
-  /** Adds moments and deletes others, named by their times. Resolves when that is durable. */
-  change(added: readonly StoredMoment[], deleted: readonly number[]): Promise<void> {
-    const deletions = deleted.map((atMs): KeyValueOperation => ({ type: 'del', key: momentKey(atMs) }));
+  /** Adds recovery points and deletes others, named by their times. Resolves when that is durable. */
+  change(added: readonly StoredRecoveryPoint[], deleted: readonly number[]): Promise<void> {
+    const deletions = deleted.map((atMs): KeyValueOperation => ({ type: 'del', key: recoveryPointKey(atMs) }));
     const additions = added.map(({ atMs, bytes }): KeyValueOperation => {
-      const key = momentKey(atMs);
+      const key = recoveryPointKey(atMs);
       return { type: 'put', key, value: sealValue(key, bytes) };
     });
     return this.#store.batch([...deletions, ...additions], { sync: true });
@@ -47,9 +47,9 @@ export class MomentStore {
     });
   }
 
-  /** Deletes all moments and the decision in one step. Resolves when that is durable. */
+  /** Deletes all recovery points and the decision in one step. Resolves when that is durable. */
   async clear(): Promise<void> {
-    const keys = await this.#store.keys(ALL_MOMENTS, Number.MAX_SAFE_INTEGER);
+    const keys = await this.#store.keys(ALL_RECOVERY_POINTS, Number.MAX_SAFE_INTEGER);
     await this.#store.batch(
       [...keys, DECISION_KEY].map(key => ({ type: 'del', key })),
       { sync: true },

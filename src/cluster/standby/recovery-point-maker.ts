@@ -6,39 +6,39 @@ import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import type { Peers } from '../peers/peers.ts';
 import { type Beginning, HOLD_MS } from './held-leaders.ts';
-import type { Moment, MomentEnd } from './moment.ts';
+import type { RecoveryPoint, RecoveryPointEnd } from './recovery-point.ts';
 
 /**
  * A standby learns each group separately, so its shards are at different instants. It may continue only from a
- * consistent cut, here called a moment (R35): an entry for each group, so that nothing up to these entries depends on a
+ * consistent cut, here called a recovery point (R35): an entry for each group, so that nothing up to these entries depends on a
  * later one.
  *
  * 1. Each node names the last entries of the groups that it leads, and applies no later ones (`held-leaders.ts`). An
  *    entry has effects only when its leader applies it, so no client can see a later one yet.
  * 2. When all groups are named, the nodes apply entries again, and a majority of each group confirms that its leader
  *    has not changed.
- * 3. The standbys get the moment. A standby applies entries only up to a moment that it has completely, and its
- *    failover removes the later ones (`moment-follower.ts`).
+ * 3. The standbys get the recovery point. A standby applies entries only up to a recovery point that it has completely, and its
+ *    failover removes the later ones (`recovery-point-follower.ts`).
  *
  * Leaders write and send entries meanwhile, so confirms hardly wait. A node that is not told to go on does so by itself
- * after 100 ms. Then there is no moment, and the next attempt gets twice the time, up to 6.4 s.
+ * after 100 ms. Then there is no recovery point, and the next attempt gets twice the time, up to 6.4 s.
  *
- * Each request to begin a moment names the newest one that all standbys have. So each node knows which of its answers
+ * Each request to begin a recovery point names the newest one that all standbys have. So each node knows which of its answers
  * they have, and a reader of a database outbox deletes no other rows (`followed-answers.ts`). After a failover, the
  * shards recognise the numbers of the rows that they have (R23).
  */
 
-/** The time between two moments. */
+/** The time between two recovery points. */
 const PERIOD_MS = 1_000;
 /** More than a leader can find in its term. */
-const MOMENTS_PER_TERM = 2 ** 30;
-/** The maximum time for which leaders wait for a moment. If nodes need more, there is no moment. */
+const RECOVERY_POINTS_PER_TERM = 2 ** 30;
+/** The maximum time for which leaders wait for a recovery point. If nodes need more, there is no recovery point. */
 const HOLD_MS_MAX = 6_400;
 /** The time for a node's answer, in addition to the time for which leaders wait. */
 const ANSWER_MS = 1_000;
 /** The time for a standby's answer, which may wait behind a snapshot on a slow line. */
 const STANDBY_ANSWER_MS = 20_000;
-/** A standby that has not answered for this time is asked for its state, even if there is no moment. */
+/** A standby that has not answered for this time is asked for its state, even if there is no recovery point. */
 const ASK_AFTER_MS = 2_000;
 /** The number of failed attempts in a row from which on they are reported. Single ones are usual when leaders change. */
 const FAILURES_TOLD = 5;
@@ -46,17 +46,17 @@ const FAILURES_TOLD = 5;
 const TOO_SLOW = 'nodes do not answer in time, for example because they are short of CPU';
 const NO_LEADER = 'a shard has no leader';
 
-/** The answer of a standby to each moment. */
+/** The answer of a standby to each recovery point. */
 export interface StandbyState {
-  /** The moment up to which it has everything, and at which it can take over; undefined while it is being filled. */
+  /** The recovery point up to which it has everything, and at which it can take over; undefined while it is being filled. */
   readonly upToMs?: number | undefined;
-  /** The earliest moment to which it can return. Missing while it has none. */
+  /** The earliest recovery point to which it can return. Missing while it has none. */
   readonly sinceMs?: number;
-  /** The number of the moment `upToMs`. */
+  /** The number of the recovery point `upToMs`. */
   readonly moment?: number;
   /** The delay with which it applies entries. */
   readonly behindMs: number;
-  /** Whether it has given up moments within that delay. This field and the next ones are missing in 0.4.0. */
+  /** Whether it has given up recovery points within that delay. This field and the next ones are missing in 0.4.0. */
   readonly hasLostPast?: boolean;
   /** The last committed entry of each group on its disk. */
   readonly positions?: readonly (readonly [GroupId, LogIndex])[];
@@ -67,13 +67,13 @@ export interface StandbyState {
 export interface KnownStandbys {
   /** The time of day since which this node has asked them. */
   readonly sinceMs: number;
-  /** The number of attempts since the last moment. */
+  /** The number of attempts since the last recovery point. */
   readonly failures: number;
   /** Why they have failed; undefined unless they are many. */
   readonly trouble: string | undefined;
 }
 
-export interface MomentMakerDependencies {
+export interface RecoveryPointMakerDependencies {
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly replicas: () => Replicas;
   readonly peers: Pick<Peers, 'nodes' | 'standbys'>;
@@ -84,11 +84,11 @@ export interface MomentMakerDependencies {
 }
 
 /**
- * As the leader of group 0, finds a moment once a second and sends it to the standbys. On other nodes, it only asks
+ * As the leader of group 0, finds a recovery point once a second and sends it to the standbys. On other nodes, it only asks
  * the standbys for their state. Without a standby, it does nothing.
  */
-export class MomentMaker {
-  readonly #deps: MomentMakerDependencies;
+export class RecoveryPointMaker {
+  readonly #deps: RecoveryPointMakerDependencies;
   readonly #states = new Map<NodeId, StandbyState & { readonly heardMs: number }>();
   #beganMs = Number.NEGATIVE_INFINITY;
   /** Leaders get at least as much time between two attempts as one may take from them. */
@@ -101,7 +101,7 @@ export class MomentMaker {
   /** When this node began to lead group 0; undefined while it does not. */
   #leadsSinceMs: number | undefined;
 
-  constructor(deps: MomentMakerDependencies) {
+  constructor(deps: RecoveryPointMakerDependencies) {
     this.#deps = deps;
   }
 
@@ -156,29 +156,29 @@ export class MomentMaker {
     for (const standby of standbys) void this.#ask(standby, 'moment', found);
   }
 
-  async #ask(standby: NodeId, call: 'moment' | 'standby-state', moment: Moment | null): Promise<void> {
+  async #ask(standby: NodeId, call: 'moment' | 'standby-state', recoveryPoint: RecoveryPoint | null): Promise<void> {
     const { calls, clock } = this.#deps;
-    const state = (await calls.call(standby, call, moment, STANDBY_ANSWER_MS)) as StandbyState | undefined;
+    const state = (await calls.call(standby, call, recoveryPoint, STANDBY_ANSWER_MS)) as StandbyState | undefined;
     if (state !== undefined) this.#states.set(standby, { ...state, heardMs: clock.monotonicMs() });
   }
 
   /** Returns the reason if a group has no leader, or a leader has changed or did not wait. */
-  async #find(): Promise<Moment | string> {
+  async #find(): Promise<RecoveryPoint | string> {
     const { replicas, calls, wallMs } = this.#deps;
     const { driver, machine } = replicas().metadata;
-    const number = driver.raft.term * MOMENTS_PER_TERM + ++this.#count;
+    const number = driver.raft.term * RECOVERY_POINTS_PER_TERM + ++this.#count;
     const followed = Math.min(...machine.members.standbys().map(id => this.#states.get(id)?.moment ?? 0));
     const holdMs = this.#holdMs;
     const beginning: Beginning = { moment: number, followed, holdMs };
     const atMs = wallMs();
-    const named = await calls.all<MomentEnd[]>('hold', beginning, undefined, holdMs + ANSWER_MS);
+    const named = await calls.all<RecoveryPointEnd[]>('hold', beginning, undefined, holdMs + ANSWER_MS);
     // The nodes that have named their entries must have held them, even if one has no link any more.
     const nodes = named.map(({ node }) => node);
     const held = await calls.all('go-on', number, nodes, holdMs + ANSWER_MS);
     const ends = new Map(named.flatMap(({ answer = [] }) => answer).map(end => [end[0], end]));
     if (named.some(({ answer }) => answer === undefined) || held.some(({ answer }) => answer !== true)) return TOO_SLOW;
     const isWhole =
-      // The shard map must be as new as the moment.
+      // The shard map must be as new as the recovery point.
       driver.applied.index >= (ends.get(METADATA_GROUP)?.[1] ?? Number.POSITIVE_INFINITY) &&
       machine.shards.groups.every(group => ends.has(group));
     return isWhole ? { number, atMs, ends: [...ends.values()] } : NO_LEADER;

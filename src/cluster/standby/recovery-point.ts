@@ -2,21 +2,22 @@ import { utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { GroupId, LogIndex, Term } from '../../lib/ids.ts';
 
 /** An entry of a group, with its term. */
-export type MomentEnd = readonly [group: GroupId, index: LogIndex, term: Term];
+export type RecoveryPointEnd = readonly [group: GroupId, index: LogIndex, term: Term];
 
 /**
  * One instant of the whole cluster: the last entry of each group at that time. No entry up to these ends depends on one after them, also
  * through a client, so a standby that has exactly these entries can take over.
  */
-export interface Moment {
+export interface RecoveryPoint {
   /** Ascends, also after a change of leaders. */
   readonly number: number;
   /** By the median of the cluster's clocks. */
   readonly atMs: number;
-  readonly ends: readonly MomentEnd[];
-  /** Added by the standby that keeps the moment: the time of the first one that it ever kept. Missing in 0.4.0. */
+  readonly ends: readonly RecoveryPointEnd[];
+  /** Added by the standby that keeps the recovery point: the time of the first one that it ever kept. Missing in 0.4.0. */
   readonly firstMs?: number;
 }
 
-export const encodeMoment = (moment: Moment): Uint8Array => utf8Encode(JSON.stringify(moment));
-export const decodeMoment = (bytes: Uint8Array): Moment => JSON.parse(utf8Decode(bytes)) as Moment;
+export const encodeRecoveryPoint = (recoveryPoint: RecoveryPoint): Uint8Array =>
+  utf8Encode(JSON.stringify(recoveryPoint));
+export const decodeRecoveryPoint = (bytes: Uint8Array): RecoveryPoint => JSON.parse(utf8Decode(bytes)) as RecoveryPoint;

@@ -5,19 +5,24 @@ import type { NodeStore } from '../../replication/replica/node-store.ts';
 import type { Shortages } from '../metadata/lease-frames.ts';
 import type { FollowedGroups, Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
-import { decodeMoment, encodeMoment, type Moment, type MomentEnd } from './moment.ts';
-import type { StandbyState } from './moment-maker.ts';
+import {
+  decodeRecoveryPoint,
+  encodeRecoveryPoint,
+  type RecoveryPoint,
+  type RecoveryPointEnd,
+} from './recovery-point.ts';
+import type { StandbyState } from './recovery-point-maker.ts';
 
-/** The maximum number of moments whose entries are awaited. Beyond it, the oldest one is forgotten. */
+/** The maximum number of recovery points whose entries are awaited. Beyond it, the oldest one is forgotten. */
 const AWAITED_MAX = 120;
-/** A delayed standby keeps about this many moments to which it can return. */
+/** A delayed standby keeps about this many recovery points to which it can return. */
 const KEPT_MAX = 1_000;
-/** The maximum time between a moment and the answer to it, which usually says that this node has it. */
+/** The maximum time between a recovery point and the answer to it, which usually says that this node has it. */
 const ANSWER_MS_MAX = 800;
 
-export interface MomentFollowerDependencies {
+export interface RecoveryPointFollowerDependencies {
   readonly replicas: () => Replicas;
-  readonly store: Pick<NodeStore, 'moments' | 'isShortOfRoom'>;
+  readonly store: Pick<NodeStore, 'recoveryPoints' | 'isShortOfRoom'>;
   readonly shortages: () => Shortages;
   readonly calls: Pick<NodeCalls, 'answer'>;
   readonly clock: Pick<Clock, 'after'>;
@@ -25,31 +30,31 @@ export interface MomentFollowerDependencies {
 }
 
 /**
- * A standby's part: it applies entries only up to a moment at which it can take over, so that its checkpoints never contain later ones. With
- * a delay, it can take over at each moment since then.
+ * A standby's part: it applies entries only up to a recovery point at which it can take over, so that its checkpoints never contain later ones. With
+ * a delay, it can take over at each recovery point since then.
  */
-export class MomentFollower implements FollowedGroups {
-  readonly #deps: MomentFollowerDependencies;
+export class RecoveryPointFollower implements FollowedGroups {
+  readonly #deps: RecoveryPointFollowerDependencies;
   readonly #behindMs: number;
-  /** Moments whose entries have not all arrived, ascending. */
-  #awaited: Moment[] = [];
-  /** Moments to which this node can return, ascending. All entries up to the first one may be applied. */
-  #kept: Moment[] = [];
+  /** Recovery points whose entries have not all arrived, ascending. */
+  #awaited: RecoveryPoint[] = [];
+  /** Recovery points to which this node can return, ascending. All entries up to the first one may be applied. */
+  #kept: RecoveryPoint[] = [];
   #isSaving = false;
   #isShortOfRoom = false;
   #takesSnapshots = true;
-  /** Called when a moment is kept. */
+  /** Called when a recovery point is kept. */
   #waiting: (() => void)[] = [];
 
-  constructor(behindMs: number, deps: MomentFollowerDependencies) {
+  constructor(behindMs: number, deps: RecoveryPointFollowerDependencies) {
     this.#behindMs = behindMs;
     this.#deps = deps;
-    deps.calls.answer('moment', (moment: Moment) => this.#received(moment));
+    deps.calls.answer('moment', (recoveryPoint: RecoveryPoint) => this.#received(recoveryPoint));
   }
 
   /** Must resolve before the first replica is opened. */
   async load(): Promise<void> {
-    this.#kept = (await this.#deps.store.moments.load()).map(decodeMoment);
+    this.#kept = (await this.#deps.store.recoveryPoints.load()).map(decodeRecoveryPoint);
   }
 
   *groups(): IterableIterator<GroupId> {
@@ -80,19 +85,19 @@ export class MomentFollower implements FollowedGroups {
   }
 
   /** Whether this node can take over with this entry of group 0, and so with everything that was answered before it. */
-  hasMomentFrom(index: LogIndex): boolean {
+  hasRecoveryPointFrom(index: LogIndex): boolean {
     const ends = this.state().upToMs === undefined ? [] : this.#kept.at(-1)!.ends;
     return ends.some(end => end[0] === METADATA_GROUP && end[1] >= index);
   }
 
   /**
-   * Returns whether this node has such a moment and can keep it until it stops. If so, it installs no more snapshots: they would replace
-   * the logs that the moment needs, and a primary that has ended sends no further moment.
+   * Returns whether this node has such a recovery point and can keep it until it stops. If so, it installs no more snapshots: they would replace
+   * the logs that the recovery point needs, and a primary that has ended sends no further recovery point.
    */
-  pinMomentFrom(index: LogIndex): boolean {
+  pinRecoveryPointFrom(index: LogIndex): boolean {
     const isInstalling = (group: GroupId): boolean =>
       this.#deps.replicas().driver(group)?.raft.installing !== undefined;
-    if (!this.hasMomentFrom(index) || [...this.groups()].some(isInstalling)) return false;
+    if (!this.hasRecoveryPointFrom(index) || [...this.groups()].some(isInstalling)) return false;
     this.#takesSnapshots = false;
     return true;
   }
@@ -100,14 +105,14 @@ export class MomentFollower implements FollowedGroups {
   tick(): void {
     const at = this.#isSaving ? -1 : this.#awaited.findLastIndex(({ ends }) => ends.every(end => this.#has(end)));
     if (at === -1) return;
-    const moment = this.#awaited[at]!;
+    const recoveryPoint = this.#awaited[at]!;
     this.#awaited = this.#awaited.slice(at + 1);
-    const [first = moment] = this.#kept;
-    void this.#keep({ ...moment, firstMs: first.firstMs ?? first.atMs });
+    const [first = recoveryPoint] = this.#kept;
+    void this.#keep({ ...recoveryPoint, firstMs: first.firstMs ?? first.atMs });
   }
 
-  async #received(moment: Moment): Promise<StandbyState> {
-    this.#awaited = [...this.#awaited, moment].slice(-AWAITED_MAX);
+  async #received(recoveryPoint: RecoveryPoint): Promise<StandbyState> {
+    this.#awaited = [...this.#awaited, recoveryPoint].slice(-AWAITED_MAX);
     void this.#deps.replicas().openShards();
     const kept = new Promise<void>(resolve => {
       this.#waiting.push(resolve);
@@ -119,15 +124,15 @@ export class MomentFollower implements FollowedGroups {
     return this.state();
   }
 
-  /** Entries are applied up to a moment only when it is durable. */
-  async #keep(moment: Moment): Promise<void> {
+  /** Entries are applied up to a recovery point only when it is durable. */
+  async #keep(recoveryPoint: RecoveryPoint): Promise<void> {
     const { store, replicas, logger } = this.#deps;
     this.#isSaving = true;
-    // If clocks were set back, the moments that seem to be later are given up.
-    const earlier = this.#returnable().filter(({ atMs }) => atMs < moment.atMs);
-    // The newest moment is always kept. It replaces the previous one until that is far enough from the one before.
+    // If clocks were set back, the recovery points that seem to be later are given up.
+    const earlier = this.#returnable().filter(({ atMs }) => atMs < recoveryPoint.atMs);
+    // The newest recovery point is always kept. It replaces the previous one until that is far enough from the one before.
     const isClose = earlier.length > 1 && earlier.at(-1)!.atMs - earlier.at(-2)!.atMs < this.#behindMs / KEPT_MAX;
-    const kept = [...(isClose ? earlier.slice(0, -1) : earlier), moment];
+    const kept = [...(isClose ? earlier.slice(0, -1) : earlier), recoveryPoint];
     if (store.isShortOfRoom && !this.#isShortOfRoom && this.#behindMs > 0)
       logger.warn({}, 'low on disk space: this standby gives up its earlier states, and keeps only the newest one');
     this.#isShortOfRoom = store.isShortOfRoom;
@@ -135,30 +140,33 @@ export class MomentFollower implements FollowedGroups {
     const behindMs = store.isShortOfRoom ? 0 : this.#behindMs;
     const first = Math.max(
       0,
-      kept.findLastIndex(({ atMs }) => atMs <= moment.atMs - behindMs),
+      kept.findLastIndex(({ atMs }) => atMs <= recoveryPoint.atMs - behindMs),
     );
     const left = kept.slice(first);
     const deleted = this.#kept.filter(one => !left.includes(one)).map(({ atMs }) => atMs);
-    await store.moments.change([{ atMs: moment.atMs, bytes: encodeMoment(moment) }], deleted);
+    await store.recoveryPoints.change(
+      [{ atMs: recoveryPoint.atMs, bytes: encodeRecoveryPoint(recoveryPoint) }],
+      deleted,
+    );
     this.#kept = left;
     this.#isSaving = false;
     for (const [group, index] of this.#kept[0]!.ends) replicas().hold(group, index);
     for (const resolve of this.#waiting.splice(0)) resolve();
   }
 
-  /** Returns the kept moments without those whose entries a snapshot has replaced. */
-  #returnable(): Moment[] {
+  /** Returns the kept recovery points without those whose entries a snapshot has replaced. */
+  #returnable(): RecoveryPoint[] {
     const first = this.#kept.findIndex(({ ends }) => ends.every(end => this.#canReturnTo(end)));
     return first === -1 ? [] : this.#kept.slice(first);
   }
 
   /** Whether this node has all committed entries up to this one, and has not applied later ones, as after a snapshot. */
-  #has(end: MomentEnd): boolean {
+  #has(end: RecoveryPointEnd): boolean {
     const raft = this.#deps.replicas().driver(end[0])?.raft;
     return raft !== undefined && raft.commit >= end[1] && raft.durable >= end[1] && this.#canReturnTo(end);
   }
 
-  #canReturnTo([group, index, term]: MomentEnd): boolean {
+  #canReturnTo([group, index, term]: RecoveryPointEnd): boolean {
     const raft = this.#deps.replicas().driver(group)?.raft;
     return raft !== undefined && !raft.damaged && raft.applied <= index && raft.termAt(index) === term;
   }
