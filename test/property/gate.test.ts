@@ -27,7 +27,7 @@ it.each(WAYS)('a worker gets all jobs by %s if nothing holds them back', way => 
   for (const kind of JOB_KINDS) expect(gotByNew([], way, kind)).toHaveLength(40);
 });
 
-it.each(WAYS)('a worker that asks by %s gets the trial of a resting queue, and its success ends the outage', way => {
+it.each(WAYS)('a worker that asks by %s gets the probe of an open circuit, and its success ends the outage', way => {
   const jobs = new GateJobs(way, { circuitBreaker: 2, deliveryLimit: 1 });
   for (const worker of [OLD, NEW]) jobs.connect(worker);
   jobs.publish(50);

@@ -213,11 +213,11 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
 
   it('have what was delayed, what is paused, and the ids by which doubles are known', async () => {
     const { client, channel } = await open(cluster, 0);
-    const rested = await eventually('what rested', async () => {
+    const delayed = await eventually('what rested', async () => {
       const { messageCount } = await channel.checkQueue('retried');
       return messageCount === 2 && drain(channel, 'retried');
     });
-    expect(rested.map(({ body, redelivered }) => [body, redelivered])).toEqual([
+    expect(delayed.map(({ body, redelivered }) => [body, redelivered])).toEqual([
       ['has failed', true],
       ['for later', false],
     ]);

@@ -314,10 +314,10 @@ it('an endpoint that is down gets few calls, and all messages when it works', as
 });
 
 it('an endpoint that backs off gets its probe from a single consumer', async () => {
-  let isResting = false;
+  let isOpen = false;
   let probes = 0;
   const answer: Reply = response => {
-    if (!isResting) response.writeHead(500).end();
+    if (!isOpen) response.writeHead(500).end();
     // A probe stays without an answer.
     else probes++;
   };
@@ -327,7 +327,7 @@ it('an endpoint that backs off gets its probe from a single consumer', async () 
   await send('trial', bodies);
   await eventually('the endpoint to rest', async () => (await rowOf('trial')).exact_state === 'blocked');
   await eventually('the end of all calls', async () => (await rowOf('trial')).pending === 0);
-  isResting = true;
+  isOpen = true;
   await eventually('the trial', () => probes > 0);
   expect((await channel.checkQueue('trial')).consumerCount).toBe(1);
 });

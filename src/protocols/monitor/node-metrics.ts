@@ -253,7 +253,7 @@ export function webhookMetrics(shovels: readonly ShovelRow[]): string {
   );
   const failed = new Family('warren_push_failed', 'Calls of HTTP endpoints without 2xx since the shovel started');
   const underWay = new Family('warren_push_calls', 'Calls of HTTP endpoints that are in flight');
-  const resting = new Family(
+  const delayed = new Family(
     'warren_push_endpoints_resting',
     'HTTP endpoints whose circuit is open, because they failed',
   );
@@ -263,9 +263,9 @@ export function webhookMetrics(shovels: readonly ShovelRow[]): string {
     accepted.add(forwarded, labels);
     failed.add(push.failedCalls, labels);
     underWay.add(pending, labels);
-    resting.add(push.restingCount, labels);
+    delayed.add(push.restingCount, labels);
   }
-  return accepted.take() + failed.take() + underWay.take() + resting.take();
+  return accepted.take() + failed.take() + underWay.take() + delayed.take();
 }
 
 /** Messages by protocol. All counters exist from the start, because `rate` misses the first event of a new one. */

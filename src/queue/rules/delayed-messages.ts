@@ -101,7 +101,7 @@ export function wake(state: ShardState, queue: QueueState, position: number): vo
 /** Makes the message ready whose wait ends first, other than a deferred one. There must be one. Returns its position. */
 export function wakeFirst(state: ShardState, queue: QueueState): number {
   const { messages } = queue;
-  assert(messages.firstMsIn('dueOrder') !== NEVER, () => `nothing rests in queue ${queue.id}`);
+  assert(messages.firstMsIn('dueOrder') !== NEVER, () => `no message is delayed in queue ${queue.id}`);
   const position = messages.dueOrder!.firstPosition;
   messages.dueOrder!.pop();
   wake(state, queue, position);

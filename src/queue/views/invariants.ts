@@ -49,7 +49,7 @@ export function checkInvariants(state: ShardState): void {
   assert(noted === state.noted, () => `${noted} messages have notes, ${state.noted} are counted`);
   assert(ready === counters.ready, () => `${ready} messages are ready, ${counters.ready} are counted`);
   assert(checkedOut === counters.checkedOut, () => `${checkedOut} are checked out, ${counters.checkedOut} are counted`);
-  assert(delayed === counters.resting, () => `${delayed} messages rest, ${counters.resting} are counted`);
+  assert(delayed === counters.resting, () => `${delayed} messages are delayed, ${counters.resting} are counted`);
   let dead = 0;
   for (const box of state.deadLetterBoxes.values()) {
     dead += box.size;
@@ -63,7 +63,7 @@ export function checkInvariants(state: ShardState): void {
   assert(
     counters.enqueued === ready + delayed + checkedOut + dead + gone,
     () =>
-      `${counters.enqueued} enqueued, but ${ready} ready, ${delayed} resting, ${checkedOut} checked out, ${dead} dead ` +
+      `${counters.enqueued} enqueued, but ${ready} ready, ${delayed} delayed, ${checkedOut} checked out, ${dead} dead ` +
       `and ${gone} gone`,
   );
   for (const { id, references } of state.large.all()) {
@@ -137,8 +137,8 @@ function checkQueue(state: ShardState, queue: QueueState): void {
     assert(alive > 0 || messages.tailChunks.includes(chunk), () => `chunk ${chunk.number} of ${name} is empty`);
   }
   const { readyBytes, unacked, unackedBytes, delayedBytes } = messages;
-  assert(delayed.messages === messages.delayed, () => `${name} counts ${messages.delayed} resting messages wrongly`);
-  assert(delayed.bytes === delayedBytes, () => `${name}: ${delayed.bytes} resting bytes, not ${delayedBytes}`);
+  assert(delayed.messages === messages.delayed, () => `${name} counts ${messages.delayed} delayed messages wrongly`);
+  assert(delayed.bytes === delayedBytes, () => `${name}: ${delayed.bytes} delayed bytes, not ${delayedBytes}`);
   const isCounted = deferred.messages === messages.deferred && deferred.bytes === messages.deferredBytes;
   assert(isCounted, () => `${name} counts its deferred messages wrongly`);
   const { ready: inLine, waiting } = messages;
@@ -296,7 +296,7 @@ function checkTimes({ version }: ShardState, queue: QueueState): void {
       if (messages.isReady(chunk.positionAt(i))) expiryMs = Math.min(expiryMs, chunk.storage!.times?.[i] ?? NEVER);
     }
   }
-  assert(messages.firstDueMs === delayMs, () => `a message of queue ${id} rests until ${delayMs}, unnoticed`);
+  assert(messages.firstDueMs === delayMs, () => `a message of queue ${id} is delayed until ${delayMs}, unnoticed`);
   if (queue.isStream || queue.isRegrouping || version < VERSIONS.deadLetters) return;
   assert(firstExpiryMs(queue) === expiryMs, () => `a message of queue ${id} ends at ${expiryMs}, unnoticed`);
 }

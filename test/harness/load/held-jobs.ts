@@ -193,7 +193,7 @@ export const HOLDS: Readonly<Record<string, Hold>> = {
     appliesTo: taker => isDeclared(taker) && keeps(taker),
     declared: { 'x-parts': 2 },
   },
-  'a queue that rests delivers nothing between its probes': {
+  'a queue with an open circuit delivers nothing between its probes': {
     policy: () => ({ 'circuit-breaker': 2 }),
     async begin(stage) {
       const { jobs, channel, end } = await stage.oldWorker({ fails: true });

@@ -84,7 +84,7 @@ export const SITUATIONS = {
     job: { needs: '1.3' },
   },
   outage: {
-    promise: 'a queue that rests delivers one job at a time as a probe',
+    promise: 'a queue with an open circuit delivers one job at a time as a probe',
     isKept: got => got.filter(body => body !== 'first').length <= 1,
     settings: { circuitBreaker: 2 },
     before: jobs => jobs.publish(2, () => ({ body: 'first' })),

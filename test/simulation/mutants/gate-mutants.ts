@@ -66,8 +66,8 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   ),
   without('ignores-pause', 'a paused queue delivers', 'queue.pausedMs !== undefined'),
   without('ignores-rate', 'a queue delivers above its rate', 'mayGo(state, queue)', { replace: 'true' }),
-  without('ignores-outage', 'a queue that rests delivers', 'isHeldBack(queue)'),
-  without('suspects-ignore-outage', 'a queue that rests delivers its suspects', 'circuit.isLimiting'),
+  without('ignores-outage', 'a queue with an open circuit delivers', 'isHeldBack(queue)'),
+  without('suspects-ignore-outage', 'a queue with an open circuit delivers its suspects', 'circuit.isLimiting'),
   without('probes-without-pause', 'probes follow each other at once', 'circuit.nextProbeMs > timeMs'),
   without('consumer-needs-no-permit', 'consumers pass a shared limit', 'takePermit(state, queue)', { replace: 'true' }),
   without('getter-needs-no-permit', 'workers that poll pass a shared limit', 'takePermitForGet(state, queue)', {

@@ -89,8 +89,8 @@ export class CircuitAuditor {
       return;
     }
     found.waitsSinceMs ??= timeMs;
-    const restsMs = nextMs - found.waitsSinceMs;
+    const openMs = nextMs - found.waitsSinceMs;
     const pauseMs = Math.min(PAUSE_MS_MAX, found.waitsSinceMs - found.successMs + FIRST_PAUSE_MS);
-    if (restsMs > pauseMs) this.#fail(`queue ${queue.id} rests for ${restsMs} ms, and may for ${pauseMs} ms`);
+    if (openMs > pauseMs) this.#fail(`queue ${queue.id} rests for ${openMs} ms, and may for ${pauseMs} ms`);
   }
 }

@@ -103,7 +103,7 @@ export interface StreamSwarm {
 }
 
 /** Messages that wait for a retry or their delivery time, and queues that are paused. */
-export interface RestSwarm {
+export interface DelaySwarm {
   /** The share of messages that are delayed by up to `laterMsMax`. */
   readonly later: number;
   readonly laterMsMax: number;
@@ -173,7 +173,7 @@ export interface WorkloadSwarm {
   readonly doubles?: number | undefined;
   /** Those that know the ids of their messages keep the last one of each. */
   readonly lastKept?: boolean | undefined;
-  readonly rests?: RestSwarm | undefined;
+  readonly rests?: DelaySwarm | undefined;
   /** Now and then there is no way for a third of the dead letters. */
   readonly lostRoutes?: boolean | undefined;
   /** Queues keep a history of what came. */

@@ -43,7 +43,7 @@ export function OverviewPage() {
   const { queue_totals: totals, message_stats: stats, object_totals: objects } = data;
   const { messages, messages_ready: ready, messages_unacknowledged: unacked } = totals as Record<string, number>;
   const lostRate = rateOf(stats, 'drop_unroutable') ?? 0;
-  const resting = messages! - ready! - unacked!;
+  const delayed = messages! - ready! - unacked!;
   return (
     <Page>
       <Heading title="Overview" note={`Warren ${data.product_version}`}>
@@ -65,8 +65,8 @@ export function OverviewPage() {
           value={count(unacked)}
           href={href(['queues'], { sort: 'messages_unacknowledged', desc: '1' })}
         />
-        {resting > 0 && (
-          <Figure label="Delayed" value={count(resting)} href={href(['queues'], { only: 'messages_resting>0' })} />
+        {delayed > 0 && (
+          <Figure label="Delayed" value={count(delayed)} href={href(['queues'], { only: 'messages_resting>0' })} />
         )}
         <Figure label="Published" value={perSecond(rateOf(stats, 'publish'))} />
         <Figure label="Delivered" value={perSecond(rateOf(stats, 'deliver_get'))} />

@@ -127,7 +127,7 @@ const columnsFor = (hasVhosts: boolean): readonly Column<QueueRow>[] => [
 
 /** Labels for properties that few queues have. */
 function About({ of: row }: { readonly of: QueueRow }) {
-  const { type, state, durable, exclusive, messages_ready: ready = 0, messages_resting: resting = 0 } = row;
+  const { type, state, durable, exclusive, messages_ready: ready = 0, messages_resting: delayed = 0 } = row;
   return (
     <>
       {state === 'down' && <Mark kind="bad">unavailable</Mark>}
@@ -136,7 +136,7 @@ function About({ of: row }: { readonly of: QueueRow }) {
       {row.has_dead_letters && <Mark kind="warning">dead letters</Mark>}
       {type === 'stream' && <Mark>stream</Mark>}
       {row.messages_behind !== undefined && <Mark>{count(ready - row.messages_behind)} available</Mark>}
-      {resting > 0 && <Mark>{count(resting)} delayed</Mark>}
+      {delayed > 0 && <Mark>{count(delayed)} delayed</Mark>}
       {!durable && <Mark>transient</Mark>}
       {exclusive && <Mark>exclusive</Mark>}
       <PolicyMarks of={row} />

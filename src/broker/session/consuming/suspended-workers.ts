@@ -64,7 +64,7 @@ export class SuspendedWorkers {
     this.#monotonicMs = monotonicMs;
   }
 
-  /** 0 ends an earlier rest. */
+  /** 0 ends an earlier suspension. */
   suspend(name: WorkerName, forMs: number): void {
     const nowMs = this.#monotonicMs();
     this.#suspensions.set(keyOfWorker(name), { name, untilMs: nowMs + forMs }, nowMs, forMs);

@@ -71,12 +71,12 @@ export function compareCounts(model: ShardModel, machine: ShardMachine): string 
 }
 
 function compareQueue(found: QueueOverview, queue: ModelQueue): string | undefined {
-  const { config, resting, consumers } = queue;
+  const { config, delayed, consumers } = queue;
   const ready = [...queue.ready, ...queue.suspects];
   let unacked = 0;
   let consuming = 0;
   let bytes = 0;
-  for (const message of [...ready, ...resting]) bytes += message.bytes - (message.uncounted ?? 0);
+  for (const message of [...ready, ...delayed]) bytes += message.bytes - (message.uncounted ?? 0);
   for (const { held, state } of consumers) {
     if (state === 'active' || state === 'waiting') consuming++;
     // The messages that readers of a stream hold are still in the stream.
@@ -86,7 +86,7 @@ function compareQueue(found: QueueOverview, queue: ModelQueue): string | undefin
   }
   if (found.name !== config.name || found.vhost !== config.vhost) return `its name is ${found.name}`;
   if (found.ready !== ready.length) return `${found.ready} messages ready, but should be ${ready.length}`;
-  if (found.resting !== resting.length) return `${found.resting} messages rest, but should be ${resting.length}`;
+  if (found.resting !== delayed.length) return `${found.resting} messages are delayed, but should be ${delayed.length}`;
   if (found.unacked !== unacked) return `${found.unacked} messages held, but should be ${unacked}`;
   if (found.consumers !== consuming) return `${found.consumers} consumers, but should be ${consuming}`;
   return found.bytes === bytes ? undefined : `${found.bytes} bytes, but should be ${bytes}`;
@@ -206,7 +206,7 @@ function compareFailures(model: ShardModel, machine: ShardMachine): string | und
       from = page.next;
     } while (from !== undefined);
     const held = queue.consumers.flatMap(consumer => [...consumer.held.values()]);
-    const expected = [...queue.ready, ...queue.suspects, ...queue.resting, ...held];
+    const expected = [...queue.ready, ...queue.suspects, ...queue.delayed, ...held];
     const rowsOf = (all: readonly { readonly failure: PastAttempt | undefined }[]) =>
       all.flatMap(({ failure }) => (failure ? [[failure.timeMs, failure.worker, failure.reason]] : [])).sort();
     const wrong = differs(`failures in queue ${queue.id}`, rowsOf(messages), rowsOf(expected));
@@ -281,7 +281,7 @@ function livingIn(model: ShardModel): [number, number][] {
   for (const queue of model.queues.values()) {
     // Several readers of a stream can hold the same message, which may still be in the stream.
     const held = queue.consumers.flatMap(consumer => [...consumer.held.values()]);
-    for (const message of new Set([...queue.ready, ...queue.suspects, ...queue.resting, ...held])) addMessage(message);
+    for (const message of new Set([...queue.ready, ...queue.suspects, ...queue.delayed, ...held])) addMessage(message);
   }
   for (const { letters } of model.letters.boxes.values())
     for (const { message } of letters.values()) addMessage(message);

@@ -200,7 +200,7 @@ export class ModelCommands {
       }
       case 'delete-queue': {
         if (command.ifUnused && consumers > 0) return { kind: 'in-use' };
-        const messages = queue.ready.length + queue.suspects.length + queue.resting.length;
+        const messages = queue.ready.length + queue.suspects.length + queue.delayed.length;
         if (command.ifEmpty && messages > 0) return { kind: 'not-empty' };
         this.#queues.deleteQueue(queue);
         return { kind: 'deleted', messages };
@@ -212,7 +212,7 @@ export class ModelCommands {
 
   /** Removes messages that no consumer has, and returns their number. */
   #remove(queue: ModelQueue, isMeant: (message: ModelMessage) => boolean, how: 'purged' | 'cancelled'): number {
-    for (const message of [...queue.resting, ...queue.suspects].filter(isMeant))
+    for (const message of [...queue.delayed, ...queue.suspects].filter(isMeant))
       wake(queue, message, this.#queues.counters);
     const removed = queue.ready.filter(isMeant);
     queue.ready = queue.ready.filter(message => !removed.includes(message));
@@ -289,7 +289,7 @@ export class ModelCommands {
     const waiting =
       next !== undefined
         ? next.message
-        : [...queue.ready, ...queue.resting, ...queue.suspects].find(
+        : [...queue.ready, ...queue.delayed, ...queue.suspects].find(
             one =>
               one.place === chosen &&
               (chosenEntry === undefined || one.pieces[0]!.entry === chosenEntry) &&
@@ -305,7 +305,7 @@ export class ModelCommands {
       if (!hasPermit(queue)) return { kind: 'late' };
       usePermit(queue);
     }
-    const isDelayed = areNamed && chosen !== undefined && queue.resting.includes(message);
+    const isDelayed = areNamed && chosen !== undefined && queue.delayed.includes(message);
     message.delayedAgainUntilMs = isDelayed ? message.restsUntilMs : 0;
     if (chosen !== undefined) {
       message.wasChosen = true;

@@ -119,8 +119,8 @@ export function isOver(queue: ModelQueue, messages: number, bytes: number): bool
 }
 
 /** A queue that drops its oldest messages ignores deferred ones. */
-const countedIn = ({ config, ready, resting, suspects }: ModelQueue): ModelMessage[] => [
+const countedIn = ({ config, ready, delayed, suspects }: ModelQueue): ModelMessage[] => [
   ...ready,
-  ...resting.filter(({ deferral }) => deferral === undefined || config.length?.overflow !== 'drop-head'),
+  ...delayed.filter(({ deferral }) => deferral === undefined || config.length?.overflow !== 'drop-head'),
   ...suspects,
 ];

@@ -17,9 +17,9 @@ import {
 const endOf = ({ restsUntilMs, expiryMs }: ModelMessage): number => Math.min(restsUntilMs, expiryMs);
 
 /** Delays the message until its time. */
-export function rest(queue: ModelQueue, message: ModelMessage, untilMs: number, counters: MessageCounters): void {
+export function delay(queue: ModelQueue, message: ModelMessage, untilMs: number, counters: MessageCounters): void {
   message.restsUntilMs = untilMs;
-  queue.resting.push(message);
+  queue.delayed.push(message);
   counters.resting++;
 }
 
@@ -62,20 +62,20 @@ export const countFor = ({ isAlone }: ModelConsumer, message: ModelMessage, vers
   failuresOf(message, version) + (isAlone && version >= VERSIONS.v0_5_0 ? ISOLATED : 0);
 
 function endDelay(queue: ModelQueue, message: ModelMessage, counters: MessageCounters): void {
-  queue.resting.splice(queue.resting.indexOf(message), 1);
+  queue.delayed.splice(queue.delayed.indexOf(message), 1);
   counters.resting--;
   counters.ready++;
 }
 
 /** Returns the next message that returns to the line, except for deferred ones. */
-export const nextOf = ({ resting, suspects }: ModelQueue): ModelMessage =>
-  [...resting.filter(({ deferral }) => deferral === undefined), ...suspects].reduce((first, other) =>
+export const nextOf = ({ delayed, suspects }: ModelQueue): ModelMessage =>
+  [...delayed.filter(({ deferral }) => deferral === undefined), ...suspects].reduce((first, other) =>
     endOf(other) < endOf(first) || (endOf(other) === endOf(first) && other.place < first.place) ? other : first,
   );
 
 /** Returns messages whose waiting time is over to the line. */
 export function wakeDue(queue: ModelQueue, timeMs: number, counters: MessageCounters, version: number): void {
-  const due = queue.resting.filter(one => one.deferral !== undefined && endOf(one) <= timeMs);
+  const due = queue.delayed.filter(one => one.deferral !== undefined && endOf(one) <= timeMs);
   for (const message of due.sort((a, b) => endOf(a) - endOf(b) || a.place - b.place)) {
     const deferral = message.deferral!;
     message.deferral = undefined;
@@ -85,7 +85,7 @@ export function wakeDue(queue: ModelQueue, timeMs: number, counters: MessageCoun
     Object.assign(message, deferral, { place: newPlace(queue, message.priority), turn });
   }
   for (const message of queue.suspects.filter(one => endOf(one) <= timeMs)) wake(queue, message, counters);
-  for (const message of queue.resting.filter(one => endOf(one) <= timeMs)) {
+  for (const message of queue.delayed.filter(one => endOf(one) <= timeMs)) {
     endDelay(queue, message, counters);
     waits(queue, message, timeMs, version);
   }

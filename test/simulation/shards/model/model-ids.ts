@@ -84,7 +84,7 @@ export function forgetPurgedIds(queue: ModelQueue): void {
   if (!keepsLast(queue.config)) forgetIds(queue);
 }
 
-const waitingOf = ({ ready, resting, suspects }: ModelQueue): ModelMessage[] => [...ready, ...resting, ...suspects];
+const waitingOf = ({ ready, delayed, suspects }: ModelQueue): ModelMessage[] => [...ready, ...delayed, ...suspects];
 
 const heldOf = ({ consumers }: ModelQueue): ModelMessage[] => consumers.flatMap(({ held }) => [...held.values()]);
 

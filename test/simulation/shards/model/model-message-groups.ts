@@ -45,8 +45,8 @@ export function hasTurn(queue: ModelQueue, message: ModelMessage, timeMs: number
   );
 }
 
-function membersOf({ ready, resting, suspects, consumers }: ModelQueue, messageGroup: number): ModelMessage[] {
-  const all = [...ready, ...resting, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
+function membersOf({ ready, delayed, suspects, consumers }: ModelQueue, messageGroup: number): ModelMessage[] {
+  const all = [...ready, ...delayed, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
   return all.filter(other => other.messageGroup === messageGroup);
 }
 
@@ -67,8 +67,8 @@ export function drawTurn(queue: ModelQueue, messageGroup: number | undefined, ve
   if (queue.circuit?.openSinceMs !== undefined && version >= VERSIONS.v0_5_0) {
     // The message of a second group is tried at once.
     const present = [...queue.turns.keys()].filter(other => membersOf(queue, other).length > 0);
-    const { ready, resting, suspects, consumers, circuit } = queue;
-    const all = [...ready, ...resting, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
+    const { ready, delayed, suspects, consumers, circuit } = queue;
+    const all = [...ready, ...delayed, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
     if (present.length === 1 && present[0] !== messageGroup && all.some(one => one === circuit.lastTried)) {
       queue.circuit.nextProbeMs = 0;
       queue.circuit.probes += queue.circuit.probes % 2;
@@ -87,8 +87,8 @@ export function noteTurn(queue: ModelQueue, { messageGroup }: ModelMessage): voi
 export function restartTurns(queue: ModelQueue): void {
   queue.lastTurn = 0;
   for (const messageGroup of queue.turns.keys()) queue.turns.set(messageGroup, 0);
-  const { ready, resting, suspects, consumers } = queue;
-  for (const message of [...ready, ...resting, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])])
+  const { ready, delayed, suspects, consumers } = queue;
+  for (const message of [...ready, ...delayed, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])])
     message.turn = 0;
 }
 

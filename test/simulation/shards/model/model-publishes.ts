@@ -13,7 +13,7 @@ import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
 import { keepsLast } from '../../../../src/queue/commands/queue-config.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { isOver, surplusOf } from './model-dead-letters.ts';
-import { rest, wake } from './model-delays.ts';
+import { delay, wake } from './model-delays.ts';
 import { historiesOf, named } from './model-histories.ts';
 import { findReplaced, hasHad, idFor, isDouble } from './model-ids.ts';
 import { drawTurn, groupFor, hasTurn } from './model-message-groups.ts';
@@ -265,7 +265,7 @@ export class ModelPublishes {
       } else if (isForLater) {
         queue.ready.splice(queue.ready.indexOf(message), 1);
         this.#queues.counters.ready--;
-        rest(queue, message, notBeforeMs, this.#queues.counters);
+        delay(queue, message, notBeforeMs, this.#queues.counters);
       } else if (expiryMs <= this.#queues.timeMs && !hasTurn(queue, message, this.#queues.timeMs)) {
         this.#queues.endings.giveUpReady(queue, message, 'expired', 'expired');
       }
@@ -280,10 +280,10 @@ export class ModelPublishes {
 
   /** Under a shared limit, a queue that drops messages keeps one for each consumer with room. */
   #keepForPermit(queue: ModelQueue): void {
-    const { permits, config, ready, resting, suspects } = queue;
+    const { permits, config, ready, delayed, suspects } = queue;
     if (permits === undefined || config.length?.overflow !== 'drop-head' || isStream(queue)) return;
     const isWanted =
-      ready.length + resting.filter(({ deferral }) => !deferral).length + suspects.length <= withRoom(queue).length;
+      ready.length + delayed.filter(({ deferral }) => !deferral).length + suspects.length <= withRoom(queue).length;
     if (isWanted && isOver(queue, 0, 0) && this.#queues.version >= VERSIONS.v0_4_0) queue.surplus = surplusOf(queue);
   }
 

@@ -12,7 +12,7 @@ import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts
 import { isHalfOpen, isHeldBack, judge, mayBeAlone, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';
 import { ModelDeadLetters } from './model-dead-letters.ts';
-import { firstSuspect, rest, waits, wake } from './model-delays.ts';
+import { delay, firstSuspect, waits, wake } from './model-delays.ts';
 import { ModelEndings } from './model-endings.ts';
 import { forgetPurgedIds, isOutdated } from './model-ids.ts';
 import { available, beginTurns, isInTime, noteRates, noteTurn } from './model-message-groups.ts';
@@ -303,7 +303,7 @@ export class ModelQueues {
     const pauseMs = Math.max(how === Settlement.unseen ? 0 : ownMs, message.delayedAgainUntilMs - this.timeMs);
     message.delayedAgainUntilMs = 0;
     if ((pauseMs > 0 || message.deferral !== undefined) && message.expiryMs > this.timeMs) {
-      rest(queue, message, this.timeMs + pauseMs, this.counters);
+      delay(queue, message, this.timeMs + pauseMs, this.counters);
       return;
     }
     this.counters.ready++;
@@ -385,11 +385,11 @@ export class ModelQueues {
   /** All that waits goes. Returns how many messages that were. */
   purge(queue: ModelQueue): number {
     forgetPurgedIds(queue);
-    const purged = [...queue.ready, ...queue.suspects, ...queue.resting];
+    const purged = [...queue.ready, ...queue.suspects, ...queue.delayed];
     this.counters.ready -= queue.ready.length + queue.suspects.length;
-    this.counters.resting -= queue.resting.length;
+    this.counters.resting -= queue.delayed.length;
     queue.ready = [];
-    queue.resting = [];
+    queue.delayed = [];
     queue.suspects = [];
     if (purged.length > 0) beginTurns(queue);
     this.counters.purged += purged.length;
@@ -414,8 +414,8 @@ export class ModelQueues {
   #remove(queue: ModelQueue): void {
     this.all.delete(queue.id);
     this.counters.ready -= queue.ready.length + queue.suspects.length;
-    this.counters.resting -= queue.resting.length;
-    for (const message of [...queue.ready, ...queue.suspects, ...queue.resting]) {
+    this.counters.resting -= queue.delayed.length;
+    for (const message of [...queue.ready, ...queue.suspects, ...queue.delayed]) {
       this.counters.deleted++;
       this.listener.departed(message, 'deleted', undefined, undefined);
     }

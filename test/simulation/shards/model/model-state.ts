@@ -109,7 +109,7 @@ export interface ModelQueue {
   /** The highest priority first, then in the order of their places. In a stream, all messages. */
   ready: ModelMessage[];
   /** Messages that are delivered later. */
-  resting: ModelMessage[];
+  delayed: ModelMessage[];
   /** Messages that only a consumer without other messages may have. */
   suspects: ModelMessage[];
   /** When the isolation of its suspects ends; Infinity: there is none, or each suspect has its own time. */
@@ -154,7 +154,7 @@ export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, deadL
   id,
   config,
   ready: [],
-  resting: [],
+  delayed: [],
   suspects: [],
   isolatedUntilMs: Number.POSITIVE_INFINITY,
   isPaused: false,

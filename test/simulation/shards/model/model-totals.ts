@@ -62,9 +62,9 @@ export function beginTotals(queue: ModelQueue, deadLetters: number): void {
 }
 
 /** Messages that readers of a stream hold are still in it, or deleted. */
-const presentIn = ({ config, ready, resting, suspects, consumers }: ModelQueue): number =>
+const presentIn = ({ config, ready, delayed, suspects, consumers }: ModelQueue): number =>
   ready.length +
-  resting.length +
+  delayed.length +
   suspects.length +
   (config.stream === undefined ? consumers.reduce((sum, { held }) => sum + held.size, 0) : 0);
 

@@ -117,7 +117,7 @@ function livingStatus(queue: ModelQueue, message: ModelMessage): Status {
     const name = nameOf(consumer) || undefined;
     return { ...told, state: 'running', atMs, attempts: attempts + 1, worker: name, isCancelled };
   }
-  const isDelayed = queue.resting.includes(message);
+  const isDelayed = queue.delayed.includes(message);
   const atMs = isDelayed ? message.restsUntilMs : 0;
   return { ...told, state: isDelayed ? 'delayed' : 'waiting', atMs, attempts, worker: worker || undefined };
 }

@@ -143,10 +143,10 @@ export class ShardModel {
   hasLiving(entry: LogIndex, position: number): boolean {
     const lies = ({ pieces }: { readonly pieces: readonly BodyPiece[] }): boolean =>
       pieces.some(piece => piece.entry === entry && piece.position === position);
-    for (const { ready, resting, suspects, consumers } of this.queues.values()) {
+    for (const { ready, delayed, suspects, consumers } of this.queues.values()) {
       if (
         ready.some(lies) ||
-        resting.some(lies) ||
+        delayed.some(lies) ||
         suspects.some(lies) ||
         consumers.some(({ held }) => [...held.values()].some(lies))
       )

@@ -34,7 +34,7 @@ export class Backlog {
   }
 
   #pendingIn(group: GroupId, queue: ModelQueue): string | undefined {
-    const { id, config, ready, resting, suspects, consumers } = queue;
+    const { id, config, ready, delayed, suspects, consumers } = queue;
     const name = `queue ${id} of group ${group}`;
     const { auditor, topology, volatile } = this.#workload;
     const isVolatile = volatile.groupOf(id) !== undefined;
@@ -52,7 +52,7 @@ export class Backlog {
     const active = consumers.filter(({ state }) => state === 'active');
     if (isStream(queue)) return this.#unreadIn(name, queue, active);
     const first = ready[0] ?? suspects[0];
-    if (first === undefined) return resting.length === 0 ? undefined : `${resting.length} messages of ${name} rest`;
+    if (first === undefined) return delayed.length === 0 ? undefined : `${delayed.length} messages of ${name} rest`;
     // A volatile queue is visible on its node only, which may have no consumers.
     if (isVolatile && active.length === 0) return undefined;
     const waiting = active.map(one => `${nameOf(one)} has had ${one.last} of ${one.credit.deliverThrough}`);

@@ -106,7 +106,7 @@ class Getter {
     const { cluster, auditor } = this.#workload;
     if (cluster.version < OLDEST_VERSION) return undefined;
     const queue = auditor.model(this.#workload.homeOf(id))?.queues.get(id);
-    const messages = queue === undefined ? [] : [...queue.ready, ...queue.resting, ...queue.suspects];
+    const messages = queue === undefined ? [] : [...queue.ready, ...queue.delayed, ...queue.suspects];
     return messages.length === 0 ? undefined : messages[this.#random.integer(0, messages.length - 1)]!.place;
   }
 

@@ -1,5 +1,6 @@
 import { Consumers } from './consumers.ts';
 import { DeadLetterWorkload } from './dead-letters.ts';
+import { Pauses } from './delayed-messages.ts';
 import { Changes } from './doubles.ts';
 import { Expiry } from './expiry.ts';
 import { Getters } from './getters.ts';
@@ -11,7 +12,6 @@ import type { PartKind } from './part.ts';
 import { Policies } from './policies.ts';
 import { Progress } from './progress.ts';
 import { Publishers } from './publishers.ts';
-import { Pauses } from './rests.ts';
 import { Streams } from './streams.ts';
 
 /** Every kind of client that a run has. */

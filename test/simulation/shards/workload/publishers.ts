@@ -4,11 +4,11 @@ import type { GroupId } from '../../../../src/lib/ids.ts';
 import type { Random } from '../../../../src/lib/random.ts';
 import type { SimNode } from '../sim-node.ts';
 import { drawAccount } from './accounts.ts';
+import { drawNotBefore } from './delayed-messages.ts';
 import { drawSource } from './doubles.ts';
 import { drawTtl } from './expiry.ts';
 import { fieldsOf, type Message } from './message.ts';
 import type { End, WorkloadPart } from './part.ts';
-import { drawNotBefore } from './rests.ts';
 import type { QueueRecord } from './topology.ts';
 import type { Connection as NodeConnection, Workload } from './workload.ts';
 

@@ -85,7 +85,7 @@ it('takes only the message with the named entry, because a newer one can have it
 it.each([
   ['is returned', settle(Settlement.unseen, 5, 1, 1)],
   ['is lost with its node', (out => writeCommand(out, { kind: 'close', consumer: consumerId(5) })) as Write],
-])('lets a delayed message rest again, without an attempt, if it %s', (_, end) => {
+])('lets a delayed message wait again, without an attempt, if it %s', (_, end) => {
   const driver = queueWith(out => writeEnqueue(out, [QUEUE], { ...message('later'), notBeforeMs: 1_000 }));
   driver.run(BOB, consume(1));
   expect(outcomes(driver.run(ALICE, choose(0)))).toMatchObject([{ restsUntilMs: 1_000 }]);

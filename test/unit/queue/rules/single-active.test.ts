@@ -61,8 +61,8 @@ describe('a queue with a single active consumer', () => {
 
   it('passes over consumers whose clients are suspended, and takes them up again in their order', () => {
     expectToReach('shard.resting-consumer-passed-over');
-    const resting = { deliverThrough: 0, bytesThrough: 0 };
-    const driver = alone(consume(1, resting), consume(2, resting));
+    const delayed = { deliverThrough: 0, bytesThrough: 0 };
+    const driver = alone(consume(1, delayed), consume(2, delayed));
     expect(statesOf(driver)).toEqual(['1 active', '2 waiting']);
     driver.run(ALICE, consume(3), consume(4));
     expect(statesOf(driver)).toEqual(['1 waiting', '2 waiting', '3 active', '4 waiting']);
@@ -81,8 +81,8 @@ describe('a queue with a single active consumer', () => {
   it('does not take up a suspended consumer again that has gone and is not removed yet', () => {
     const other = queueId(8);
     const driver = new ShardDriver({ ...STEP_SHARES, settlements: 1 });
-    const resting = { deliverThrough: 0, bytesThrough: 0 };
-    driver.run(ALICE, declare(QUEUE, { singleActive: true }), consume(1, resting), consume(2, resting));
+    const delayed = { deliverThrough: 0, bytesThrough: 0 };
+    driver.run(ALICE, declare(QUEUE, { singleActive: true }), consume(1, delayed), consume(2, delayed));
     driver.run(ALICE, declare(other), consume(9, { queue: other }), enqueue('a', other));
     driver.run(ALICE, settle(Settlement.settle, 9, 1, 1), release(1), consume(3));
     driver.machine.checkInvariants();

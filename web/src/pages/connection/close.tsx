@@ -7,7 +7,7 @@ import { TextField, Tick } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
 
 /** The time for which a client gets no messages, if the user enters no other. */
-const REST_MINUTES = '10';
+const SUSPENSION_MINUTES = '10';
 
 interface CloseProps {
   /** The name of the connection. */
@@ -22,20 +22,20 @@ interface CloseProps {
 
 /** Closes a connection, and keeps messages from the client for a while, which would otherwise take the same ones again. */
 export function CloseConnection({ name, client, held, onDone, onClose }: CloseProps) {
-  const mayRest = isAdministrator(useUser());
-  const [isResting, setResting] = useState(mayRest && held > 0);
-  const [minutes, setMinutes] = useState(REST_MINUTES);
+  const maySuspend = isAdministrator(useUser());
+  const [isSuspended, setSuspended] = useState(maySuspend && held > 0);
+  const [minutes, setMinutes] = useState(SUSPENSION_MINUTES);
   const run = async (): Promise<void> => {
     // 0 ends an earlier suspension.
-    const seconds = isResting ? Math.round(Number(minutes) * 60) : 0;
-    const path = `${at`connections/${name}`}${mayRest ? `?rest=${seconds}` : ''}`;
+    const seconds = isSuspended ? Math.round(Number(minutes) * 60) : 0;
+    const path = `${at`connections/${name}`}${maySuspend ? `?rest=${seconds}` : ''}`;
     const refusal = await api<{ readonly reason: string } | undefined>('DELETE', path);
     const rest =
       refusal === undefined
         ? ` It is suspended for ${plural(Number(minutes), 'minute')}.`
         : ` It is not suspended: ${refusal.reason}.`;
     const back = held > 0 ? ` Requeued ${plural(held, 'message')}.` : '';
-    say(`Closed ${client}.${back}${isResting ? rest : ''}`);
+    say(`Closed ${client}.${back}${isSuspended ? rest : ''}`);
     onDone();
   };
   return (
@@ -46,8 +46,8 @@ export function CloseConnection({ name, client, held, onDone, onClose }: ClosePr
           : 'It has no unacknowledged messages.'}{' '}
         Most clients reconnect at once.
       </p>
-      {mayRest && <Tick label="Suspend deliveries to this client" isOn={isResting} onChange={setResting} />}
-      {isResting && (
+      {maySuspend && <Tick label="Suspend deliveries to this client" isOn={isSuspended} onChange={setSuspended} />}
+      {isSuspended && (
         <TextField
           label="Minutes"
           type="number"

@@ -5,7 +5,7 @@ import type { ConsumerRow } from '../../lib/rows.ts';
 import { OUTCOME_COLUMNS } from '../../parts/outcome-columns.ts';
 import { Count, HeldFor, Waiting } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
-import { Rests } from '../queue/why.tsx';
+import { Suspension } from '../queue/why.tsx';
 
 const HEIGHT_MAX = 480;
 
@@ -35,7 +35,7 @@ export function ConsumersOf({ vhost, connection }: { readonly vhost: string; rea
   return (
     <section class="panel">
       <h2>Consumers</h2>
-      {resting !== undefined && <Rests consumer={resting} />}
+      {resting !== undefined && <Suspension consumer={resting} />}
       {own === undefined ? (
         <Waiting error={error} />
       ) : (

@@ -17,7 +17,7 @@ export interface ActionProps {
 }
 
 export function PurgeQueue({ queue, onClose, onDone }: ActionProps) {
-  const { vhost, name, messages_ready: ready = 0, messages_resting: resting = 0 } = queue;
+  const { vhost, name, messages_ready: ready = 0, messages_resting: delayed = 0 } = queue;
   const run = async (): Promise<void> => {
     await api('DELETE', at`queues/${vhost}/${name}/contents`);
     onDone();
@@ -26,7 +26,7 @@ export function PurgeQueue({ queue, onClose, onDone }: ActionProps) {
   return (
     <FormDialog
       title={`Purge ${name}?`}
-      action={`Delete ${plural(ready + resting, 'message')}`}
+      action={`Delete ${plural(ready + delayed, 'message')}`}
       isDangerous
       run={run}
       onClose={onClose}

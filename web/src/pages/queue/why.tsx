@@ -42,7 +42,7 @@ export function Why({ queue, onRate }: WhyProps) {
         </p>
       )}
       {resting.map(consumer => (
-        <Rests key={`${consumer.channel_details.name} ${consumer.consumer_tag}`} consumer={consumer} />
+        <Suspension key={`${consumer.channel_details.name} ${consumer.consumer_tag}`} consumer={consumer} />
       ))}
       {getters.map(getter => (
         <p key={getter.channel_details.name} class="warning">
@@ -55,7 +55,7 @@ export function Why({ queue, onRate }: WhyProps) {
 }
 
 /** Says that a client gets no messages, and how to end this. */
-export const Rests = ({ consumer }: { readonly consumer: ConsumerRow }) => (
+export const Suspension = ({ consumer }: { readonly consumer: ConsumerRow }) => (
   <p class="note">
     <Client of={consumer} /> is suspended by an administrator for another{' '}
     {duration(Date.parse(consumer.rests_until!) - now())}. To resume it now, close its connection without “Suspend

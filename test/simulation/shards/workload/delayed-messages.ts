@@ -2,7 +2,7 @@ import type { Random } from '../../../../src/lib/random.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement, type Settlement as SettlementType } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
-import type { RestSwarm } from '../swarm.ts';
+import type { DelaySwarm } from '../swarm.ts';
 import type { End, WorkloadPart } from './part.ts';
 import type { QueueRecord } from './topology.ts';
 import type { Workload } from './workload.ts';
@@ -12,7 +12,7 @@ const BACK = [Settlement.return, Settlement.failed, Settlement.postponed, Settle
 const RESUME_MS = 50;
 
 /** The settings of all queues, in runs with delayed retries. */
-export const retriesOf = (swarm: RestSwarm | undefined): Pick<QueueConfig, 'retries'> =>
+export const retriesOf = (swarm: DelaySwarm | undefined): Pick<QueueConfig, 'retries'> =>
   swarm === undefined ? {} : { retries: { minMs: swarm.pauseMs, multiplier: 2, maxMs: swarm.pauseMs * 4, jitter: 50 } };
 
 /** Draws the shard time before which the next message for these queues is not delivered. */
@@ -24,7 +24,7 @@ export function drawNotBefore(workload: Workload, records: readonly QueueRecord[
 }
 
 /** How a message goes back. */
-export const drawReturn = (swarm: RestSwarm | undefined, random: Random): SettlementType =>
+export const drawReturn = (swarm: DelaySwarm | undefined, random: Random): SettlementType =>
   swarm === undefined ? Settlement.return : BACK[random.integer(0, BACK.length - 1)]!;
 
 /** An operator who pauses queues, and resumes them. */
