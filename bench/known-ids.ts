@@ -32,10 +32,19 @@ const before = heldBytes();
 const tracker = new PageTracker();
 const known = new IdWindow(number => new IdPage(queueId(1), number));
 const newNs = nsPerId(id => known.add(tracker, id, 0, LIMITS));
-let doubles = 0;
-const doubleNs = nsPerId(id => {
-  if (known.knows(id, 0, LIMITS)) doubles++;
+let duplicates = 0;
+const duplicateNs = nsPerId(id => {
+  if (known.knows(id, 0, LIMITS)) duplicates++;
 });
 const megabytes = Math.round((heldBytes() - before) / 1_000_000);
-console.log(`${doubles} ids take ${megabytes} MB; a new one ${newNs} ns, a double ${doubleNs} ns`);
-console.log(JSON.stringify({ bench: 'known-ids', node: process.version, ids: doubles, megabytes, newNs, doubleNs }));
+console.log(`${duplicates} ids take ${megabytes} MB; a new one ${newNs} ns, a duplicate ${duplicateNs} ns`);
+console.log(
+  JSON.stringify({
+    bench: 'known-ids',
+    node: process.version,
+    ids: duplicates,
+    megabytes,
+    newNs,
+    doubleNs: duplicateNs,
+  }),
+);

@@ -190,7 +190,7 @@ describe('bytes from another node', () => {
   });
 });
 
-/** The same with queues that recognise doubles, and with publishes that have ids. */
+/** The same with queues that recognise duplicates, and with publishes that have ids. */
 function withIds(step: Step): Step {
   if (step.do !== 'entry') return step;
   const batches = step.batches.map(batch => ({ ...batch, actions: batch.actions.map(actionWithIds) }));

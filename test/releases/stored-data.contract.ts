@@ -211,7 +211,7 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
 
   if (EARLIER_RELEASES.includes(release)) return;
 
-  it('have what was delayed, what is paused, and the ids by which doubles are known', async () => {
+  it('have what was delayed, what is paused, and the ids by which duplicates are known', async () => {
     const { client, channel } = await open(cluster, 0);
     const delayed = await eventually('what rested', async () => {
       const { messageCount } = await channel.checkQueue('retried');

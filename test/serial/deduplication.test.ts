@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { runDoubledPublishes } from '../harness/load/doubled-publishes.ts';
+import { runDoubledPublishes } from '../harness/load/duplicate-publishes.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 
 let cluster: DevCluster;

@@ -36,14 +36,14 @@ async function publish(queue: string, id: unknown, options: Options.Publish = {}
 const count = async (queue: string): Promise<number> => (await channel.checkQueue(queue)).messageCount;
 const take = async (queue: string): Promise<GetMessage> => (await channel.get(queue)) as GetMessage;
 
-const doublesOf = async (queue: string): Promise<number> => {
+const duplicatesOf = async (queue: string): Promise<number> => {
   const { message_stats: stats } = await http.get<{ message_stats: Record<string, number> }>(
     `/api/queues/%2F/${queue}`,
   );
   return stats.deduplicated!;
 };
 
-describe('a queue that recognises doubles', () => {
+describe('a queue that recognises duplicates', () => {
   it.each([
     ['text', 'once'],
     ['integers', 42],
@@ -122,7 +122,7 @@ describe('a queue that recognises doubles', () => {
     await pay('payment-4711');
     await pay('payment-4712');
     expect(await count('payments')).toBe(1);
-    expect(await doublesOf('payments')).toBe(1);
+    expect(await duplicatesOf('payments')).toBe(1);
     await channel.purgeQueue('payments');
     await pay('payment-4711');
     expect(await count('payments')).toBe(1);
@@ -160,7 +160,7 @@ describe('a queue that recognises doubles', () => {
       channel.publish('delayed', '', Buffer.from(''), { headers: { 'x-delay': delay, 'x-deduplication-header': 'a' } });
     }
     await channel.waitForConfirms();
-    await expect.poll(() => doublesOf('later')).toBe(1);
+    await expect.poll(() => duplicatesOf('later')).toBe(1);
     expect(await count('later')).toBe(1);
   });
 
@@ -250,7 +250,7 @@ it('knows an id from each protocol again', async () => {
   publisher.call.end();
   caller.close();
   expect(await count('everybody')).toBe(1);
-  expect(await doublesOf('everybody')).toBe(3);
+  expect(await duplicatesOf('everybody')).toBe(3);
 });
 
 it('takes the id in a SEND for that of the message, whether the queue is there or not', async () => {

@@ -1,11 +1,11 @@
 import { parseArgs } from 'node:util';
 import { none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
-import { PUBLISHERS, runDoubledPublishes } from '../harness/load/doubled-publishes.ts';
+import { PUBLISHERS, runDoubledPublishes } from '../harness/load/duplicate-publishes.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch } from '../harness/process/process-resources.ts';
 
 /**
- * 1,000,000 publishes of which half are doubles, by three client libraries, while the leader is killed ten times and each publisher
+ * 1,000,000 publishes of which half are duplicates, by three client libraries, while the leader is killed ten times and each publisher
  * once: each message comes once. Needs the Debian packages python3-pika, librabbitmq-client-java and a JDK.
  *
  *   npm run long -- deduplication [--ids 500000 --kills 10 --publishers amqplib,pika,java]

@@ -29,7 +29,7 @@ export function isKnown(state: ShardState, { config: { deduplication }, idWindow
  * Whether the queue does not store the arriving message although it has room. A queue that keeps the last message with each id stores all
  * publishes. It does not store a message that was in a queue before if a client has published a newer one.
  */
-export function isDouble(state: ShardState, queue: QueueState): boolean {
+export function isDuplicate(state: ShardState, queue: QueueState): boolean {
   if (state.arriving.isMoved !== keepsLast(queue.config) || !isKnown(state, queue)) return false;
   return !state.arriving.isMoved || state.version < VERSIONS.storedAgain || hasNewer(state, queue);
 }
@@ -49,7 +49,7 @@ function hasNewer({ arriving }: ShardState, { id, config, messages, queuedIds }:
   return origin?.queue !== id || chunk.storage!.entries[slot]! > origin.entry;
 }
 
-export function countDouble(state: ShardState, queue: QueueState): void {
+export function countDuplicate(state: ShardState, queue: QueueState): void {
   reached('shard.double-not-stored');
   state.tracker.touch(queue);
   state.totalsOf(queue).deduplicated++;

@@ -37,7 +37,7 @@ import { Deadline } from '../state/deadlines.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { handOut } from './checkout.ts';
-import { countDouble, isDouble, isKnown, rememberId } from './deduplication.ts';
+import { countDuplicate, isDuplicate, isKnown, rememberId } from './deduplication.ts';
 import { defer, ttlAfterMs } from './deferred-messages.ts';
 import { delayNew, waitForTurn } from './delayed-messages.ts';
 import { freshenTail } from './drop-reference.ts';
@@ -272,14 +272,14 @@ function enqueueOnce(state: ShardState, addressed: readonly QueueState[], comman
 /** Stores the message in those of the queues that do not know its ids. */
 function enqueueNew(state: ShardState, named: readonly QueueState[], command: Rare): Outcome | undefined {
   const { session, head, uploadId, repeatId, isWhole } = command;
-  const targets = state.arriving.ids === undefined ? named : withoutDoubles(state, named);
+  const targets = state.arriving.ids === undefined ? named : withoutDuplicates(state, named);
   const upload = uploadId === undefined ? undefined : session.uploads.get(uploadId);
   if (isWhole && admit(state, targets, head.length + (upload?.bytes ?? 0)).outcome !== undefined) {
     if (repeatId !== undefined && 'source' in repeatId) reached('shard.letter-refused');
     return REFUSED;
   }
   if (targets.length < named.length) {
-    for (const queue of named) if (!targets.includes(queue)) countDouble(state, queue);
+    for (const queue of named) if (!targets.includes(queue)) countDuplicate(state, queue);
     // The publisher of a message that all queues have had before gets a confirm. A message that was in a queue before may stay there.
     if (targets.length === 0) return state.arriving.again === undefined ? undefined : OUTDATED;
   }
@@ -287,10 +287,10 @@ function enqueueNew(state: ShardState, named: readonly QueueState[], command: Ra
 }
 
 /** The queues for which the arriving message is no duplicate. Expired and surplus messages leave them first, with their ids. */
-function withoutDoubles(state: ShardState, queues: readonly QueueState[]): readonly QueueState[] {
+function withoutDuplicates(state: ShardState, queues: readonly QueueState[]): readonly QueueState[] {
   if (!queues.some(queue => isKnown(state, queue))) return queues;
   handOut(state);
-  return queues.filter(queue => !isDouble(state, queue));
+  return queues.filter(queue => !isDuplicate(state, queue));
 }
 
 interface Admission {

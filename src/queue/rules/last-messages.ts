@@ -5,7 +5,7 @@ import { NOT_FOUND } from '../pages/id-table.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { countDouble, idOf } from './deduplication.ts';
+import { countDuplicate, idOf } from './deduplication.ts';
 import { wake } from './delayed-messages.ts';
 import { releaseReference } from './drop-reference.ts';
 import { noteEnd } from './tracking.ts';
@@ -39,7 +39,7 @@ export function replace(state: ShardState, queue: QueueState, position: number):
   messages.readyBytes += arriving.length - arriving.uncountedBytes - chunk.storage!.sizeAt(slot);
   releaseReference(state, chunk, slot);
   chunk.replace(state.pool, slot, arriving);
-  countDouble(state, queue);
+  countDuplicate(state, queue);
 }
 
 /**

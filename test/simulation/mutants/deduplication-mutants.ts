@@ -4,7 +4,7 @@ import type { Mutant } from './mutant.ts';
 export const DEDUPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'ids-forgotten-in-checkpoint',
-    breaks: 'after a restart or a snapshot a queue takes doubles of the messages that it has (R14)',
+    breaks: 'after a restart or a snapshot a queue takes duplicates of the messages that it has (R14)',
     file: 'src/queue/pages/reference-chunks.ts',
     find: 'if ((flagged & IDENTIFIED) !== 0) storage.idColumn().set([from.u32(), from.u32(), from.u32()], i * 3);',
     replace: 'if ((flagged & IDENTIFIED) !== 0) from.skip(12);',

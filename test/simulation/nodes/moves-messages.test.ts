@@ -130,7 +130,7 @@ it('the prefetch of a consumer applies to both partitions together', async () =>
 
 const SEEDS = [1, 2, 3, 4, 5, 6];
 
-it.each(SEEDS)('moves of a busy queue lose, double and reorder nothing while nodes are lost (%i)', async seed => {
+it.each(SEEDS)('moves of a busy queue lose, duplicate and reorder nothing while nodes are lost (%i)', async seed => {
   const cluster = await ShellCluster.formed({ seed });
   const { world } = cluster;
   const random = new SeededRandom(seed).fork('messages');

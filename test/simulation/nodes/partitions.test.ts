@@ -253,7 +253,7 @@ it('a deleted queue is deleted in all shards, and its consumers are cancelled on
 
 const SEEDS = [1, 2, 3, 4];
 
-it.each(SEEDS)('partitions lose, double and reorder nothing while nodes are lost (%i)', async seed => {
+it.each(SEEDS)('partitions lose, duplicate and reorder nothing while nodes are lost (%i)', async seed => {
   const cluster = await ShellCluster.formed({ seed });
   const { world } = cluster;
   const random = new SeededRandom(seed).fork('messages');

@@ -16,7 +16,7 @@ it.each([
   ['a queue with parts', table({ 'x-parts': int(3) })],
   ['a queue with parts and groups', table({ 'x-parts': int(3), 'x-group-header': text('group') })],
 ])(
-  'a replay into %s loses and doubles nothing when its node is lost',
+  'a replay into %s loses and duplicates nothing when its node is lost',
   async (_, settings) => {
     for (let seed = 1; seed <= 3; seed++) {
       const cluster = await ShellCluster.formed({ seed });

@@ -344,7 +344,7 @@ export class Auditor extends Checker {
     const { id, source, isLetter } = this.#identify(payload.subarray(position, position + length), queue);
     const isOlder = isLetter && keepsLast(model.queues.get(queue)!.config);
     if (isLetter && !isOlder)
-      this.fail(`message ${id} was in a queue before, and is taken for a double in queue ${queue}`);
+      this.fail(`message ${id} was in a queue before, and is taken for a duplicate in queue ${queue}`);
     const isKnown = [...this.#records.values()].some(({ message }) => message.source === source && message.id !== id);
     if (!isKnown) this.fail(`message ${id} does not enter queue ${queue}, and no other message has its id`);
     const start = { group, expiryMs: model.timeMs, entry: model.applied, isNew: true, arrivals: 0 };

@@ -31,7 +31,7 @@ export interface ArrivingPast {
 }
 
 /** Whether the queue does not take the message because of its id. One that keeps the last of each takes all but outdated ones. */
-export function isDouble(
+export function isDuplicate(
   queue: ModelQueue,
   ids: readonly PublishId[],
   { isMoved, again, publishedMs }: ArrivingPast,

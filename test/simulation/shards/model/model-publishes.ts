@@ -15,7 +15,7 @@ import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { isOver, surplusOf } from './model-dead-letters.ts';
 import { delay, wake } from './model-delays.ts';
 import { historiesOf, named } from './model-histories.ts';
-import { findReplaced, hasHad, idFor, isDouble } from './model-ids.ts';
+import { findReplaced, hasHad, idFor, isDuplicate } from './model-ids.ts';
 import { drawTurn, groupFor, hasTurn } from './model-message-groups.ts';
 import type { ModelQueues } from './model-queues.ts';
 import { forgetResultOf } from './model-results.ts';
@@ -107,7 +107,7 @@ export class ModelPublishes {
   }
 
   /** Whether one of the queues has had the message; whatever is over leaves first. */
-  hasDouble(queues: readonly QueueId[], ids: readonly PublishId[]): boolean {
+  hasDuplicate(queues: readonly QueueId[], ids: readonly PublishId[]): boolean {
     return this.#targetsOf(queues).some(queue => hasHad(queue, ids, this.#queues.timeMs));
   }
 
@@ -172,12 +172,12 @@ export class ModelPublishes {
     const decided = this.#queues.known.find(producerSequence);
     if (decided !== undefined) return decided === 'taken' ? undefined : REFUSED;
     const known = named.filter(queue => hasHad(queue, ids, this.#queues.timeMs));
-    const doubles = named.filter(queue => isDouble(queue, ids, about, this.#queues));
-    const targets = named.filter(queue => !doubles.includes(queue));
+    const duplicates = named.filter(queue => isDuplicate(queue, ids, about, this.#queues));
+    const targets = named.filter(queue => !duplicates.includes(queue));
     const isWhole =
       letter !== undefined || about.isWhole || (producerSequence !== undefined && isLasting(producerSequence));
     if (isWhole && targets.some(queue => this.#refuses(queue, bytesOf(pieces), about))) return REFUSED;
-    for (const queue of doubles) {
+    for (const queue of duplicates) {
       queue.totals.deduplicated++;
       this.#queues.listener.passedOver(queue.id, head);
     }

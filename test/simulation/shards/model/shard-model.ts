@@ -451,7 +451,7 @@ export class ShardModel {
     const isNews = pieces !== undefined && !isKnown && !this.#all.publishes.hasUnknown(queues);
     const { publishes } = this.#all;
     const mustLook = (): boolean =>
-      publishes.hasDouble(queues, ids) ||
+      publishes.hasDuplicate(queues, ids) ||
       publishes.isCrowded(queues, bytesOf([body, ...pieces!]), { again, headBytes });
     if (isNews && mustLook()) this.#handOutAll(deliveries);
     const isReplayed = (more & MoreEnqueueFlag.replayed) !== 0;

@@ -12,7 +12,7 @@ import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import type { SimNode } from '../sim-node.ts';
 import type { WorkloadSwarm } from '../swarm.ts';
-import { drawSource } from './doubles.ts';
+import { drawSource } from './duplicates.ts';
 import { fieldsOf, type Message } from './message.ts';
 import type { End, WorkloadPart } from './part.ts';
 import type { Workload } from './workload.ts';

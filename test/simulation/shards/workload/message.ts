@@ -2,7 +2,7 @@ import { ByteReader, ByteWriter, utf8Encode } from '../../../../src/lib/bytes.ts
 import type { QueueId } from '../../../../src/lib/ids.ts';
 import { decodeMessageBlock, type MessageFields } from '../../../../src/message/message-block.ts';
 import { groupOf, isBarrier } from './accounts.ts';
-import { idsOf } from './doubles.ts';
+import { idsOf } from './duplicates.ts';
 
 /** One publish of one publisher's connection. A repeat after an unknown outcome is another message with another id. */
 export interface Message {

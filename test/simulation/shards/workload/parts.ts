@@ -1,7 +1,7 @@
 import { Consumers } from './consumers.ts';
 import { DeadLetterWorkload } from './dead-letters.ts';
 import { Pauses } from './delayed-messages.ts';
-import { Changes } from './doubles.ts';
+import { Changes } from './duplicates.ts';
 import { Expiry } from './expiry.ts';
 import { Getters } from './getters.ts';
 import { Histories } from './histories.ts';

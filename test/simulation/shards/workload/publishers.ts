@@ -5,7 +5,7 @@ import type { Random } from '../../../../src/lib/random.ts';
 import type { SimNode } from '../sim-node.ts';
 import { drawAccount } from './accounts.ts';
 import { drawNotBefore } from './delayed-messages.ts';
-import { drawSource } from './doubles.ts';
+import { drawSource } from './duplicates.ts';
 import { drawTtl } from './expiry.ts';
 import { fieldsOf, type Message } from './message.ts';
 import type { End, WorkloadPart } from './part.ts';
@@ -112,7 +112,7 @@ class Publisher {
     const groups = new Set(records.map(({ id }) => this.#workload.homeOf(id)));
     const id = this.#workload.nextMessage();
     // Messages that prove that a queue delivers must be accepted.
-    const doubles = this.#isCalm && this.#workload.swarm.doubles !== undefined ? 0 : this.#workload.swarm.doubles;
+    const duplicates = this.#isCalm && this.#workload.swarm.doubles !== undefined ? 0 : this.#workload.swarm.doubles;
     const message: Message = {
       id,
       connection: connection.id,
@@ -120,7 +120,7 @@ class Publisher {
       bodyBytes: this.#random.integer(0, this.#workload.swarm.bodyBytesMax),
       ttlMs: drawTtl(this.#workload.swarm.expiry, this.#random),
       priority: this.#drawPriority(),
-      source: drawSource(doubles, id, this.#random),
+      source: drawSource(duplicates, id, this.#random),
       account: drawAccount(this.#workload.swarm.accounts, this.#random),
       notBeforeMs: drawNotBefore(this.#workload, records, this.#random),
       isChecked: records.some(({ config }) => config.delays === true),

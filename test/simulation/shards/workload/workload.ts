@@ -14,7 +14,7 @@ import { groupsOf, turnsOf } from './accounts.ts';
 import { Backlog } from './backlog.ts';
 import { deadLetterOf } from './dead-letters.ts';
 import { retriesOf } from './delayed-messages.ts';
-import { deduplicationOf, TRACK, TRACK_WITH_RESULTS } from './doubles.ts';
+import { deduplicationOf, TRACK, TRACK_WITH_RESULTS } from './duplicates.ts';
 import { expiryOf } from './expiry.ts';
 import { historyName, historyOf, historyRecord, keeperName, keeperOf } from './histories.ts';
 import { circuitOf } from './outages.ts';

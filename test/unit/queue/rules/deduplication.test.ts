@@ -41,7 +41,7 @@ function driverWith(window?: Deduplication['window']): ShardDriver {
 }
 
 const published = ({ machine }: ShardDriver): number => machine.queueTraffic(QUEUE)!.published;
-const doubles = ({ machine }: ShardDriver): number => machine.queueEndings(QUEUE)!.deduplicated;
+const duplicates = ({ machine }: ShardDriver): number => machine.queueEndings(QUEUE)!.deduplicated;
 
 const idPages = (cut: CheckpointCut): (Uint8Array | undefined)[] => {
   const found = pagesOf(cut).filter(({ key }) => key.kind === PageKind.ids);
@@ -55,10 +55,10 @@ describe('a queue that knows ids for some time', () => {
     sendMany(driver, 0, 10_000);
     driver.run(ALICE, get(1), settle(Settlement.settle, 1, 1, 1));
     sendMany(driver, 0, 10_000);
-    expect([published(driver), doubles(driver)]).toEqual([10_000, 10_000]);
+    expect([published(driver), duplicates(driver)]).toEqual([10_000, 10_000]);
     driver.restore();
     sendMany(driver, 0, 10_001);
-    expect([published(driver), doubles(driver)]).toEqual([10_001, 20_000]);
+    expect([published(driver), duplicates(driver)]).toEqual([10_001, 20_000]);
     driver.machine.checkInvariants();
   });
 
@@ -127,13 +127,13 @@ describe('a message that was in a queue before', () => {
   it.each([
     ['as long as it is there', undefined],
     ['for some time', { ms: HOUR_MS, idsMax: 10 }],
-  ])('is no double, and known %s', (_, window) => {
+  ])('is no duplicate, and known %s', (_, window) => {
     const driver = driverWith(window);
     driver.run(ALICE, move(1), move(1), publish(1));
-    expect([published(driver), doubles(driver)]).toEqual([2, 1]);
+    expect([published(driver), duplicates(driver)]).toEqual([2, 1]);
     driver.restore();
     driver.run(ALICE, publish(1), publish(2), move(2), publish(2));
-    expect([published(driver), doubles(driver)]).toEqual([4, 3]);
+    expect([published(driver), duplicates(driver)]).toEqual([4, 3]);
     driver.machine.checkInvariants();
   });
 });
@@ -153,7 +153,7 @@ describe('what a backup tells of ids', () => {
       from = next;
     }
     sendMany(second, 0, 2_501);
-    expect([published(second), doubles(second)]).toEqual([1, 2_500]);
+    expect([published(second), duplicates(second)]).toEqual([1, 2_500]);
   });
 
   it('leaves nothing out of a checkpoint, though there was nothing to know', () => {
@@ -179,9 +179,9 @@ describe('what a backup tells of ids', () => {
 it("knows the ids of the queue's messages, and none of those that were purged while a consumer had them", () => {
   const driver = driverWith();
   driver.run(ALICE, send(1), send(1), get(1));
-  expect([published(driver), doubles(driver)]).toEqual([1, 1]);
+  expect([published(driver), duplicates(driver)]).toEqual([1, 1]);
   driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE }), send(1));
   driver.run(ALICE, settle(Settlement.return, 1, 1, 1), send(1));
-  expect([published(driver), doubles(driver)]).toEqual([2, 2]);
+  expect([published(driver), duplicates(driver)]).toEqual([2, 2]);
   driver.machine.checkInvariants();
 });

@@ -105,7 +105,7 @@ const CONFIGS: readonly Partial<QueueConfig>[] = [
 ];
 
 it.each(Array.from({ length: 30 }, (_, seed) => seed))(
-  'loses and doubles nothing, and a restored replica is the same (%i)',
+  'loses and duplicates nothing, and a restored replica is the same (%i)',
   seed => {
     const random = new SeededRandom(seed);
     const queue = new Regrouped();

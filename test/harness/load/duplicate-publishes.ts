@@ -31,7 +31,7 @@ interface DoubledPublishesOptions {
 }
 
 /** The number of times that each forbidden event happened. */
-interface DoubleFaults {
+interface DuplicateFaults {
   /** Ids that never came. */
   lost: number;
   /** Ids that came more than once. */
@@ -42,7 +42,7 @@ interface DoubleFaults {
 export async function runDoubledPublishes(
   cluster: DevCluster,
   { ids, publishers, kills, progress = () => {} }: DoubledPublishesOptions,
-): Promise<DoubleFaults> {
+): Promise<DuplicateFaults> {
   const warren = await connect(
     cluster.nodes.map(({ grpc }) => `127.0.0.1:${grpc}`),
     { timeoutMs: PATIENCE_MS },
