@@ -6,7 +6,7 @@ import type {
   BodyReference,
   ConsumerAddress,
   DeliveryList,
-  MoveObstacle,
+  DepartureRefusal,
   NamedQueue,
   SequencedOutcome,
 } from './commands/effects.ts';
@@ -178,7 +178,7 @@ export class ShardReader {
   }
 
   /** How the queue can leave its messages behind when it moves, or why it cannot. */
-  divisionOf(id: QueueId): Division | MoveObstacle {
+  divisionOf(id: QueueId): Division | DepartureRefusal {
     const queue = this.state.queues.get(id);
     const { version } = this.state;
     return queue && version >= VERSIONS.movingMessages ? divisionOf(queue, version) : 'messages';

@@ -1,6 +1,6 @@
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { OBSTACLES, type Obstacle } from '../../cluster/membership/obstacles.ts';
+import { MOVE_REFUSALS, type MoveRefusal } from '../../cluster/membership/refusals.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import type { IdleConsumer, QueueExplanation } from '../../queue/views/explain.ts';
@@ -47,7 +47,7 @@ export async function* dueInShards(node: ClusterNode, deps: DueInShardsDependenc
   yield* withLostCredit(withoutCredit.slice(0, EXPLAINED_MAX), deps);
 }
 
-/** Dead letters are due until they have left. Those with a known obstacle have a problem of their own. */
+/** Dead letters are due until they have left. Those with a known refusal have a problem of their own. */
 function* dueDeadLetters({ machine, deadLetters }: ShardLeaderRole): Generator<DueWork> {
   const stuck = new Set(Array.from(deadLetters.stuck(), ({ box }) => box));
   const due = [...machine.deadLetterBoxes()].filter(box => box.size > 0 && !stuck.has(box));
@@ -80,7 +80,7 @@ function* dueMoves(
 }
 
 /** A change of the number of partitions waits on purpose for a task, for earlier messages to leave, and while an operator has set a rate. */
-const AWAITED: ReadonlySet<Obstacle | undefined> = new Set([
+const AWAITED: ReadonlySet<MoveRefusal | undefined> = new Set([
   'task',
   'moved',
   'messages',
@@ -95,9 +95,9 @@ async function* duePartitions(node: ClusterNode): AsyncGenerator<DueWork> {
   const changing = node.replicas.metadata.machine.topology.changingQueues();
   for (const { id, vhost, name, home, partCount = 1, siblings = [] } of changing) {
     if (node.leaderOf(home) === undefined) continue;
-    const obstacle = await node.members.partitionChanges.obstacleOf(id);
-    if (AWAITED.has(obstacle)) continue;
-    const reason = obstacle && OBSTACLES[obstacle];
+    const refusal = await node.members.partitionChanges.refusalOf(id);
+    if (AWAITED.has(refusal)) continue;
+    const reason = refusal && MOVE_REFUSALS[refusal];
     yield { kind: 'partitions', vhost, name, done: partCount + siblings.length, reason };
   }
 }

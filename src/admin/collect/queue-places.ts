@@ -6,7 +6,7 @@ import { described } from '../../broker/port/names.ts';
 import { arePartitionsChanging, isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { partitionsRefusal } from '../../broker/topology/partition-refusals.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { OBSTACLES, type Obstacle } from '../../cluster/membership/obstacles.ts';
+import { MOVE_REFUSALS, type MoveRefusal } from '../../cluster/membership/refusals.ts';
 import type { PartitionChanges } from '../../cluster/queue-moves/partition-changes.ts';
 import type { QueueMoves } from '../../cluster/queue-moves/queue-moves.ts';
 
@@ -16,10 +16,10 @@ export async function relocateQueue(
   { id, vhost, name, home }: QueueRecord,
 ): Promise<Result<void>> {
   if (home.kind !== 'shard') return invalid(`queue '${name}' lives in the memory of one node`);
-  const obstacle = await moves.relocate(id);
-  if (obstacle === undefined) return { ok: true, value: undefined };
-  if (obstacle === 'gone') return failed({ code: 'no-queue', vhost, name });
-  return failed({ code: 'unavailable', text: `queue '${name}' has not moved: ${OBSTACLES[obstacle]}` });
+  const refusal = await moves.relocate(id);
+  if (refusal === undefined) return { ok: true, value: undefined };
+  if (refusal === 'gone') return failed({ code: 'no-queue', vhost, name });
+  return failed({ code: 'unavailable', text: `queue '${name}' has not moved: ${MOVE_REFUSALS[refusal]}` });
 }
 
 /**
@@ -27,13 +27,13 @@ export async function relocateQueue(
  * the queue may still have messages then.
  */
 export async function changePartitions(
-  changes: Pick<PartitionChanges, 'change' | 'lastingObstacle' | 'obstacleOf' | 'until'>,
+  changes: Pick<PartitionChanges, 'change' | 'longTermRefusal' | 'refusalOf' | 'until'>,
   gateway: Pick<ClusterGateway, 'topology' | 'settings'>,
   queue: QueueRecord,
   count: number,
 ): Promise<Result<void>> {
   const { vhost, name, id } = queue;
-  const fixed = partitionsRefusal(queue, gateway.settings, count) ?? (await changes.lastingObstacle(queue, count));
+  const fixed = partitionsRefusal(queue, gateway.settings, count) ?? (await changes.longTermRefusal(queue, count));
   const what = described('queue', vhost, name);
   if (fixed !== undefined) return invalid(`${what} keeps its number of partitions: ${fixed}`);
   const policy = policyPartitions(gateway.settings.policies.ofQueue(queue));
@@ -47,16 +47,16 @@ export async function changePartitions(
   );
   if (gateway.topology.isRemoved(id)) return failed({ code: 'no-queue', vhost, name });
   if (isDone) return { ok: true, value: undefined };
-  const obstacle = await changes.obstacleOf(id);
-  const reason = obstacle === undefined ? 'it is still being changed' : OBSTACLES[obstacle];
+  const refusal = await changes.refusalOf(id);
+  const reason = refusal === undefined ? 'it is still being changed' : MOVE_REFUSALS[refusal];
   return failed({
     code: 'unavailable',
     text: `${what} still has its former number of partitions: ${reason}. The cluster keeps trying.`,
   });
 }
 
-/** Obstacles to a move that only the shard of the queue knows, and that also keep it from getting partitions. */
-const PREVENT_PARTITIONS: ReadonlySet<Obstacle> = new Set(['rate', 'delayed']);
+/** Refusals of a move that only the shard of the queue knows, and that also keep it from getting partitions. */
+const PREVENT_PARTITIONS: ReadonlySet<MoveRefusal> = new Set(['rate', 'delayed']);
 
 /** Returns queues that this node leads and could not move to a shard with less work. They matter only if the node has too much to do. */
 export function immovableQueuesOf(
@@ -74,7 +74,7 @@ export function immovableQueuesOf(
       if (record === undefined) return [];
       const { settings } = nodeSession;
       const mayDivide = !PREVENT_PARTITIONS.has(refusal) && partitionsRefusal(record, settings) === undefined;
-      return [{ vhost: record.vhost, queue: record.name, reason: OBSTACLES[refusal], mayDivide }];
+      return [{ vhost: record.vhost, queue: record.name, reason: MOVE_REFUSALS[refusal], mayDivide }];
     });
 }
 

@@ -136,8 +136,8 @@ export class SwitchoverCoordinator {
     const { name, waitMs, isForced } = request;
     const hasGone = (): boolean => request.hasGone() || this.#node.standbys.clients.isCancelled(token);
     const { clock } = this.#deps;
-    const obstacle = await this.#obstacle(standby, name);
-    if (obstacle !== undefined) return refusal(obstacle);
+    const reason = await this.#refusal(standby, name);
+    if (reason !== undefined) return refusal(reason);
     const isIdle = async (step: Preparing['step']): Promise<boolean> =>
       hasGone() || ((await this.#tellAll({ token, step, standby: name })) && (await this.#unacked()) === 0);
     // Messages that nodes have fetched ahead of their clients need a moment to return.
@@ -156,11 +156,11 @@ export class SwitchoverCoordinator {
         `clients still had ${left} when the wait was over, so nothing was switched: use a longer --wait, or add --force to have them delivered again`,
       );
     }
-    const late = (await this.#obstacle(standby, name)) ?? (hasGone() ? 'the switchover was cancelled' : undefined);
+    const late = (await this.#refusal(standby, name)) ?? (hasGone() ? 'the switchover was cancelled' : undefined);
     return late === undefined ? { ok: true, value: { unacked } } : refusal(late);
   }
 
-  async #obstacle(standby: NodeId, name: string): Promise<string | undefined> {
+  async #refusal(standby: NodeId, name: string): Promise<string | undefined> {
     const { self, peers, calls, members } = this.#node;
     const silent = this.#running().find(id => id !== self && peers.link(id) === undefined);
     if (silent !== undefined) return `node ${this.#machine.members.get(silent)!.name} does not answer`;

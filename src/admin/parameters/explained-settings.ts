@@ -6,7 +6,7 @@ import type { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import { allSettings, effectiveDefinition, type SettingSource } from '../../broker/policies/effective-settings.ts';
 import { argumentField, POLICY_KEYS } from '../../broker/policies/policy-keys.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
-import { historyObstacle } from '../../broker/topology/history-queues.ts';
+import { historyRefusal } from '../../broker/topology/history-queues.ts';
 import { onePartitionRefusal, partitionsRefusal } from '../../broker/topology/partition-refusals.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 
@@ -61,8 +61,8 @@ export function explainSettings(settings: QueueSettings, queue: QueueRecord): Ma
   for (const [name, value] of effective) {
     const source = sources.get(name) ?? 'argument';
     const winner = winners.get(name);
-    const obstacle = obstacleIn(settings, queue, name, source) ?? whyIdle(effective, name);
-    add(name, winner?.source === source ? winner : { value, source }, obstacle);
+    const refusal = refusalIn(settings, queue, name, source) ?? whyIdle(effective, name);
+    add(name, winner?.source === source ? winner : { value, source }, refusal);
   }
   for (const [name, winner] of winners) {
     if (!effective.has(name)) add(name, winner, refusalOfPartitions(queue.arguments, name));
@@ -85,10 +85,10 @@ function asArgument({ key, value, source, policy }: ReturnType<typeof allSetting
 }
 
 /** Why this queue cannot have a setting, for a reason that its arguments alone do not show. */
-function obstacleIn(settings: QueueSettings, queue: QueueRecord, name: string, source: SettingSource) {
+function refusalIn(settings: QueueSettings, queue: QueueRecord, name: string, source: SettingSource) {
   if (name.startsWith('x-history-')) {
-    const obstacle = historyObstacle(queue);
-    return obstacle && `the queue can have no history: ${obstacle}`;
+    const refusal = historyRefusal(queue);
+    return refusal && `the queue can have no history: ${refusal}`;
   }
   if (name !== PARTITIONS) return undefined;
   if (askedPartitions(queue.arguments) > 1) return onePartitionRefusal(queue, settings.of(queue));

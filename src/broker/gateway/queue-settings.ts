@@ -10,7 +10,7 @@ import type { ParametersView } from '../policies/parameters.ts';
 import { Policies, type PolicyParameters } from '../policies/policies.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { delayQueueConfig, isDelayQueue } from '../topology/delay-queues.ts';
-import { historyObstacle, historyQueue } from '../topology/history-queues.ts';
+import { historyQueue, historyRefusal } from '../topology/history-queues.ts';
 
 interface Known {
   readonly config: QueueConfig;
@@ -154,7 +154,7 @@ export class QueueSettings {
       deadLetter: deadLetter && this.#withDeclared(deadLetter, queue),
       length: length && lengthOfPartition(length, queue),
       // A policy can ask for a history for a queue that cannot have one.
-      ...(history !== undefined && historyObstacle(queue) === undefined && { history }),
+      ...(history !== undefined && historyRefusal(queue) === undefined && { history }),
       ...(revision > 0 && { revision }),
       ...(rateMax !== undefined && !isStream(effective) && { rateMax }),
       ...(queue.partCount !== undefined && { isPart: true }),

@@ -13,7 +13,7 @@ import type { QueueProperties } from './stream-requests.ts';
 const KEEPER_BYTES_MAX = NAME_BYTES_MAX - HISTORY_PREFIX.length;
 
 /** Why a queue cannot have a history, as the end of a sentence. Undefined: it can. */
-export function historyObstacle({ name, durable }: Pick<QueueRecord, 'name' | 'durable'>): string | undefined {
+export function historyRefusal({ name, durable }: Pick<QueueRecord, 'name' | 'durable'>): string | undefined {
   if (!durable) return 'it is not durable';
   const bytes = utf8Encode(name).length;
   return bytes > KEEPER_BYTES_MAX ? `its name has ${bytes} bytes; at most ${KEEPER_BYTES_MAX}` : undefined;
@@ -23,10 +23,10 @@ export function historyObstacle({ name, durable }: Pick<QueueRecord, 'name' | 'd
 export function checkHistory(declared: Declared, queue: QueueProperties): BrokerError | undefined {
   if (askedSettings(queue.arguments).history === undefined) return undefined;
   const durable = queue.durable && !queue.exclusive;
-  const obstacle = historyObstacle({ name: declared.name, durable });
-  if (obstacle === undefined) return undefined;
+  const refusal = historyRefusal({ name: declared.name, durable });
+  if (refusal === undefined) return undefined;
   const what = described('queue', declared.vhost, declared.name);
-  return { code: 'invalid', text: `${what} can have no history: ${obstacle}` };
+  return { code: 'invalid', text: `${what} can have no history: ${refusal}` };
 }
 
 const AS_STREAM: FieldTable = new Map([[QUEUE_TYPE, { type: 'string', value: 'stream' }]]);

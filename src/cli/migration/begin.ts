@@ -5,9 +5,9 @@ import { printable } from '../lib/table.ts';
 import { keepMove, putBridge, readMove, type WantedMove } from './bridges.ts';
 import { moveDefinitions } from './definitions.ts';
 import { lastingFault } from './lasting-fault.ts';
-import { idleAmong } from './obstacles.ts';
 import { sidesOf } from './progress.ts';
 import { problemWith } from './recognition.ts';
+import { idleAmong } from './refusals.ts';
 import { isMeant, keyOf, queuesText } from './side.ts';
 
 /** The time limit for the start of all bridges. Those that do not run are then reported with their reasons. */

@@ -4,8 +4,8 @@ import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { printable } from '../lib/table.ts';
 import { deleteBridge, forgetMove, type Move, putBridge } from './bridges.ts';
 import { lastingFault } from './lasting-fault.ts';
-import { idleAmong, obstacleTo, surplusAmong, unknownAmong } from './obstacles.ts';
 import { isIdle, type MovingQueue, movingQueues, sidesOf } from './progress.ts';
+import { idleAmong, refusalToFinish, surplusAmong, unknownAmong } from './refusals.ts';
 import { isMeant, listed, queuesText, queueText } from './side.ts';
 
 const CHECK_MS = 2_000;
@@ -19,7 +19,7 @@ export async function finishMove(client: AdminClient, move: Move, clock: Clock):
   const { other, bridges, to } = move;
   const { old } = sidesOf(client, move);
   const before =
-    (await obstacleTo(client, old, move)) ??
+    (await refusalToFinish(client, old, move)) ??
     // RabbitMQ's counts still include messages that have just left.
     (await lastingFault(
       client,
@@ -30,7 +30,7 @@ export async function finishMove(client: AdminClient, move: Move, clock: Clock):
   if (before !== undefined) return complain(printable(`cannot finish yet: ${before}`));
   for (const bridge of bridges) await putBridge(client, move, bridge, to === 'here' ? 'to-here' : 'to-there');
   // Clients may have connected to the old broker in the meantime.
-  const after = (await untilEmpty(client, move, clock)) ?? (await obstacleTo(client, old, move));
+  const after = (await untilEmpty(client, move, clock)) ?? (await refusalToFinish(client, old, move));
   if (after !== undefined) {
     for (const bridge of bridges) await putBridge(client, { other, bridges: [] }, bridge, 'on-demand');
     return complain(printable(`cannot finish yet, queues stay joined: ${after}`));

@@ -1,7 +1,7 @@
 import { connect } from 'node:net';
 import { remark } from './output.ts';
 import type { OwnNode } from './own-node.ts';
-import { EXIT, Fault, noObstacle, type Tool, type Tools } from './tool.ts';
+import { EXIT, Fault, type Tool, type Tools, untilCheckPasses } from './tool.ts';
 
 const STARTUP_TIMEOUT_MS = 300_000;
 const CONNECT_TIMEOUT_MS = 5_000;
@@ -93,9 +93,9 @@ const checkAlarms: Tool = {
   },
 };
 
-/** Returns a command that waits until a check of the node finds no obstacle. */
+/** Returns a command that waits until a check of the node passes. */
 const awaiting = (check: (node: OwnNode) => Promise<string | undefined>): Tool => ({
-  run: (node, { timeoutMs = STARTUP_TIMEOUT_MS }) => noObstacle(() => check(node), timeoutMs),
+  run: (node, { timeoutMs = STARTUP_TIMEOUT_MS }) => untilCheckPasses(() => check(node), timeoutMs),
 });
 const awaitStartup = awaiting(unreadiness);
 

@@ -1,5 +1,5 @@
 import type { OwnNode } from './own-node.ts';
-import { EXIT, Fault, noObstacle, type Tools } from './tool.ts';
+import { EXIT, Fault, type Tools, untilCheckPasses } from './tool.ts';
 
 const ONLINE_TIMEOUT_MS = 300_000;
 
@@ -59,7 +59,7 @@ ${listed(found.alarms.map(({ node: name, resource }) => `${resource} alarm on no
       `Will wait for at least ${count} nodes to join the cluster of ${node.name}. Timeout: ${timeoutMs / 1_000} seconds.`,
     run: async (node, { rest: [count], timeoutMs = ONLINE_TIMEOUT_MS }) => {
       if (!/^\d{1,3}$/.test(count!)) throw new Fault(EXIT.usage, `${count} is no number of nodes`);
-      return noObstacle(async () => {
+      return untilCheckPasses(async () => {
         const online = (await clusterOf(node)).running_nodes.length;
         return online >= Number(count) ? undefined : `${online} nodes are online`;
       }, timeoutMs);

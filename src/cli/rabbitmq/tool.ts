@@ -31,13 +31,16 @@ export class Fault extends Error {
 
 const ASK_AGAIN_MS = 500;
 
-/** Checks repeatedly until there is no obstacle. After the timeout, fails with the last one. */
-export async function noObstacle(check: () => Promise<string | undefined>, timeoutMs: number): Promise<undefined> {
-  let obstacle: string | undefined;
+/** Checks repeatedly until the check passes. After the timeout, fails with its last message. */
+export async function untilCheckPasses(
+  check: () => Promise<string | undefined>,
+  timeoutMs: number,
+): Promise<undefined> {
+  let refusal: string | undefined;
   const isFree = async (): Promise<boolean> => {
-    obstacle = await check();
-    return obstacle === undefined;
+    refusal = await check();
+    return refusal === undefined;
   };
   await until(new SystemClock(), isFree, { forMs: timeoutMs, everyMs: ASK_AGAIN_MS });
-  if (obstacle !== undefined) throw new Fault(EXIT.unavailable, obstacle);
+  if (refusal !== undefined) throw new Fault(EXIT.unavailable, refusal);
 }

@@ -9,7 +9,7 @@ import type { ShardMapView } from './shard-map.ts';
 const REPLICAS_KEPT = 3;
 
 /** Explains to operators why the member cannot have this standing now; undefined if it can. */
-export function obstacleToStanding(
+export function refusalOfStanding(
   member: MemberRecord,
   standing: MemberStanding,
   members: MemberListView,
@@ -18,11 +18,11 @@ export function obstacleToStanding(
   if (standing === 'standby') return `node ${member.name} is not a standby: ${JOIN_EMPTY}`;
   if (member.standing === 'standby')
     return standing === 'removed' ? undefined : `node ${member.name} is a standby: it can only be promoted or removed`;
-  return standing === 'staying' ? undefined : obstacleToLeaving(member, standing, members, shards);
+  return standing === 'staying' ? undefined : refusalToLeave(member, standing, members, shards);
 }
 
 /** Explains why a node with this data directory cannot join now; undefined if it can. */
-export function obstacleToJoining(
+export function refusalToJoin(
   { name, directoryId, isStandby = false }: CommandOf<'join'>,
   members: MemberListView,
   version: number,
@@ -51,7 +51,7 @@ export const otherKindOf = ({ name, standing }: MemberRecord): string =>
     ? `node ${name} is a standby: set standby: true, or remove it first`
     : `node ${name} is not a standby: ${JOIN_EMPTY}`;
 
-function obstacleToLeaving(
+function refusalToLeave(
   { id, name }: MemberRecord,
   standing: 'leaving' | 'removed',
   members: MemberListView,

@@ -1,7 +1,7 @@
 import type { NodeStart } from '../../broker/records/topology-records.ts';
 import { type Incarnation, incarnation, type LogIndex, type NodeId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { obstacleToJoining, obstacleToStanding } from './leaving.ts';
+import { refusalOfStanding, refusalToJoin } from './leaving.ts';
 import type { MemberList, MemberRecord } from './member-list.ts';
 import type { CommandOf } from './metadata-commands.ts';
 import type { MetadataPages, MetadataState } from './metadata-pages.ts';
@@ -44,8 +44,8 @@ export function registerStart(
 export function join(machine: ChangedMachine, joining: CommandOf<'join'>): MetadataReply {
   const { members, shards, version } = machine.state;
   if (machine.state.clusterId === '') return refused({ code: 'unavailable', text: 'the cluster is not formed yet' });
-  const obstacle = obstacleToJoining(joining, members, version);
-  if (obstacle !== undefined) return refused(obstacle);
+  const refusal = refusalToJoin(joining, members, version);
+  if (refusal !== undefined) return refused(refusal);
   const known = members.participant(joining.name, joining.directoryId);
   const old = members.named(joining.name);
   machine.pages.beforeClusterChange('members');
@@ -110,8 +110,8 @@ export function setStanding(machine: ChangedMachine, { node, standing }: Command
   if (member === undefined || members.named(member.name) !== member) return noMember(node);
   // A standby holds nothing that could move.
   if (member.standing === 'standby' && standing === 'leaving') return DONE;
-  const obstacle = obstacleToStanding(member, standing, members, shards);
-  if (obstacle !== undefined) return refused({ code: 'invalid', text: obstacle });
+  const refusal = refusalOfStanding(member, standing, members, shards);
+  if (refusal !== undefined) return refused({ code: 'invalid', text: refusal });
   machine.pages.beforeClusterChange('members');
   members.setStanding(node, standing);
   machine.effects.membersChanged = true;

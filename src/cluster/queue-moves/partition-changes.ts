@@ -19,7 +19,7 @@ import type { SessionPosition } from '../../queue/commands/command-table.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { PartitionState } from '../../queue/views/partition-view.ts';
 import { tasksIn } from '../../service-definitions/task.ts';
-import { OBSTACLES, type Obstacle } from '../membership/obstacles.ts';
+import { MOVE_REFUSALS, type MoveRefusal } from '../membership/refusals.ts';
 import { changePartitions } from '../metadata/metadata-commands.ts';
 import type { NodeSession } from '../node-session/node-session.ts';
 import type { Replicas } from '../node-session/replicas.ts';
@@ -69,7 +69,7 @@ export interface PartitionChangesDependencies {
 const MARKS = 'marks-of-parts';
 const STATE = 'state-of-part';
 const HAND_OVER = 'hand-over-part';
-const OBSTACLE = 'obstacle-of-parts';
+const ASK_REFUSAL = 'obstacle-of-parts';
 
 /** The last commands of a node to the shards of the partitions, in the order of the partitions. */
 type NodeMarks = Omit<SessionPosition, 'through'> & { readonly through: readonly number[] };
@@ -88,7 +88,7 @@ export class PartitionChanges {
   readonly #handover: PartitionHandover;
   /** Queues on which this node works. */
   readonly #busy = new Set<QueueId>();
-  readonly #obstacles = new Map<QueueId, Obstacle>();
+  readonly #refusals = new Map<QueueId, MoveRefusal>();
 
   constructor(deps: PartitionChangesDependencies) {
     this.#deps = deps;
@@ -97,22 +97,22 @@ export class PartitionChanges {
     calls.answer(MARKS, (held: Pick<HandOver, 'part' | 'step'>) => this.#marks(held));
     calls.answer(STATE, (partition: QueueId) => this.#state(partition));
     calls.answer(HAND_OVER, (handOver: HandOver) => this.#handOver(handOver));
-    calls.answer(OBSTACLE, (queue: QueueId) => ({ obstacle: this.#obstacles.get(queue) }));
+    calls.answer(ASK_REFUSAL, (queue: QueueId) => ({ obstacle: this.#refusals.get(queue) }));
   }
 
   /** Why the partitions of the queue have not changed yet, as far as this is known. */
-  async obstacleOf(queue: QueueId): Promise<Obstacle | undefined> {
+  async refusalOf(queue: QueueId): Promise<MoveRefusal | undefined> {
     const { calls, replicas } = this.#deps;
     const { leader } = replicas.metadata.driver;
-    const answer = leader && ((await calls.call(leader, OBSTACLE, queue)) as { obstacle?: Obstacle } | undefined);
+    const answer = leader && ((await calls.call(leader, ASK_REFUSAL, queue)) as { obstacle?: MoveRefusal } | undefined);
     return answer === undefined ? 'unreachable' : answer.obstacle;
   }
 
   /** Why the queue cannot get this number of partitions for a long time, as far as only its shards know that. */
-  async lastingObstacle(queue: QueueRecord, wanted: number): Promise<string | undefined> {
-    if ((await this.#states(partitionsOf(queue))).some(state => state?.hasOwnRate === true)) return OBSTACLES.rate;
+  async longTermRefusal(queue: QueueRecord, wanted: number): Promise<string | undefined> {
+    if ((await this.#states(partitionsOf(queue))).some(state => state?.hasOwnRate === true)) return MOVE_REFUSALS.rate;
     const count = Math.min(wanted, this.#deps.replicas.metadata.machine.shards.count);
-    return (await this.#handover.leavesDelayed(queue, count)) ? OBSTACLES.delayed : undefined;
+    return (await this.#handover.leavesDelayed(queue, count)) ? MOVE_REFUSALS.delayed : undefined;
   }
 
   /** Whether this becomes so while an operator waits, or the queue is deleted. */
@@ -157,7 +157,7 @@ export class PartitionChanges {
     const { driver, machine } = this.#deps.replicas.metadata;
     if (!driver.isServing || this.#deps.nodeSession()?.mayRoute() !== true) return;
     const changing = machine.topology.changingQueues();
-    if (changing.length === 0) this.#obstacles.clear();
+    if (changing.length === 0) this.#refusals.clear();
     for (const { id } of changing) {
       if (this.#busy.has(id) || this.#deps.replacer.isBackingOff(id)) continue;
       this.#busy.add(id);
@@ -172,19 +172,19 @@ export class PartitionChanges {
     const { wanted, isHeld } = queue.partsChange!;
     // The last leader of group 0 has begun this, and may not have ended it.
     if (isHeld) await this.#release(id);
-    const obstacle = isHeld
+    const refusal = isHeld
       ? 'publishes'
       : isInFormerShard(queue)
         ? 'moved'
         : wanted === queue.partCount
           ? await this.#remove(queue)
           : await replacer.replace(this.#deal(queue));
-    if (obstacle !== undefined) {
-      this.#obstacles.set(id, obstacle);
+    if (refusal !== undefined) {
+      this.#refusals.set(id, refusal);
       replacer.backOff(id, BACKOFF_MS);
       return;
     }
-    this.#obstacles.delete(id);
+    this.#refusals.delete(id);
     const now = this.#recordOf(id);
     if (now !== undefined && !arePartitionsChanging(now))
       logger.info({ queue: now.name, parts: wanted }, 'number of partitions changed');
@@ -196,7 +196,7 @@ export class PartitionChanges {
   }
 
   /** Removes the partitions that take no messages any more, when all of them are empty. A queue without further partitions becomes an ordinary one. */
-  async #remove(queue: QueueRecord): Promise<Obstacle | undefined> {
+  async #remove(queue: QueueRecord): Promise<MoveRefusal | undefined> {
     const { wanted } = queue.partsChange!;
     if (isInTask(queue.id, this.#deps.replicas.metadata.machine.parameters)) return 'task';
     const isLast = queue.siblings!.length === 0;
@@ -211,7 +211,7 @@ export class PartitionChanges {
   }
 
   /** What keeps the queue from another number of partitions, before its publishes are held. */
-  async #obstacleTo(queue: QueueRecord): Promise<Obstacle | undefined> {
+  async #refusalOf(queue: QueueRecord): Promise<MoveRefusal | undefined> {
     const { replicas, nodeSession } = this.#deps;
     if (isInTask(queue.id, replicas.metadata.machine.parameters)) return 'task';
     const partitions = partitionsOf(queue);
@@ -249,7 +249,7 @@ export class PartitionChanges {
     let held = queue;
     return {
       queue: queue.id,
-      check: () => this.#obstacleTo(queue),
+      check: () => this.#refusalOf(queue),
       hold: async () => {
         if ((await this.#step(queue, { isHeld: true })) !== undefined) return undefined;
         held = this.#recordOf(queue.id) ?? queue;
@@ -259,19 +259,19 @@ export class PartitionChanges {
       handOver: async marks => {
         const { step, wanted } = held.partsChange!;
         const partitions = partitionsOf(held);
-        const obstacles = await Promise.all(
+        const refusals = await Promise.all(
           giversOf(held, wanted).map(async partition => {
             if (given.has(partition.id)) return undefined;
             const senders = marks.map(mark => ({ ...mark, through: mark.through[partitions.indexOf(partition)]! }));
             const handOver = { part: partition.id, shard: shardOf(partition), step, senders };
-            const call = calls.leader<{ obstacle?: Obstacle }>(partition.home, HAND_OVER, handOver);
+            const call = calls.leader<{ obstacle?: MoveRefusal }>(partition.home, HAND_OVER, handOver);
             // A call to this node itself has no timeout, and would wait for a new partition that has lost its majority.
             const answer = await Promise.race([call, pause(clock, HOLD_MS).then(() => undefined)]);
             if (answer !== undefined && answer.obstacle === undefined) given.add(partition.id);
             return answer === undefined ? 'unreachable' : answer.obstacle;
           }),
         );
-        return obstacles.find(one => one !== undefined) ?? this.#step(held, { isHeld: false, partCount: wanted });
+        return refusals.find(one => one !== undefined) ?? this.#step(held, { isHeld: false, partCount: wanted });
       },
       arriveMs: HOLD_MS,
       release: () => this.#release(queue.id),
@@ -279,7 +279,11 @@ export class PartitionChanges {
   }
 
   /** Resolves when all nodes know the change. Another step may have come first; then `changed` is not called. */
-  async #step(queue: QueueRecord, change: Partial<PartitionStep>, changed?: OnChange): Promise<Obstacle | undefined> {
+  async #step(
+    queue: QueueRecord,
+    change: Partial<PartitionStep>,
+    changed?: OnChange,
+  ): Promise<MoveRefusal | undefined> {
     const { partsChange, partCount } = queue;
     const { step: after, wanted, isHeld } = partsChange!;
     const now = { queue: queue.id, after, wanted, partCount: partCount!, isHeld, groups: groupsOf(queue), ...change };
@@ -318,7 +322,7 @@ export class PartitionChanges {
     return { ...present.self, through };
   }
 
-  async #handOver(asked: HandOver): Promise<{ readonly obstacle?: Obstacle }> {
+  async #handOver(asked: HandOver): Promise<{ readonly obstacle?: MoveRefusal }> {
     const { part, step, senders } = asked;
     const record = this.#recordOf(part);
     const queue = record && this.#recordOf(record.partOf ?? part);

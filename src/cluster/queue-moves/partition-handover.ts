@@ -8,7 +8,7 @@ import type { Command, CommandOf, KnownId } from '../../queue/commands/command-t
 import { MOVED_STATE_BYTES_MAX } from '../../queue/commands/limits.ts';
 import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts';
 import type { HeldMessageGroups } from '../../queue/state/queue-totals.ts';
-import type { Obstacle } from '../membership/obstacles.ts';
+import type { MoveRefusal } from '../membership/refusals.ts';
 import type { PartitionChangesDependencies } from './partition-changes.ts';
 
 /** The maximum number of ids that a partition hands over: they take some ten milliseconds, during which publishes wait. */
@@ -72,7 +72,7 @@ export class PartitionHandover {
   }
 
   /** Hands over to each partition that gets messages from this one. The caller has checked that no publish is under way. */
-  async give(partition: QueueRecord, queue: QueueRecord): Promise<Obstacle | undefined> {
+  async give(partition: QueueRecord, queue: QueueRecord): Promise<MoveRefusal | undefined> {
     const present = this.#deps.nodeSession();
     const shard = this.#deps.replacer.ledShard(partition.id);
     // While the caller waited, the queue may have been deleted, or this node may have lost the shard or its incarnation.

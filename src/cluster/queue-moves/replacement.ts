@@ -2,7 +2,7 @@ import { shardOf } from '../../broker/records/topology-records.ts';
 import { BriefMemory } from '../../lib/brief-memory.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import type { Obstacle } from '../membership/obstacles.ts';
+import type { MoveRefusal } from '../membership/refusals.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import type { ReplicatedShard } from '../shard/replicated-shard.ts';
@@ -21,12 +21,12 @@ const BACKING_OFF_MAX = 100_000;
 /** The steps with which a queue gets another shard (R33), or another number of partitions (R34). */
 export interface Replacement<Mark> {
   readonly queue: QueueId;
-  /** Looks for an obstacle while publishes go on. */
-  readonly check: () => Promise<Obstacle | undefined>;
+  /** Looks for a reason to refuse while publishes go on. */
+  readonly check: () => Promise<MoveRefusal | undefined>;
   /** Has all nodes hold their publishes to the queue, and returns their last commands. Undefined: a node does not answer. */
   readonly hold: () => Promise<readonly Mark[] | undefined>;
   /** Hands the queue over, unless commands of a node have not arrived yet (`publishes`). */
-  readonly handOver: (marks: readonly Mark[]) => Promise<Obstacle | undefined>;
+  readonly handOver: (marks: readonly Mark[]) => Promise<MoveRefusal | undefined>;
   /** The time in which they have to arrive. */
   readonly arriveMs: number;
   /** Has all nodes send what they hold to the shards in which the queue still is. */
@@ -50,7 +50,7 @@ export class Replacer {
   }
 
   /** Returns undefined when the queue has been handed over. */
-  async replace<Mark>(to: Replacement<Mark>): Promise<Obstacle | undefined> {
+  async replace<Mark>(to: Replacement<Mark>): Promise<MoveRefusal | undefined> {
     const { clock } = this.#deps;
     const found = await to.check();
     // Publishes would wait for a silent node.
@@ -58,11 +58,11 @@ export class Replacer {
     const sinceMs = clock.monotonicMs();
     const marks = await to.hold();
     const handOver = () => to.handOver(marks!);
-    const obstacle = marks ? await this.insist(handOver, one => one === 'publishes', to.arriveMs) : 'unreachable';
-    if (obstacle === undefined) return undefined;
+    const refusal = marks ? await this.insist(handOver, one => one === 'publishes', to.arriveMs) : 'unreachable';
+    if (refusal === undefined) return undefined;
     await to.release();
     this.backOff(to.queue, Math.min((clock.monotonicMs() - sinceMs) * BACKOFF_FACTOR, BACKOFF_MS_MAX));
-    return obstacle;
+    return refusal;
   }
 
   /** Whether publishes to the queue were held in vain a short time ago. */
@@ -76,18 +76,18 @@ export class Replacer {
     this.#backoffUntilMs.set(queue, untilMs, nowMs, untilMs - nowMs);
   }
 
-  /** Repeats an attempt while its obstacle may soon be gone. */
+  /** Repeats an attempt while the reason for its refusal may soon be gone. */
   async insist(
-    attempt: () => Promise<Obstacle | undefined>,
-    isBrief: (obstacle: Obstacle) => boolean,
+    attempt: () => Promise<MoveRefusal | undefined>,
+    isBrief: (refusal: MoveRefusal) => boolean,
     forMs: number,
     pauseMs = CHECK_MS,
-  ): Promise<Obstacle | undefined> {
+  ): Promise<MoveRefusal | undefined> {
     const { clock } = this.#deps;
     const untilMs = clock.monotonicMs() + forMs;
     for (;;) {
-      const obstacle = await attempt();
-      if (obstacle === undefined || !isBrief(obstacle) || clock.monotonicMs() >= untilMs) return obstacle;
+      const refusal = await attempt();
+      if (refusal === undefined || !isBrief(refusal) || clock.monotonicMs() >= untilMs) return refusal;
       await pause(clock, pauseMs);
     }
   }

@@ -30,7 +30,7 @@ import type { SettingsSource } from './settings-updates.ts';
  * - In transit: the leader has published it with its number. A command removes it from the box after the confirm.
  * - Undeliverable: it has no route, or its target is full. It is counted and tried again. One of a deleted exclusive or
  *   auto-delete queue is dropped.
- * - Set aside: it no longer takes room in the box, and waits with others that have the same obstacle, the routing key
+ * - Set aside: it no longer takes room in the box, and waits with others that were refused for the same reason: the routing key
  *   or the full queue.
  *
  * Only the leader's memory knows which dead letters are in transit. The next leader sends all of them again, and a target
@@ -109,8 +109,8 @@ interface Course {
   readonly underWay: Map<number, QueueId | undefined>;
   /** Retried dead letters in `underWay`, with the probe that they belong to. */
   readonly again: Map<number, Probe>;
-  /** Undeliverable dead letters by their obstacle, in the order in which they failed: the obstacle of some dead letters does not stop others. */
-  readonly failed: Map<Obstacle, Probe>;
+  /** Undeliverable dead letters by their refusal, in the order in which they failed: the refusal of some dead letters does not stop others. */
+  readonly failed: Map<Refusal, Probe>;
   readonly aside: AsideProbes;
   /** Failed dead letters whose turn it is. */
   retried: Retry[];
@@ -278,7 +278,7 @@ export class DeadLetterSender {
     }
   }
 
-  /** Retries the first undeliverable dead letters of each obstacle, when their pause is over. */
+  /** Retries the first undeliverable dead letters of each refusal, when their pause is over. */
   #retry(box: DeadLetterBox, course: Course): void {
     const nowMs = this.#deps.monotonicMs();
     if (course.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, course, nowMs));
@@ -287,13 +287,13 @@ export class DeadLetterSender {
     for (const probe of course.aside.due(box, nowMs, RETRY_MS)) {
       for (const number of probe.numbers) course.retried.push({ number, probe, isPostponed: false });
     }
-    for (const [obstacle, probe] of course.failed) {
+    for (const [refusal, probe] of course.failed) {
       if (course.retried.length >= UNDER_WAY_MAX) break;
       if (nowMs < probe.retryMs) continue;
       probe.retryMs = nowMs + RETRY_MS;
       const isPostponed = box.config.delays === true && (probe.numbers.size > CROWD || box.size > box.sizeMax / 2);
       // Dead letters for the same queues keep their order.
-      const isOrdered = typeof obstacle === 'number' && !isPostponed;
+      const isOrdered = typeof refusal === 'number' && !isPostponed;
       const numbers = isOrdered ? [...probe.numbers].sort((a, b) => a - b) : probe.numbers;
       let left = isPostponed ? UNDER_WAY_MAX : RETRIED_MAX;
       for (const number of numbers) {
@@ -316,9 +316,9 @@ export class DeadLetterSender {
     const { machine, setAside } = this.#deps;
     if (machine.version < VERSIONS.lettersAside || config.delays === true) return;
     const ways = new Map<number, Probe[]>();
-    for (const [obstacle, probe] of failed) {
-      if (obstacle === undefined) continue;
-      getOrCreate(ways, wayOf(obstacle), () => []).push(probe);
+    for (const [refusal, probe] of failed) {
+      if (refusal === undefined) continue;
+      getOrCreate(ways, wayOf(refusal), () => []).push(probe);
     }
     let left = Math.min(ASIDE_DEAD_LETTERS_MAX - aside.size, STEP_MAX);
     for (const [way, probes] of ways) {
@@ -396,13 +396,13 @@ export class DeadLetterSender {
     return nowMs - getOrCreate(course.fullSinceMs, to, () => nowMs) >= ASIDE_AFTER_MS;
   }
 
-  #failed(box: DeadLetterBox, course: Course, number: number, obstacle: Obstacle): void {
+  #failed(box: DeadLetterBox, course: Course, number: number, refusal: Refusal): void {
     const tried = course.again.get(number);
     course.again.delete(number);
     course.underWay.delete(number);
     if (!this.#held.has(box.queue)) this.#held.set(box.queue, 0);
     if (course.aside.has(tried)) return;
-    const failed = getOrCreate(course.failed, obstacle, () => ({ numbers: new Set(), retryMs: 0 }));
+    const failed = getOrCreate(course.failed, refusal, () => ({ numbers: new Set(), retryMs: 0 }));
     failed.numbers.add(number);
     if (tried !== undefined) failed.retryMs = this.#deps.monotonicMs() + RETRY_MS;
   }
@@ -466,19 +466,19 @@ export class DeadLetterSender {
   }
 }
 
-/** Dead letters of one way that are tried at a time while all fail: different ones each time, because a way may stand for several obstacles. */
+/** Dead letters of one way that are tried at a time while all fail: different ones each time, because a way may stand for several refusals. */
 const TRIED_MAX = 4;
 /** Dead letters of one way that are tried at a time after one of them was delivered. */
 const FLOWING_MAX = 1_000;
 
-/** A queue that accepts nothing, or a routing key without a queue. Undefined: an obstacle that all dead letters share. */
-type Obstacle = QueueId | string | undefined;
+/** A queue that accepts nothing, or a routing key without a queue. Undefined: a refusal that all dead letters share. */
+type Refusal = QueueId | string | undefined;
 /** Without their exchange, all dead letters wait like those with one routing key. */
-const NO_EXCHANGE: Obstacle = '';
+const NO_EXCHANGE: Refusal = '';
 
-/** The number under which `AsideDeadLetters` stores dead letters with this obstacle. */
-const wayOf = (obstacle: QueueId | string): number =>
-  (typeof obstacle === 'string' ? hashOf(obstacle) : obstacle) % ASIDE_WAYS;
+/** The number under which `AsideDeadLetters` stores dead letters with this refusal. */
+const wayOf = (refusal: QueueId | string): number =>
+  (typeof refusal === 'string' ? hashOf(refusal) : refusal) % ASIDE_WAYS;
 
 /** Dead letters that are tried again together. */
 interface Probe {

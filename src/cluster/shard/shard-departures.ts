@@ -3,7 +3,7 @@ import type { ByteWriter } from '../../lib/bytes.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { type CommandOf, writeCommand } from '../../queue/commands/command-table.ts';
-import type { MoveObstacle, ShardEffects } from '../../queue/commands/effects.ts';
+import type { DepartureRefusal, ShardEffects } from '../../queue/commands/effects.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { Departure, LeftPartition } from '../../queue/state/departures.ts';
 
@@ -38,14 +38,14 @@ export class ShardDepartures {
   /** By queue: the request that moves it to its new shard, or ends its partition here. */
   readonly #bringing = new Map<QueueId, Promise<Step | undefined>>();
   /** The callers that asked for a queue to leave. */
-  readonly #asked = new Map<QueueId, (obstacle: MoveObstacle | undefined) => void>();
+  readonly #asked = new Map<QueueId, (refusal: DepartureRefusal | undefined) => void>();
 
   constructor(deps: ShardDeparturesDependencies) {
     this.#deps = deps;
   }
 
-  /** Resolves with the obstacle that keeps the queue here; undefined if it has left. */
-  leave(command: CommandOf<'depart' | 'divide'>): Promise<MoveObstacle | undefined> {
+  /** Resolves with the reason that keeps the queue here; undefined if it has left. */
+  leave(command: CommandOf<'depart' | 'divide'>): Promise<DepartureRefusal | undefined> {
     if (!this.#isLeading) return Promise.resolve('publishes');
     return new Promise(resolve => {
       this.#asked.get(command.queue)?.('publishes');
@@ -111,8 +111,8 @@ export class ShardDepartures {
     for (const queue of [...this.#asked.keys()]) this.#answer(queue, 'publishes');
   }
 
-  #answer(queue: QueueId, obstacle: MoveObstacle | undefined): void {
-    this.#asked.get(queue)?.(obstacle);
+  #answer(queue: QueueId, refusal: DepartureRefusal | undefined): void {
+    this.#asked.get(queue)?.(refusal);
     this.#asked.delete(queue);
   }
 }

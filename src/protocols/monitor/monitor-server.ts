@@ -138,7 +138,7 @@ export class MonitorServer {
     const need = (): Promise<string | undefined> => this.#missedFor();
     const reason = await awaitPermission(patience, {
       // A caller that does not wait is a check, which stops no node.
-      obstacle: patience.waitMs === 0 ? need : () => this.#deps.askToStop(patience.pauseMs, need),
+      refusal: patience.waitMs === 0 ? need : () => this.#deps.askToStop(patience.pauseMs, need),
       isPointless: () => this.#isClosing || response.destroyed,
       clock: this.#deps.clock,
     });

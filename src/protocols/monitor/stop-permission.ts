@@ -20,7 +20,7 @@ export function readPatience(query: URLSearchParams): Patience | string {
 
 export interface StopPermissionDependencies {
   /** The reason why the node must not stop now; undefined if it may. */
-  readonly obstacle: () => Promise<string | undefined>;
+  readonly refusal: () => Promise<string | undefined>;
   /** Whether the caller is gone, or the node is stopping anyway. */
   readonly isPointless: () => boolean;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
@@ -32,7 +32,7 @@ export interface StopPermissionDependencies {
  */
 export async function awaitPermission(
   { waitMs, pauseMs }: Patience,
-  { obstacle, isPointless, clock }: StopPermissionDependencies,
+  { refusal, isPointless, clock }: StopPermissionDependencies,
 ): Promise<string | undefined> {
   const sleep = async (ms: number): Promise<void> => {
     const untilMs = clock.monotonicMs() + ms;
@@ -41,10 +41,10 @@ export async function awaitPermission(
     }
   };
   const untilMs = clock.monotonicMs() + waitMs;
-  let found = await obstacle();
+  let found = await refusal();
   while (found !== undefined && clock.monotonicMs() < untilMs && !isPointless()) {
     await sleep(CHECK_MS);
-    found = await obstacle();
+    found = await refusal();
   }
   await sleep(pauseMs);
   return found;

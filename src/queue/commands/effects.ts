@@ -163,7 +163,7 @@ export interface PacedDelivery {
  * `MOVED_STATE_BYTES_MAX`. The queue could leave its messages behind, but: `taken`: a client holds single ones; `ids`: their ids count for new
  * messages; `ttl`: new ones might expire before consumers come; `rate`: an operator has set its rate.
  */
-export type MoveObstacle =
+export type DepartureRefusal =
   | 'messages'
   | 'letters'
   | 'publishes'
@@ -208,7 +208,7 @@ export class ShardEffects {
   /** Whether another node gives the permits for shared limits from now on. */
   hasNewLimiter = false;
   /** The results of `depart`. `obstacle`: why the queue is still here. */
-  readonly departures: { readonly queue: QueueId; readonly obstacle: MoveObstacle | undefined }[] = [];
+  readonly departures: { readonly queue: QueueId; readonly obstacle: DepartureRefusal | undefined }[] = [];
   readonly givenUp: GivenUp[] = [];
   readonly deadLettersEnded: DeadLettersEnded[] = [];
   readonly bodiesAdded = new BodyAccount();

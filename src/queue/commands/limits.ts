@@ -167,7 +167,7 @@ export const DEAD_LETTERS_CROWDED_SHARE = 0.1;
 export const ASIDE_DEAD_LETTERS_MAX = 1_000_000;
 /** The number of dead letters on one checkpoint page of those that were set aside. */
 export const ASIDE_DEAD_LETTERS_PER_PAGE = 4_096;
-/** The number of groups of dead letters that were set aside. Those with the same obstacle are in one group. */
+/** The number of groups of dead letters that were set aside. Those with the same refusal are in one group. */
 export const ASIDE_WAYS = 256;
 /** The maximum number of queues whose dead letters a shard remembers, and of number ranges for each. The oldest are forgotten. */
 export const KNOWN_SOURCES_MAX = 100_000;

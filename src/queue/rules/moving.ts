@@ -5,7 +5,7 @@ import { added, block, decoded, flag, list, number, record, type ValueOf } from 
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { type CommandOf, knownId, type SessionPosition } from '../commands/command-table.ts';
-import type { MoveObstacle } from '../commands/effects.ts';
+import type { DepartureRefusal } from '../commands/effects.ts';
 import { historyId, resultsId } from '../commands/histories.ts';
 import { FOLLOW_MS_MAX, MOVED_STATE_BYTES_MAX } from '../commands/limits.ts';
 import type { Outcome } from '../commands/outcomes.ts';
@@ -73,7 +73,7 @@ import { reviveQueue } from './restore.ts';
 export function depart(state: ShardState, { kind, queue: id, to, senders }: CommandOf<'depart' | 'divide'>): void {
   const queue = state.queues.get(id);
   const mayDivide = kind === 'divide';
-  const obstacle = queue === undefined || queue.isSealed ? 'gone' : obstacleOf(state, queue, senders, mayDivide);
+  const obstacle = queue === undefined || queue.isSealed ? 'gone' : refusalOf(state, queue, senders, mayDivide);
   if (queue === undefined || obstacle !== undefined) {
     state.effects.departures.push({ queue: id, obstacle });
     return;
@@ -175,7 +175,7 @@ export function contentOf({ messages, deadLetters, consumers }: QueueState): 'me
 const DIVIDED_TTL_MS_MIN = 200;
 
 /** Why the messages of a queue cannot stay behind. */
-function indivisible(queue: QueueState, version: number): MoveObstacle | undefined {
+function indivisible(queue: QueueState, version: number): DepartureRefusal | undefined {
   const { config, messageTtlMs, consumers } = queue;
   const { deduplication, delays } = config;
   // Tasks identify the messages that they take by their places (R31).
@@ -206,10 +206,10 @@ function isNarrow({ length }: QueueConfig): boolean {
   return maxMessages < DIVIDED_MESSAGES_MIN || maxBytes < DIVIDED_BYTES_MIN;
 }
 
-/** How the queue can leave its messages behind. Otherwise, returns the obstacle. */
-export function divisionOf(queue: QueueState, version: number): Division | MoveObstacle {
-  const obstacle = indivisible(queue, version);
-  if (obstacle !== undefined) return obstacle;
+/** How the queue can leave its messages behind. Otherwise, returns the refusal. */
+export function divisionOf(queue: QueueState, version: number): Division | DepartureRefusal {
+  const refusal = indivisible(queue, version);
+  if (refusal !== undefined) return refusal;
   const { config, exclusiveConsumer, rateSet } = queue;
   if (isNarrow(config)) return 'messages';
   // Nodes do not know this rate, so their consumers would take from both shards, each of which would deliver at it.
@@ -218,12 +218,12 @@ export function divisionOf(queue: QueueState, version: number): Division | MoveO
   return areUrgentFirst(config) || config.length?.overflow === 'drop-head' ? 'surplus' : 'free';
 }
 
-function obstacleOf(
+function refusalOf(
   state: ShardState,
   queue: QueueState,
   sessions: CommandOf<'depart'>['senders'],
   mayDivide: boolean,
-): MoveObstacle | undefined {
+): DepartureRefusal | undefined {
   const hasMore = [historyId, resultsId].some(idOf => state.histories.has(idOf(queue.id)));
   const isRemembered = queue.config.track !== undefined || hasMore;
   if (queue.isStream || isRemembered) return 'history';

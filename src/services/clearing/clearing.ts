@@ -27,7 +27,7 @@ export class Clearing extends TaskRun<TakenMessage> {
   #turns = 0;
   /** Why queues were not cleared. */
   readonly #refusals: string[] = [];
-  #obstacle: string | undefined;
+  #refusal: string | undefined;
 
   constructor(wanted: WantedTask, deps: ClearingDependencies) {
     super(wanted, deps);
@@ -41,7 +41,7 @@ export class Clearing extends TaskRun<TakenMessage> {
   }
 
   protected override get state(): PumpState {
-    const reason = this.#obstacle;
+    const reason = this.#refusal;
     return reason === undefined ? { state: 'running', reason } : { state: 'blocked', reason };
   }
 
@@ -83,10 +83,10 @@ export class Clearing extends TaskRun<TakenMessage> {
         ? session.purgeQueue(name)
         : session.deleteQueue({ name, ifUnused: false, ifEmpty: false }),
     );
-    this.#obstacle = undefined;
+    this.#refusal = undefined;
     if (cleared.ok || cleared.error.code === 'no-queue') return true;
     const text = brokerErrorText(cleared.error);
-    if (cleared.error.code === 'unavailable') this.#obstacle = text;
+    if (cleared.error.code === 'unavailable') this.#refusal = text;
     else this.#refusals.push(text);
     return cleared.error.code === 'unavailable' ? undefined : true;
   }

@@ -1,18 +1,18 @@
 import { expect, it } from 'vitest';
 import type { ConsumeRequest } from '../../../src/broker/port/broker.ts';
-import { BRIEF_OBSTACLES, type Obstacle } from '../../../src/cluster/membership/obstacles.ts';
+import { BRIEF_REFUSALS, type MoveRefusal } from '../../../src/cluster/membership/refusals.ts';
 import { groupId } from '../../../src/lib/ids.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 
 /** Moves the queue to the next shard, and calls `meanwhile` with the time since the start, a millisecond after the other. */
 async function move(cluster: ShellCluster, name: string, meanwhile: (ms: number) => void = () => {}): Promise<void> {
-  const attempt = async (): Promise<Obstacle | undefined> => {
+  const attempt = async (): Promise<MoveRefusal | undefined> => {
     const home = cluster.homeOf(name);
     const leader = cluster.leaderOf(home)!.cluster!;
     const { id } = leader.replicas.metadata.machine.topology.queue('/', name)!;
     const refusal = await leader.members.queueMoves.move({ queue: id, to: groupId((home % 3) + 1) }, leader.self);
-    if (refusal === undefined || !(refusal in BRIEF_OBSTACLES)) return refusal;
+    if (refusal === undefined || !(refusal in BRIEF_REFUSALS)) return refusal;
     await new Promise<void>(resolve => cluster.world.schedule(10, resolve));
     return attempt();
   };

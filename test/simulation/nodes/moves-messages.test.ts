@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
-import type { Obstacle } from '../../../src/cluster/membership/obstacles.ts';
+import type { MoveRefusal } from '../../../src/cluster/membership/refusals.ts';
 import { groupId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -8,7 +8,7 @@ import { int, table, text } from '../../harness/broker/metadata.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 
 /** Moves the queue to the next shard. */
-async function move(cluster: ShellCluster, name: string): Promise<Obstacle | undefined> {
+async function move(cluster: ShellCluster, name: string): Promise<MoveRefusal | undefined> {
   const home = cluster.homeOf(name);
   const leader = cluster.leaderOf(home)!.cluster!;
   const { id } = leader.replicas.metadata.machine.topology.queue('/', name)!;

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { heldQueuesOf, immovableQueuesOf, relocateQueue } from '../../../src/admin/collect/queue-places.ts';
-import type { Obstacle } from '../../../src/cluster/membership/obstacles.ts';
+import type { MoveRefusal } from '../../../src/cluster/membership/refusals.ts';
 import type { QueueMove } from '../../../src/cluster/queue-moves/queue-moves.ts';
 import { type GroupId, groupId, queueId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -11,7 +11,7 @@ import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import type { ShellNode } from './shell-node.ts';
 
 /** Has the queue move to the next shard, or to this one. */
-async function move(cluster: ShellCluster, name: string, to?: GroupId): Promise<Obstacle | undefined> {
+async function move(cluster: ShellCluster, name: string, to?: GroupId): Promise<MoveRefusal | undefined> {
   const home = cluster.homeOf(name);
   const leader = cluster.leaderOf(home)!.cluster!;
   const { id } = leader.replicas.metadata.machine.topology.queue('/', name)!;
@@ -23,7 +23,7 @@ async function move(cluster: ShellCluster, name: string, to?: GroupId): Promise<
 }
 
 /** As an operator asks a node that does not lead the shard. */
-function relocate(cluster: ShellCluster, name: string): Promise<Obstacle | undefined> {
+function relocate(cluster: ShellCluster, name: string): Promise<MoveRefusal | undefined> {
   const leader = cluster.leaderOf(cluster.homeOf(name));
   const { replicas, members } = cluster.running().find(node => node !== leader)!.cluster!;
   const { id } = replicas.metadata.machine.topology.queue('/', name)!;

@@ -354,7 +354,7 @@ it('reports no moved queue and no change of partitions that waits for its consum
   expect(watched.logged).toEqual([]);
   for (const name of ['breaker', 'shovelled']) expect(await scene.client.count(name)).toBe(3);
   expect(await scene.client.count('groupRate')).toBe(4);
-  expect(await scene.client.answer('the obstacle', partitionChanges.obstacleOf(scene.recordOf('ids').id))).toBe('ids');
+  expect(await scene.client.answer('the obstacle', partitionChanges.refusalOf(scene.recordOf('ids').id))).toBe('ids');
 });
 
 it('shows only the known problem that explains a standstill', async () => {

@@ -5,7 +5,7 @@ import { ManualClock } from '../../../harness/manual-clock.ts';
 /** When the answer came, and what it was. */
 async function ask(
   query: string,
-  obstacleAt: (nowMs: number) => string | undefined,
+  refusalAt: (nowMs: number) => string | undefined,
   pointlessFromMs = Number.POSITIVE_INFINITY,
 ): Promise<{ atMs: number; found: string | undefined }> {
   const clock = new ManualClock();
@@ -13,7 +13,7 @@ async function ask(
   if (typeof patience === 'string') throw new Error(patience);
   let answer: { atMs: number; found: string | undefined } | undefined;
   const asked = awaitPermission(patience, {
-    obstacle: async () => obstacleAt(clock.monotonicMs()),
+    refusal: async () => refusalAt(clock.monotonicMs()),
     isPointless: () => clock.monotonicMs() >= pointlessFromMs,
     clock,
   }).then(found => {

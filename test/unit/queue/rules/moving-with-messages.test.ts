@@ -3,7 +3,7 @@ import { consumerId, type QueueId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
-import type { MoveObstacle } from '../../../../src/queue/commands/effects.ts';
+import type { DepartureRefusal } from '../../../../src/queue/commands/effects.ts';
 import { HELD_GROUPS_MAX } from '../../../../src/queue/commands/limits.ts';
 import { withPartition } from '../../../../src/queue/commands/partition-numbers.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
@@ -133,7 +133,7 @@ describe('a queue that moves with its messages', () => {
     expect(divide(to, ALICE)).toEqual([{ queue: QUEUE, obstacle: 'parts' }]);
   });
 
-  it.each<[string, MoveObstacle, Partial<QueueConfig>]>([
+  it.each<[string, DepartureRefusal, Partial<QueueConfig>]>([
     ['ids of its messages', 'ids', { deduplication: { header: 'id' } }],
     ['messages that expire at once', 'ttl', { messageTtlMs: 10 }],
   ])('stays with %s', (_what, obstacle, config) => {
@@ -302,7 +302,7 @@ describe('a queue that moves with its messages', () => {
     });
   });
 
-  it.each<[string, MoveObstacle | undefined, Write]>([
+  it.each<[string, DepartureRefusal | undefined, Write]>([
     ['moves while a client holds one that it got without a consumer', undefined, get(5)],
     [
       'stays while a task holds one',

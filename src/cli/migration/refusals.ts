@@ -6,7 +6,7 @@ import { limitText } from './queue-limit.ts';
 import { isMeant, keyOf, listed, queueText, type Side, type SideQueue } from './side.ts';
 
 /** Returns why a move cannot end yet, with advice, in one line. */
-export const obstacleTo = async (client: AdminClient, old: Side, move: Move): Promise<string | undefined> =>
+export const refusalToFinish = async (client: AdminClient, old: Side, move: Move): Promise<string | undefined> =>
   (await connected(old, move)) ?? (await unjoined(client, old, move)) ?? delayed(old, move);
 
 export async function connected(old: Side, { vhost }: Pick<Move, 'vhost'>): Promise<string | undefined> {

@@ -1,7 +1,7 @@
 const LEFT_BEHIND = 'consumers have not yet taken all messages that it has left in another shard';
 
-/** Obstacles that may not exist a moment later. */
-export const BRIEF_OBSTACLES = {
+/** Refusals that may not exist a moment later. */
+export const BRIEF_REFUSALS = {
   publishes: 'a node has publishes to the queue in flight',
   ids: 'the queue compares ids with those of its messages, and is not empty',
   parts: LEFT_BEHIND,
@@ -16,8 +16,8 @@ export const BRIEF_OBSTACLES = {
 } as const;
 
 /** Why a queue has not moved (R33), or has not got its new number of partitions yet (R34), for operators. */
-export const OBSTACLES = {
-  ...BRIEF_OBSTACLES,
+export const MOVE_REFUSALS = {
+  ...BRIEF_REFUSALS,
   unreachable: 'a node, or the leader of one of its shards, does not answer',
   task: 'a bulk operation takes messages from the queue, or a replay copies some into it',
   gone: 'it was deleted',
@@ -40,4 +40,4 @@ export const OBSTACLES = {
   known: 'a partition knows too many ids or publishers',
 } as const;
 
-export type Obstacle = keyof typeof OBSTACLES;
+export type MoveRefusal = keyof typeof MOVE_REFUSALS;
