@@ -2,7 +2,7 @@ import type { DeadLetterOffice } from '../broker/service/dead-letter-publisher.t
 import { isDelayOver, isDelayQueue } from '../broker/topology/delay-queues.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
-import { logTrouble } from './dead-letter-trouble.ts';
+import { logProblem } from './dead-letter-problem.ts';
 import type { MetadataMachine } from './metadata/metadata-machine.ts';
 import { settingsSource } from './metadata/settings-source.ts';
 import type { ReplicatedShardDependencies } from './shard/replicated-shard.ts';
@@ -40,7 +40,7 @@ export function leaderSurroundings(deps: LeaderSurroundingsDependencies): Leader
     deadLetters: {
       office,
       monotonicMs: () => clock.monotonicMs(),
-      troubled: (box, trouble) => logTrouble(logger, box, trouble),
+      onProblem: (box, problem) => logProblem(logger, box, problem),
       isOver: queue => {
         const { topology } = machine();
         return isDelayQueue(queue) ? isDelayOver(queue, topology) : topology.isRemoved(queue);

@@ -3,7 +3,7 @@ import { type ChangesRequest, type MessageChanges, resultMark } from '../../brok
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
 import type { QueuePlace } from '../../broker/operators/queued-message.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { troubleOf } from '../../cluster/dead-letter-trouble.ts';
+import { problemText } from '../../cluster/dead-letter-problem.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
@@ -134,7 +134,7 @@ function leftDeadLetters({ deadLetters }: ShardLeaderRole, { from }: Received<'l
   for (const { box, trouble, config, isDeleted } of deadLetters.stuck()) {
     if (!isDeleted || box.queue < from) continue;
     const { vhost, name, deadLetter } = config;
-    const about = { vhost, name, exchange: deadLetter!.exchange, reason: troubleOf(trouble) };
+    const about = { vhost, name, exchange: deadLetter!.exchange, reason: problemText(trouble) };
     rows.push({ queue: box.queue, ...about, messages: box.size, sinceMs: box.from(0)!.timeMs });
   }
   rows.sort((a, b) => a.queue - b.queue);

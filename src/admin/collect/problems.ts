@@ -24,10 +24,10 @@ import { type Failing, failingQueuesOf, recoveringQueuesOf, withClients } from '
 import { forgetfulQueuesOf } from './forgetful-queues.ts';
 import type { Holders } from './holders.ts';
 import { losingExchanges, losingProblem, togetherLost } from './losing-exchanges.ts';
+import { outboxProblem, outboxProblems } from './outbox-problems.ts';
 import { heldQueuesOf, immovableQueuesOf, shutQueuesOf } from './queue-places.ts';
+import { leftDeadLettersOf, stuckQueuesOf, togetherLeft } from './queue-problems.ts';
 import { retryDroppingQueuesOf } from './retry-dropping-queues.ts';
-import { outboxProblem, troubledOutboxes } from './troubled-outboxes.ts';
-import { leftDeadLettersOf, stuckQueuesOf, togetherLeft } from './troubled-queues.ts';
 import { unroutableProblem, unroutableShovels } from './unroutable-shovels.ts';
 import { describeWebhookProblem, webhookProblems } from './webhook-problems.ts';
 import {
@@ -94,7 +94,7 @@ const deadLettersText = (count: number): string => (count === 1 ? 'a dead letter
  */
 const PROBLEMS = {
   diskTroubles: problemKind({
-    find: ({ diskTroubles }) => diskTroubles.list(),
+    find: ({ diskProblems }) => diskProblems.list(),
     // Each node reports an outdated majority.
     join: found => [...new Map(found.map(one => [one.text, one])).values()],
     tell: ({ text, next, node }) => ({ level: 'error', text, next, about: { kind: 'node', name: node } }),
@@ -164,7 +164,7 @@ const PROBLEMS = {
     }),
   }),
   outboxes: problemKind({
-    find: (_, max, { shovels, wallMs }) => troubledOutboxes(shovels(), wallMs(), max),
+    find: (_, max, { shovels, wallMs }) => outboxProblems(shovels(), wallMs(), max),
     join: withoutUnstarted,
     tell: outboxProblem,
   }),

@@ -72,7 +72,7 @@ export interface DeadLetterSenderDependencies extends DeadLetterEndsDependencies
   readonly settings: Pick<SettingsSource, 'version' | 'ofDeleted'>;
   readonly monotonicMs: () => number;
   /** Called when the reason changes why a queue's dead letters cannot be delivered. Undefined: they can be delivered again. */
-  readonly troubled: (box: DeadLetterBox, trouble: DeadLetterProblem | undefined) => void;
+  readonly onProblem: (box: DeadLetterBox, problem: DeadLetterProblem | undefined) => void;
 }
 
 /** Dead letters of one queue that cannot be delivered. */
@@ -116,7 +116,7 @@ interface Course {
   retried: Retry[];
   /** The time since which each target has accepted nothing. */
   readonly fullSinceMs: Map<QueueId | undefined, number>;
-  trouble: DeadLetterProblem | undefined;
+  problem: DeadLetterProblem | undefined;
   /** The last pause, for a deleted queue. */
   pauseMs: number;
   /** Homes that took dead letters. They are told from time to time which dead letters will not be sent again. */
@@ -205,11 +205,11 @@ export class DeadLetterSender {
 
   /** Returns the queues whose dead letters cannot be delivered. */
   *stuck(): IterableIterator<StuckDeadLetters> {
-    for (const [queue, { trouble }] of this.#courses) {
-      const box = trouble && this.#deps.machine.deadLetterBox(queue);
+    for (const [queue, { problem }] of this.#courses) {
+      const box = problem && this.#deps.machine.deadLetterBox(queue);
       // The box of a temporary queue stays until the queue expires: see `restoredQueueConfig`.
-      if (trouble !== undefined && box !== undefined && box.size > 0) {
-        yield { box, trouble, config: this.#configOf(box), isDeleted: this.#isDeleted(box) };
+      if (problem !== undefined && box !== undefined && box.size > 0) {
+        yield { box, trouble: problem, config: this.#configOf(box), isDeleted: this.#isDeleted(box) };
       }
     }
   }
@@ -255,7 +255,7 @@ export class DeadLetterSender {
       aside: new AsideProbes(),
       retried: [],
       fullSinceMs: new Map(),
-      trouble: undefined,
+      problem: undefined,
       pauseMs: 0,
       homes: new Set(),
       toldThrough: 0,
@@ -282,7 +282,7 @@ export class DeadLetterSender {
   #retry(box: DeadLetterBox, course: Course): void {
     const nowMs = this.#deps.monotonicMs();
     if (course.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, course, nowMs));
-    else if (course.underWay.size === 0) this.#noteTrouble(box, course, undefined);
+    else if (course.underWay.size === 0) this.#noteProblem(box, course, undefined);
     if (box.isCrowded) this.#setAside(box, course);
     for (const probe of course.aside.due(box, nowMs, RETRY_MS)) {
       for (const number of probe.numbers) course.retried.push({ number, probe, isPostponed: false });
@@ -433,13 +433,13 @@ export class DeadLetterSender {
     const isEnd = result === 'delivered' || result === 'dropped' || result === 'cycle';
     const isStuck = end === undefined && !isEnd && result !== 'interrupted';
     const isAnyLeft = course.failed.size + box.aside.size > 0;
-    this.#noteTrouble(box, course, isStuck ? result : isAnyLeft ? course.trouble : undefined);
+    this.#noteProblem(box, course, isStuck ? result : isAnyLeft ? course.problem : undefined);
   }
 
-  #noteTrouble(box: DeadLetterBox, course: Course, trouble: DeadLetterProblem | undefined): void {
-    if (trouble === course.trouble) return;
-    course.trouble = trouble;
-    this.#deps.troubled(box, trouble);
+  #noteProblem(box: DeadLetterBox, course: Course, problem: DeadLetterProblem | undefined): void {
+    if (problem === course.problem) return;
+    course.problem = problem;
+    this.#deps.onProblem(box, problem);
   }
 
   /** Tells the homes which dead letters will not be sent again, so that they can forget them. */

@@ -95,7 +95,7 @@ export class RecoveryPointMaker {
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #holdMs = HOLD_MS;
   #failures = 0;
-  #trouble: string | undefined;
+  #problem: string | undefined;
   #isBusy = false;
   #count = 0;
   /** When this node began to lead group 0; undefined while it does not. */
@@ -108,7 +108,7 @@ export class RecoveryPointMaker {
   /** Undefined unless this node leads group 0. */
   get known(): KnownStandbys | undefined {
     if (this.#leadsSinceMs === undefined) return undefined;
-    return { sinceMs: this.#leadsSinceMs, failures: this.#failures, trouble: this.#trouble };
+    return { sinceMs: this.#leadsSinceMs, failures: this.#failures, trouble: this.#problem };
   }
 
   /** Returns the last answer of a standby, with its monotonic time. */
@@ -123,7 +123,7 @@ export class RecoveryPointMaker {
     else {
       this.#leadsSinceMs = undefined;
       this.#failures = 0;
-      this.#trouble = undefined;
+      this.#problem = undefined;
     }
     if (nowMs - this.#beganMs < PERIOD_MS) return;
     this.#beganMs = nowMs;
@@ -145,14 +145,14 @@ export class RecoveryPointMaker {
       if (found === TOO_SLOW) this.#holdMs = Math.min(this.#holdMs * 2, HOLD_MS_MAX);
       if (++this.#failures === FAILURES_TOLD)
         logger.warn({ reason: found }, 'standbys fall behind: the cluster cannot set a recovery point');
-      if (this.#failures >= FAILURES_TOLD) this.#trouble = found;
+      if (this.#failures >= FAILURES_TOLD) this.#problem = found;
       return;
     }
-    if (this.#trouble !== undefined)
+    if (this.#problem !== undefined)
       logger.info({ holdMs: this.#holdMs }, 'the cluster sets recovery points for standbys again');
     this.#holdMs = Math.max(HOLD_MS, Math.floor(this.#holdMs * 0.75));
     this.#failures = 0;
-    this.#trouble = undefined;
+    this.#problem = undefined;
     for (const standby of standbys) void this.#ask(standby, 'moment', found);
   }
 

@@ -42,7 +42,7 @@ export class Directory {
   #reader: DirectoryConnection | undefined;
   /** Counts the changes to the next server. */
   #changes = 0;
-  #trouble: string | undefined;
+  #problem: string | undefined;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #answers = 0;
   #isLate = false;
@@ -62,7 +62,7 @@ export class Directory {
 
   /** Why the last request had no answer. */
   get trouble(): string | undefined {
-    return this.#trouble;
+    return this.#problem;
   }
 
   /** Resolves when the directory delays logins for longer than usual. */
@@ -134,7 +134,7 @@ export class Directory {
 
   /** Checks whether a directory that did not answer is available again. */
   probe(): void {
-    if (this.#trouble === undefined || this.#isProbing) return;
+    if (this.#problem === undefined || this.#isProbing) return;
     this.#isProbing = true;
     // Every server shows the entry without a name (RFC 4512, section 5.1).
     this.shows('').then(
@@ -181,7 +181,7 @@ export class Directory {
     // A server may close an idle connection at the moment of its next use.
     let mayRepeat = true;
     for (let left = this.config.servers.length; left > 0; ) {
-      if (this.#deps.clock.monotonicMs() < this.#pausedUntilMs) throw new NoAnswer(this.#trouble!);
+      if (this.#deps.clock.monotonicMs() < this.#pausedUntilMs) throw new NoAnswer(this.#problem!);
       const changes = this.#changes;
       try {
         const value = await use(await take().opened);
@@ -205,14 +205,14 @@ export class Directory {
   #answered(): void {
     this.#answers++;
     this.#isLate = false;
-    if (this.#trouble === undefined) return;
-    this.#trouble = undefined;
+    if (this.#problem === undefined) return;
+    this.#problem = undefined;
     this.#deps.logger.info({}, 'the directory answers again');
   }
 
   #failed(fault: string): void {
-    if (this.#trouble === undefined) this.#deps.logger.warn({}, `the directory does not answer: ${fault}`);
-    this.#trouble = fault;
+    if (this.#problem === undefined) this.#deps.logger.warn({}, `the directory does not answer: ${fault}`);
+    this.#problem = fault;
     this.#isLate = true;
     this.#pausedUntilMs = this.#deps.clock.monotonicMs() + PAUSE_MS;
   }

@@ -40,7 +40,7 @@ export class Issuer {
   #places: LoginPlaces | undefined;
   #asking: Promise<void> | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
-  #trouble: string | undefined;
+  #problem: string | undefined;
 
   constructor(options: IssuerOptions, deps: IssuerDependencies) {
     this.#options = options;
@@ -57,7 +57,7 @@ export class Issuer {
   }
   /** Why the last request to the issuer has failed. */
   get trouble(): string | undefined {
-    return this.#trouble;
+    return this.#problem;
   }
 
   /** Requests the keys, at most once in `ASK_AGAIN_MS`. Resolves after the request, whether or not it succeeds. */
@@ -84,11 +84,11 @@ export class Issuer {
       const about = isDiscovered ? await ask(`${issuer.replace(/\/$/, '')}${DISCOVERY}`) : undefined;
       this.#keys = KeyRing.published(await ask(isDiscovered ? this.#understand(about) : jwksUrl));
       if (this.#keys.find(undefined).length === 0) throw new Error('there is no key for signatures');
-      if (this.#trouble !== undefined) logger.info({}, 'the token issuer answers again');
-      this.#trouble = undefined;
+      if (this.#problem !== undefined) logger.info({}, 'the token issuer answers again');
+      this.#problem = undefined;
     } catch (error) {
-      this.#trouble = (error as Error).message;
-      logger.warn({ err: error }, `cannot get the keys of the token issuer: ${this.#trouble}`);
+      this.#problem = (error as Error).message;
+      logger.warn({ err: error }, `cannot get the keys of the token issuer: ${this.#problem}`);
     }
   }
 

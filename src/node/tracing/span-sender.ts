@@ -23,7 +23,7 @@ export class SpanSender {
   readonly #buffer: SpanBuffer;
   #sent = 0;
   #lost = 0;
-  #trouble: string | undefined;
+  #problem: string | undefined;
   /** The number of consecutive failures. */
   #failures = 0;
   /** The pause before the next request. */
@@ -50,7 +50,7 @@ export class SpanSender {
   }
   /** Why the collector has not accepted all spans of the last batch. */
   get trouble(): string | undefined {
-    return this.#trouble;
+    return this.#problem;
   }
 
   add(span: string): void {
@@ -121,12 +121,12 @@ export class SpanSender {
       this.#failures = 0;
       this.#pauseMs = GATHER_MS;
     }
-    const before = this.#trouble;
-    this.#trouble = isWhole ? undefined : troubleOf(answer);
+    const before = this.#problem;
+    this.#problem = isWhole ? undefined : problemOf(answer);
     if (isWhole && before !== undefined) logger.info({}, 'the collector of spans accepts them again');
-    if (!isWhole && before === undefined) logger.warn({}, `cannot report spans: ${this.#trouble}`);
+    if (!isWhole && before === undefined) logger.warn({}, `cannot report spans: ${this.#problem}`);
   }
 }
 
-const troubleOf = (answer: ExportResult): string =>
+const problemOf = (answer: ExportResult): string =>
   answer.kind === 'accepted' ? `the collector has rejected some of them: ${answer.reason}` : answer.reason;

@@ -24,7 +24,7 @@ export class Line<End extends { close(): void }> {
   #end: End | undefined;
   #openedMs = 0;
   #failures = 0;
-  #trouble: string | undefined;
+  #problem: string | undefined;
   #cancelPause: () => void = () => {};
   /** The current attempt. Undefined: the end must stay closed. */
   #attempt: symbol | undefined;
@@ -40,7 +40,7 @@ export class Line<End extends { close(): void }> {
 
   /** Why the end is not connected, if that is known. */
   get trouble(): string | undefined {
-    return this.#trouble;
+    return this.#problem;
   }
 
   /** Whether the end is connected, or tries to connect. */
@@ -67,7 +67,7 @@ export class Line<End extends { close(): void }> {
     mine = opened.end;
     this.#end = mine;
     this.#openedMs = this.#options.clock.monotonicMs();
-    this.#trouble = undefined;
+    this.#problem = undefined;
     this.#options.opened(mine);
     this.#options.changed();
   }
@@ -80,7 +80,7 @@ export class Line<End extends { close(): void }> {
   /** Closes the end until `connect`. */
   close(): void {
     this.#attempt = undefined;
-    this.#trouble = undefined;
+    this.#problem = undefined;
     this.#cancelPause();
     const end = this.#end;
     this.#end = undefined;
@@ -98,7 +98,7 @@ export class Line<End extends { close(): void }> {
     const { clock, pauseMs, changed } = this.#options;
     const grownMs = Math.min(PAUSE_MIN_MS * 2 ** this.#failures, PAUSE_MAX_MS);
     this.#failures++;
-    this.#trouble = reason;
+    this.#problem = reason;
     this.#cancelPause = clock.after(pauseMs ?? grownMs, () => void this.connect());
     changed();
   }

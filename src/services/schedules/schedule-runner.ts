@@ -60,12 +60,12 @@ export class ScheduleRunner implements SingletonRun {
   }
 
   get rows(): readonly ScheduleRow[] {
-    return this.#works.map(({ schedule: { vhost, name }, lastMs, doneMs, trouble }) => ({
+    return this.#works.map(({ schedule: { vhost, name }, lastMs, doneMs, problem }) => ({
       vhost,
       name,
       lastMs,
       throughMs: Math.min(doneMs, this.#checkedMs),
-      trouble,
+      trouble: problem,
     }));
   }
 

@@ -50,7 +50,7 @@ export class ScheduledWork {
   nextMs: number | undefined;
   lastMs: number | undefined;
   /** Why the last run failed. */
-  trouble: string | undefined;
+  problem: string | undefined;
 
   constructor(schedule: ActiveSchedule, deps: ScheduledWorkDependencies) {
     this.schedule = schedule;
@@ -86,7 +86,7 @@ export class ScheduledWork {
   /** Runs are not handed to a client that is held for long, because it would publish all of them later, also the missed ones. */
   #isHeld(): boolean {
     const { hold } = this.#deps.client;
-    if (hold?.kind === 'alarm') this.trouble = hold.text;
+    if (hold?.kind === 'alarm') this.problem = hold.text;
     return hold !== undefined && hold.kind !== 'backlog';
   }
 
@@ -134,7 +134,7 @@ export class ScheduledWork {
     this.#undecided.delete(dueMs);
     if (dueMs < (this.lastMs ?? 0)) return;
     this.lastMs = dueMs;
-    this.trouble = troubleOf(published);
+    this.problem = problemOf(published);
   }
 
   #message(dueMs: number, attempt: number): InternalMessage {
@@ -152,7 +152,7 @@ export class ScheduledWork {
   }
 }
 
-function troubleOf(published: Published): string | undefined {
+function problemOf(published: Published): string | undefined {
   if (published === 'safe') return undefined;
   return published === 'gone' ? 'no queue takes the message' : brokerErrorText(published);
 }

@@ -36,7 +36,7 @@ interface Backoff {
 }
 
 /** The failures of a host or of a URL. */
-interface Trouble {
+interface EndpointFailures {
   /** The messages that have failed since the last success. */
   readonly row: Set<string>;
   backoff: Backoff | undefined;
@@ -64,8 +64,8 @@ export interface EndpointInBackoff {
 
 /** The hosts and URLs of a shovel that have failed, or have asked for a pause. */
 export class Endpoints {
-  readonly #hosts = new Map<string, Trouble>();
-  readonly #urls = new Map<string, Trouble>();
+  readonly #hosts = new Map<string, EndpointFailures>();
+  readonly #urls = new Map<string, EndpointFailures>();
   readonly #givesUp: () => boolean;
 
   /** `givesUp`: whether the queue dead-letters messages that fail too often. If so, an endpoint that is gone gets a call for each attempt. */
@@ -102,17 +102,17 @@ export class Endpoints {
     const { origin, url, shown } = call.endpoint;
     for (const backoff of call.probes) backoff.isHalfOpen = false;
     if (verdict.how === 'fail' && verdict.down === 'host') {
-      return failed(troubleOf(this.#hosts, origin, origin, verdict.reason), call, nowMs);
+      return failed(failuresOf(this.#hosts, origin, origin, verdict.reason), call, nowMs);
     }
     this.#hosts.delete(origin);
     if (verdict.how === 'later') {
-      return asked(troubleOf(this.#urls, url, shown, verdict.reason), call, verdict.pauseMs, nowMs);
+      return asked(failuresOf(this.#urls, url, shown, verdict.reason), call, verdict.pauseMs, nowMs);
     }
     if (verdict.how === 'fail' && verdict.down === 'url') {
-      return failed(troubleOf(this.#urls, url, shown, verdict.reason), call, nowMs);
+      return failed(failuresOf(this.#urls, url, shown, verdict.reason), call, nowMs);
     }
-    const trouble = this.#urls.get(url);
-    if (trouble !== undefined && isOverAfter(trouble, call, nowMs)) this.#urls.delete(url);
+    const problem = this.#urls.get(url);
+    if (problem !== undefined && isOverAfter(problem, call, nowMs)) this.#urls.delete(url);
     return true;
   }
 
@@ -135,13 +135,18 @@ export class Endpoints {
 
 const isTooLong = ({ sinceMs }: Backoff, nowMs: number): boolean => nowMs - sinceMs >= PATIENCE_MS;
 
-function troubleOf(known: Map<string, Trouble>, key: string, shown: string, reason: string): Trouble {
-  const trouble = known.get(key) ?? { row: new Set(), backoff: undefined, callsMax: URL_CALLS_MAX, shown, reason };
-  trouble.reason = reason;
+function failuresOf(
+  known: Map<string, EndpointFailures>,
+  key: string,
+  shown: string,
+  reason: string,
+): EndpointFailures {
+  const problem = known.get(key) ?? { row: new Set(), backoff: undefined, callsMax: URL_CALLS_MAX, shown, reason };
+  problem.reason = reason;
   known.delete(key);
-  known.set(key, trouble);
+  known.set(key, problem);
   if (known.size > ENDPOINTS_MAX) known.delete(known.keys().next().value!);
-  return trouble;
+  return problem;
 }
 
 const newBackoff = (nowMs: number): Backoff => ({
@@ -159,11 +164,11 @@ function prolong(backoff: Backoff, lengthMs: number, nowMs: number): void {
 }
 
 /** Notes a call without an answer, or with 5xx. Returns whether it counts for the message. */
-function failed(trouble: Trouble, { message, probes }: EndpointCall, nowMs: number): boolean {
-  const isBegin = trouble.backoff === undefined;
-  if (isBegin && trouble.row.add(message).size < FAILURES_MAX) return true;
-  trouble.backoff ??= newBackoff(nowMs);
-  const { backoff } = trouble;
+function failed(problem: EndpointFailures, { message, probes }: EndpointCall, nowMs: number): boolean {
+  const isBegin = problem.backoff === undefined;
+  if (isBegin && problem.row.add(message).size < FAILURES_MAX) return true;
+  problem.backoff ??= newBackoff(nowMs);
+  const { backoff } = problem;
   // Calls that began before the backoff tell nothing new.
   if (isBegin || probes.includes(backoff)) {
     backoff.isAsked &&= backoff.probeMs > nowMs;
@@ -173,9 +178,14 @@ function failed(trouble: Trouble, { message, probes }: EndpointCall, nowMs: numb
 }
 
 /** Notes that the endpoint wants no calls. Returns whether this counts for the message. */
-function asked(trouble: Trouble, { probes }: EndpointCall, pauseMs: number | undefined, nowMs: number): boolean {
-  trouble.backoff ??= newBackoff(nowMs);
-  const { backoff } = trouble;
+function asked(
+  problem: EndpointFailures,
+  { probes }: EndpointCall,
+  pauseMs: number | undefined,
+  nowMs: number,
+): boolean {
+  problem.backoff ??= newBackoff(nowMs);
+  const { backoff } = problem;
   if (pauseMs !== undefined) prolong(backoff, pauseMs, nowMs);
   else if (!backoff.isAsked || probes.includes(backoff))
     prolong(backoff, Math.max(2 * backoff.lengthMs, SLOW_DOWN_MS_MIN), nowMs);
@@ -184,11 +194,11 @@ function asked(trouble: Trouble, { probes }: EndpointCall, pauseMs: number | und
 }
 
 /** Notes an answer that shows that the URL works. Returns whether nothing is left to remember. */
-function isOverAfter(trouble: Trouble, { probes }: EndpointCall, nowMs: number): boolean {
-  const { backoff } = trouble;
+function isOverAfter(problem: EndpointFailures, { probes }: EndpointCall, nowMs: number): boolean {
+  const { backoff } = problem;
   if (backoff?.isAsked === true && (!probes.includes(backoff) || backoff.probeMs > nowMs)) return false;
-  trouble.row.clear();
-  trouble.backoff = undefined;
-  trouble.callsMax = backoff === undefined ? trouble.callsMax + 1 : CALLS_AFTER_BACKOFF;
-  return trouble.callsMax >= URL_CALLS_MAX;
+  problem.row.clear();
+  problem.backoff = undefined;
+  problem.callsMax = backoff === undefined ? problem.callsMax + 1 : CALLS_AFTER_BACKOFF;
+  return problem.callsMax >= URL_CALLS_MAX;
 }

@@ -74,8 +74,8 @@ export class LocalGateway implements ClusterGateway {
   readonly #office: DeadLetterOffice;
   /** Undefined unless the test wants to see spans. */
   readonly tracer: Tracer | undefined;
-  /** The troubles of dead letters. */
-  readonly troubles: (DeadLetterProblem | undefined)[] = [];
+  /** The problems of dead letters. */
+  readonly problems: (DeadLetterProblem | undefined)[] = [];
   /** The number of commands that a caller waits for. */
   wakes = 0;
   isRouting = true;
@@ -105,7 +105,7 @@ export class LocalGateway implements ClusterGateway {
           deadLetters: {
             office: () => this.#office,
             monotonicMs: () => this.clock.monotonicMs(),
-            troubled: (_, trouble) => this.troubles.push(trouble),
+            onProblem: (_, problem) => this.problems.push(problem),
             isOver: queue => isDelayOver(queue, this.topology),
             heard: () => {},
           },

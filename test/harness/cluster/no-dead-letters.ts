@@ -4,7 +4,7 @@ import type { ShardLeaderRoleDependencies } from '../../../src/cluster/shard/sha
 export const NO_DEAD_LETTERS: ShardLeaderRoleDependencies['deadLetters'] = {
   office: () => undefined,
   monotonicMs: () => 0,
-  troubled: () => {},
+  onProblem: () => {},
   isOver: () => false,
   heard: () => {},
 };

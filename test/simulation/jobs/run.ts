@@ -13,7 +13,7 @@ import { connect, consume, jobNumberOf, openSession, WorkerProcess } from './wor
 
 const FAILED = 'failed';
 /** No burst, deploy or outage begins after this second. */
-const TROUBLES_UNTIL = 100;
+const FAULTS_UNTIL = 100;
 
 const tableOf = (values: Readonly<Record<string, string | number>>): FieldTable =>
   new Map(
@@ -69,7 +69,7 @@ export async function runJobs(seed: number) {
   const read = (): void => {
     for (const process of processes) process.read();
   };
-  const lastSecond = Math.max(TROUBLES_UNTIL, outage?.until ?? 0);
+  const lastSecond = Math.max(FAULTS_UNTIL, outage?.until ?? 0);
 
   for (let now = 0; now < RUN_SECONDS_MAX && promises.violation === undefined; promises.now = ++now) {
     if (now > lastSecond && promises.unfinished(lastSecond) === undefined) break;

@@ -247,7 +247,7 @@ class RevertRun {
       await this.#start([witness]);
       await this.#work(2 * WITNESSED_MS);
     }
-    const troubles = cluster.running().flatMap(node => node.cluster!.diskTroubles.list());
+    const troubles = cluster.running().flatMap(node => node.cluster!.diskProblems.list());
     if (!troubles.some(({ text }) => text.includes(CONTRADICTED))) throw new Error('no node sees a contradiction');
     this.#kill(this.#names);
     this.#excuseAfter(atMs);
@@ -266,7 +266,7 @@ class RevertRun {
       await this.#work(2_000);
     }
     for (const { name, isReady, cluster: node } of cluster.running()) {
-      const [{ text = '', next = '' } = {}] = node!.diskTroubles.list();
+      const [{ text = '', next = '' } = {}] = node!.diskProblems.list();
       const isTold = text.includes(`${newest} has the newest disk`) && next.includes('warren cluster recover');
       if (isReady || !isTold) throw new Error(`${name} does not name the disk of ${newest}: ${text}`);
     }

@@ -117,7 +117,7 @@ describe('an exchange of type x-delayed-message', () => {
     await wait(200);
     expect(await countOf('others')).toBe('1/0');
     expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 0, discarded: 1 });
-    expect(gateway.troubles).toEqual([]);
+    expect(gateway.problems).toEqual([]);
   });
 
   it('is one of several destinations, and delays no message twice', async () => {

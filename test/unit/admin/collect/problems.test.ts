@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import { outboxProblems } from '../../../../src/admin/collect/outbox-problems.ts';
 import { type ProblemReport, problemsIn } from '../../../../src/admin/collect/problems.ts';
-import { troubledOutboxes } from '../../../../src/admin/collect/troubled-outboxes.ts';
 import { webhookProblems } from '../../../../src/admin/collect/webhook-problems.ts';
 import { nextText } from '../../../../src/broker/operators/problem.ts';
 import { consumerId, incarnation, nodeId, queueId } from '../../../../src/lib/ids.ts';
@@ -206,11 +206,11 @@ it('reports rows of databases that are not published', async () => {
     { ...running, state: 'starting', reason: 'connection refused' } as const,
     { ...running, table: undefined, state: 'starting' } as const,
   ];
-  expect(await textsOf({ outboxes: troubledOutboxes(shovels, nowMs, 20) })).toEqual([
+  expect(await textsOf({ outboxes: outboxProblems(shovels, nowMs, 20) })).toEqual([
     'warning: shovel books: 1,200 rows of table warren_outbox wait to be published, the oldest since 2026-01-02T03:03:04Z',
     'warning: shovel books: 2 rows of table warren_outbox cannot be published',
   ]);
-  expect(troubledOutboxes(shovels, nowMs, 1)).toHaveLength(1);
+  expect(outboxProblems(shovels, nowMs, 1)).toHaveLength(1);
 });
 
 it('reports HTTP endpoints that do not work, and messages that none accepts', async () => {

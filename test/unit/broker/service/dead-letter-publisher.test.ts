@@ -54,16 +54,16 @@ describe('what a queue gives up', () => {
     });
     client.publish('work', 'dropped at once');
     await wait(200);
-    expect(gateway.troubles).toEqual(['no-exchange']);
+    expect(gateway.problems).toEqual(['no-exchange']);
     const exchange = { name: 'letters', type: 'fanout', durable: true, autoDelete: false, internal: false };
     await gateway.answer(client.session.declareExchange({ ...exchange, passive: false, arguments: new Map() }));
     await wait(1_500);
-    expect(gateway.troubles).toEqual(['no-exchange', 'no-route']);
+    expect(gateway.problems).toEqual(['no-exchange', 'no-route']);
     await client.declare('parked');
     const binding = { queue: 'parked', exchange: 'letters', routingKey: '', arguments: new Map() };
     await gateway.answer(client.session.bindQueue(binding));
     await wait(1_500);
-    expect(gateway.troubles).toEqual(['no-exchange', 'no-route', undefined]);
+    expect(gateway.problems).toEqual(['no-exchange', 'no-route', undefined]);
     expect(await countOf('parked')).toBe('1/0');
   });
 
@@ -75,7 +75,7 @@ describe('what a queue gives up', () => {
     client.publish('a', 'round and round');
     await wait(1_000);
     expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, dead: 0, cycled: 1 });
-    expect(gateway.troubles).toEqual([]);
+    expect(gateway.problems).toEqual([]);
     await client.declare('retry', { arguments: new Map([...deadLettersTo('', 'work'), ttl]) });
     await client.declare('work', { arguments: deadLettersTo('', 'retry') });
     await client.consume('work', 1);
@@ -133,7 +133,7 @@ describe('what a queue gives up', () => {
     client.publish('work', 'letter');
     await wait(200);
     expect(client.confirms).toContain('-2-2');
-    expect(gateway.troubles).toEqual(['refused']);
+    expect(gateway.problems).toEqual(['refused']);
     await client.get('small', 1, true);
     await wait(1_500);
     expect(await countOf('small')).toBe('1/0');

@@ -74,7 +74,13 @@ describe('the leader of a shard with dead letters', () => {
       over: () => {},
     };
     const monotonicMs = (): number => shard.clock.monotonicMs();
-    shard.deadLetters = { office: () => office, monotonicMs, troubled: () => {}, isOver: () => false, heard: () => {} };
+    shard.deadLetters = {
+      office: () => office,
+      monotonicMs,
+      onProblem: () => {},
+      isOver: () => false,
+      heard: () => {},
+    };
     shard.changeLeader();
     const attach = { attach: 1, answeredThrough: 0, consumers: [] };
     shard.leader.attach({ node: ALICE, incarnation: incarnation(1), ...attach }, NOBODY);

@@ -77,7 +77,7 @@ const sinceMs = ({ unacknowledged_since: since }: Taker): number =>
   since === undefined ? Number.POSITIVE_INFINITY : Date.parse(since);
 
 /** The client that has held a message longest comes first, then those with the most failures. */
-function byTrouble(one: Taker, other: Taker): number {
+function worstFirst(one: Taker, other: Taker): number {
   const [a, b] = [sinceMs(one), sinceMs(other)];
   return a === b ? (other.messages_failed ?? 0) - (one.messages_failed ?? 0) : a - b;
 }
@@ -85,7 +85,9 @@ function byTrouble(one: Taker, other: Taker): number {
 export function Consumers({ of: queue }: { readonly of: QueueRow }) {
   const [closing, setClosing] = useState<Taker | undefined>();
   const mayClose = isAdministrator(useUser());
-  const takers: readonly Taker[] = [...(queue.consumer_details ?? []), ...(queue.getter_details ?? [])].sort(byTrouble);
+  const takers: readonly Taker[] = [...(queue.consumer_details ?? []), ...(queue.getter_details ?? [])].sort(
+    worstFirst,
+  );
   return (
     <section class="panel">
       <h2>Consumers</h2>

@@ -1,6 +1,6 @@
 import type { StuckQueue } from '../../broker/operators/cluster-state.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { troubleOf } from '../../cluster/dead-letter-trouble.ts';
+import { problemText } from '../../cluster/dead-letter-problem.ts';
 import { combined } from '../../lib/maps.ts';
 
 /** Dead letters of deleted queues that cannot be sent to one exchange. */
@@ -8,18 +8,18 @@ export type LeftDeadLetters = Omit<StuckQueue, 'queue'>;
 
 /** Returns existing queues whose dead letters this node cannot send. */
 export const stuckQueuesOf = (node: ClusterNode, max: number): readonly StuckQueue[] =>
-  [...troubled(node, false)].slice(0, max);
+  [...stuckOnNode(node, false)].slice(0, max);
 
 /** Returns dead letters of deleted queues that this node cannot send. They are added up, because there may be thousands of these queues. */
 export const leftDeadLettersOf = (node: ClusterNode, max: number): readonly LeftDeadLetters[] =>
-  togetherLeft([...troubled(node, true)].map(({ queue: _, ...deadLetters }) => deadLetters)).slice(0, max);
+  togetherLeft([...stuckOnNode(node, true)].map(({ queue: _, ...deadLetters }) => deadLetters)).slice(0, max);
 
-function* troubled(node: ClusterNode, areDeleted: boolean): Generator<StuckQueue> {
+function* stuckOnNode(node: ClusterNode, areDeleted: boolean): Generator<StuckQueue> {
   for (const leader of node.shardLeaders()) {
     for (const { box, trouble, config, isDeleted } of leader.deadLetters.stuck()) {
       if (isDeleted !== areDeleted) continue;
       const { vhost, name: queue, deadLetter } = config;
-      yield { vhost, queue, exchange: deadLetter!.exchange, deadLetters: box.size, reason: troubleOf(trouble) };
+      yield { vhost, queue, exchange: deadLetter!.exchange, deadLetters: box.size, reason: problemText(trouble) };
     }
   }
 }

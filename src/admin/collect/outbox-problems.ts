@@ -5,7 +5,7 @@ import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 const WAIT_MS = 60_000;
 
 /** A problem with a table whose rows are published. */
-export interface TroubledOutbox extends Pick<ShovelRow, 'vhost' | 'name' | 'reason'> {
+export interface OutboxProblem extends Pick<ShovelRow, 'vhost' | 'name' | 'reason'> {
   readonly table: string;
   readonly kind: 'waiting' | 'aside' | 'ignored';
   /** The number of rows. */
@@ -14,8 +14,8 @@ export interface TroubledOutbox extends Pick<ShovelRow, 'vhost' | 'name' | 'reas
 }
 
 /** Returns at most `max` problems of the shovels of this node. */
-export function troubledOutboxes(shovels: readonly ShovelRow[], nowMs: number, max: number): TroubledOutbox[] {
-  const found = shovels.flatMap(({ vhost, name, reason, sinceMs, table, ignored, outbox }): TroubledOutbox[] => {
+export function outboxProblems(shovels: readonly ShovelRow[], nowMs: number, max: number): OutboxProblem[] {
+  const found = shovels.flatMap(({ vhost, name, reason, sinceMs, table, ignored, outbox }): OutboxProblem[] => {
     if (table === undefined) return [];
     const about = { vhost, name, table, reason, sinceMs, count: 0 };
     const { waiting = 0, aside = 0, oldestMs = nowMs } = outbox ?? {};
@@ -30,7 +30,7 @@ export function troubledOutboxes(shovels: readonly ShovelRow[], nowMs: number, m
   return found.slice(0, max);
 }
 
-export function outboxProblem({ vhost, name, table, kind, count, reason, sinceMs }: TroubledOutbox): FoundProblem {
+export function outboxProblem({ vhost, name, table, kind, count, reason, sinceMs }: OutboxProblem): FoundProblem {
   const about = { kind: 'shovel', vhost, name } as const;
   const because = reason === undefined ? '' : `: ${reason}`;
   if (kind === 'ignored') {

@@ -2,7 +2,7 @@ import type { DeadLetterProblem } from '../broker/service/dead-letter-publisher.
 import type { Logger } from '../lib/logger.ts';
 import type { DeadLetterBox } from '../queue/state/dead-letters.ts';
 
-const TROUBLES: Readonly<Record<DeadLetterProblem, string>> = {
+const PROBLEM_TEXTS: Readonly<Record<DeadLetterProblem, string>> = {
   'no-exchange': 'their exchange does not exist',
   'no-route': 'no queue is bound for them',
   refused: 'a target queue is full',
@@ -13,13 +13,13 @@ const subjectOf = ({ config }: DeadLetterBox): string =>
   config.delays === true ? 'delayed messages of an exchange' : 'dead letters of a queue';
 
 /** Explains why dead letters cannot be sent, for the log and `warren status`. */
-export const troubleOf = (trouble: DeadLetterProblem): string => TROUBLES[trouble];
+export const problemText = (problem: DeadLetterProblem): string => PROBLEM_TEXTS[problem];
 
 /** Called once for each change. */
-export function logTrouble(logger: Logger, box: DeadLetterBox, trouble: DeadLetterProblem | undefined): void {
+export function logProblem(logger: Logger, box: DeadLetterBox, problem: DeadLetterProblem | undefined): void {
   const { config, target } = box;
   const queue = config.delays === true ? undefined : config.name;
   const fields = { vhost: config.vhost, queue, exchange: target.exchange };
-  if (trouble === undefined) logger.info(fields, `${subjectOf(box)} are sent again`);
-  else logger.warn({ ...fields, reason: trouble }, `${subjectOf(box)} cannot be sent: ${troubleOf(trouble)}`);
+  if (problem === undefined) logger.info(fields, `${subjectOf(box)} are sent again`);
+  else logger.warn({ ...fields, reason: problem }, `${subjectOf(box)} cannot be sent: ${problemText(problem)}`);
 }

@@ -7,14 +7,14 @@ import { driversOf } from './outdated-replicas.ts';
 import type { DiskState, Stamps } from './stamps.ts';
 
 /** A state that older copies of disks have caused, and that only an operator can end. */
-export interface DiskTrouble {
+export interface DiskProblem {
   readonly text: string;
   readonly next: string;
   /** The node that the operator must work on. */
   readonly node: string;
 }
 
-export interface DiskTroublesDependencies {
+export interface DiskProblemsDependencies {
   readonly self: NodeId;
   readonly formation: Formation;
   readonly stamps: Stamps;
@@ -26,28 +26,28 @@ export interface DiskTroublesDependencies {
 const MANUAL = 'see "Older copies of a data directory" in docs/operate/recovery.md';
 
 /** Finds such states for the log and for `warren status` (R38). */
-export class DiskTroubles {
-  readonly #deps: DiskTroublesDependencies;
+export class DiskProblems {
+  readonly #deps: DiskProblemsDependencies;
   readonly #name: string;
   #logged: readonly string[] = [];
 
-  constructor(deps: DiskTroublesDependencies) {
+  constructor(deps: DiskProblemsDependencies) {
     this.#deps = deps;
     this.#name = deps.formation.members.find(({ id }) => id === deps.self)!.name;
   }
 
-  list(): DiskTrouble[] {
+  list(): DiskProblem[] {
     return [this.#outdatedMajority(), this.#contradiction()].filter(one => one !== undefined);
   }
 
-  /** Called regularly: logs the troubles that are new. */
+  /** Called regularly: logs the problems that are new. */
   check(): void {
     const found = this.list();
     for (const { text, next } of found) if (!this.#logged.includes(text)) this.#deps.logger.error({ next }, text);
     this.#logged = found.map(({ text }) => text);
   }
 
-  #outdatedMajority(): DiskTrouble | undefined {
+  #outdatedMajority(): DiskProblem | undefined {
     const { self, stamps, peers, replicas } = this.#deps;
     const { raft } = replicas.metadata.driver;
     // A node that has not answered yet may have the newest disk.
@@ -70,7 +70,7 @@ export class DiskTroubles {
     };
   }
 
-  #contradiction(): DiskTrouble | undefined {
+  #contradiction(): DiskProblem | undefined {
     const groups: GroupId[] = driversOf(this.#deps.replicas)
       .filter(({ raft }) => raft.contradictedAt !== undefined)
       .map(({ group }) => group);
