@@ -13,7 +13,7 @@ import { readAuthorities } from './tls/pem.ts';
 
 /** Whether a node would start with this configuration. The check changes nothing, and contacts no other machine. */
 export type StartCheck =
-  | { readonly ok: true; readonly remarks: readonly string[] }
+  | { readonly ok: true; readonly warnings: readonly string[] }
   | { readonly ok: false; readonly error: string };
 
 export async function checkStart(config: Config, logger: Logger): Promise<StartCheck> {
@@ -70,7 +70,7 @@ async function authorityFault(option: string, path: string): Promise<string | un
   return 'fault' in read ? read.fault : undefined;
 }
 
-/** A port in use is only a remark, because the node with this configuration may be running. */
+/** A port in use is only a warning, because the node with this configuration may be running. */
 async function checkPorts({ listen, tls }: Config, { all, amqp, cluster }: ListenAddresses): Promise<StartCheck> {
   const names = PORT_NAMES.filter(name => tls.certificateFile !== '' || !name.endsWith('Tls'));
   const places = [
@@ -84,12 +84,12 @@ async function checkPorts({ listen, tls }: Config, { all, amqp, cluster }: Liste
     else if (code !== undefined)
       return { ok: false, error: `the node cannot listen on port ${port} of ${host}: ${code}` };
   }
-  const remarks = Array.from(used, ([host, ports]) => {
+  const warnings = Array.from(used, ([host, ports]) => {
     const named =
       ports.size === 1 ? `port ${[...ports][0]} of ${host} is` : `ports ${[...ports].join(', ')} of ${host} are`;
     return `${named} in use, by this node or another program`;
   });
-  return { ok: true, remarks };
+  return { ok: true, warnings };
 }
 
 function listenFault(host: string, port: number): Promise<string | undefined> {

@@ -8,7 +8,7 @@ import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { Topology } from '../../broker/topology/topology.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
-import { remarksOn } from '../parameters/parameter-remarks.ts';
+import { warningsOn } from '../parameters/parameter-warnings.ts';
 import type { ImportDependencies } from './import.ts';
 
 const answer = (result: Result<unknown>): Promise<Result<void>> =>
@@ -96,7 +96,7 @@ export function unchanging({
         const { vhost } = parameter;
         if (vhost !== undefined) copyVhost(vhost);
         const isMissing = vhost !== undefined && access.vhost(vhost) === undefined;
-        return isMissing ? failed({ code: 'no-vhost', vhost }) : { ok: true, value: remarksOn(parameter) };
+        return isMissing ? failed({ code: 'no-vhost', vhost }) : { ok: true, value: warningsOn(parameter) };
       },
     },
     gateway: {

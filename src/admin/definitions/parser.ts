@@ -33,7 +33,7 @@ const PROBLEMS_MAX = 20;
 /** Global parameters that identify the cluster that wrote the document. */
 const CLUSTER_PARAMETERS = ['cluster_name', 'internal_cluster_id', 'cluster_tags'];
 /** Top-level fields that describe the document or its vhost. */
-const REMARKS = new Set([
+const DESCRIPTIVE_FIELDS = new Set([
   'rabbit_version',
   'rabbitmq_version',
   'product_name',
@@ -102,7 +102,8 @@ export function parseDefinitions(document: unknown, options: ParseOptions): Pars
     });
   }
   for (const [section, value] of Object.entries(document)) {
-    if (REMARKS.has(section) || (SECTIONS as readonly string[]).includes(section) || isEmpty(value)) continue;
+    if (DESCRIPTIVE_FIELDS.has(section) || (SECTIONS as readonly string[]).includes(section) || isEmpty(value))
+      continue;
     definitions.push({ kind: 'unsupported', item: `section '${section}'`, why: 'Warren has no such section' });
   }
   if (problems.length === 0) return { ok: true, definitions };
@@ -252,11 +253,11 @@ function parsePolicy(
   const value = policyValue(Object.fromEntries(given.map(field => [field, fields.json(field)])));
   const { known, unknown } = splitSettings(component, value);
   const policy = checkedParameter({ ...place, component, value: known });
-  const remarks = unknown.map((key): Definition => {
+  const warnings = unknown.map((key): Definition => {
     const item = `setting '${key}' of ${itemName({ kind: 'parameter', ...place, component, value })}`;
     return { kind: 'unsupported', item, why: 'Warren has no such setting' };
   });
-  return [policy, ...remarks];
+  return [policy, ...warnings];
 }
 
 const checkedParameter = (parameter: Parameter): Definition =>

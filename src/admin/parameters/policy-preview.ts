@@ -12,7 +12,7 @@ import type { PolicyChange } from './policy-change.ts';
 import { type Effect, type EffectDependencies, effectsOf } from './policy-effects.ts';
 import { LOSSES, type Loss } from './policy-losses.ts';
 import { inSafeOrder } from './policy-order.ts';
-import { type PolicyRemark, PolicyRemarks } from './policy-remarks.ts';
+import { type PolicyWarning, PolicyWarningTexts } from './policy-warnings.ts';
 
 export interface SettingChange {
   readonly name: string;
@@ -86,7 +86,7 @@ export class PolicyPreviews {
     const changed = effects.flatMap(effect => queueChange(effect, change) ?? []);
     const goingIn = ({ losses, surplus }: QueueChange): number => Math.max(messagesIn(losses, ['deleted']), surplus);
     changed.sort((a, b) => goingIn(b) - goingIn(a) || (a.queue < b.queue ? -1 : 1));
-    const remarks = await this.#remarksOn(effects);
+    const warnings = await this.#warningsOn(effects);
     return {
       ok: true,
       value: {
@@ -97,7 +97,7 @@ export class PolicyPreviews {
         surplus: changed.reduce((sum, { surplus }) => sum + surplus, 0),
         losses: totalsOf(changed.flatMap(({ losses }) => losses)),
         first: changed.slice(0, SHOWN_MAX),
-        remarks: firstTexts(remarks.filter(({ topic }) => topic === 'lost-setting' || topic === 'no-effect')),
+        remarks: firstTexts(warnings.filter(({ topic }) => topic === 'lost-setting' || topic === 'no-effect')),
       },
     };
   }
@@ -110,8 +110,8 @@ export class PolicyPreviews {
     }
     const effects: Effect[][] = [];
     for (const [vhost, own] of vhosts) effects.push(await effectsOf(this.#deps, vhost, own, isStepwise));
-    const remarks = await this.#remarksOn(effects.flat());
-    return { warnings: firstTexts(remarks), deletesData: remarks.some(({ topic }) => topic === 'deletion') };
+    const warnings = await this.#warningsOn(effects.flat());
+    return { warnings: firstTexts(warnings), deletesData: warnings.some(({ topic }) => topic === 'deletion') };
   }
 
   /** The warnings for an import, which sets one policy after the other, and leaves a policy alone if it has the same value. */
@@ -128,23 +128,23 @@ export class PolicyPreviews {
     );
   }
 
-  async #remarksOn(effects: readonly Effect[]): Promise<PolicyRemark[]> {
-    const remarks = new PolicyRemarks();
+  async #warningsOn(effects: readonly Effect[]): Promise<PolicyWarning[]> {
+    const warnings = new PolicyWarningTexts();
     const turns = turnsOf(this.#deps);
     for (const effect of effects) {
       if (turns.isOver) await turns.pause();
-      remarks.add(effect);
+      warnings.add(effect);
     }
-    return remarks.all();
+    return warnings.all();
   }
 }
 
 const faultIn = ({ value, ...key }: PolicyChange): BrokerError | undefined =>
   value === undefined ? undefined : checkParameterCommand({ kind: 'set-parameter', ...key, value });
 
-function firstTexts(remarks: readonly PolicyRemark[]): string[] {
-  const texts = remarks.slice(0, WARNINGS_MAX).map(({ text }) => text);
-  return remarks.length > WARNINGS_MAX ? [...texts, `and ${remarks.length - WARNINGS_MAX} more warnings`] : texts;
+function firstTexts(warnings: readonly PolicyWarning[]): string[] {
+  const texts = warnings.slice(0, WARNINGS_MAX).map(({ text }) => text);
+  return warnings.length > WARNINGS_MAX ? [...texts, `and ${warnings.length - WARNINGS_MAX} more warnings`] : texts;
 }
 
 function queueChange({ record, before, after, losses }: Effect, { component }: PolicyChange): QueueChange | undefined {

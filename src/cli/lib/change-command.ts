@@ -11,10 +11,10 @@ interface ChangeSpec extends Omit<Command, 'flags' | 'run'> {
   readonly change: (given: Given) => Change | string;
 }
 
-/** Sends a change. Prints only remarks about parts without effect. */
+/** Sends a change. Prints only warnings about parts without effect. */
 export async function sendChange(client: AdminClient, change: Change): Promise<void> {
   const { remarks } = await client.api<{ readonly remarks: readonly string[] }>('POST', 'warren/cli/changes', change);
-  for (const remark of remarks) complain(remark);
+  for (const warning of remarks) complain(warning);
 }
 
 /** Returns a command that sends one change. */

@@ -55,22 +55,23 @@ export function givenConfig(
   return configOfInstance(read.config, Number(instance), hostname());
 }
 
-/** Returns remarks about valid settings that may have another meaning than intended. */
-export function configRemarks(
+/** Returns warnings about valid settings that may have another meaning than intended. */
+export function configWarnings(
   path: string | undefined,
   config: Config,
   environment: Environment = process.env,
 ): readonly string[] {
-  const remarks = [...readFiles(path, environment).remarks];
-  if (/^\s|\s$/.test(config.defaultPassword)) remarks.push('the password of "defaultUser" begins or ends with a space');
+  const warnings = [...readFiles(path, environment).warnings];
+  if (/^\s|\s$/.test(config.defaultPassword))
+    warnings.push('the password of "defaultUser" begins or ends with a space');
   const { keepMs } = config.audit;
   if (keepMs > 0 && keepMs < DAY_MS) {
-    remarks.push(`"audit.keep" is ${keepMs / MINUTE_MS} minutes; months are written with a capital M, such as 6M`);
+    warnings.push(`"audit.keep" is ${keepMs / MINUTE_MS} minutes; months are written with a capital M, such as 6M`);
   }
   if (/[\r\n]$|^(["']).*\1$/s.test(config.secret)) {
-    remarks.push('"secret" has a line break at its end or quotes around it; all nodes need the same secret with them');
+    warnings.push('"secret" has a line break at its end or quotes around it; all nodes need the same secret with them');
   }
-  return remarks;
+  return warnings;
 }
 
 /** Returns the configuration of a node from its file, the environment, and the files that these name. */
@@ -109,7 +110,7 @@ interface OwnDocument {
 /** The configuration, and sentences about the files that it comes from. */
 interface ReadFiles {
   readonly result: ConfigResult;
-  readonly remarks: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -124,21 +125,21 @@ function readFiles(path: string | undefined, environment: Environment, only?: re
     if (misnamed !== undefined) throw new WrongInput(misnamed);
     const named = [...(own.conf === undefined ? [] : [own.conf]), ...namedFiles(environment).map(readNamed)];
     const directory = mountedDirectory(own.value, environment);
-    const mounted = directory === '' ? { files: [], remarks: [] } : mountedFiles(directory, environment);
+    const mounted = directory === '' ? { files: [], warnings: [] } : mountedFiles(directory, environment);
     const found = mounted.files.filter(file => !named.some(other => resolve(other.path) === file.path));
     const files = [...found, ...named];
-    const { result, remarks } =
+    const { result, warnings } =
       files.length === 0
-        ? { result: parseConfig(own.value, environment, only), remarks: [] }
+        ? { result: parseConfig(own.value, environment, only), warnings: [] }
         : readTogether(own.value, files, environment, only);
-    if (!result.ok) return { result, remarks: [] };
+    if (!result.ok) return { result, warnings: [] };
     const { config } = result;
     const isEmpty = path !== undefined && files.length === 0 && (own.value ?? undefined) === undefined;
     const empty = `the configuration file ${path} has no settings; the data directory is ${config.dataDir}`;
     const unused = directory === '' ? [] : unusedMounts(directory, config);
-    return { result, remarks: [...remarks, ...mounted.remarks, ...unused, ...(isEmpty ? [empty] : [])] };
+    return { result, warnings: [...warnings, ...mounted.warnings, ...unused, ...(isEmpty ? [empty] : [])] };
   } catch (error) {
-    if (error instanceof WrongInput) return { result: { ok: false, error: error.message }, remarks: [] };
+    if (error instanceof WrongInput) return { result: { ok: false, error: error.message }, warnings: [] };
     throw error;
   }
 }
@@ -163,7 +164,7 @@ function readTogether(
     given.has(option) ||
     (option === 'defaultPassword' && isGiven('defaultPasswordFile'));
   const options = { isGiven, memoryBytes: usableBytes(), isMounted: files.every(file => file.isMounted) };
-  /** Remarks by the places of their lines. */
+  /** Warnings by the places of their lines. */
   const skipped = new Map<string, string>();
   let foundingFault: string | undefined;
   for (;;) {
@@ -176,12 +177,12 @@ function readTogether(
         only,
       );
       if (!result.ok) throw inWordsOf(converted, result.error, environment);
-      const remarks = [...skipped.values(), ...converted.remarks];
+      const warnings = [...skipped.values(), ...converted.warnings];
       if (ignored.length > 0)
-        remarks.push(`these keys of rabbitmq.conf have no equivalent and no effect: ${ignored.join(', ')}`);
+        warnings.push(`these keys of rabbitmq.conf have no equivalent and no effect: ${ignored.join(', ')}`);
       if (unfollowed.length > 0)
         foundingFault ??= `${unfollowed[0]}; remove the line to start a new cluster without this protection`;
-      return { result: { ok: true, config: { ...result.config, unfollowed, foundingFault } }, remarks };
+      return { result: { ok: true, config: { ...result.config, unfollowed, foundingFault } }, warnings };
     } catch (error) {
       if (!(error instanceof WrongLine) || error.line.isMounted !== true) throw error;
       const isNeeded = !isDispensable(error.line, isGiven);

@@ -54,7 +54,7 @@ export async function reportTask(
   }
   const { done = 0, state, reason, remarks } = await taskEnd(client, id, what);
   print(isJson ? `{"${what}s":${done}}\n` : `${did} ${numbered(done, what)}\n`);
-  for (const remark of remarks) complain(remark);
+  for (const warning of remarks) complain(warning);
   if (ifNone !== undefined && done === 0 && remarks.length === 0 && state === 'done') complain(ifNone);
   if (state !== 'done') return complain(reason ?? `bulk operation ${id} was ${state}`);
   return remarks.length === 0 ? EXIT_OK : EXIT_PARTLY;

@@ -13,10 +13,10 @@ import {
   type PlanRow,
   type PlanStage,
   planMove,
-  remarksOnAdditive,
-  remarksOnExport,
-  remarksOnImport,
-  remarksOnLinks,
+  warningsOnAdditive,
+  warningsOnExport,
+  warningsOnImport,
+  warningsOnLinks,
 } from './plan.ts';
 import { sidesOf } from './progress.ts';
 import { problemWith } from './recognition.ts';
@@ -38,13 +38,13 @@ export async function readPlan(client: AdminClient, wanted: WantedMove): Promise
   ];
   if (to === 'there') {
     const { exchange_types: types = [] } = await other.overview();
-    const left = remarksOnExport(parsed.definitions, new Set(types.map(({ name }) => name)));
-    return planMove([...first, ...left, ...remarksOnAdditive(parsed.definitions, others)], queues);
+    const left = warningsOnExport(parsed.definitions, new Set(types.map(({ name }) => name)));
+    return planMove([...first, ...left, ...warningsOnAdditive(parsed.definitions, others)], queues);
   }
-  const last = remarksOnLinks(others, vhost);
+  const last = warningsOnLinks(others, vhost);
   const checked: ImportedEntry[] = [];
   for await (const part of sendDefinitions(client, 'checkDefinitions', moved)) checked.push(...part);
-  return planMove([...first, ...last, ...remarksOnImport(parsed.definitions, checked)], queues);
+  return planMove([...first, ...last, ...warningsOnImport(parsed.definitions, checked)], queues);
 }
 
 /** Returns a row if this cluster cannot log in at the other broker, as the bridges must. */

@@ -14,7 +14,7 @@ import { queueText, type SideQueue } from './side.ts';
  */
 export type PlanStage = 'first' | 'last' | 'meanwhile' | 'different' | 'left' | 'client';
 
-/** One remark in the plan of a move. */
+/** One warning in the plan of a move. */
 export interface PlanRow {
   readonly item: string;
   readonly verdict: PlanStage;
@@ -44,9 +44,9 @@ const REPLIES: PlanRow = {
 const OWN_USER = 'a user of this name is here already, and stays as it is, with its password';
 const LEFT: readonly ImportedEntry['outcome'][] = ['unsupported', 'dangling', 'failed'];
 
-/** Separates the queues that move from those that stay. `remarks` are about the definitions. */
-export function planMove(remarks: readonly PlanRow[], all: readonly SideQueue[]): MovePlan {
-  const rows = [...remarks, REPLIES];
+/** Separates the queues that move from those that stay. `warnings` are about the definitions. */
+export function planMove(warnings: readonly PlanRow[], all: readonly SideQueue[]): MovePlan {
+  const rows = [...warnings, REPLIES];
   const isLeft = new Set(rows.filter(({ verdict }) => verdict === 'left').map(({ item }) => item));
   const queues: SideQueue[] = [];
   for (const queue of all) {
@@ -58,7 +58,7 @@ export function planMove(remarks: readonly PlanRow[], all: readonly SideQueue[])
   for (const queue of queues) {
     const item = `queue ${queueText(queue)}`;
     if (queue.messages === undefined) rows.push({ item, verdict: 'first', why: SILENT });
-    if (queue.limit !== undefined) rows.push({ item, verdict: 'meanwhile', why: limitRemark(queue.limit) });
+    if (queue.limit !== undefined) rows.push({ item, verdict: 'meanwhile', why: limitWarning(queue.limit) });
   }
   return {
     rows,
@@ -68,11 +68,11 @@ export function planMove(remarks: readonly PlanRow[], all: readonly SideQueue[])
   };
 }
 
-const limitRemark = (limit: QueueLimit): string =>
+const limitWarning = (limit: QueueLimit): string =>
   `the limit of ${limitText(limit)} counts on each side; if both together have more at the end, start consumers or raise the limit before you finish`;
 
 /** Returns the commands that end the other broker's shovels and federation links, which it counts as clients. */
-export const remarksOnLinks = (others: Definitions, vhost: string | undefined): PlanRow[] =>
+export const warningsOnLinks = (others: Definitions, vhost: string | undefined): PlanRow[] =>
   linksIn(others, vhost).map(link => ({ item: endOf(link), verdict: 'last', why: LINK }));
 
 /** Bridges need permissions in each virtual host, which an administrator of RabbitMQ may not have. */
@@ -86,14 +86,14 @@ export function missingPermissions(others: Definitions, user: string, queues: re
   return [...vhosts].map(vhost => ({ item: `vhost '${vhost}'`, verdict: 'first', why }));
 }
 
-/** Returns remarks about definitions that this cluster would refuse or change. */
-export function remarksOnImport(definitions: readonly Definition[], checked: readonly ImportedEntry[]): PlanRow[] {
+/** Returns warnings about definitions that this cluster would refuse or change. */
+export function warningsOnImport(definitions: readonly Definition[], checked: readonly ImportedEntry[]): PlanRow[] {
   const results = new Map(checked.map(result => [result.item, result]));
   return definitions.flatMap(definition => rowsOf(definition, results.get(itemName(definition))));
 }
 
-/** Returns remarks about definitions that the other broker does not support. It refuses further invalid ones during the import. */
-export function remarksOnExport(definitions: readonly Definition[], exchangeTypes: ReadonlySet<string>): PlanRow[] {
+/** Returns warnings about definitions that the other broker does not support. It refuses further invalid ones during the import. */
+export function warningsOnExport(definitions: readonly Definition[], exchangeTypes: ReadonlySet<string>): PlanRow[] {
   return definitions.flatMap(definition =>
     definition.kind === 'exchange' && !exchangeTypes.has(definition.type)
       ? [
@@ -108,7 +108,7 @@ export function remarksOnExport(definitions: readonly Definition[], exchangeType
 }
 
 /** Returns a row for each additive policy that the other broker would ignore. `others` are its definitions. */
-export function remarksOnAdditive(definitions: readonly Definition[], others: Definitions): PlanRow[] {
+export function warningsOnAdditive(definitions: readonly Definition[], others: Definitions): PlanRow[] {
   if (others.product_name === 'Warren') return [];
   const why = 'only Warren has additive policies; set its keys in an ordinary policy there';
   return definitions
@@ -127,9 +127,9 @@ function rowsOf(definition: Definition, result: ImportedEntry | undefined): Plan
     return outcome === 'updated' ? [{ item, verdict: 'different', why: OWN_USER }] : [];
   }
   if (outcome === 'differs') return [{ item, verdict: 'different', why: `it is here already, and stays: ${why}` }];
-  const isRemark = why !== '' && (definition.kind === 'parameter' || outcome === 'updated');
-  const remarks: PlanRow[] = isRemark ? [{ item, verdict: 'different', why }] : [];
-  if (definition.kind !== 'queue') return remarks;
+  const isWarning = why !== '' && (definition.kind === 'parameter' || outcome === 'updated');
+  const warnings: PlanRow[] = isWarning ? [{ item, verdict: 'different', why }] : [];
+  if (definition.kind !== 'queue') return warnings;
   const type = definition.arguments.get('x-queue-type');
   const isStream = type?.type === 'string' && type.value === 'stream';
   return QUEUE_ARGUMENTS.filter(

@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { remark } from './output.ts';
+import { unlessQuiet } from './output.ts';
 import type { OwnNode } from './own-node.ts';
 import { EXIT, Fault, type Tool, type Tools, untilCheckPasses } from './tool.ts';
 
@@ -38,7 +38,7 @@ const checkRunning: Tool = {
   heading: (_words, node) => `Checking if RabbitMQ is running on node ${node.name} ...`,
   run: async (node, words) => {
     await checkReady(node);
-    return remark(words, `RabbitMQ on node ${node.name} is fully booted and running`);
+    return unlessQuiet(words, `RabbitMQ on node ${node.name} is fully booted and running`);
   },
 };
 
@@ -63,7 +63,7 @@ const checkPortConnectivity: Tool = {
   heading: (_words, node) => `Testing TCP connections to ports ${node.ports.join(', ')} of node ${node.name} ...`,
   run: async (node, words) => {
     await checkPorts(node, node.ports);
-    return remark(words, 'Successfully connected to all of them.');
+    return unlessQuiet(words, 'Successfully connected to all of them.');
   },
 };
 
@@ -76,7 +76,7 @@ const checkPortListener: Tool = {
       throw new Fault(EXIT.usage, `${words.rest[0]} is no port`);
     }
     await checkPorts(node, [port]);
-    return remark(words, `A listener for port ${port} is running on node ${node.name}.`);
+    return unlessQuiet(words, `A listener for port ${port} is running on node ${node.name}.`);
   },
 };
 
@@ -89,7 +89,7 @@ const checkAlarms: Tool = {
     if (alarms.length > 0) {
       throw new Fault(EXIT.software, `node ${node.name} has alarms: ${alarms.join(', ')}`);
     }
-    return remark(words, `Node ${node.name} reported no alarms, local or clusterwide`);
+    return unlessQuiet(words, `Node ${node.name} reported no alarms, local or clusterwide`);
   },
 };
 
@@ -113,7 +113,7 @@ const checkCritical: Tool = {
   run: async (node, words) => {
     const reason = await criticality(node);
     if (reason !== undefined) throw new Fault(EXIT.unavailable, reason);
-    return remark(words, `Node ${node.name} reported no quorum queues with minimum quorum`);
+    return unlessQuiet(words, `Node ${node.name} reported no quorum queues with minimum quorum`);
   },
 };
 
@@ -121,7 +121,7 @@ const checkCritical: Tool = {
 const checkMirrors: Tool = {
   run: async (node, words) => {
     await checkReady(node);
-    return remark(words, `Node ${node.name} has no classic mirrored queues`);
+    return unlessQuiet(words, `Node ${node.name} has no classic mirrored queues`);
   },
 };
 

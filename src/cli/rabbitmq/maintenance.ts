@@ -1,5 +1,5 @@
 import { awaitQuorum, CRITICALITY_TOOLS, checkReady } from './checks.ts';
-import { type Row, remark, tableText } from './output.ts';
+import { type Row, tableText, unlessQuiet } from './output.ts';
 import { at, orMissing } from './own-node.ts';
 import { EXIT, type Tool, type Tools } from './tool.ts';
 
@@ -18,7 +18,7 @@ const leaveToStop: Tool = {
 const serve: Tool = {
   run: async (node, words) => {
     await checkReady(node);
-    return remark(words, `Node ${node.name} serves clients`);
+    return unlessQuiet(words, `Node ${node.name} serves clients`);
   },
 };
 
@@ -27,7 +27,7 @@ const rebalance: Tool = {
   options: ['vhost-pattern', 'queue-pattern'],
   run: async (node, words) => {
     await node.ask('POST', '/rebalance/queues');
-    return remark(words, 'The cluster balances the leaders of queues by itself.');
+    return unlessQuiet(words, 'The cluster balances the leaders of queues by itself.');
   },
 };
 

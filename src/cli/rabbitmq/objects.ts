@@ -3,7 +3,7 @@ import type { ImportResult } from '../../admin/definitions/definitions.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
 import { longJsonText, parseLongJson } from '../../lib/exact-json.ts';
 import { readTextFile } from '../../node/config/text-input.ts';
-import { type Row, remark, tableText } from './output.ts';
+import { type Row, tableText, unlessQuiet } from './output.ts';
 import { at, orMissing } from './own-node.ts';
 import { parsed } from './parameters.ts';
 import { EXIT, Fault, type Tool, type Tools } from './tool.ts';
@@ -137,7 +137,7 @@ export const OBJECT_TOOLS: Tools = {
       const { results } = (await node.ask('POST', '/definitions?results=true', { body })) as Imported;
       const skipped = results.filter(({ outcome }) => SKIPPED.includes(outcome));
       for (const { item, detail } of skipped) process.stderr.write(`Not imported: ${item}: ${detail}\n`);
-      return remark(words, 'The definitions are imported.');
+      return unlessQuiet(words, 'The definitions are imported.');
     },
   },
   version: { run: () => Promise.resolve(`${RABBITMQ_VERSION}\n`) },

@@ -4,7 +4,7 @@ import type { Words } from './words.ts';
 export type Row = Readonly<Record<string, unknown>>;
 
 /** Returns a line that is only for people. `--quiet` leaves it out. */
-export const remark = ({ isQuiet }: Words, text: string): string => (isQuiet ? '' : `${text}\n`);
+export const unlessQuiet = ({ isQuiet }: Words, text: string): string => (isQuiet ? '' : `${text}\n`);
 
 /**
  * Formats rows like RabbitMQ's tools: separated by tabs with a header, as comma-separated values, or as JSON. `empty` replaces a table

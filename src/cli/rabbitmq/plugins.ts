@@ -1,6 +1,6 @@
 import { BUILT_IN_PLUGINS } from '../../broker/port/rabbitmq-plugins.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
-import { remark } from './output.ts';
+import { unlessQuiet } from './output.ts';
 import type { OwnNode } from './own-node.ts';
 import { EXIT, Fault, type Tool, type Tools } from './tool.ts';
 import type { Words } from './words.ts';
@@ -37,7 +37,7 @@ function change(
       const named = words.options.has('all') ? BUILT_IN_PLUGINS : words.rest;
       const before = await enabledByName(node);
       await enableOnly(node, changed(before, named), before);
-      return remark(
+      return unlessQuiet(
         words,
         [
           `${verb} plugins on node ${node.name}:`,
@@ -113,7 +113,7 @@ export const PLUGIN_TOOLS: Tools = {
     run: async (node, words) => {
       const { rest } = words;
       const missing = rest.filter(name => !BUILT_IN_PLUGINS.includes(name));
-      if (missing.length === 0) return remark(words, `Plugin ${rest.join(', ')} is enabled on node ${node.name}`);
+      if (missing.length === 0) return unlessQuiet(words, `Plugin ${rest.join(', ')} is enabled on node ${node.name}`);
       throw new Fault(EXIT.unavailable, `Plugin ${missing.join(', ')} is not enabled on node ${node.name}`);
     },
   },

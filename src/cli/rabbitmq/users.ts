@@ -1,5 +1,5 @@
 import { readNewPassword, readPassword } from '../lib/passwords.ts';
-import { remark, tableText } from './output.ts';
+import { tableText, unlessQuiet } from './output.ts';
 import { ApiFault, at, type OwnNode, orMissing } from './own-node.ts';
 import { EXIT, Fault, type Tools } from './tool.ts';
 
@@ -69,7 +69,7 @@ export const USER_TOOLS: Tools = {
         const isThere = error instanceof ApiFault && error.httpStatus === 412;
         throw isThere ? new Fault(EXIT.software, `User "${user}" already exists`) : error;
       }
-      return remark(
+      return unlessQuiet(
         words,
         "Done. Don't forget to grant the user permissions to some virtual hosts! See 'rabbitmqctl help set_permissions' to learn more.",
       );

@@ -1,7 +1,7 @@
 import { type UsedSetting, usedSettings } from '../../node/config/used-settings.ts';
 import { checkStart } from '../../node/start-check.ts';
 import { complain, EXIT_OK, print } from '../lib/command.ts';
-import { configRemarks, givenConfig } from '../lib/configuration.ts';
+import { configWarnings, givenConfig } from '../lib/configuration.ts';
 import { type Column, textTable } from '../lib/table.ts';
 
 const COLUMNS: readonly Column<UsedSetting>[] = [
@@ -18,8 +18,8 @@ export async function checkServer(flags: ReadonlyMap<string, string>): Promise<n
   const say = (_: object, text: string): void => void complain(text);
   const checked = await checkStart(config, { info: () => {}, warn: say, error: say });
   if (!checked.ok) return complain(checked.error);
-  for (const remark of [...configRemarks(flags.get('config'), config), ...config.unfollowed, ...checked.remarks])
-    complain(remark);
+  for (const warning of [...configWarnings(flags.get('config'), config), ...config.unfollowed, ...checked.warnings])
+    complain(warning);
   print(`${textTable(COLUMNS, usedSettings(config))}\n\nA node can start with this configuration.\n`);
   return EXIT_OK;
 }

@@ -5,7 +5,7 @@ import { logOutput } from '../../node/log/log-output.ts';
 import { createLogger } from '../../node/log/logging.ts';
 import { type NodePorts, RunningNode } from '../../node/node.ts';
 import { EXIT_ERROR } from '../lib/command.ts';
-import { configRemarks, givenConfig } from '../lib/configuration.ts';
+import { configWarnings, givenConfig } from '../lib/configuration.ts';
 
 /** The message to a parent process (`warren dev`) over its IPC channel. */
 export interface ReadyMessage {
@@ -33,9 +33,9 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
   if (!read.ok) return complain(read.error);
   const { config } = read;
   const logger = createLogger(config);
-  // A remark may be about the loss of data, so no log level hides it.
+  // A warning may be about the loss of data, so no log level hides it.
   const level = config.log.level === 'error' ? 'error' : 'warn';
-  for (const remark of configRemarks(flags.get('config'), config)) logger[level]({}, remark);
+  for (const warning of configWarnings(flags.get('config'), config)) logger[level]({}, warning);
   for (const line of config.unfollowed) logger.error({}, line);
   const clock = new SystemClock();
 

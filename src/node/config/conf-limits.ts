@@ -19,7 +19,7 @@ const NUMBERS: readonly (readonly [key: string, path: string, unlimited?: string
 const BINARY = /^(\d+)([kmg])b?$/i;
 const RANGES = new Map(OPTIONS.map(({ path, range }) => [path, range]));
 
-/** Converts limits. A value that Warren does not have becomes the nearest one, with a remark. `memoryBytes` is that of the machine. */
+/** Converts limits. A value that Warren does not have becomes the nearest one, with a warning. `memoryBytes` is that of the machine. */
 export function convertLimits(conf: ConfSettings, memoryBytes: number): void {
   for (const [key, path, unlimited] of NUMBERS) {
     const line = conf.take(key);
@@ -40,7 +40,7 @@ export function setNearest(conf: ConfSettings, path: string, value: number, line
   const [min, max] = RANGES.get(path)!;
   const nearest = Math.min(Math.max(Math.round(value), min), max);
   if (nearest !== value && !conf.isGiven(path))
-    conf.remark(line, `the node uses the nearest value that it has, ${nearest}`);
+    conf.warn(line, `the node uses the nearest value that it has, ${nearest}`);
   conf.set(path, nearest, line);
 }
 
@@ -78,7 +78,7 @@ function convertClusterName(conf: ConfSettings): void {
   if (line === undefined) return;
   if (conf.isMounted && conf.isGiven('peers') && !conf.isGiven('clusterName')) {
     // Nodes of releases that do not read mounted files have the default name, and would refuse this one.
-    conf.remark(line, 'it has no effect on a node with peers; set WARREN_CLUSTER_NAME on all nodes');
+    conf.warn(line, 'it has no effect on a node with peers; set WARREN_CLUSTER_NAME on all nodes');
     return;
   }
   const name =
@@ -86,7 +86,7 @@ function convertClusterName(conf: ConfSettings): void {
       .replace(/[^\w.-]/g, '-')
       .replace(/^[^A-Za-z0-9]+/, '')
       .slice(0, 63) || CLUSTER_NAME_DEFAULT;
-  if (name !== line.value) conf.remark(line, `the name of the cluster is ${name}`);
+  if (name !== line.value) conf.warn(line, `the name of the cluster is ${name}`);
   conf.set('clusterName', name, line);
 }
 
@@ -105,6 +105,6 @@ function convertLevels(conf: ConfSettings): void {
   if (line === undefined) return;
   const level = LEVELS[line.value] ?? refuse(line, `it must be one of ${Object.keys(LEVELS).join(', ')}`);
   const isSame = level === line.value || line.value === 'warning';
-  if (!isSame) conf.remark(line, `the node uses the nearest level that it has, ${level}`);
+  if (!isSame) conf.warn(line, `the node uses the nearest level that it has, ${level}`);
   conf.set('log.level', level, line);
 }

@@ -28,7 +28,7 @@ export function convertLogins(conf: ConfSettings): void {
   if (isAsked && !isOffered('EXTERNAL') && !conf.isGiven('tls.userFrom')) {
     const text =
       'clients can log in with a certificate although EXTERNAL is not listed, unless WARREN_TLS_USER_FROM is none';
-    conf.remark(mechanisms[0]!, text);
+    conf.warn(mechanisms[0]!, text);
   }
   convertAnonymous(conf, isOffered('ANONYMOUS'));
 }
@@ -37,7 +37,7 @@ export function convertLogins(conf: ConfSettings): void {
 function convertAnonymous(conf: ConfSettings, isOffered: boolean): void {
   const [user, password] = [conf.take('anonymous_login_user'), conf.take('anonymous_login_pass')];
   if (password?.value.startsWith('encrypted:') === true)
-    conf.remark(password, 'it has no effect; a node of Warren does not decrypt values');
+    conf.warn(password, 'it has no effect; a node of Warren does not decrypt values');
   else if (password !== undefined) conf.set('mqttAnonymousPassword', password.value, password);
   if (user !== undefined) {
     const name = user.value === 'none' ? '' : user.value;
@@ -46,7 +46,7 @@ function convertAnonymous(conf: ConfSettings, isOffered: boolean): void {
   }
   const allowed = conf.take('mqtt.allow_anonymous');
   if (allowed === undefined || allowed.value === 'true') return;
-  if (allowed.value !== 'false') conf.remark(allowed, 'it must be true or false; the node uses false');
+  if (allowed.value !== 'false') conf.warn(allowed, 'it must be true or false; the node uses false');
   conf.set('mqttAnonymousUser', '', allowed);
 }
 

@@ -33,7 +33,7 @@ const WITHOUT_EFFECT = ['enabled_plugins', 'rabbitmq-env.conf'];
 /** The files in the directory that a node reads, and sentences about the others. */
 export interface MountedFiles {
   readonly files: readonly ConfText[];
-  readonly remarks: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 /**
@@ -49,17 +49,17 @@ export function mountedFiles(directory: string, environment: Environment): Mount
     ...(more ? [] : filesLike(resolve(directory, 'conf.d', '*.conf'))),
   ];
   const files: ConfText[] = [];
-  const remarks = present(WITHOUT_EFFECT).map(path => `${path} has no effect`);
+  const warnings = present(WITHOUT_EFFECT).map(path => `${path} has no effect`);
   for (const path of paths) {
     if (statSync(path, { throwIfNoEntry: false })?.isDirectory() === true) {
-      remarks.push(`${path} is a directory and is not read; Docker creates one if the file to mount does not exist`);
+      warnings.push(`${path} is a directory and is not read; Docker creates one if the file to mount does not exist`);
       continue;
     }
     const text = textOf(path);
-    if (IN_ERLANG.includes(basename(path)) || isErlang(text)) remarks.push(remarkOnTerms(path, text));
+    if (IN_ERLANG.includes(basename(path)) || isErlang(text)) warnings.push(warningAboutTerms(path, text));
     else files.push({ path, text, isMounted: true });
   }
-  return { files, remarks };
+  return { files, warnings };
 }
 
 function textOf(path: string): string {
@@ -70,11 +70,11 @@ function textOf(path: string): string {
   return ('text' in input ? input.text : readFileSync(path, 'utf8')).replace(/\r(?!\n)/g, '\n');
 }
 
-function remarkOnTerms(path: string, text: string): string {
-  const remark = `${path} has Erlang terms and is not read; write its settings as in rabbitmq.conf`;
+function warningAboutTerms(path: string, text: string): string {
+  const warning = `${path} has Erlang terms and is not read; write its settings as in rabbitmq.conf`;
   const key = PROTECTING_TERM.exec(text.replace(/("(?:[^"\\\n]|\\.)*")|%.*/g, '$1'))?.[1];
-  if (key === undefined) return remark;
-  throw new WrongInput(`${remark}. A node does not start without its ${key}: ${WAY_OUT}`);
+  if (key === undefined) return warning;
+  throw new WrongInput(`${warning}. A node does not start without its ${key}: ${WAY_OUT}`);
 }
 
 /** Whether a node may start without a line that it cannot use. `isGiven` says whether a setting of Warren has a value. */
@@ -92,14 +92,14 @@ export function unusedMounts(
   { dataDir, definitionsFile }: { readonly dataDir: string; readonly definitionsFile: string },
   volume = VOLUME,
 ): readonly string[] {
-  const remarks: string[] = [];
+  const warnings: string[] = [];
   const definitions = join(directory, 'definitions.json');
   if (definitionsFile === '' && existsSync(definitions))
-    remarks.push(`${definitions} is not imported; name it in load_definitions, or in WARREN_DEFINITIONS_FILE`);
+    warnings.push(`${definitions} is not imported; name it in load_definitions, or in WARREN_DEFINITIONS_FILE`);
   if (existsSync(volume) && !`${resolve(dataDir)}/`.startsWith(`${volume}/`)) {
-    remarks.push(
+    warnings.push(
       `the node stores nothing in ${volume}: its data is in ${dataDir}, and is lost with the container unless a volume holds it; mount the volume at /var/lib/warren`,
     );
   }
-  return remarks;
+  return warnings;
 }

@@ -26,7 +26,7 @@ const NUMBERS: readonly (readonly [key: string, path: string, factor: number])[]
   ['mqtt.prefetch', 'mqttPrefetch', 1],
 ];
 
-/** Converts the defaults of single protocols. Earlier releases start with any value of these keys, so a wrong one is only a remark. */
+/** Converts the defaults of single protocols. Earlier releases start with any value of these keys, so a wrong one is only a warning. */
 export function convertProtocols(conf: ConfSettings): void {
   for (const [key, path] of Object.entries(SAME)) {
     const line = conf.take(key);
@@ -35,7 +35,7 @@ export function convertProtocols(conf: ConfSettings): void {
     const text = typeof fallback === 'boolean' ? line.value.toLowerCase() : line.value;
     // A type of queues may be named by its module.
     const value = path === 'defaultQueueType' ? text.replace(/^rabbit_(\w+)_queue$/, '$1') : text;
-    if (parse(value) === undefined) conf.remark(line, `it has no effect; it must be ${wanted}`);
+    if (parse(value) === undefined) conf.warn(line, `it has no effect; it must be ${wanted}`);
     else conf.set(path, value, line);
   }
   for (const [key, path, factor] of NUMBERS) {
@@ -45,6 +45,6 @@ export function convertProtocols(conf: ConfSettings): void {
     const isUnlimited = line.value === 'infinity' || (path === 'mqttPrefetch' && line.value === '0');
     if (isUnlimited) setNearest(conf, path, Number.POSITIVE_INFINITY, line);
     else if (/^\d+$/.test(line.value)) setNearest(conf, path, Number(line.value) * factor, line);
-    else conf.remark(line, 'it has no effect; it must be a whole number');
+    else conf.warn(line, 'it has no effect; it must be a whole number');
   }
 }

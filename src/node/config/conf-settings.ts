@@ -10,7 +10,7 @@ export class ConfSettings {
   readonly document: Record<string, unknown> = {};
   readonly sources = new Map<string, ConfLine>();
   /** Sentences about values that have another effect than in RabbitMQ. */
-  readonly remarks: string[] = [];
+  readonly warnings: string[] = [];
   /** Sentences about lines that protect something, and that the node cannot follow although earlier releases accepted them. */
   readonly unfollowed: string[] = [];
   /** Whether all files were found in the image. Where they say nothing, its defaults apply, not those of RabbitMQ. */
@@ -65,8 +65,8 @@ export class ConfSettings {
     if (line !== undefined) this.sources.set(path, line);
   }
 
-  remark(line: ConfLine, text: string): void {
-    this.remarks.push(`${shown(line)}: ${text}`);
+  warn(line: ConfLine, text: string): void {
+    this.warnings.push(`${shown(line)}: ${text}`);
   }
 
   cannotFollow(line: ConfLine, text: string): void {

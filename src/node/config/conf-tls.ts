@@ -100,7 +100,7 @@ function convertVersions(conf: ConfSettings, section: string): void {
   if (line === undefined) return;
   const known = VERSIONS.filter(version => lines.some(({ value }) => value === version));
   const other = lines.find(({ value }) => !VERSIONS.includes(value));
-  if (other !== undefined) conf.remark(other, 'a node of Warren accepts TLS 1.2 and 1.3 only');
+  if (other !== undefined) conf.warn(other, 'a node of Warren accepts TLS 1.2 and 1.3 only');
   const lowest = (known[0] ?? VERSIONS[0]!).slice('tlsv'.length);
   const path = 'tls.versionMin';
   const before = conf.document[path];

@@ -69,7 +69,7 @@ export interface ConvertedConf {
   /** Keys without an equivalent. */
   readonly ignored: readonly string[];
   /** Sentences about values that have another effect than in RabbitMQ. */
-  readonly remarks: readonly string[];
+  readonly warnings: readonly string[];
   /** Sentences about lines that protect something, and that the node cannot follow. */
   readonly unfollowed: readonly string[];
 }
@@ -115,10 +115,10 @@ export function convertRabbitmqConf(
   const order = (conf.document['auth.order'] ?? []) as readonly string[];
   const isUsed = (name: string): boolean =>
     isGiven('auth.order') || !PLUGINS.some(([section, method]) => name.startsWith(section) && !order.includes(method));
-  const { sources, remarks, unfollowed } = conf;
+  const { sources, warnings, unfollowed } = conf;
   const document = Object.fromEntries(Object.entries(conf.document).filter(([path]) => isUsed(path)));
   const rest = conf.rest().filter(({ key }) => isUsed(key));
-  return { document, sources, remarks, unfollowed, ignored: rest.filter(hasNoEffect).map(({ key }) => key) };
+  return { document, sources, warnings, unfollowed, ignored: rest.filter(hasNoEffect).map(({ key }) => key) };
 }
 
 /** Lists have the order of the file. */

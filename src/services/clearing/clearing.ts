@@ -45,7 +45,7 @@ export class Clearing extends TaskRun<TakenMessage> {
     return reason === undefined ? { state: 'running', reason } : { state: 'blocked', reason };
   }
 
-  protected override remarks(): readonly string[] {
+  protected override warnings(): readonly string[] {
     const more = this.#refusals.length - REASONS_MAX;
     return [...this.#refusals.slice(0, REASONS_MAX), ...(more > 0 ? [`${more} more were refused`] : [])];
   }

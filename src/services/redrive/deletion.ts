@@ -7,7 +7,7 @@ import type { TakenMessage } from '../pump/ends.ts';
 import type { PumpState } from '../pump/pump-options.ts';
 import { TaskRun, type WantedTask } from '../task/task-run.ts';
 import type { RedriveDependencies } from './redrive.ts';
-import { missedRemark } from './redrive-selection.ts';
+import { missedWarning } from './redrive-selection.ts';
 import { wantedPartitions } from './wanted-partitions.ts';
 import { wantedPlaces } from './wanted-places.ts';
 
@@ -32,9 +32,9 @@ export class Deletion extends TaskRun<TakenMessage> {
     return this.doneBefore === undefined ? super.state : { state: 'running', reason: undefined };
   }
 
-  protected override remarks(end: 'done' | 'stopped' | 'failed' | undefined): readonly string[] {
+  protected override warnings(end: 'done' | 'stopped' | 'failed' | undefined): readonly string[] {
     const { positions } = this.#request;
-    return end === 'done' && positions !== undefined ? missedRemark(positions.length - (this.done ?? 0)) : [];
+    return end === 'done' && positions !== undefined ? missedWarning(positions.length - (this.done ?? 0)) : [];
   }
 
   /** `begin` waits for everything that is under way. */

@@ -55,7 +55,7 @@ export class RedriveSelection {
 
   get remarks(): string[] {
     const staying = [...this.#staying].map(([why, count]) => `${count} ${count === 1 ? 'stays' : 'stay'}: ${why}`);
-    return [...staying, ...missedRemark(this.#missed)];
+    return [...staying, ...missedWarning(this.#missed)];
   }
 
   /** Called when selected messages have left the queue, or a consumer has them. */
@@ -100,7 +100,7 @@ export class RedriveSelection {
   }
 }
 
-export const missedRemark = (count: number): readonly string[] =>
+export const missedWarning = (count: number): readonly string[] =>
   count <= 0 ? [] : [`${count} had left the queue or ${count === 1 ? 'was' : 'were'} with a consumer`];
 
 function moved(message: PumpedMessage, known: BasicProperties): PumpedMessage {

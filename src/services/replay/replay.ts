@@ -33,7 +33,7 @@ export interface ReplayDependencies extends TaskRunDependencies {
   readonly giveUp: () => void;
 }
 
-const remark = (count: number, what: string): readonly string[] =>
+const warning = (count: number, what: string): readonly string[] =>
   count === 0 ? [] : [`${count} ${count === 1 ? 'was' : 'were'} ${what}`];
 
 /** The maximum number of messages under way. */
@@ -60,20 +60,20 @@ export class Replay extends TaskRun<KeptMessage> {
     this.start();
   }
 
-  protected override remarks(end: TaskEnd['state'] | undefined): readonly string[] {
+  protected override warnings(end: TaskEnd['state'] | undefined): readonly string[] {
     const { missed = 0, undecided = 0 } = this.#source ?? {};
     const { next } = this.#place;
     const refused = this.#refused.join(', ');
-    const remarks = [
-      ...remark(missed, 'deleted before the replay reached them'),
-      ...remark(
+    const warnings = [
+      ...warning(missed, 'deleted before the replay reached them'),
+      ...warning(
         undecided,
         `left out: the queue does not remember whether ${undecided === 1 ? 'it was' : 'they were'} done`,
       ),
-      ...remark(this.#outdated, 'left out: the queue has newer messages with their ids'),
+      ...warning(this.#outdated, 'left out: the queue has newer messages with their ids'),
     ];
-    if (end === undefined || end === 'done' || next === 0) return remarks;
-    return [...remarks, `the replay ended at offset ${next - 1}${refused === '' ? '' : `, without ${refused}`}`];
+    if (end === undefined || end === 'done' || next === 0) return warnings;
+    return [...warnings, `the replay ended at offset ${next - 1}${refused === '' ? '' : `, without ${refused}`}`];
   }
 
   /** There is nothing to return, because messages stay in the stream. */

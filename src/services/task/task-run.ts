@@ -57,7 +57,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
   }
 
   /** Sentences for operators, for this end of the task. Undefined: the task is still running. */
-  protected abstract remarks(end: TaskEnd['state'] | undefined): readonly string[];
+  protected abstract warnings(end: TaskEnd['state'] | undefined): readonly string[];
 
   /** Finds out the progress of the task, and continues it. */
   protected abstract begin(): Promise<void>;
@@ -72,7 +72,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
 
   get row(): TaskRow {
     const { vhost, id } = this.task;
-    return { vhost, id, ...this.state, done: this.done, steps: this.#steps, remarks: this.remarks(undefined) };
+    return { vhost, id, ...this.state, done: this.done, steps: this.#steps, remarks: this.warnings(undefined) };
   }
 
   protected get state(): PumpState {
@@ -141,7 +141,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
 
   protected end(state: TaskEnd['state'], reason?: string): void {
     const endedMs = this.clock.wallMs();
-    this.#end = { state, reason, endedMs, done: this.done, remarks: this.remarks(state) };
+    this.#end = { state, reason, endedMs, done: this.done, remarks: this.warnings(state) };
     void this.#tellEnd(this.#end);
   }
 

@@ -38,7 +38,7 @@ export async function* listPolicies(management: Management, { vhost, ofOperators
 export const parameterRow = ({ vhost, ...parameter }: Parameter) =>
   create(ParameterSchema, { ...parameter, ...(vhost !== undefined && { vhost }) });
 
-/** Changes policies or other parameters. Returns remarks about the change. */
+/** Changes policies or other parameters. Returns warnings about the change. */
 export function changeParameter(
   { parameters }: Management,
   { change }: ChangeParameterRequest,

@@ -96,7 +96,7 @@ const showTopology = action('monitoring', async ({ management, query }: Call) =>
   return { status: 200, body: JSON.stringify({ ...graph, findings: await management.findings(vhost) }) };
 });
 
-/** `run` may resolve with remarks about parts of the change that have no effect. */
+/** `run` may resolve with warnings about parts of the change that have no effect. */
 const change = <Body>(
   check: BodyCheck<Body>,
   run: (management: Management, body: Body) => Promise<Result<unknown>>,
@@ -170,8 +170,8 @@ const KIND = fields({ kind: oneOf(...(Object.keys(CHANGES) as Change['kind'][]))
 
 const makeChange = action('administrator', async ({ management, body }: Call) => {
   const { check, run } = CHANGES[KIND.read(body).kind];
-  const remarks = orRefuse(await run(management, check.read(body) as never));
-  return ok({ remarks: Array.isArray(remarks) ? remarks : [] });
+  const warnings = orRefuse(await run(management, check.read(body) as never));
+  return ok({ remarks: Array.isArray(warnings) ? warnings : [] });
 });
 
 export const COMMAND_LINE: Endpoints = {

@@ -36,7 +36,7 @@ const exportDefinitions = action('administrator', async (call: Call) => {
 
 /**
  * Imports a document. Unsupported entries are skipped and logged, as RabbitMQ skips unknown ones. Tools expect an answer without a body.
- * With `results`, the answer lists the entries that have a remark, such as users whose password has changed.
+ * With `results`, the answer lists the entries that have a warning, such as users whose password has changed.
  */
 const importDefinitions = action('administrator', async (call: Call) => {
   const { management, logger } = call;

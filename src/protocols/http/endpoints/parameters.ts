@@ -157,8 +157,8 @@ const setParameter = action(
     if (key.vhost !== undefined) checkValue(key.component, value);
     const isThere = parameters.get(key) !== undefined;
     const warnings = await policyWarnings(call, key, jsonText(value));
-    const remarks = orRefuse(await parameters.setParameter({ ...key, value: jsonText(value) }, setterOf(call)));
-    return stored(isThere, [...warnings, ...remarks]);
+    const own = orRefuse(await parameters.setParameter({ ...key, value: jsonText(value) }, setterOf(call)));
+    return stored(isThere, [...warnings, ...own]);
   },
   fields({ value: anything }),
 );

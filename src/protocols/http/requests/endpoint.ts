@@ -63,9 +63,9 @@ export const ok = (value: Json): HttpResponse => ({ status: 200, body: toJsonTex
 export const created = (location?: string): HttpResponse =>
   location === undefined ? { status: 201 } : { status: 201, headers: { location } };
 export const NO_CONTENT: HttpResponse = { status: 204 };
-/** The answer to a `PUT`, with remarks about parts without effect and about what the change takes away. */
-export const stored = (wasThere: boolean, remarks: readonly string[]): HttpResponse =>
-  withWarnings(wasThere ? NO_CONTENT : created(), remarks);
+/** The answer to a `PUT`, with warnings about parts without effect and about what the change takes away. */
+export const stored = (wasThere: boolean, warnings: readonly string[]): HttpResponse =>
+  withWarnings(wasThere ? NO_CONTENT : created(), warnings);
 
 /** Proxies such as nginx refuse answers with more than 4 KiB of headers. A longer header is shortened. */
 const WARNING_LENGTH_MAX = 3_000;

@@ -43,7 +43,7 @@ describe('who sets a policy or another parameter', () => {
   it('hears which queues a key leaves out, if the policy is for them', async () => {
     const leftOut = async (definition: object, applyTo = 'all') => {
       const result = await set('a', definition, { 'apply-to': applyTo });
-      return result.ok ? result.value.filter(remark => remark.startsWith('because of')) : result;
+      return result.ok ? result.value.filter(warning => warning.startsWith('because of')) : result;
     };
     const located = { 'max-length': 5, 'queue-leader-locator': 'balanced' };
     expect(await leftOut(located, 'quorum_queues')).toEqual([]);

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { configRemarks, readConfig } from '../../../../src/cli/lib/configuration.ts';
+import { configWarnings, readConfig } from '../../../../src/cli/lib/configuration.ts';
 import type { Config } from '../../../../src/node/config/config.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'warren-configuration-'));
@@ -90,7 +90,7 @@ describe('a variable', () => {
   it('keeps the secret as earlier releases did, because nodes of both compare it', () => {
     const secret = 'sixteen characters\n';
     expect(config(undefined, { WARREN_SECRET: secret }).secret).toBe(secret);
-    expect(configRemarks(undefined, config(undefined, { WARREN_SECRET: secret }))).toEqual([
+    expect(configWarnings(undefined, config(undefined, { WARREN_SECRET: secret }))).toEqual([
       expect.stringMatching(/^"secret" has a line break at its end/),
     ]);
   });
@@ -112,7 +112,7 @@ describe('a variable', () => {
 });
 
 describe('a rabbitmq.conf', () => {
-  it('has the settings of the same meaning, and a remark names the other keys', () => {
+  it('has the settings of the same meaning, and a warning names the other keys', () => {
     const path = file(
       'rabbitmq.conf',
       `# ours
@@ -144,7 +144,7 @@ vm_memory_high_watermark.absolute = 1GB
       log: { level: 'warn' },
     });
     expect(read.listen).not.toHaveProperty('amqpTlsPort');
-    expect(configRemarks(path, read)).toEqual([
+    expect(configWarnings(path, read)).toEqual([
       'these keys of rabbitmq.conf have no equivalent and no effect: cluster_partition_handling',
     ]);
   });
@@ -170,7 +170,7 @@ ssl_options.versions.2 = tlsv1.3
       tls: { versionMin: '1.2' },
     });
     expect(read.oauth2.scopeAliases).toEqual(new Map([['admins', ['shop.tag:administrator']]]));
-    expect(configRemarks(path, read)).toEqual([]);
+    expect(configWarnings(path, read)).toEqual([]);
     const ldap = `auth_backends.1 = ldap
 auth_ldap.servers.1 = localhost
 auth_ldap.user_dn_pattern = cn=\${username},dc=x
@@ -249,11 +249,11 @@ describe('a configuration file that means something else', () => {
 
   it('is remarked on if it has no settings, or keeps events for minutes', () => {
     const empty = file('empty.yaml', '');
-    expect(configRemarks(empty, config(empty))).toEqual([
+    expect(configWarnings(empty, config(empty))).toEqual([
       `the configuration file ${empty} has no settings; the data directory is ./data`,
     ]);
     const minutes = file('keep-6m.yaml', 'audit: { keep: 6m }');
-    expect(configRemarks(minutes, config(minutes))).toEqual([
+    expect(configWarnings(minutes, config(minutes))).toEqual([
       '"audit.keep" is 6 minutes; months are written with a capital M, such as 6M',
     ]);
   });

@@ -5,9 +5,9 @@ import { movedDefinitions } from '../../../../src/cli/migration/moved-definition
 import {
   missingPermissions,
   planMove,
-  remarksOnExport,
-  remarksOnImport,
-  remarksOnLinks,
+  warningsOnExport,
+  warningsOnImport,
+  warningsOnLinks,
 } from '../../../../src/cli/migration/plan.ts';
 import type { SideQueue } from '../../../../src/cli/migration/side.ts';
 
@@ -95,7 +95,7 @@ it('a plan names what is different, what stays and what clients declare again, a
     queue('log', { isStream: true }),
     queue('orders', { vhost: 'shop' }),
   ];
-  const plan = planMove(remarksOnImport(definitionsOf(DOCUMENT), checked), queues);
+  const plan = planMove(warningsOnImport(definitionsOf(DOCUMENT), checked), queues);
   expect(plan.rows.map(({ item, verdict, why }) => `${verdict}: ${item}: ${why.slice(0, 40)}`)).toEqual([
     "different: user 'known': a user of this name is here already, and",
     "left: exchange 'recent' in vhost '/': there is no such type",
@@ -121,7 +121,7 @@ it('a plan says what helps a queue with an argument that is not supported', () =
   const checked: ImportedEntry[] = [
     { item: "queue 'lazy' in vhost '/'", outcome: 'unsupported', detail: "argument 'x-new' is not supported" },
   ];
-  expect(remarksOnImport(definitionsOf(DOCUMENT), checked)).toMatchObject([
+  expect(warningsOnImport(definitionsOf(DOCUMENT), checked)).toMatchObject([
     {
       verdict: 'left',
       why: expect.stringMatching(/^argument 'x-new' is not supported: declare the queue here without/),
@@ -135,7 +135,7 @@ it('a plan names shovels and federation links, with the commands that end them',
     { vhost: 'shop', component: 'federation-upstream', name: 'hq', value: {} },
     { vhost: 'shop', component: 'federation-upstream-set', name: 'all', value: [] },
   ];
-  const itemsOf = (vhost?: string): string[] => remarksOnLinks({ parameters }, vhost).map(({ item }) => item);
+  const itemsOf = (vhost?: string): string[] => warningsOnLinks({ parameters }, vhost).map(({ item }) => item);
   expect(itemsOf()).toEqual([
     `rabbitmqctl clear_parameter -p / shovel 'it'\\''s'`,
     'rabbitmqctl clear_parameter -p shop federation-upstream hq',
@@ -157,7 +157,7 @@ it('a plan for the way back names exchanges whose type is missing there', () => 
   const document = {
     exchanges: [{ vhost: '/', name: 'later', type: 'x-delayed-message', arguments: { 'x-delayed-type': 'direct' } }],
   };
-  expect(remarksOnExport(definitionsOf(document), new Set(['direct']))).toEqual([
+  expect(warningsOnExport(definitionsOf(document), new Set(['direct']))).toEqual([
     { item: "exchange 'later' in vhost '/'", verdict: 'left', why: "there is no exchange type 'x-delayed-message'" },
   ]);
 });

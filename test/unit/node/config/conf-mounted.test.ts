@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
-import { configRemarks, readConfig } from '../../../../src/cli/lib/configuration.ts';
+import { configWarnings, readConfig } from '../../../../src/cli/lib/configuration.ts';
 import { unusedMounts } from '../../../../src/node/config/conf-mounted.ts';
 
 const root = mkdtempSync(join(tmpdir(), 'warren-mounted-'));
@@ -26,7 +26,7 @@ function read(files: Files | string, { variables = {} as Record<string, string>,
   const short = (text: string): string => text.replaceAll(directory, 'DIR');
   const result = readConfig(path, environment);
   if (!result.ok) return { error: short(result.error) };
-  return { config: result.config, remarks: configRemarks(path, result.config, environment).map(short) };
+  return { config: result.config, warnings: configWarnings(path, result.config, environment).map(short) };
 }
 
 const PEERS = 'secret: sixteen characters\npeers: [{ name: warren-0, address: "a:1" }, { name: b, address: "b:1" }]\n';
@@ -40,7 +40,7 @@ describe('files that are mounted for RabbitMQ', () => {
       'conf.d/30-empty.conf': '# nothing',
     };
     const config = { defaultUser: 'ada', heartbeatSeconds: 3, channelMax: 2, clusterName: 'shop' };
-    expect(read(files)).toMatchObject({ config, remarks: [] });
+    expect(read(files)).toMatchObject({ config, warnings: [] });
     expect(read(files, { variables: { WARREN_RABBITMQ_DIRECTORY: '' } }).config?.defaultUser).toBe('guest');
     const elsewhere = { variables: { RABBITMQ_CONFIG_FILE: 'DIR/other' } };
     expect(read({ ...files, 'other.conf': 'channel_max = 9' }, elsewhere).config).toMatchObject({
@@ -97,8 +97,8 @@ cluster_name = shop`;
     'stomp.trailing_lf = maybe',
     'log.console.level = loud',
   ])('lose only a line that cannot be used: %s', line => {
-    const remark = expect.stringMatching(/line 1 of DIR\/(rabbitmq|more)\.conf.*; the line is ignored$/);
-    const wanted = { config: { heartbeatSeconds: 7 }, remarks: [remark] };
+    const warning = expect.stringMatching(/line 1 of DIR\/(rabbitmq|more)\.conf.*; the line is ignored$/);
+    const wanted = { config: { heartbeatSeconds: 7 }, warnings: [warning] };
     expect(read(`${line}\nheartbeat = 7`)).toMatchObject(wanted);
     expect(read({ 'rabbitmq.conf': 'heartbeat = 7\ninclude more.conf', 'more.conf': line })).toMatchObject(wanted);
     const named = { variables: { RABBITMQ_CONFIG_FILE: 'DIR/rabbitmq.conf' } };
@@ -113,11 +113,11 @@ cluster_name = shop`;
     'default_user = ada',
     'default_permissions.read = ^own',
   ])('stop only a new cluster with such a line about the first administrator: %s', line => {
-    const { config, remarks } = read(line);
+    const { config, warnings } = read(line);
     expect(config).toMatchObject({ defaultUser: 'guest', defaultPassword: '', unfollowed: [] });
     expect(config?.foundingFault).toMatch(/line 1 of .*rabbitmq\.conf.*set WARREN_RABBITMQ_DIRECTORY/);
-    expect(remarks?.[0]).toMatch(/an existing cluster ignores the line$/);
-    expect(`${config?.foundingFault} ${remarks}`).not.toContain('secret');
+    expect(warnings?.[0]).toMatch(/an existing cluster ignores the line$/);
+    expect(`${config?.foundingFault} ${warnings}`).not.toContain('secret');
   });
 
   it.each([
@@ -144,7 +144,7 @@ cluster_name = shop`;
 
   it('may have another encoding in comments, but not in a password', () => {
     const latin = (text: string): Files => ({ 'rabbitmq.conf': Buffer.from(text, 'latin1') });
-    expect(read(latin('# größer\nheartbeat = 7'))).toMatchObject({ config: { heartbeatSeconds: 7 }, remarks: [] });
+    expect(read(latin('# größer\nheartbeat = 7'))).toMatchObject({ config: { heartbeatSeconds: 7 }, warnings: [] });
     expect(read(latin('default_pass = größer')).config?.foundingFault).toMatch(/default_pass, is not valid UTF-8/);
   });
 
@@ -155,7 +155,7 @@ cluster_name = shop`;
       enabled_plugins: '[rabbitmq_management].',
       'definitions.json': '{}',
     };
-    expect(read(files).remarks).toEqual([
+    expect(read(files).warnings).toEqual([
       'DIR/enabled_plugins has no effect',
       expect.stringMatching(/^DIR\/rabbitmq\.conf is a directory/),
       expect.stringMatching(/^DIR\/advanced\.config has Erlang terms and is not read/),
@@ -168,10 +168,10 @@ cluster_name = shop`;
 });
 
 it('says that a volume for RabbitMQ does not hold the data', () => {
-  const remarks = (dataDir: string, volume: string) => unusedMounts(root, { dataDir, definitionsFile: '' }, volume);
-  expect(remarks('/var/lib/warren/data', root)).toEqual([
+  const warnings = (dataDir: string, volume: string) => unusedMounts(root, { dataDir, definitionsFile: '' }, volume);
+  expect(warnings('/var/lib/warren/data', root)).toEqual([
     expect.stringMatching(/stores nothing in .*at \/var\/lib\/warren$/),
   ]);
-  expect(remarks(join(root, 'data'), root)).toEqual([]);
-  expect(remarks('/var/lib/warren/data', join(root, 'none'))).toEqual([]);
+  expect(warnings(join(root, 'data'), root)).toEqual([]);
+  expect(warnings('/var/lib/warren/data', join(root, 'none'))).toEqual([]);
 });

@@ -99,7 +99,7 @@ describe('the TLS options of a rabbitmq.conf', () => {
     expect(settingsOf(text)).toMatchObject({ 'tls.versionMin': '1.2', 'tls.ciphers': ['A'] });
     expect(settingsOf('ssl_options.versions.1 = tlsv1.3')).toMatchObject({ 'tls.versionMin': '1.3' });
     const old = convert('ssl_options.versions.1 = tlsv1.1\nssl_options.versions.2 = tlsv1.2');
-    expect([old.document['tls.versionMin'], old.remarks]).toEqual([
+    expect([old.document['tls.versionMin'], old.warnings]).toEqual([
       '1.2',
       [expect.stringContaining('a node of Warren accepts TLS 1.2 and 1.3 only')],
     ]);
@@ -177,8 +177,8 @@ describe('a number in a rabbitmq.conf', () => {
     ['disk_free_limit.absolute = 50mb', 'diskFreeBytesMin', 50_000_000],
     ['disk_free_limit.relative = 1.5', 'diskFreeBytesMin', 6 * GIB],
   ])('has its meaning: %j', (text, path, value) => {
-    const { document, remarks } = convert(text);
-    expect([document[path], remarks]).toEqual([value, []]);
+    const { document, warnings } = convert(text);
+    expect([document[path], warnings]).toEqual([value, []]);
   });
 
   it.each([
@@ -188,9 +188,9 @@ describe('a number in a rabbitmq.conf', () => {
     ['cluster_name = rabbit@shop.example', 'clusterName', 'rabbit-shop.example'],
     ['log.console.level = none', 'log.level', 'error'],
     ['log.level = notice', 'log.level', 'info'],
-  ])('or a name becomes the nearest one, with a remark: %j', (text, path, value) => {
-    const { document, remarks } = convert(text);
-    expect([document[path], remarks.length]).toEqual([value, 1]);
+  ])('or a name becomes the nearest one, with a warning: %j', (text, path, value) => {
+    const { document, warnings } = convert(text);
+    expect([document[path], warnings.length]).toEqual([value, 1]);
   });
 
   it('is refused if it is none', () => {
@@ -229,8 +229,8 @@ it.each([
   'anonymous_login_pass = encrypted:AAAA',
   'mqtt.prefetch = many',
   'stomp.default_nack_requeue = no',
-])('a line with which earlier releases started is a remark, not an error: %j', text => {
-  expect(convert(text)).toMatchObject({ document: settingsOf(''), remarks: [expect.stringContaining('no effect')] });
+])('a line with which earlier releases started is a warning, not an error: %j', text => {
+  expect(convert(text)).toMatchObject({ document: settingsOf(''), warnings: [expect.stringContaining('no effect')] });
 });
 
 it('the anonymous user is that of MQTT, and of AMQP 1.0 if its mechanism is listed', () => {

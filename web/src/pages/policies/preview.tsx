@@ -95,9 +95,9 @@ export const Warnings = ({ of: { losses, remarks = [] } }: { readonly of: Previe
         {lossText(loss)}
       </p>
     ))}
-    {remarks.map(remark => (
-      <p key={remark} class="warning">
-        {capitalized(remark)}.
+    {remarks.map(warning => (
+      <p key={warning} class="warning">
+        {capitalized(warning)}.
       </p>
     ))}
   </>

@@ -19,8 +19,8 @@ const KEEPS_UNROUTABLE = `it keeps unroutable messages, and stops when they fill
 const UPSTREAM_PAUSED = 'its links are paused: resume it with warren federation resume';
 const SCHEDULE_PAUSED = 'it is paused: resume it with warren schedules resume';
 
-/** Returns remarks about a parameter that has no effect yet, or only in part. */
-export function remarksOn(parameter: Parameter): string[] {
+/** Returns warnings about a parameter that has no effect yet, or only in part. */
+export function warningsOn(parameter: Parameter): string[] {
   const { vhost, component, name } = parameter;
   if (component === VHOST_SETTINGS) return [];
   if ((component === SHARED_LIMIT || component === QUEUE_SETTINGS) && vhost !== undefined) return [];
@@ -28,7 +28,7 @@ export function remarksOn(parameter: Parameter): string[] {
     return leavesUnroutableOpen(parseJson(parameter.value) ?? null) ? [PAUSED, KEEPS_UNROUTABLE] : [PAUSED];
   }
   if ((component === UPSTREAM || component === UPSTREAM_SET) && vhost !== undefined) {
-    const idle = idleRemarks(component, parseJson(parameter.value));
+    const idle = idleWarnings(component, parseJson(parameter.value));
     return component === UPSTREAM ? [UPSTREAM_PAUSED, ...idle] : idle;
   }
   if (component === SCHEDULE && vhost !== undefined) return [SCHEDULE_PAUSED];
@@ -39,12 +39,12 @@ export function remarksOn(parameter: Parameter): string[] {
   const { definition = {}, applyTo = 'all' } = parsePolicy(parameter) ?? {};
   const keys = Object.keys(definition);
   const idle = keys.filter(hasNoEffect);
-  const remarks = idle.map(key => {
+  const warnings = idle.map(key => {
     const reason = key.startsWith('x-cache-') ? OF_EXCHANGES : undefined;
     return `'${key}' has no effect here${reason === undefined ? '' : `: ${reason}`}`;
   });
   const effective = keys.filter(key => key !== ALTERNATE_EXCHANGE && !idle.includes(key));
-  return effective.length === 0 ? remarks : [...remarks, ...leftOut(applyTo, effective, idle)];
+  return effective.length === 0 ? warnings : [...warnings, ...leftOut(applyTo, effective, idle)];
 }
 
 const QUEUES: Readonly<Record<QueueType, string>> = {
@@ -71,8 +71,8 @@ function leftOut(applyTo: ApplyTo, effective: readonly string[], idle: readonly 
   return [`because of ${causes.join(' and ')}, this policy does not apply to ${queues.join(' and ')}; ${remedy}`];
 }
 
-/** Returns remarks about the fields of an upstream or a set that have no effect. */
-export const idleRemarks = (component: string, value: JsonValue | undefined): string[] =>
+/** Returns warnings about the fields of an upstream or a set that have no effect. */
+export const idleWarnings = (component: string, value: JsonValue | undefined): string[] =>
   idleFields(component, value ?? null).map(field => `'${field}' has no effect here`);
 
 const hasNoEffect = (key: string): boolean =>

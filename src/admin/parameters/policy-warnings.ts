@@ -16,14 +16,14 @@ import type { GivenValue } from './explained-settings.ts';
 import type { Effect, Side } from './policy-effects.ts';
 import type { Loss } from './policy-losses.ts';
 
-/** The maximum number of queues or exchanges that one remark names. */
+/** The maximum number of queues or exchanges that one warning names. */
 const NAMED_MAX = 5;
 
-/** The subjects of remarks, the worst first. `deletion`: data is deleted. `loss`: messages are removed or refused otherwise. */
+/** The subjects of warnings, the worst first. `deletion`: data is deleted. `loss`: messages are removed or refused otherwise. */
 const TOPICS = ['deletion', 'loss', 'lost-setting', 'replaced-setting', 'no-effect'] as const;
 
 /** A sentence about something that a change of policies takes away, or does not achieve. */
-export interface PolicyRemark {
+export interface PolicyWarning {
   readonly topic: (typeof TOPICS)[number];
   readonly text: string;
 }
@@ -36,15 +36,15 @@ interface Subject {
 }
 
 interface Note {
-  readonly topic: PolicyRemark['topic'];
+  readonly topic: PolicyWarning['topic'];
   readonly text: (subject: Subject) => string;
   readonly messages?: number;
 }
 
 const ANY: Subject = { names: '', isOne: true, messages: 0 };
 
-/** Returns the remarks about the effects in one vhost. Queues with the same remark share one sentence. */
-export class PolicyRemarks {
+/** Returns the warnings about the effects in one vhost. Queues with the same warning share one sentence. */
+export class PolicyWarningTexts {
   readonly #groups = new Map<string, { note: Note; effect: Effect; names: string[]; messages: number }>();
 
   add(effect: Effect): void {
@@ -59,13 +59,13 @@ export class PolicyRemarks {
   }
 
   /** The worst first. */
-  all(): PolicyRemark[] {
-    const remarks = Array.from(this.#groups.values(), ({ note: { topic, text }, effect, names, messages }) => {
+  all(): PolicyWarning[] {
+    const warnings = Array.from(this.#groups.values(), ({ note: { topic, text }, effect, names, messages }) => {
       const { vhost } = effect.record;
       const said = text({ names: namesText(effect.kind, names), isOne: names.length === 1, messages });
       return { topic, text: vhost === '/' ? said : `vhost '${vhost}': ${said}` };
     });
-    return TOPICS.flatMap(wanted => remarks.filter(({ topic }) => topic === wanted));
+    return TOPICS.flatMap(wanted => warnings.filter(({ topic }) => topic === wanted));
   }
 }
 
