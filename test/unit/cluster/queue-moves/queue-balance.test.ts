@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import type { GroupReport } from '../../../../src/cluster/membership/member-overview.ts';
-import { nextGifts, queueFor } from '../../../../src/cluster/queue-moves/queue-balance.ts';
+import { nextMoveOrders, queueFor } from '../../../../src/cluster/queue-moves/queue-balance.ts';
 import { groupId, nodeId, queueId } from '../../../../src/lib/ids.ts';
 
 /** Each shard has a leader of its own, unless `leaders` names them. */
-function gifts(
+function moveOrders(
   loads: readonly number[],
   leaders?: readonly number[],
   change: Partial<GroupReport> = {},
@@ -18,7 +18,7 @@ function gifts(
       { group, leader, term: 1, voters: [leader], others: [], ready: [], isSettled: true, load, ...change },
     ] as const;
   });
-  return nextGifts(new Map(reports), groups, 100);
+  return nextMoveOrders(new Map(reports), groups, 100);
 }
 
 it.each([
@@ -34,19 +34,19 @@ it.each([
     [{ giver: 1, to: 4, gap: 750 }],
   ],
 ])('%s', (_what, loads, leaders, expected) => {
-  expect(gifts(loads, leaders)).toEqual(expected);
+  expect(moveOrders(loads, leaders)).toEqual(expected);
 });
 
 it('several busy nodes give at the same time, each to another one', () => {
-  expect(gifts([800, 10, 900, 0, 300])).toEqual([
+  expect(moveOrders([800, 10, 900, 0, 300])).toEqual([
     { giver: 3, to: 4, gap: 900 },
     { giver: 1, to: 2, gap: 790 },
   ]);
 });
 
 it('waits for shards that change their replicas, or have no leader', () => {
-  expect(gifts([900, 0, 300], undefined, { isSettled: false })).toEqual([]);
-  expect(gifts([900, 0], undefined, {}, 3)).toEqual([]);
+  expect(moveOrders([900, 0, 300], undefined, { isSettled: false })).toEqual([]);
+  expect(moveOrders([900, 0], undefined, {}, 3)).toEqual([]);
 });
 
 it('chooses the queue that evens two nodes best, and none that would only change their roles', () => {
