@@ -1,4 +1,4 @@
-import type { DeadLetterOffice } from '../broker/service/dead-letter-publisher.ts';
+import type { DeadLetterRouter } from '../broker/service/dead-letter-publisher.ts';
 import { isDelayOver, isDelayQueue } from '../broker/topology/delay-queues.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
@@ -20,13 +20,13 @@ export interface LeaderSurroundingsDependencies
     Pick<ShardLeaderRoleDependencies['deadLetters'], 'heard'>,
     Pick<ReplicatedShardDependencies, 'tellLimits'> {
   readonly machine: () => MetadataMachine;
-  readonly office: () => DeadLetterOffice | undefined;
+  readonly router: () => DeadLetterRouter | undefined;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly logger: Logger;
 }
 
 export function leaderSurroundings(deps: LeaderSurroundingsDependencies): LeaderSurroundings {
-  const { machine, office, heard, removeName, tellLimits, clock, logger } = deps;
+  const { machine, router, heard, removeName, tellLimits, clock, logger } = deps;
   return {
     fenced: () =>
       machine()
@@ -38,7 +38,7 @@ export function leaderSurroundings(deps: LeaderSurroundingsDependencies): Leader
         })),
     removeName,
     deadLetters: {
-      office,
+      router,
       monotonicMs: () => clock.monotonicMs(),
       onProblem: (box, problem) => logProblem(logger, box, problem),
       isOver: queue => {

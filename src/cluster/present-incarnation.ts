@@ -1,5 +1,5 @@
 import type { QueueHome } from '../broker/records/topology-records.ts';
-import { DeadLetterOffice } from '../broker/service/dead-letter-publisher.ts';
+import { DeadLetterRouter } from '../broker/service/dead-letter-publisher.ts';
 import type { GroupId, NodeId } from '../lib/ids.ts';
 import type { Pulse } from '../lib/pulse.ts';
 import type { GroupHost } from '../replication/replica/group-host.ts';
@@ -21,7 +21,7 @@ export interface PresentIncarnation {
   readonly nodeSession: NodeSession;
   /** Contains the node's exclusive and non-durable queues. */
   readonly volatile: VolatileShard;
-  readonly deadLetters: DeadLetterOffice;
+  readonly deadLetters: DeadLetterRouter;
 }
 
 export interface IncarnationDependencies {
@@ -83,5 +83,5 @@ export function beginIncarnation(
       ended,
     },
   );
-  return { nodeSession, volatile, deadLetters: new DeadLetterOffice(nodeSession, options.tracer) };
+  return { nodeSession, volatile, deadLetters: new DeadLetterRouter(nodeSession, options.tracer) };
 }

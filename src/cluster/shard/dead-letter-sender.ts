@@ -1,9 +1,9 @@
 import { hashOf } from '../../broker/exchange-types/routing-hash.ts';
 import type { Home } from '../../broker/gateway/gateway.ts';
 import type {
-  DeadLetterOffice,
   DeadLetterProblem,
   DeadLetterResult,
+  DeadLetterRouter,
   OnDeadLetterResult,
 } from '../../broker/service/dead-letter-publisher.ts';
 import { isRestoredQueue } from '../../broker/topology/restored-dead-letters.ts';
@@ -66,7 +66,7 @@ export interface DeadLetterSenderDependencies extends DeadLetterEndsDependencies
   readonly machine: ShardMachine;
   readonly bodies: BodyReader;
   /** Undefined while this node has no incarnation. */
-  readonly office: () => Pick<DeadLetterOffice, 'send' | 'postpone' | 'over'> | undefined;
+  readonly router: () => Pick<DeadLetterRouter, 'send' | 'postpone' | 'over'> | undefined;
   /** Asks the shard to set these dead letters aside; returns false if that cannot be proposed now. */
   readonly setAside: (queue: QueueId, way: number, numbers: readonly number[]) => boolean;
   readonly settings: Pick<SettingsSource, 'version' | 'ofDeleted'>;
@@ -350,9 +350,9 @@ export class DeadLetterSender {
   /** Sends one dead letter. Returns false if that is impossible now; then it continues when the body was read, or with the next reconciliation. */
   #post(box: DeadLetterBox, course: Course, deadLetter: PendingDeadLetter, retry: Retry | undefined): boolean {
     if (course.bodies.isReading) return false;
-    const office = this.#deps.office();
-    const pieces = office && course.bodies.find(deadLetter);
-    if (office === undefined || pieces === undefined) {
+    const router = this.#deps.router();
+    const pieces = router && course.bodies.find(deadLetter);
+    if (router === undefined || pieces === undefined) {
       if (!course.bodies.isReading) this.#held.set(box.queue, 0);
       return false;
     }
@@ -372,8 +372,8 @@ export class DeadLetterSender {
       more,
     };
     const { state, to } = retry?.isPostponed
-      ? office.postpone(outgoing, POSTPONED_MS, course.done)
-      : office.send(outgoing, course.done);
+      ? router.postpone(outgoing, POSTPONED_MS, course.done)
+      : router.send(outgoing, course.done);
     if (state === 'full' && this.#isAside(course, to)) {
       this.#failed(box, course, number, to);
       return true;
@@ -448,7 +448,7 @@ export class DeadLetterSender {
     if (through < course.toldThrough + TOLD_EVERY) return;
     course.toldThrough = through;
     const moves = this.#deps.machine.movesOf(box.queue);
-    if (moves !== undefined) this.#deps.office()?.over({ source: box.queue, moves, through }, course.homes);
+    if (moves !== undefined) this.#deps.router()?.over({ source: box.queue, moves, through }, course.homes);
   }
 
   /** Returns how the dead letter ended; undefined if it must be sent again. `noRoute`: the routing key, if no queue matches it. */

@@ -59,7 +59,7 @@ export interface ShardLeaderRoleDependencies {
   readonly settings: SettingsSource;
   /** Tells the node that gives the permits for shared limits (R36). Returns false if the report must be sent again. */
   readonly tellLimits: (report: LimitReport) => Promise<boolean>;
-  readonly deadLetters: Pick<DeadLetterSenderDependencies, 'office' | 'onProblem' | 'monotonicMs'> &
+  readonly deadLetters: Pick<DeadLetterSenderDependencies, 'router' | 'onProblem' | 'monotonicMs'> &
     Pick<QueueEndsDependencies, 'isOver'> & {
       /** Called when queues have given up messages, or dead letters are finished. */
       readonly heard: (effects: Pick<ShardEffects, 'givenUp' | 'deadLettersEnded'>) => void;

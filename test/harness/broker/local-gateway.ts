@@ -14,7 +14,7 @@ import type {
   QueueRecord,
 } from '../../../src/broker/records/topology-records.ts';
 import { Router } from '../../../src/broker/routing/router.ts';
-import { DeadLetterOffice, type DeadLetterProblem } from '../../../src/broker/service/dead-letter-publisher.ts';
+import { type DeadLetterProblem, DeadLetterRouter } from '../../../src/broker/service/dead-letter-publisher.ts';
 import type { Span } from '../../../src/broker/spans/span.ts';
 import { Tracer } from '../../../src/broker/spans/tracer.ts';
 import { isDelayOver } from '../../../src/broker/topology/delay-queues.ts';
@@ -71,7 +71,7 @@ export class LocalGateway implements ClusterGateway {
   /** These kinds of home have no leader for now, so their queues get no answers. */
   readonly stalled = new Set<QueueHome['kind']>();
   readonly closedOwners: ConnectionOwner[] = [];
-  readonly #office: DeadLetterOffice;
+  readonly #router: DeadLetterRouter;
   /** Undefined unless the test wants to see spans. */
   readonly tracer: Tracer | undefined;
   /** The problems of dead letters. */
@@ -91,7 +91,7 @@ export class LocalGateway implements ClusterGateway {
     let spans = 0;
     const newId = (): string => String(++spans).padStart(16, '0');
     this.tracer = ended && new Tracer({ perSecond: 1_000, openMax: 1_000 }, { clock: this.clock, newId, ended });
-    this.#office = new DeadLetterOffice(this, this.tracer);
+    this.#router = new DeadLetterRouter(this, this.tracer);
     for (const record of INITIAL_ACCESS) this.access.put(record);
     for (const kind of ['shard', 'volatile'] as const) {
       const shard = new VolatileShard(
@@ -103,7 +103,7 @@ export class LocalGateway implements ClusterGateway {
           // The node has applied index 1, so the tombstone stays while the topology has the queue.
           removeName: async queue => (this.topology.queueById(queue) === undefined ? 1 : 2),
           deadLetters: {
-            office: () => this.#office,
+            router: () => this.#router,
             monotonicMs: () => this.clock.monotonicMs(),
             onProblem: (_, problem) => this.problems.push(problem),
             isOver: queue => isDelayOver(queue, this.topology),

@@ -2,7 +2,7 @@ import type { ShardLeaderRoleDependencies } from '../../../src/cluster/shard/sha
 
 /** For shards whose queues have no dead letters. */
 export const NO_DEAD_LETTERS: ShardLeaderRoleDependencies['deadLetters'] = {
-  office: () => undefined,
+  router: () => undefined,
   monotonicMs: () => 0,
   onProblem: () => {},
   isOver: () => false,

@@ -257,7 +257,7 @@ export class SimReplica implements HostedGroup {
         tellLimits: NO_LIMITS,
         deadLetters: {
           ...NO_DEAD_LETTERS,
-          office: () => cluster.workload.part(DeadLetterWorkload).officeOf(node),
+          router: () => cluster.workload.part(DeadLetterWorkload).routerOf(node),
           monotonicMs: () => node.monotonicMs,
         },
         after: (delayMs, callback) => node.after(delayMs, callback),

@@ -1,8 +1,8 @@
 import type { Decision, Home } from '../../../../src/broker/gateway/gateway.ts';
 import type {
   Attempt,
-  DeadLetterOffice,
   DeadLetterResult,
+  DeadLetterRouter,
   OnDeadLetterResult,
   OutgoingDeadLetter,
 } from '../../../../src/broker/service/dead-letter-publisher.ts';
@@ -74,7 +74,7 @@ export class DeadLetterWorkload implements WorkloadPart {
   }
 
   /** How the leaders on this node publish them. */
-  officeOf(node: SimNode): Pick<DeadLetterOffice, 'send' | 'postpone' | 'over'> | undefined {
+  routerOf(node: SimNode): Pick<DeadLetterRouter, 'send' | 'postpone' | 'over'> | undefined {
     const send = (deadLetter: OutgoingDeadLetter, done: OnDeadLetterResult): Attempt =>
       this.#send(node, deadLetter, done);
     // A dead letter that was to wait for longer is sent all the same: the queues here have few of them.

@@ -54,7 +54,7 @@ describe('the leader of a shard with dead letters', () => {
     postponed = [];
     targetOf = undefined;
     keyOf = () => undefined;
-    const office = {
+    const router = {
       send: ({ number }: OutgoingDeadLetter, done: OnDeadLetterResult): Attempt => {
         const { to, isFull } = targetOf?.(number) ?? { to: undefined, isFull: false };
         if (isFull) return { state: 'full', to: queueId(to!) };
@@ -75,7 +75,7 @@ describe('the leader of a shard with dead letters', () => {
     };
     const monotonicMs = (): number => shard.clock.monotonicMs();
     shard.deadLetters = {
-      office: () => office,
+      router: () => router,
       monotonicMs,
       onProblem: () => {},
       isOver: () => false,
