@@ -4,7 +4,7 @@ import type { GroupId, NodeId } from '../lib/ids.ts';
 import type { Pulse } from '../lib/pulse.ts';
 import type { GroupHost } from '../replication/replica/group-host.ts';
 import type { ClusterOptions } from './cluster-options.ts';
-import type { LeaderSurroundings } from './leader-surroundings.ts';
+import type { LeaderContext } from './leader-context.ts';
 import type { MetadataRelay } from './membership/metadata-relay.ts';
 import type { RegisteredStart } from './membership/registration.ts';
 import { delayShards } from './metadata/placement.ts';
@@ -33,7 +33,7 @@ export interface IncarnationDependencies {
   readonly host: GroupHost;
   readonly clock: Pulse;
   readonly spill: SpillFile;
-  readonly surroundings: LeaderSurroundings;
+  readonly leaderContext: LeaderContext;
   readonly isShortOfMemory: (home: QueueHome) => boolean;
   readonly shardClocks: ShardClocks;
   readonly shardForQueue: () => GroupId | undefined;
@@ -54,9 +54,9 @@ export function beginIncarnation(
     version: () => metadata.machine.version,
     clock,
     wake: shard => host.wakeClient(shard),
-    ...deps.surroundings,
+    ...deps.leaderContext,
     tellLimits: report =>
-      deps.surroundings.tellLimits({ ...report, home: { kind: 'volatile', node: self, incarnation } }),
+      deps.leaderContext.tellLimits({ ...report, home: { kind: 'volatile', node: self, incarnation } }),
   });
   const nodeSession = new NodeSession(
     { ...options.nodeSession, self: { node: self, incarnation }, startedMs },

@@ -46,31 +46,27 @@ type Program = ToolProgram | typeof ADMIN;
 export const PROGRAMS = [...Object.keys(PROGRAM_TOOLS), ADMIN] as readonly Program[];
 
 /** The environment of a program: its output, and the variables that select its node. */
-export interface Surroundings {
+export interface ProgramContext {
   readonly environment: Readonly<Record<string, string | undefined>>;
   print(text: string): void;
   complain(text: string): void;
 }
 
-const THIS_PROCESS: Surroundings = {
+const THIS_PROCESS: ProgramContext = {
   environment: process.env,
   print: printHere,
   complain: text => process.stderr.write(text),
 };
 
 /** Runs a command of RabbitMQ's own tools, for existing scripts and playbooks. Resolves with the exit status. */
-export async function runProgram(
-  program: Program,
-  given: readonly string[],
-  surroundings = THIS_PROCESS,
-): Promise<number> {
+export async function runProgram(program: Program, given: readonly string[], context = THIS_PROCESS): Promise<number> {
   try {
-    if (program === ADMIN) surroundings.print(await runAdmin(given, surroundings.environment));
-    else await run(program, given, surroundings);
+    if (program === ADMIN) context.print(await runAdmin(given, context.environment));
+    else await run(program, given, context);
     return EXIT.good;
   } catch (error) {
     const fault = error instanceof Fault ? error : new Fault(EXIT.unavailable, reasonOf(error as Error));
-    surroundings.complain(`Error:\n${fault.message}\n`);
+    context.complain(`Error:\n${fault.message}\n`);
     return fault.status;
   }
 }
@@ -78,7 +74,7 @@ export async function runProgram(
 async function run(
   program: ToolProgram,
   given: readonly string[],
-  { environment, print, complain }: Surroundings,
+  { environment, print, complain }: ProgramContext,
 ): Promise<void> {
   const words = readWords(given);
   const { command, isQuiet, isHelp, formatter } = words;

@@ -13,12 +13,12 @@ import { NO_QUEUES, sumsOf } from '../rows/queue-sums.ts';
 import { tags } from './users.ts';
 
 /** The data for the rows of vhosts, in addition to their records. */
-interface Surroundings {
+interface VhostContext {
   readonly nodes: readonly string[];
   readonly sums: ReadonlyMap<string, JsonObject>;
 }
 
-async function surroundings({ management, share }: Call, vhost?: string): Promise<Surroundings> {
+async function vhostContext({ management, share }: Call, vhost?: string): Promise<VhostContext> {
   const { nodes } = await management.state();
   return {
     nodes: nodes.filter(({ up }) => up).map(({ name }) => rabbitName(name)),
@@ -29,7 +29,7 @@ async function surroundings({ management, share }: Call, vhost?: string): Promis
 function vhostJson(
   { management }: Call,
   { vhost, description, tags }: VhostRecord,
-  { nodes, sums }: Surroundings,
+  { nodes, sums }: VhostContext,
 ): JsonObject {
   const queueType = management.parameters.usualQueueType(vhost);
   const isProtected = management.parameters.isProtected(vhost);
@@ -57,7 +57,7 @@ const areNamesEnough = ({ query: { columns, sort } }: Call): boolean => columns 
 
 const listVhosts = action('management', async (call: Call) => {
   const { management, caller } = call;
-  const around = areNamesEnough(call) ? undefined : await surroundings(call);
+  const around = areNamesEnough(call) ? undefined : await vhostContext(call);
   const isMonitor = caller.has('monitoring');
   return answerList(call, {
     items: management.administration.view.vhosts().filter(({ vhost }) => isMonitor || caller.sees(vhost)),
@@ -70,7 +70,7 @@ const listVhosts = action('management', async (call: Call) => {
 const showVhost = action('administrator', async (call: Call) => {
   const record = call.management.administration.view.vhost(call.path.vhost!);
   if (record === undefined) throw notFound({ code: 'no-vhost', vhost: call.path.vhost! });
-  return ok(vhostJson(call, record, await surroundings(call, record.vhost)));
+  return ok(vhostJson(call, record, await vhostContext(call, record.vhost)));
 });
 
 /** Creates or changes a vhost. Its creator gets all permissions in it, if the cluster stores that user. */

@@ -15,7 +15,7 @@ import type { BodyCheck } from './fields.ts';
 import { type Json, toJsonText } from './json.ts';
 
 /** Services of the server that every action can use. */
-interface Surroundings {
+interface ActionContext {
   readonly broker: Broker;
   readonly management: Management;
   readonly clock: Clock;
@@ -36,7 +36,7 @@ interface Surroundings {
   readonly logins: LoginAttempts;
 }
 
-export interface Call<Body = unknown> extends Surroundings {
+export interface Call<Body = unknown> extends ActionContext {
   readonly method: Method;
   readonly caller: Caller;
   /** The decoded parameters of the path. */

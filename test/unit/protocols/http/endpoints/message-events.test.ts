@@ -48,9 +48,9 @@ function newManagement(): object {
 
 async function eventsOf(id: string, headers = {}): Promise<HttpResponse> {
   const identity = new StoredIdentity('guest', gateway.access);
-  const surroundings = { management, waits, clock: gateway.clock, caller: new Caller(identity, '127.0.0.1') };
+  const context = { management, waits, clock: gateway.clock, caller: new Caller(identity, '127.0.0.1') };
   const connection = { isOver: false, park: () => true };
-  const call = { ...surroundings, connection, headers, path: { vhost: '/', id }, query: {} } as never;
+  const call = { ...context, connection, headers, path: { vhost: '/', id }, query: {} } as never;
   const [answer] = await Promise.all([
     Promise.allSettled([MESSAGE_EVENTS['/warren/messages/:vhost/:id/events']!.GET!.run(call)]),
     gateway.settle(),

@@ -9,13 +9,10 @@ import type { ReplicatedShardDependencies } from './shard/replicated-shard.ts';
 import type { ShardLeaderRoleDependencies } from './shard/shard-leader-role.ts';
 
 /** The functions of the node that the leaders of shards and volatile queues use. */
-export type LeaderSurroundings = Pick<
-  ShardLeaderRoleDependencies,
-  'fenced' | 'removeName' | 'deadLetters' | 'settings'
-> &
+export type LeaderContext = Pick<ShardLeaderRoleDependencies, 'fenced' | 'removeName' | 'deadLetters' | 'settings'> &
   Pick<ReplicatedShardDependencies, 'tellLimits'>;
 
-export interface LeaderSurroundingsDependencies
+export interface LeaderContextDependencies
   extends Pick<ShardLeaderRoleDependencies, 'removeName'>,
     Pick<ShardLeaderRoleDependencies['deadLetters'], 'heard'>,
     Pick<ReplicatedShardDependencies, 'tellLimits'> {
@@ -25,7 +22,7 @@ export interface LeaderSurroundingsDependencies
   readonly logger: Logger;
 }
 
-export function leaderSurroundings(deps: LeaderSurroundingsDependencies): LeaderSurroundings {
+export function leaderContext(deps: LeaderContextDependencies): LeaderContext {
   const { machine, router, heard, removeName, tellLimits, clock, logger } = deps;
   return {
     fenced: () =>
