@@ -3,9 +3,9 @@ import type { LogIndex } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { SnapshotMeta } from './messages.ts';
 
-const PATIENCE_MAX = 32;
-/** With each heartbeat response that shows no standstill, the patience falls by this much. */
-const PATIENCE_LOST = 1 / 64;
+const RESEND_TIMEOUT_MAX = 32;
+/** With each heartbeat response that shows no standstill, the timeout falls by this much. */
+const RESEND_TIMEOUT_DECAY = 1 / 64;
 
 /** The unanswered appends to a peer, oldest first, bounded by their number and bytes of payload. */
 export class Inflight {
@@ -110,7 +110,7 @@ export class Progress {
    * The standstill after which unanswered appends count as lost. It doubles each time, because appends can be under way for longer than the
    * time between two heartbeats, and then each repetition makes a slow line slower.
    */
-  #patience = 1;
+  #resendTimeout = 1;
 
   constructor(next: LogIndex, inflightEntriesMax: number, inflightBytesMax: number) {
     this.next = next;
@@ -146,7 +146,7 @@ export class Progress {
    * a compacted log has no entry 0 to ask with.
    */
   probeAgain(): void {
-    this.#patience = 1;
+    this.#resendTimeout = 1;
     this.becomeProbe(this.#state === 'probe' ? this.next : this.match + 1);
   }
 
@@ -208,8 +208,8 @@ export class Progress {
     this.#matchSeen = hasAll ? -1 : this.match;
     this.#lastSeen = peerLast;
     this.#standstill = stalled ? this.#standstill + 1 : 0;
-    if (!stalled) this.#patience = Math.max(1, this.#patience - PATIENCE_LOST);
-    if (!stalled || (this.#state !== 'snapshot' && this.#standstill < this.#patience)) return;
+    if (!stalled) this.#resendTimeout = Math.max(1, this.#resendTimeout - RESEND_TIMEOUT_DECAY);
+    if (!stalled || (this.#state !== 'snapshot' && this.#standstill < this.#resendTimeout)) return;
     this.#standstill = 0;
     if (this.#state === 'snapshot') {
       reached('raft.snapshot-offer-lost');
@@ -220,7 +220,7 @@ export class Progress {
       this.snapshotWanted = false;
     } else if (peerLast < this.next - 1) {
       reached('raft.append-lost');
-      this.#patience = Math.min(PATIENCE_MAX, 2 * this.#patience);
+      this.#resendTimeout = Math.min(RESEND_TIMEOUT_MAX, 2 * this.#resendTimeout);
       this.becomeProbe(Math.max(peerLast, this.match) + 1);
     } else {
       reached('raft.answer-lost');

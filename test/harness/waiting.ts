@@ -6,7 +6,7 @@ export { delay };
 export const nowMs = (): number => performance.now();
 
 /** Others may have the processors for a while: a test that gives up sooner fails with the machine, not with the broker. */
-const PATIENCE_MIN_MS = 120_000;
+const TIMEOUT_MIN_MS = 120_000;
 
 export interface WaitOptions {
   /** The limit for a wait that can take more than two minutes. */
@@ -22,10 +22,10 @@ export interface WaitOptions {
 export async function eventually<T>(
   what: string,
   probe: () => Promise<T | undefined | false> | T | undefined | false,
-  { timeoutMs = PATIENCE_MIN_MS, pauseMs = 50 }: WaitOptions = {},
+  { timeoutMs = TIMEOUT_MIN_MS, pauseMs = 50 }: WaitOptions = {},
 ): Promise<T> {
-  const patienceMs = Math.max(timeoutMs, PATIENCE_MIN_MS);
-  const deadline = nowMs() + patienceMs;
+  const limitMs = Math.max(timeoutMs, TIMEOUT_MIN_MS);
+  const deadline = nowMs() + limitMs;
   for (;;) {
     let failure = '';
     try {
@@ -34,7 +34,7 @@ export async function eventually<T>(
     } catch (error) {
       failure = `: ${error instanceof Error ? error.message : String(error)}`;
     }
-    if (nowMs() > deadline) throw new Error(`waited ${patienceMs} ms without success for ${what}${failure}`);
+    if (nowMs() > deadline) throw new Error(`waited ${limitMs} ms without success for ${what}${failure}`);
     await delay(pauseMs);
   }
 }

@@ -15,7 +15,7 @@ const GROUPS = 100;
 /** Jobs of this many groups are published together, with pauses between them. */
 const JOBS = 10;
 const PAUSE_MS = 200;
-const PATIENCE_MS = 300_000;
+const TIMEOUT_MS = 300_000;
 const LOAD = { perSecond: 20, bodyBytes: 200, prefetch: 20 };
 
 let cluster: ServerCluster;
@@ -32,7 +32,7 @@ const sharesOf = (nodes: number) =>
       if (led === nodes * SHARDS_PER_NODE && listed.every(({ leads }) => leads > 0)) return listed;
       throw new Error(JSON.stringify(listed));
     },
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
 
 function expectNothingWrong({ history }: LoadedQueue): void {
@@ -75,7 +75,7 @@ it('three nodes become nine under load: each leads its share, and nothing is los
   const workers = [0, 1, 2].map(at => new GroupWorker({ queue: 'grouped', urls, prefetch: 10, ledger }, at));
   const stopJobs = publishJobs(ledger, (body, group) => grouped.publish(body, { group }));
 
-  while (cluster.nodes.length < NODES) await cluster.serving(cluster.addNode(), PATIENCE_MS);
+  while (cluster.nodes.length < NODES) await cluster.serving(cluster.addNode(), TIMEOUT_MS);
   await sharesOf(NODES);
 
   // Clients of new nodes use queues that these nodes lead.
@@ -84,15 +84,15 @@ it('three nodes become nine under load: each leads its share, and nothing is los
   await eventually(
     'messages to flow everywhere',
     () => queues.every(({ history }, i) => history.length > messages[i]! + 200),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
 
   const published = await stopJobs();
-  await eventually('all jobs to be done', () => ledger.done === published, { timeoutMs: PATIENCE_MS });
+  await eventually('all jobs to be done', () => ledger.done === published, { timeoutMs: TIMEOUT_MS });
   expect(published).toBeGreaterThan(GROUPS);
   expect(ledger.faults).toEqual({ early: 0, together: 0, repeated: 0 });
   await Promise.all(workers.map(worker => worker.stop()));
   await client.close();
-  await Promise.all(queues.map(queue => queue.drain(PATIENCE_MS)));
+  await Promise.all(queues.map(queue => queue.drain(TIMEOUT_MS)));
   queues.forEach(expectNothingWrong);
 }, 1_200_000);

@@ -16,7 +16,7 @@ const folder = join(import.meta.dirname, 'conversations');
 const recordedFrom = Number(process.env.WARREN_RECORD_FROM ?? 0);
 /** The silence after which no further answer is expected; only when recording. */
 const SILENCE_MS = 200;
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 let cluster: RunningCluster | undefined;
 let ports: readonly number[] = [recordedFrom];
@@ -118,7 +118,7 @@ const comparable = (line: string): string =>
 
 const silence = (): Promise<'silent'> =>
   new Promise(resolve => {
-    setTimeout(() => resolve('silent'), recordedFrom === 0 ? PATIENCE_MS : SILENCE_MS).unref();
+    setTimeout(() => resolve('silent'), recordedFrom === 0 ? TIMEOUT_MS : SILENCE_MS).unref();
   });
 
 it.each(readdirSync(folder))('answers as RabbitMQ does: %s', async file => {

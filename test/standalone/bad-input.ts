@@ -16,7 +16,7 @@ import { delay, nowMs } from '../harness/waiting.ts';
 const GARBAGE = 600;
 const AT_ONCE = 20;
 const SILENT = 1_000;
-const PATIENCE_MS = 15_000;
+const TIMEOUT_MS = 15_000;
 /** A connection that has not finished its handshake by then is of no use to anybody. */
 const SILENT_MAX_MS = 30_000;
 const SILENCE_MAX_MS = 1_000;
@@ -73,7 +73,7 @@ async function sendAllGarbage(cluster: DevCluster): Promise<number> {
   let left = 0;
   for (let first = 0; first < GARBAGE; first += AT_ONCE) {
     const { amqp, grpc } = cluster.nodes[(first / AT_ONCE) % cluster.nodes.length]!;
-    const answers = Array.from({ length: AT_ONCE }, (_, i) => sendGarbage(amqp, first + i, PATIENCE_MS));
+    const answers = Array.from({ length: AT_ONCE }, (_, i) => sendGarbage(amqp, first + i, TIMEOUT_MS));
     // Whether HTTP/2 servers hang up on garbage is up to them; they must not fall over.
     const others = [grpc, clusterPort].map(port => sendGarbage(port, first / AT_ONCE, 500));
     left += (await Promise.all(answers)).filter(closed => !closed).length;

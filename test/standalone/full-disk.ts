@@ -55,7 +55,7 @@ async function fill(cluster: ServerCluster): Promise<Criterion[]> {
     queue: QUEUE,
     count,
     bodyBytes: BODY_BYTES,
-    patienceMs: 10_000,
+    timeoutMs: 10_000,
   });
   progress(`${published.confirmed} of ${published.sent} confirmed when publishing stopped`);
   const alive = cluster.nodes.filter(({ running }) => running).length;

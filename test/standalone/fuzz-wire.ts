@@ -28,7 +28,7 @@ const AT_ONCE = 32;
 /** Made at a time: making them must not keep the probe, which lives in this process, from its work. */
 const SAMPLES = 10;
 /** A node may wait for answers of the cluster, and for the answer to its own connection.close. Longer delays count as stuck. */
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 const ROUND_TRIP_MAX_MS = 5_000;
 const MIB = 1024 * 1024;
 /**
@@ -107,7 +107,7 @@ async function sendAll({ amqp, pid }: ClusterNode, count: number, seed: number):
 function converse(port: number, input: Uint8Array, number: number): Promise<boolean> {
   return new Promise(resolve => {
     const socket = connectSocket(port, '127.0.0.1');
-    const timer = setTimeout(() => end(false), PATIENCE_MS);
+    const timer = setTimeout(() => end(false), TIMEOUT_MS);
     const end = (closed: boolean): void => {
       clearTimeout(timer);
       socket.destroy();

@@ -37,7 +37,7 @@ const PUBLISH_PAUSE_MS = 150;
 const PREFETCH = 20;
 /** The time between the return of a node and the next kill. */
 const [CALM_MS_MIN, CALM_MS_MAX] = [1_000, 12_000];
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** A queue in use: its messages are numbered, and workers receive each of them. */
 class UsedQueue {
@@ -88,7 +88,7 @@ await runAcceptance(`${wanted} moves and changes of parts with kills, seed ${see
   const cluster = await DevCluster.start({ restartAfterMs: 1_000 });
   const warren = await connect(
     cluster.nodes.map(({ grpc }) => `localhost:${grpc}`),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
   let isKept = true;
   try {

@@ -33,7 +33,7 @@ export interface LoadResult extends Omit<DeliveryErrors, 'lost'> {
 
 const INTERVAL_MS = 1_000;
 /** After this time without progress, missing messages are counted as lost. */
-const PATIENCE_MS = 10_000;
+const STALL_TIMEOUT_MS = 10_000;
 
 /** Publishes and consumes according to the workload, calls `tick` about every second, and returns the results of all messages. */
 export async function runLoad(
@@ -123,7 +123,7 @@ async function settle(
   const left = (): number => publishers.reduce((sum, { unconfirmed }) => sum + unconfirmed, isRead ? tally.unread : 0);
   for (let before = Number.POSITIVE_INFINITY; left() > 0 && left() < before; ) {
     before = left();
-    await watch(PATIENCE_MS, () => left() === 0);
+    await watch(STALL_TIMEOUT_MS, () => left() === 0);
   }
 }
 

@@ -26,7 +26,7 @@ import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import { giversOf, PartitionHandover } from './partition-handover.ts';
 import { isSource } from './queue-moves.ts';
-import { PATIENCE_MS, type Replacement, type Replacer } from './replacement.ts';
+import { REQUEST_TIMEOUT_MS, type Replacement, type Replacer } from './replacement.ts';
 
 /**
  * The partition of a message group, an id or a publisher follows from its hash and the number of partitions (R34). When that
@@ -121,7 +121,7 @@ export class PartitionChanges {
       const now = this.#recordOf(id);
       return now === undefined || isSo(now);
     };
-    return this.#deps.replacer.until(check, PATIENCE_MS);
+    return this.#deps.replacer.until(check, REQUEST_TIMEOUT_MS);
   }
 
   /** Asks for this number of partitions. Resolves when all nodes know that; the change follows. */

@@ -10,7 +10,7 @@ import type { ReplicatedShard } from '../shard/replicated-shard.ts';
 /** The time between two checks of something that soon changes. */
 const CHECK_MS = 5;
 /** The time for which the request of an operator waits for its effect. Most moves and changes take less than a second. */
-export const PATIENCE_MS = 5_000;
+export const REQUEST_TIMEOUT_MS = 5_000;
 /** After a failed attempt, publishes to the queue are not held again for this many times as long as they were held. */
 const BACKOFF_FACTOR = 20;
 /** The maximum of that time. An attempt lasts longer than two seconds if it waits for a node that has failed, which says nothing about the next one. */

@@ -19,7 +19,7 @@ const IDLE_MS = 60_000;
 /** After a failure, logins are refused without a request for this time. Then the servers are tried again. */
 const PAUSE_MS = 1_000;
 /** If the directory takes longer, other sources of users are asked in the meantime. */
-const PATIENCE_MS = 250;
+const FALLBACK_TIMEOUT_MS = 250;
 /** The maximum number of names in one search for their groups. */
 const NAMES_PER_SEARCH = 50;
 
@@ -70,7 +70,7 @@ export class Directory {
     if (this.#isLate) return Promise.resolve();
     const before = this.#answers;
     return new Promise(resolve => {
-      this.#deps.clock.after(PATIENCE_MS, () => {
+      this.#deps.clock.after(FALLBACK_TIMEOUT_MS, () => {
         this.#isLate ||= this.#answers === before;
         resolve();
       });

@@ -26,7 +26,7 @@ import {
 } from './node-metrics.ts';
 import { detailedMetrics, type Making, perObjectMetrics } from './object-metrics.ts';
 import type { MonitorSources } from './sources.ts';
-import { awaitPermission, readPatience } from './stop-permission.ts';
+import { awaitPermission, readStopTimeouts } from './stop-permission.ts';
 
 /** The maximum number of requests for metrics, and of those that wait for the permission to stop. A further one ends the oldest of its kind. */
 const LONG_REQUESTS_MAX = 16;
@@ -132,13 +132,13 @@ export class MonitorServer {
   }
 
   async #safeToStop(query: URLSearchParams, response: ServerResponse): Promise<MonitorAnswer> {
-    const patience = readPatience(query);
-    if (typeof patience === 'string') return { status: 400, text: `${patience}\n` };
+    const timeouts = readStopTimeouts(query);
+    if (typeof timeouts === 'string') return { status: 400, text: `${timeouts}\n` };
     admit(this.#waits, response);
     const need = (): Promise<string | undefined> => this.#missedFor();
-    const reason = await awaitPermission(patience, {
+    const reason = await awaitPermission(timeouts, {
       // A caller that does not wait is a check, which stops no node.
-      refusal: patience.waitMs === 0 ? need : () => this.#deps.askToStop(patience.pauseMs, need),
+      refusal: timeouts.waitMs === 0 ? need : () => this.#deps.askToStop(timeouts.pauseMs, need),
       isPointless: () => this.#isClosing || response.destroyed,
       clock: this.#deps.clock,
     });

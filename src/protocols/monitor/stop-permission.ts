@@ -3,7 +3,7 @@ import { type Clock, pause } from '../../lib/clock.ts';
 const CHECK_MS = 250;
 const SECONDS_MAX = 3_600;
 
-export interface Patience {
+export interface StopTimeouts {
   /** The maximum time for which the answer waits until the node may stop. */
   readonly waitMs: number;
   /** The delay of the answer, in which load balancers learn that the node will stop. */
@@ -11,7 +11,7 @@ export interface Patience {
 }
 
 /** Returns an error message if the query is invalid. */
-export function readPatience(query: URLSearchParams): Patience | string {
+export function readStopTimeouts(query: URLSearchParams): StopTimeouts | string {
   const times = ['wait', 'pause'].map(name => Number(query.get(name) ?? 0) * 1_000);
   return times.every(ms => ms >= 0 && ms <= SECONDS_MAX * 1_000)
     ? { waitMs: times[0]!, pauseMs: times[1]! }
@@ -31,7 +31,7 @@ export interface StopPermissionDependencies {
  * asking repeatedly.
  */
 export async function awaitPermission(
-  { waitMs, pauseMs }: Patience,
+  { waitMs, pauseMs }: StopTimeouts,
   { refusal, isPointless, clock }: StopPermissionDependencies,
 ): Promise<string | undefined> {
   const sleep = async (ms: number): Promise<void> => {

@@ -9,16 +9,16 @@ export interface KeepAliveDependencies {
 
 /** Detects a silent client with one timer, which checks the clock when it ends. */
 export class KeepAlive {
-  readonly #patienceMs: number;
+  readonly #timeoutMs: number;
   readonly #deps: KeepAliveDependencies;
   #heardMs: number;
   #cancel!: () => void;
 
-  constructor(patienceMs: number, deps: KeepAliveDependencies) {
-    this.#patienceMs = patienceMs;
+  constructor(timeoutMs: number, deps: KeepAliveDependencies) {
+    this.#timeoutMs = timeoutMs;
     this.#deps = deps;
     this.#heardMs = deps.clock.monotonicMs();
-    this.#checkAfter(patienceMs);
+    this.#checkAfter(timeoutMs);
   }
 
   heard(): void {
@@ -33,7 +33,7 @@ export class KeepAlive {
     const { clock, isExcused, silent } = this.#deps;
     this.#cancel = clock.after(delayMs, () => {
       if (isExcused()) this.heard();
-      const leftMs = this.#heardMs + this.#patienceMs - clock.monotonicMs();
+      const leftMs = this.#heardMs + this.#timeoutMs - clock.monotonicMs();
       if (leftMs > 0) this.#checkAfter(leftMs);
       else silent();
     });

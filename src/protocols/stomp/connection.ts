@@ -46,7 +46,7 @@ export interface ConnectionDeps extends ShellDeps {
 const FIRST_FRAME = { headBytesMax: 8 * 1024, bodyBytesMax: 1024 };
 const SESSION_ID_BYTES = 16;
 /** The number of promised intervals for which a client may be silent. */
-const PATIENCE = 2;
+const TIMEOUT_INTERVALS = 2;
 
 /** Frames whose receipt waits for the broker's decision. */
 const DECIDED_LATER: ReadonlySet<string> = new Set(['ACK', 'NACK', 'COMMIT']);
@@ -282,7 +282,7 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
       });
     }
     if (clientMs === 0) return;
-    this.keepAlive = new KeepAlive(clientMs * PATIENCE, {
+    this.keepAlive = new KeepAlive(clientMs * TIMEOUT_INTERVALS, {
       clock,
       isExcused: () => this.socket.isPaused,
       silent: () => this.abort('missed heartbeats from client'),

@@ -11,7 +11,7 @@ const BYTES_MAX = 64 * 1024 * 1024;
  * The source is closed when the target has accepted no messages for this time, so that other consumers get them. The time is
  * longer if the delay between attempts to connect is longer.
  */
-const PATIENCE_MS = 5_000;
+const STALL_TIMEOUT_MS = 5_000;
 
 /** A message that is not safe yet, or not acknowledged to its source yet. */
 interface Entry<Message> extends Travelling {
@@ -55,7 +55,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   #stuck: Entry<Message> | undefined;
   /** Why the target refused messages, while the source is open for one message at a time. */
   #probeReason: string | undefined;
-  #cancelPatience: (() => void) | undefined;
+  #cancelTimeout: (() => void) | undefined;
   #countMax: number;
   #forwarded = 0;
   /** The source has no more messages. */
@@ -121,7 +121,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   async stop(waitMs: number): Promise<void> {
     if (this.#isClosed) return;
     this.#isStopping = true;
-    this.#cancelPatience?.();
+    this.#cancelTimeout?.();
     this.#source.end?.pause();
     this.#countMax = 0;
     if (this.#isUnderWay()) {
@@ -140,7 +140,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     this.#isClosed = true;
     this.#drained?.();
     this.#cancelRetry?.();
-    this.#cancelPatience?.();
+    this.#cancelTimeout?.();
     this.#source.close();
     this.#target.close();
   }
@@ -155,15 +155,15 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     if (this.#isClosed || this.#isStopping) return;
     const mayTake = this.#stuck === undefined || (this.#probeReason !== undefined && !this.#stuck.isOurs);
     if (this.#target.end !== undefined && this.#hold === undefined && mayTake) {
-      this.#cancelPatience?.();
-      this.#cancelPatience = undefined;
+      this.#cancelTimeout?.();
+      this.#cancelTimeout = undefined;
       if (!this.#source.isWanted) void this.#source.connect();
       return;
     }
     if (!this.#source.isWanted || this.#mustKeep) return;
-    const patienceMs = Math.max(PATIENCE_MS, Math.min(1_000 + (this.#options.reconnectPauseMs ?? 0), PAUSE_MAX_MS));
-    this.#cancelPatience ??= this.#deps.clock.after(patienceMs, () => {
-      this.#cancelPatience = undefined;
+    const timeoutMs = Math.max(STALL_TIMEOUT_MS, Math.min(1_000 + (this.#options.reconnectPauseMs ?? 0), PAUSE_MAX_MS));
+    this.#cancelTimeout ??= this.#deps.clock.after(timeoutMs, () => {
+      this.#cancelTimeout = undefined;
       if (!this.#mustKeep) this.#closeSource();
     });
   }
@@ -177,8 +177,8 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   }
 
   #closeSource(): void {
-    this.#cancelPatience?.();
-    this.#cancelPatience = undefined;
+    this.#cancelTimeout?.();
+    this.#cancelTimeout = undefined;
     if (this.#stuck !== undefined) this.#probeReason = reasonOf(this.#stuck);
     this.#source.close();
     this.#sourceGone();
@@ -254,7 +254,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   }
 
   #sourceLost(): void {
-    if (this.#cancelPatience === undefined) this.#sourceGone();
+    if (this.#cancelTimeout === undefined) this.#sourceGone();
     else this.#closeSource();
   }
 

@@ -7,7 +7,7 @@ const BACKOFF_MS_MIN = 5_000;
 const SLOW_DOWN_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 300_000;
 /** After a backoff of this length, failures count for their messages again, as with a circuit breaker. */
-const PATIENCE_MS = 86_400_000;
+const OUTAGE_TIMEOUT_MS = 86_400_000;
 /** The maximum number of calls under way to one URL. After a backoff it is 2, and each success adds one. */
 export const URL_CALLS_MAX = 100;
 const CALLS_AFTER_BACKOFF = 2;
@@ -133,7 +133,7 @@ export class Endpoints {
   }
 }
 
-const isTooLong = ({ sinceMs }: Backoff, nowMs: number): boolean => nowMs - sinceMs >= PATIENCE_MS;
+const isTooLong = ({ sinceMs }: Backoff, nowMs: number): boolean => nowMs - sinceMs >= OUTAGE_TIMEOUT_MS;
 
 function failuresOf(
   known: Map<string, EndpointFailures>,

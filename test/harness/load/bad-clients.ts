@@ -16,10 +16,10 @@ const OPENINGS: readonly (() => Buffer)[] = [
 ];
 
 /** Sends what no protocol knows; resolves to whether the node closed the connection within the time. */
-export function sendGarbage(port: number, kind: number, patienceMs: number): Promise<boolean> {
+export function sendGarbage(port: number, kind: number, timeoutMs: number): Promise<boolean> {
   return new Promise(resolve => {
     const socket = connect(port, '127.0.0.1');
-    const timer = setTimeout(() => end(false), patienceMs);
+    const timer = setTimeout(() => end(false), timeoutMs);
     const end = (closed: boolean): void => {
       clearTimeout(timer);
       socket.destroy();

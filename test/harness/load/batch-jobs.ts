@@ -15,7 +15,7 @@ const PREFETCH = 100;
 const PART = 5_000;
 const WORK_MS = 5;
 const PAUSE_MS = 200;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 interface BatchOptions {
   readonly batches: number;
@@ -144,7 +144,7 @@ export async function runBatchJobs(
       `part ${kill} of the batches`,
 
       () => ledger.finished >= ((kill - 0.5) * batches) / (kills + 1),
-      { timeoutMs: 60 * PATIENCE_MS, pauseMs: 5 },
+      { timeoutMs: 60 * TIMEOUT_MS, pauseMs: 5 },
     );
     const leader = await cluster.leaderOf(QUEUE);
     const victim = kill % 2 === 1 ? leader : names.find(name => name !== leader)!;
@@ -173,7 +173,7 @@ export async function runBatchJobs(
 async function publish(cluster: DevCluster, batches: number, parts: number): Promise<void> {
   const warren = await connectWarren(
     cluster.nodes.map(({ grpc }) => `127.0.0.1:${grpc}`),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
   const queue = await warren.existingQueue(QUEUE);
   let waiting: Promise<void>[] = [];

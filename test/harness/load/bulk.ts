@@ -12,7 +12,7 @@ interface BulkPublisherOptions {
   readonly count: number;
   readonly bodyBytes: number;
   /** Stops if nothing was confirmed for this time. */
-  readonly patienceMs?: number;
+  readonly timeoutMs?: number;
   readonly progress?: (confirmed: number) => void;
   /** Called for each confirm. */
   readonly confirmed?: () => void;
@@ -27,7 +27,7 @@ export interface BulkPublished {
 
 /** Publishes numbered messages as fast as confirms come back. */
 export async function publishInBulk(url: string, options: BulkPublisherOptions): Promise<BulkPublished> {
-  const { queue, count, bodyBytes, patienceMs = 60_000 } = options;
+  const { queue, count, bodyBytes, timeoutMs = 60_000 } = options;
   const client = await connect(url, { noDelay: true });
   client.on('error', () => {});
   const channel = await client.createConfirmChannel();
@@ -48,7 +48,7 @@ export async function publishInBulk(url: string, options: BulkPublisherOptions):
       if (confirmedNumbers.size % 100_000 === 0) options.progress?.(confirmedNumbers.size);
     });
   };
-  while (confirmedNumbers.size < count && nowMs() - lastConfirmMs < patienceMs) {
+  while (confirmedNumbers.size < count && nowMs() - lastConfirmMs < timeoutMs) {
     while (sent < count && sent - confirmedNumbers.size < WINDOW) send();
     await new Promise(resolve => setImmediate(resolve));
     if (sent - confirmedNumbers.size >= WINDOW) await new Promise(resolve => setTimeout(resolve, 1));
@@ -64,12 +64,12 @@ interface BulkConsumed {
   readonly inOrder: boolean;
 }
 
-/** Takes `count` messages, or as many as come until nothing has come for `patienceMs`. */
+/** Takes `count` messages, or as many as come until nothing has come for `timeoutMs`. */
 export async function consumeInBulk(
   url: string,
   queue: string,
   count: number,
-  patienceMs = 20_000,
+  timeoutMs = 20_000,
 ): Promise<BulkConsumed> {
   const client = await connect(url, { noDelay: true });
   client.on('error', () => {});
@@ -87,7 +87,7 @@ export async function consumeInBulk(
     lastMs = nowMs();
     if (taken % SETTLE_EVERY === 0 || taken === count) channel.ack(message, true);
   });
-  while (taken < count && nowMs() - lastMs < patienceMs) await new Promise(resolve => setTimeout(resolve, 20));
+  while (taken < count && nowMs() - lastMs < timeoutMs) await new Promise(resolve => setTimeout(resolve, 20));
   await channel.cancel(consumer.consumerTag).catch(() => {});
   await left(client);
   return { numbers: numbers.subarray(0, taken), inOrder };

@@ -9,7 +9,7 @@ const QUEUE = 'payments';
 const CLIENTS = join(import.meta.dirname, '../../clients');
 const JAVA_PATH = ['amqp-client', 'slf4j-api', 'slf4j-nop'].map(jar => `/usr/share/java/${jar}.jar`).join(':');
 const HOUR_MS = 3_600_000;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 /** By the library that they publish with. */
 export const PUBLISHERS = {
@@ -45,7 +45,7 @@ export async function runDoubledPublishes(
 ): Promise<DuplicateFaults> {
   const warren = await connect(
     cluster.nodes.map(({ grpc }) => `127.0.0.1:${grpc}`),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
   const queue = await warren.queue(QUEUE, {
     messageDeduplication: true,
@@ -64,7 +64,7 @@ export async function runDoubledPublishes(
 
   for (let kill = 1; kill <= kills; kill++) {
     await eventually(`part ${kill} of the messages`, () => came.count >= (ids * kill) / (kills + 1), {
-      timeoutMs: 60 * PATIENCE_MS,
+      timeoutMs: 60 * TIMEOUT_MS,
     });
     await eventually('all nodes to run', () => cluster.nodes.every(({ running }) => running));
     await cluster.allServing();

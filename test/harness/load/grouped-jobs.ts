@@ -8,7 +8,7 @@ const QUEUE = 'bookings';
 /** Publishes in a row. */
 const PART = 5_000;
 const KILL_EVERY_MS = 1_000;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 
 interface GroupedJobsOptions {
   readonly messages: number;
@@ -44,7 +44,7 @@ export async function runGroupedJobs(
 ): Promise<GroupFaults> {
   const warren = await connect(
     cluster.nodes.map(({ grpc }) => `127.0.0.1:${grpc}`),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
   const queue = await warren.queue(QUEUE, { groupHeader: 'x-group' });
   const ledger = new GroupLedger(groups);
@@ -69,7 +69,7 @@ export async function runGroupedJobs(
     const leader = await cluster.leaderOf(QUEUE);
     // There is work left, and more comes while the leader is away.
     await eventually(`part ${kill} of the jobs`, () => ledger.done >= (kill - 0.5) * share, {
-      timeoutMs: 60 * PATIENCE_MS,
+      timeoutMs: 60 * TIMEOUT_MS,
       pauseMs: 5,
     });
     cluster.kill(leader);

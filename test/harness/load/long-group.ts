@@ -8,7 +8,7 @@ const SHORT_GROUPS = 1_000;
 const SHORT_LENGTH = 10;
 const WORKERS = 10;
 const PREFETCH = 50;
-const PATIENCE_MS = 600_000;
+const TIMEOUT_MS = 600_000;
 
 /** Returns the time that many short groups take next to an earlier one with `length` messages. */
 export async function shortGroupsMs(cluster: DevCluster, length: number): Promise<number> {
@@ -22,7 +22,7 @@ export async function shortGroupsMs(cluster: DevCluster, length: number): Promis
   const startMs = nowMs();
   const options = { queue: queue.name, urls, prefetch: PREFETCH, ledger };
   const workers = Array.from({ length: WORKERS }, (_, i) => new GroupWorker(options, i));
-  await eventually('the short groups', () => ledger.done - ledger.doneOf(0) === all, { timeoutMs: PATIENCE_MS });
+  await eventually('the short groups', () => ledger.done - ledger.doneOf(0) === all, { timeoutMs: TIMEOUT_MS });
   const takenMs = nowMs() - startMs;
   await Promise.all(workers.map(worker => worker.stop()));
   await queue.delete();

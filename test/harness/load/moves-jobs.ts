@@ -18,7 +18,7 @@ const RETRY_MS = 200;
 const TWICE_EVERY = 20;
 const AGAIN_MS = 3_000;
 const KNOWN_MS = 30_000;
-const PATIENCE_MS = 120_000;
+const TIMEOUT_MS = 120_000;
 
 /** In the place of a group: a message without a group, and the second publish of an id. */
 const NO_GROUP = 0xffff_ffff;
@@ -102,7 +102,7 @@ export async function runMovedJobs(cluster: WarrenCluster, options: MovedJobsOpt
         if (refusal !== '') progress(refusal);
         return refusal === '';
       },
-      { timeoutMs: 10 * PATIENCE_MS },
+      { timeoutMs: 10 * TIMEOUT_MS },
     ).catch(error => {
       throw new Error(`the queue has not moved: ${refusal}`, { cause: error });
     });
@@ -112,7 +112,7 @@ export async function runMovedJobs(cluster: WarrenCluster, options: MovedJobsOpt
   }
   jobs.keep = 0;
   await eventually('the backlog to be consumed', () => jobs.published - jobs.done < 5 * perSecond, {
-    timeoutMs: 10 * PATIENCE_MS,
+    timeoutMs: 10 * TIMEOUT_MS,
   });
   await stopPublishing();
   for (let before = -1; before < jobs.done && jobs.done < jobs.published; ) {

@@ -11,7 +11,7 @@ const KEY = 'resize';
 const EXPIRES_AT_ONCE = '/api/policies/%2F/expires-at-once';
 /** Publishes in a row. */
 const PART = 5_000;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 /** The node is killed when this share of the work is done. */
 const KILLED_AT = 0.3;
 
@@ -59,11 +59,11 @@ export async function runRedrivenJobs(
     (await http(witness).get<{ readonly messages_ready?: number }>(`/api/queues/%2F/${queue}`)).messages_ready ?? 0;
   const warren = await connect(
     cluster.nodes.map(({ grpc }) => `127.0.0.1:${grpc}`),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
   await park(warren, http(witness), count);
   await eventually('all jobs to be parked', async () => (await readyIn(PARKED)) === count, {
-    timeoutMs: 5 * PATIENCE_MS,
+    timeoutMs: 5 * TIMEOUT_MS,
   });
   await http(witness).ask('DELETE', EXPIRES_AT_ONCE);
   await readAndLeave(cluster.url(witness), count);
@@ -86,7 +86,7 @@ export async function runRedrivenJobs(
       const now = await task();
       return now.ended_at !== undefined && now;
     },
-    { timeoutMs: 5 * PATIENCE_MS },
+    { timeoutMs: 5 * TIMEOUT_MS },
   );
   progress(`${end.state}: ${end.done} after ${(end.ended_at! - end.started_at) / 1_000} s`);
   if (end.state !== 'done' || end.done !== count) throw new Error(`it has not done its work: ${JSON.stringify(end)}`);

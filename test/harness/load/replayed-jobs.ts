@@ -10,7 +10,7 @@ const EXCHANGE = 'tasks';
 const KEY = 'resize';
 /** Publishes in a row. */
 const PART = 5_000;
-const PATIENCE_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 /** The leader is killed when this share of a half is done. */
 const KILLED_AT = 0.4;
 
@@ -43,7 +43,7 @@ export async function runReplayedJobs(
   };
   const warren = await connect(
     cluster.nodes.map(({ grpc }) => `127.0.0.1:${grpc}`),
-    { timeoutMs: PATIENCE_MS },
+    { timeoutMs: TIMEOUT_MS },
   );
   await doAll(warren, count, async done => {
     const victim = await leaderOf(QUEUE);
@@ -65,7 +65,7 @@ export async function runReplayedJobs(
       const now = await task();
       return (now.done ?? 0) >= count * KILLED_AT && now;
     },
-    { timeoutMs: 10 * PATIENCE_MS },
+    { timeoutMs: 10 * TIMEOUT_MS },
   );
   if (part.node !== victim || part.ended_at !== undefined) throw new Error(`no node to kill: ${JSON.stringify(part)}`);
   cluster.kill(victim);
@@ -76,7 +76,7 @@ export async function runReplayedJobs(
       const now = await task();
       return now.ended_at !== undefined && now;
     },
-    { timeoutMs: 10 * PATIENCE_MS },
+    { timeoutMs: 10 * TIMEOUT_MS },
   );
   progress(`${end.state}: ${end.done} after ${(end.ended_at! - end.started_at) / 1_000} s`);
   if (end.state !== 'done' || end.done !== count) throw new Error(`it has not done its work: ${JSON.stringify(end)}`);

@@ -4,7 +4,7 @@ import type { DevCluster } from '../nodes/warren-cluster.ts';
 import { eventually } from '../waiting.ts';
 
 const WORKERS = 4;
-const PATIENCE_MS = 600_000;
+const TIMEOUT_MS = 600_000;
 
 interface TurnOptions {
   /** Jobs of one group, which come first. */
@@ -41,7 +41,7 @@ export async function runTurns(cluster: DevCluster, { backlog, groups, jobs, tur
       channel.ack(message);
     });
   }
-  await eventually('the small groups', () => small === groups * jobs, { timeoutMs: PATIENCE_MS });
+  await eventually('the small groups', () => small === groups * jobs, { timeoutMs: TIMEOUT_MS });
   await queue.delete();
   await warren.close();
   await Promise.all(clients.map(client => client.close()));

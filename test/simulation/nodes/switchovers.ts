@@ -11,7 +11,7 @@ const JOBS = 'jobs';
 const PUBLISH_MS = 60;
 const STEPS_MAX = 14;
 /** The operator gives up on a command after this time. */
-const PATIENCE_MS = 90_000;
+const TIMEOUT_MS = 90_000;
 
 export interface SwitchoverReport {
   readonly seed: number;
@@ -153,7 +153,7 @@ class Run {
     const operator = this.#operator;
     const draw = random.next();
     if (draw < 0.45 || this.story.length === 0) {
-      const goneMs = cluster.world.nowMs + (random.next() < 0.25 ? random.integer(0, 2_000) : PATIENCE_MS);
+      const goneMs = cluster.world.nowMs + (random.next() < 0.25 ? random.integer(0, 2_000) : TIMEOUT_MS);
       const request = {
         name: random.next() < 0.15 ? 'madird' : SITE,
         waitMs: pick(random, [0, 2_000, 60_000]),
@@ -226,7 +226,7 @@ class Run {
     const { life } = this.#cluster.node(at);
     let answer: Result<unknown> | undefined;
     void command(at).then(done => (answer = done));
-    await this.#cluster.world.until(`an answer to ${what}`, () => answer !== undefined || life.isOver, PATIENCE_MS);
+    await this.#cluster.world.until(`an answer to ${what}`, () => answer !== undefined || life.isOver, TIMEOUT_MS);
     this.story.push(`${what} at ${at}: ${answer ? textOf(answer) : 'the node has ended'}`);
     return answer?.ok === true;
   }

@@ -25,7 +25,7 @@ export interface Report {
 
 /** Before the first action: a leader for every group, mostly. */
 const WARM_UP_MS = 1_500;
-const PATIENCE_STEP_MS = 50;
+const TIMEOUT_STEP_MS = 50;
 const LIVENESS_BUDGET_MS = 120_000;
 const LIVENESS_STEP_MS = 200;
 
@@ -76,7 +76,7 @@ async function carryOut(cluster: Cluster, { swarm, plan }: Run): Promise<void> {
 /** A patient plan gives every group the time to have a leader that serves. */
 async function leadersOf(cluster: Cluster): Promise<void> {
   const untilMs = cluster.world.nowMs + (cluster.swarm.patienceMs ?? 0);
-  while (cluster.world.nowMs < untilMs && !cluster.isServed) await cluster.advance(PATIENCE_STEP_MS);
+  while (cluster.world.nowMs < untilMs && !cluster.isServed) await cluster.advance(TIMEOUT_STEP_MS);
 }
 
 async function finish(cluster: Cluster): Promise<void> {

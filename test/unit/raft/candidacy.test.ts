@@ -116,9 +116,9 @@ describe('a learner whose log is ahead of that of a candidate', () => {
   const learner = { voters: [TWO, THREE], outgoing: [], learners: [ONE] };
   const log = [{ term: 1, first: 1, last: 3 }];
   const request = { type: 'pre-vote-request', from: TWO, to: ONE, term: 2, force: false } as const;
-  const patience = 2 * DEFAULT_OPTIONS.electionTimeoutTicks;
+  const timeout = 2 * DEFAULT_OPTIONS.electionTimeoutTicks;
   const wait = (raft: Raft): void => {
-    for (let i = 0; i < patience; i++) raft.tick();
+    for (let i = 0; i < timeout; i++) raft.tick();
   };
 
   it('campaigns by its own log, for the other may count on its vote, and hands over what it wins', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { awaitPermission, readPatience } from '../../../../src/protocols/monitor/stop-permission.ts';
+import { awaitPermission, readStopTimeouts } from '../../../../src/protocols/monitor/stop-permission.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
 /** When the answer came, and what it was. */
@@ -9,10 +9,10 @@ async function ask(
   pointlessFromMs = Number.POSITIVE_INFINITY,
 ): Promise<{ atMs: number; found: string | undefined }> {
   const clock = new ManualClock();
-  const patience = readPatience(new URLSearchParams(query));
-  if (typeof patience === 'string') throw new Error(patience);
+  const timeouts = readStopTimeouts(new URLSearchParams(query));
+  if (typeof timeouts === 'string') throw new Error(timeouts);
   let answer: { atMs: number; found: string | undefined } | undefined;
-  const asked = awaitPermission(patience, {
+  const asked = awaitPermission(timeouts, {
     refusal: async () => refusalAt(clock.monotonicMs()),
     isPointless: () => clock.monotonicMs() >= pointlessFromMs,
     clock,
@@ -47,6 +47,6 @@ describe('the permission to stop', () => {
 
   it('is refused to those who ask for nonsense', () => {
     for (const query of ['wait=soon', 'wait=-1', 'pause=1e9'])
-      expect(readPatience(new URLSearchParams(query))).toBe('wait and pause are seconds, at most 3600');
+      expect(readStopTimeouts(new URLSearchParams(query))).toBe('wait and pause are seconds, at most 3600');
   });
 });
