@@ -24,7 +24,7 @@ import { type Explained, explainQueue } from './diagnostics/explain-queue.ts';
 import { FailedQueues } from './diagnostics/failed-queues.ts';
 import { type Finding, findingsIn } from './diagnostics/findings.ts';
 import type { LoginHelp } from './diagnostics/login-help.ts';
-import { neighbourWays } from './diagnostics/neighbours.ts';
+import { neighbourLinks } from './diagnostics/neighbours.ts';
 import { ProblemList } from './diagnostics/problem-list.ts';
 import { type RouteTrace, type TraceRequest, traceRoute } from './diagnostics/route-trace.ts';
 import { type GraphRequest, type TopologyGraph, topologyGraph } from './diagnostics/topology-graph.ts';
@@ -427,7 +427,7 @@ export class Management {
     const { gateway, nextTurn } = this.#deps;
     const { vhost } = request;
     const neighbours = hasNeighbours
-      ? neighbourWays(this.federation.links(vhost), gateway.topology.shownQueues(vhost))
+      ? neighbourLinks(this.federation.links(vhost), gateway.topology.shownQueues(vhost))
       : [];
     return topologyGraph(
       gateway,

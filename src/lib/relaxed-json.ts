@@ -4,14 +4,14 @@ const OPENING: readonly number[] = [0x5b, 0x7b];
 const CLOSING: readonly number[] = [0x5d, 0x7d];
 
 /** The syntax that the next character belongs to. */
-type Place = 'between' | 'text' | 'single-quoted' | 'slash' | 'line-comment' | 'comment' | 'star-in-comment';
+type ScannerState = 'between' | 'text' | 'single-quoted' | 'slash' | 'line-comment' | 'comment' | 'star-in-comment';
 
 /**
  * Converts JSON with comments, texts in single quotes or a comma after the last entry, as RabbitMQ accepts it, to standard JSON. The text
  * comes in pieces. Other errors stay in the text.
  */
 export class RelaxedJson {
-  #place: Place = 'between';
+  #scannerState: ScannerState = 'between';
   #isEscaped = false;
   /** A comma was read, and held back because it may be after the last entry. */
   #hasComma = false;
@@ -23,13 +23,13 @@ export class RelaxedJson {
     let from = 0;
     for (let at = 0; at < text.length; at++) {
       const code = text.charCodeAt(at);
-      if (this.#place === 'text') {
+      if (this.#scannerState === 'text') {
         if (this.#isEscaped) this.#isEscaped = false;
         else if (code === BACKSLASH) this.#isEscaped = true;
-        else if (code === QUOTE) this.#place = 'between';
+        else if (code === QUOTE) this.#scannerState = 'between';
         continue;
       }
-      const instead = this.#place === 'between' ? this.#between(code) : this.#elsewhere(code);
+      const instead = this.#scannerState === 'between' ? this.#between(code) : this.#elsewhere(code);
       if (instead === undefined) continue;
       made += text.slice(from, at) + instead;
       from = at + 1;
@@ -38,14 +38,14 @@ export class RelaxedJson {
   }
 
   end(): string {
-    return (this.#hasComma ? ',' : '') + (this.#place === 'slash' ? '/' : '');
+    return (this.#hasComma ? ',' : '') + (this.#scannerState === 'slash' ? '/' : '');
   }
 
   /** The replacement of the character; undefined: it stays. */
   #between(code: number): string | undefined {
     if (code <= SPACE) return undefined;
     if (code === SLASH) {
-      this.#place = 'slash';
+      this.#scannerState = 'slash';
       return '';
     }
     const waited = this.#hasComma;
@@ -55,26 +55,26 @@ export class RelaxedJson {
     this.#last = code;
     if (this.#hasComma) return comma;
     if (code === APOSTROPHE) {
-      this.#place = 'single-quoted';
+      this.#scannerState = 'single-quoted';
       return `${comma}"`;
     }
-    if (code === QUOTE) this.#place = 'text';
+    if (code === QUOTE) this.#scannerState = 'text';
     return waited ? comma + String.fromCharCode(code) : undefined;
   }
 
   #elsewhere(code: number): string | undefined {
-    switch (this.#place) {
+    switch (this.#scannerState) {
       case 'single-quoted':
         return this.#singleQuoted(code);
       case 'slash':
-        this.#place = code === SLASH ? 'line-comment' : code === STAR ? 'comment' : 'between';
-        return this.#place === 'between' ? `/${String.fromCharCode(code)}` : '';
+        this.#scannerState = code === SLASH ? 'line-comment' : code === STAR ? 'comment' : 'between';
+        return this.#scannerState === 'between' ? `/${String.fromCharCode(code)}` : '';
       case 'line-comment':
-        if (code === LINE_FEED) this.#place = 'between';
+        if (code === LINE_FEED) this.#scannerState = 'between';
         return '';
       default:
-        this.#place =
-          this.#place === 'star-in-comment' && code === SLASH
+        this.#scannerState =
+          this.#scannerState === 'star-in-comment' && code === SLASH
             ? 'between'
             : code === STAR
               ? 'star-in-comment'
@@ -94,7 +94,7 @@ export class RelaxedJson {
     }
     if (code === QUOTE) return '\\"';
     if (code !== APOSTROPHE) return undefined;
-    this.#place = 'between';
+    this.#scannerState = 'between';
     return '"';
   }
 }

@@ -7,9 +7,9 @@ import { utf8Decode, utf8Encode } from '../lib/bytes.ts';
 import { AmqpReader, AmqpWriter, readU32 } from './primitives.ts';
 
 /** The sections of AMQP 1.0 begin with a length, which is never this large, or with another mark. */
-const MARK = 0xffff_fffe;
+const MAGIC = 0xffff_fffe;
 
-export const hasBlindKeys = (sections: Uint8Array): boolean => sections.length >= 8 && readU32(sections, 0) === MARK;
+export const hasBlindKeys = (sections: Uint8Array): boolean => sections.length >= 8 && readU32(sections, 0) === MAGIC;
 
 /** Returns the keys in `sections`, and the rest, which is undefined if it is empty. */
 export function splitBlindKeys(sections: Uint8Array | undefined): { keys: string[]; rest: Uint8Array | undefined } {
@@ -24,7 +24,7 @@ export function splitBlindKeys(sections: Uint8Array | undefined): { keys: string
 /** The keys replace those that `sections` has. */
 export function joinBlindKeys(keys: readonly string[], sections: Uint8Array | undefined): Uint8Array {
   const writer = new AmqpWriter();
-  writer.u32(MARK);
+  writer.u32(MAGIC);
   writer.u32(keys.length);
   for (const key of keys) writer.longstr(utf8Encode(key));
   const { rest } = splitBlindKeys(sections);

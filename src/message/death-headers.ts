@@ -40,7 +40,7 @@ export const FAILURE_REASON = 'x-failure-reason';
 const FAILURE_WORKER = 'x-failure-worker';
 const COUNT = 'count';
 /** The position of the count among the fields of a death: see `withPastDeaths`. */
-type CountPlace = 'first' | 'last';
+type CountPosition = 'first' | 'last';
 const COPIES = 'CC';
 /** The maximum number of pairs of queue and reason in `x-death`; the oldest are removed. */
 export const DEATHS_MAX = 100;
@@ -143,7 +143,7 @@ export function failedIn(headers: FieldTable | undefined): string[] {
   );
 }
 
-function withCount(entry: FieldTable, place: CountPlace, count = entry.get(COUNT)): FieldTable {
+function withCount(entry: FieldTable, place: CountPosition, count = entry.get(COUNT)): FieldTable {
   if (count === undefined) return entry;
   const others = [...entry].filter(([name]) => name !== COUNT);
   return new Map(place === 'first' ? [[COUNT, count], ...others] : [...others, [COUNT, count]]);
@@ -214,7 +214,7 @@ function newEntry(death: Death, routingKeys: readonly string[], expiration: stri
 }
 
 /** The entry of a queue in which the message has died again: only the count changes. */
-function counted(entry: FieldTable, place: CountPlace = isPast(entry) ? 'last' : 'first'): FieldTable {
+function counted(entry: FieldTable, place: CountPosition = isPast(entry) ? 'last' : 'first'): FieldTable {
   const field = entry.get(COUNT);
   const count =
     field !== undefined && INTEGERS.has(field.type) && 'value' in field ? BigInt(field.value as number | bigint) : 0n;

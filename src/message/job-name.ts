@@ -19,7 +19,7 @@ export interface JobName {
   readonly arguments?: string | undefined;
 }
 
-interface Places {
+interface NameSources {
   readonly type: string | undefined;
   header(name: string): string | undefined;
   /** The JSON of a field of the body. */
@@ -27,7 +27,7 @@ interface Places {
 }
 
 /** Where each name stands in a message. The first row that finds one counts. */
-const NAMES: Readonly<Record<string, (places: Places) => Partial<Record<keyof JobName, string | undefined>>>> = {
+const NAMES: Readonly<Record<string, (places: NameSources) => Partial<Record<keyof JobName, string | undefined>>>> = {
   // Version 2 of its protocol. `shadow` replaces the name in logs and monitors.
   Celery: ({ header }) => ({
     name: header('id') && header('task') && (header('shadow') || header('task')),
@@ -48,7 +48,7 @@ const NAMES: Readonly<Record<string, (places: Places) => Partial<Record<keyof Jo
 /** Undefined: the message has no name. `body` may be only its beginning. */
 export function jobNameOf({ type, headers }: BasicProperties, body: Uint8Array): JobName | undefined {
   let fields: ReadonlyMap<string, string> | undefined;
-  const places: Places = {
+  const places: NameSources = {
     type,
     header: name => {
       const value = headers?.get(name);

@@ -88,18 +88,18 @@ export const NOTES = ['progress', 'annotations'] as const;
 export type NoteKind = (typeof NOTES)[number];
 
 /**
- * The ways to give a result by an id. `ofMessage`: it belongs to the present attempt at the message with this id. `kept`: it needs no
+ * The modes in which a result is given by an id. `ofMessage`: it belongs to the present attempt at the message with this id. `kept`: it needs no
  * message, and stays until another one replaces it. `final`: it is kept, and no other one replaces it. `deleted`: the results of the id are
- * deleted. `restored`: it comes from a backup, and its id is the key under which it was stored, which tells its way. The
+ * deleted. `restored`: it comes from a backup, and its id is the key under which it was stored, which tells its mode. The
  * numbers are on disk.
  */
-export const ResultWay = { ofMessage: 0, kept: 1, final: 2, deleted: 3, restored: 4 } as const;
-export type ResultWay = (typeof ResultWay)[keyof typeof ResultWay];
+export const ResultMode = { ofMessage: 0, kept: 1, final: 2, deleted: 3, restored: 4 } as const;
+export type ResultMode = (typeof ResultMode)[keyof typeof ResultMode];
 
 /** The message that has a result: a delivery that a consumer holds, or with consumer 0 the message with the id in `ids`. */
 export interface ResultOf {
   readonly consumer: number;
-  /** The number of the delivery, or with consumer 0 a `ResultWay`. */
+  /** The number of the delivery, or with consumer 0 a `ResultMode`. */
   readonly number: number;
   /** Set for a note instead of a result. Only a delivery can have one. */
   readonly note?: NoteKind | undefined;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import type { Digest } from '../../src/lib/digest.ts';
-import { NOTES, type NoteKind, ResultWay, TRACKED_ID } from '../../src/message/message-block.ts';
+import { NOTES, type NoteKind, ResultMode, TRACKED_ID } from '../../src/message/message-block.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../src/queue/commands/commands.ts';
@@ -27,7 +27,7 @@ const idsOf = (number: number) => [{ header: TRACKED_ID, digest: idOf(number) }]
 
 type Action =
   | { readonly do: 'send' | 'cancel'; readonly id: number }
-  | { readonly do: 'give'; readonly id: number; readonly way: ResultWay }
+  | { readonly do: 'give'; readonly id: number; readonly way: ResultMode }
   | { readonly do: 'tell'; readonly number: number; readonly note: NoteKind | undefined }
   | { readonly do: 'settle'; readonly number: number; readonly how: Settlement }
   | { readonly do: 'wait'; readonly ms: number };
@@ -37,7 +37,7 @@ const number = fc.integer({ min: 1, max: 30 });
 const note = fc.constantFrom(undefined, ...NOTES);
 const action: fc.Arbitrary<Action> = fc.oneof(
   fc.record({ do: fc.constantFrom('send' as const, 'send' as const, 'cancel' as const), id }),
-  fc.record({ do: fc.constant('give' as const), id, way: fc.constantFrom(...Object.values(ResultWay)) }),
+  fc.record({ do: fc.constant('give' as const), id, way: fc.constantFrom(...Object.values(ResultMode)) }),
   fc.record({ do: fc.constant('tell' as const), number, note }),
   fc.record({ do: fc.constant('settle' as const), number, how: fc.constantFrom(...HOW) }),
   fc.record({ do: fc.constant('wait' as const), ms: fc.constantFrom(1, 40, 200) }),

@@ -6,7 +6,7 @@ import {
   positionInQueue,
 } from '../../broker/operators/partition-positions.ts';
 import { markOfPartitions } from '../../broker/operators/queue-mark.ts';
-import type { FoundPage, QueuedPage, QueuePlace } from '../../broker/operators/queued-message.ts';
+import type { FoundPage, QueuedPage, QueuePosition } from '../../broker/operators/queued-message.ts';
 
 /** Asks the leader of one partition. */
 type AskPartition<Name extends LeaderQuestion> = (
@@ -125,4 +125,4 @@ function nextIn(partition: number, count: number, next: number | undefined): num
 const PRIORITY_MAX = 255;
 
 /** A place after all messages. */
-export const AFTER_ALL: QueuePlace = { priority: -1, position: 0 };
+export const AFTER_ALL: QueuePosition = { priority: -1, position: 0 };

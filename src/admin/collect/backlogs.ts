@@ -1,7 +1,7 @@
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { combined } from '../../lib/maps.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
-import type { ConsumerPlace, Holders } from './holders.ts';
+import type { ConsumerAddress, Holders } from './holders.ts';
 
 /** Consumers are too slow if the queue has grown by this number of messages within this time. */
 const GROWN_MIN = 1_000;
@@ -29,7 +29,7 @@ export interface Backlog {
 
 /** A backlog as the leader of the queue knows it. */
 interface LedBacklog extends Omit<Backlog, 'holder'> {
-  readonly holder?: ConsumerPlace | undefined;
+  readonly holder?: ConsumerAddress | undefined;
 }
 
 /** Adds up the backlogs of the partitions of each queue (R34), and adds the names of clients, which only their own nodes know. */

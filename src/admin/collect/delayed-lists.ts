@@ -6,19 +6,19 @@ import { jobNameOf } from '../../message/job-name.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import type { QueuedMessage } from '../../queue/views/browse.ts';
-import type { DelayedPage, DelayedPlace, DelayedRow } from '../rows/delayed-messages.ts';
+import type { DelayedCursor, DelayedPage, DelayedRow } from '../rows/delayed-messages.ts';
 
 /** The maximum size of one page. Its messages are read from the disk. */
 const PAGE_MAX = { countMax: 200, bytesMax: 1024 * 1024 };
 
-interface Call extends Omit<DelayedPlace, 'node'> {
+interface Call extends Omit<DelayedCursor, 'node'> {
   readonly exchange: number;
 }
 
 interface NodePage {
   readonly rows: readonly DelayedRow[];
   /** Undefined if this node has no more. */
-  readonly next: Omit<DelayedPlace, 'node'> | undefined;
+  readonly next: Omit<DelayedCursor, 'node'> | undefined;
 }
 
 /** The delayed messages of exchanges, in pages. */
@@ -30,7 +30,7 @@ export class DelayedLists {
     node.calls.answer('delayed', (call: Call) => this.#answer(call));
   }
 
-  async page(exchange: number, from: DelayedPlace = { node: 0, shard: 0, position: 0 }): Promise<DelayedPage> {
+  async page(exchange: number, from: DelayedCursor = { node: 0, shard: 0, position: 0 }): Promise<DelayedPage> {
     const members = this.#node.replicas.metadata.machine.members.list().sort((a, b) => a.id - b.id);
     const [member, after] = members.filter(({ id }) => id >= from.node);
     if (member === undefined) return { rows: [], silentNode: undefined, next: undefined };

@@ -1,7 +1,7 @@
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { UNUSED } from '../../queue/rules/queue-counts.ts';
-import type { ConsumerPlace, Holders } from './holders.ts';
+import type { ConsumerAddress, Holders } from './holders.ts';
 
 /** A queue whose circuit is open because all messages fail, or a client of the queue whose messages fail while those of other clients succeed. */
 export interface Failing {
@@ -16,7 +16,7 @@ export interface Failing {
 
 /** A failure as the leader of the queue knows it. */
 interface LedFailing extends Omit<Failing, 'client'> {
-  readonly consumer?: ConsumerPlace;
+  readonly consumer?: ConsumerAddress;
 }
 
 /** Returns the queues led by this node whose circuit breakers hold messages back, and their failing consumers. */

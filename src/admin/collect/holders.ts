@@ -5,7 +5,7 @@ import type { ConsumerId, NodeId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 
 /** A consumer as its queue knows it. */
-export interface ConsumerPlace extends NodeStart {
+export interface ConsumerAddress extends NodeStart {
   readonly consumer: ConsumerId;
 }
 
@@ -25,7 +25,7 @@ export class Holders {
   }
 
   /** The returned function returns undefined if the consumer's node does not answer or the client has disconnected. */
-  async of(places: readonly ConsumerPlace[]): Promise<(place: ConsumerPlace) => HoldingConnection | undefined> {
+  async of(places: readonly ConsumerAddress[]): Promise<(place: ConsumerAddress) => HoldingConnection | undefined> {
     const byNode = new Map<NodeId, OwnConsumer[]>();
     for (const { node, incarnation, consumer } of places)
       getOrCreate(byNode, node, () => []).push({ incarnation, consumer });

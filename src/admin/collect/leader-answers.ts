@@ -1,7 +1,7 @@
 import type { LeftDeadLetterPage, LeftDeadLetterRow } from '../../broker/operators/left-dead-letters.ts';
 import { type ChangesRequest, type MessageChanges, resultMark } from '../../broker/operators/message-status.ts';
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
-import type { QueuePlace } from '../../broker/operators/queued-message.ts';
+import type { QueuePosition } from '../../broker/operators/queued-message.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { problemText } from '../../cluster/dead-letter-problem.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
@@ -14,7 +14,7 @@ import type { LeaderAnswers, Received } from './ask-leader.ts';
 import { AFTER_ALL } from './ask-partitions.ts';
 import { deadLetterPage } from './dead-letter-pages.ts';
 import { MessageGroupCounter, type MessageGroupCounterDependencies } from './message-group-counter.ts';
-import { MessageReader, streamPlaces } from './message-reader.ts';
+import { MessageReader, streamOffsets } from './message-reader.ts';
 import { jobStatePage, resultPage } from './result-pages.ts';
 
 /** The maximum number of consumers with the reason why they get nothing. */
@@ -48,7 +48,7 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
       const isOver = after === undefined || machine.isFenced(after.node, after.incarnation);
       return isOver ? { last: machine.browser.lastPublishOf(publisher) } : undefined;
     },
-    'stream-places': ({ machine }, { queue, timesMs }) => streamPlaces(machine, queue, timesMs),
+    'stream-places': ({ machine }, { queue, timesMs }) => streamOffsets(machine, queue, timesMs),
     'stream-page': (leader, request) => messages.streamPage(leader, request),
     explanation: ({ machine }, { queue }) =>
       machine.browser.explain(queue, EXPLAINED_MAX) ?? { waiting: [], consumers: [] },
@@ -63,8 +63,8 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
  * begins with the first message here. The last page there ends where the messages here begin.
  */
 async function pageHere<
-  Request extends { readonly queue: QueueId; readonly from: QueuePlace | undefined },
-  Page extends { readonly next: QueuePlace | undefined },
+  Request extends { readonly queue: QueueId; readonly from: QueuePosition | undefined },
+  Page extends { readonly next: QueuePosition | undefined },
 >(
   { machine }: ShardLeaderRole,
   request: Request,

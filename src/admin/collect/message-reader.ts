@@ -17,7 +17,7 @@ import { isHistory, queueOfHistory, resultsId } from '../../queue/commands/histo
 import type { MessageState } from '../../queue/commands/message-status.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { QueuedMessage, StreamPlaces } from '../../queue/views/browse.ts';
+import type { QueuedMessage, StreamOffsets } from '../../queue/views/browse.ts';
 import type { PastStatus } from '../../queue/views/past-status.ts';
 import type { Received } from './ask-leader.ts';
 import { notesOf, PAGE_MAX, readBlocks } from './message-blocks.ts';
@@ -120,7 +120,7 @@ export class MessageReader {
     leader: ShardLeaderRole,
     { first, end, isCount, countMax, ...request }: Received<'stream-page'>,
   ): Promise<StreamPage | undefined> {
-    const places = streamPlaces(leader.machine, request.queue, []);
+    const places = streamOffsets(leader.machine, request.queue, []);
     const position = Math.max(first, places.first);
     const there = Math.min(end, places.end);
     if (position >= end) return { rows: [], found: 0, looked: 0, next: end };
@@ -255,5 +255,5 @@ function pastFinder(
 const base64 = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
   Buffer.from(buffer, byteOffset, byteLength).toString('base64');
 
-export const streamPlaces = ({ browser }: ShardMachine, stream: QueueId, timesMs: readonly number[]): StreamPlaces =>
+export const streamOffsets = ({ browser }: ShardMachine, stream: QueueId, timesMs: readonly number[]): StreamOffsets =>
   browser.streamPlaces(stream, timesMs) ?? { first: 0, end: 0, since: timesMs.map(() => 0) };

@@ -7,7 +7,7 @@ import {
   standbyAlarmText,
 } from '../../broker/operators/standby-row.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, NO_PLACE } from '../../broker/port/broker-error.ts';
+import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
@@ -105,7 +105,7 @@ export class SwitchoverCoordinator {
     if (prepared && !(await until(this.#deps.clock, async () => (await this.#cancelPreparations()).length === 0, STEP)))
       return refusal(`the switchover to ${prepared} is still in progress: interrupt its command with Ctrl+C`);
     // Without a lease, this node may not know of the switchover yet.
-    if (standbys.accepted === undefined && nodeSession?.mayRoute() !== true) return failed(NO_PLACE);
+    if (standbys.accepted === undefined && nodeSession?.mayRoute() !== true) return failed(NOT_SERVING);
     const switchover = this.#machine.switchovers.current;
     const standby = standbys.handedTo ?? prepared;
     if (switchover === undefined) return { ok: true, value: { standby, isInDoubt: false } };
@@ -194,11 +194,11 @@ export class SwitchoverCoordinator {
     { to, clusterId }: Pick<Switchover, 'to' | 'clusterId'>,
   ): Promise<Result<void>> {
     const { nodeSession } = this.#node;
-    const done = (await nodeSession?.switchover({ step, node: to, clusterId })) ?? failed(NO_PLACE);
+    const done = (await nodeSession?.switchover({ step, node: to, clusterId })) ?? failed(NOT_SERVING);
     // A node with a lease has applied every answered change (R2).
     const isApplied = done.ok && (await until(this.#deps.clock, () => nodeSession?.mayRoute(), ANSWER));
     if (isApplied) return DONE;
-    const { text } = done.ok || !('text' in done.error) ? NO_PLACE : done.error;
+    const { text } = done.ok || !('text' in done.error) ? NOT_SERVING : done.error;
     return refusal(`${text}; warren status shows whether the switchover has begun`);
   }
 

@@ -17,7 +17,7 @@ const VARIANTS_MAX = 4;
 /** The maximum number of `*` in a pattern. Names that differ more are shown by their beginning. */
 const STARS_MAX = 3;
 
-interface Way<Id> {
+interface Edge<Id> {
   /** The role of this end, such as `binding to`. */
   readonly role: string;
   readonly other: Id;
@@ -28,7 +28,7 @@ export interface Things<Id> {
   readonly nameOf: (id: Id) => string;
   /** Undefined for an object that is never grouped. Objects of different kinds are never in the same group. */
   readonly kindOf: (id: Id) => string | undefined;
-  readonly waysOf: (id: Id) => Iterable<Way<Id>>;
+  readonly waysOf: (id: Id) => Iterable<Edge<Id>>;
   /** Members of a group that the user has expanded. They must not form one group again. */
   readonly opened: readonly Id[] | undefined;
 }
@@ -75,7 +75,7 @@ async function variantsOf<Id extends string>(
   pause: () => Promise<void>,
 ): Promise<Iterable<readonly Id[]>> {
   if (members.length === 1) return [members];
-  const keyOf = (id: Id, textOf: (way: Way<Id>) => string): string =>
+  const keyOf = (id: Id, textOf: (way: Edge<Id>) => string): string =>
     JSON.stringify([...new Set(Array.from(waysOf(id), textOf))].sort());
   const exact = await groupedBy(members, id => keyOf(id, ({ role, other }) => `${role} ${families.get(other)}`), pause);
   if (exact.size <= VARIANTS_MAX) return exact.values();

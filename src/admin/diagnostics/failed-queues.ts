@@ -5,7 +5,7 @@ import { decodeProperties } from '../../message/properties.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
 import type { Messages } from '../messages/messages.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
-import { DeadLetterWays, type DeadLetterWaysDependencies } from './dead-letter-ways.ts';
+import { DeadLetterRoutes, type DeadLetterRoutesDependencies } from './dead-letter-routes.ts';
 import { FailedJobCounter, type FailedJobs, type FilledQueue } from './failed-jobs.ts';
 
 /** A queue where dead letters of other queues end. */
@@ -18,7 +18,7 @@ export interface FailedQueue extends Pick<QueueRecord, 'vhost' | 'name'> {
   readonly oldest: Death | undefined;
 }
 
-export interface FailedQueuesDependencies extends DeadLetterWaysDependencies {
+export interface FailedQueuesDependencies extends DeadLetterRoutesDependencies {
   readonly messages: Pick<Messages, 'browse' | 'failures'>;
   readonly queueRows: (queues: readonly QueueRecord[]) => Promise<(queue: QueueRecord) => QueueRow>;
 }
@@ -37,12 +37,12 @@ export class FailedQueues {
   readonly #deps: FailedQueuesDependencies;
   readonly #found: CachedAnswer<readonly FailedQueue[]>;
   readonly #counter: FailedJobCounter;
-  readonly deadLetters: DeadLetterWays;
+  readonly deadLetters: DeadLetterRoutes;
 
   constructor(deps: FailedQueuesDependencies) {
     this.#deps = deps;
     this.#counter = new FailedJobCounter(deps.messages, deps.clock);
-    this.deadLetters = new DeadLetterWays(deps);
+    this.deadLetters = new DeadLetterRoutes(deps);
     this.#found = new CachedAnswer(deps.clock, () => this.#find());
   }
 

@@ -5,7 +5,7 @@ import { idOf, type KeyedEdge } from './topology-graph.ts';
 const READER = /^.* -> ([^:]+)/;
 
 /** Returns the federation links of this cluster: from its upstreams, and to the clusters that read from it. */
-export const neighbourWays = (
+export const neighbourLinks = (
   links: readonly FederationLink[],
   queues: Iterable<{ readonly name: string }>,
 ): readonly KeyedEdge[] => [

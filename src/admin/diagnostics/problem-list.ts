@@ -21,8 +21,8 @@ const FINDINGS_KEPT_MS = 30_000;
 /** How long the list of failed messages is cached. It checks every queue, too, and reads some messages. */
 const FAILED_KEPT_MS = 10_000;
 
-type QueuePlace = Pick<QueueRecord, 'vhost' | 'name'>;
-const keyOf = ({ vhost, name }: QueuePlace): string => JSON.stringify([vhost, name]);
+type QueueInVhost = Pick<QueueRecord, 'vhost' | 'name'>;
+const keyOf = ({ vhost, name }: QueueInVhost): string => JSON.stringify([vhost, name]);
 
 interface ProblemListDependencies {
   readonly failed: Pick<FailedQueues, 'all' | 'ends' | 'jobs'>;
@@ -49,7 +49,7 @@ export class ProblemList {
     this.#findings = new CachedAnswer(deps.clock, () => this.#findAll(), FINDINGS_KEPT_MS);
     this.#failedJobs = new CachedAnswer(deps.clock, () => deps.failed.jobs());
     this.#idlePolicies = new CachedAnswer(deps.clock, () => idlePolicies(deps));
-    const placesOf = (queues: readonly QueuePlace[]): ReadonlySet<string> => new Set(queues.map(keyOf));
+    const placesOf = (queues: readonly QueueInVhost[]): ReadonlySet<string> => new Set(queues.map(keyOf));
     this.#failed = new CachedAnswer(deps.clock, async () => placesOf(await deps.failed.all()), FAILED_KEPT_MS);
   }
 
@@ -65,7 +65,7 @@ export class ProblemList {
     };
     // The state contains the numbers of messages. `failed.all` would leave out queues whose leader does not answer.
     const ends = new Set((await this.#deps.failed.ends()).map(keyOf));
-    const isEnd = (queue: QueuePlace): boolean => ends.has(keyOf(queue));
+    const isEnd = (queue: QueueInVhost): boolean => ends.has(keyOf(queue));
     if (this.#policyVersion !== gateway.parameters.version) this.#idlePolicies.forget();
     this.#policyVersion = gateway.parameters.version;
     const problems = [...state.problems, ...(await this.#idlePolicies.get())];
@@ -78,7 +78,7 @@ export class ProblemList {
   }
 
   /** Returns a function that says whether a queue contains dead letters of other queues. Its data is some seconds old. */
-  async failed(): Promise<(queue: QueuePlace) => boolean> {
+  async failed(): Promise<(queue: QueueInVhost) => boolean> {
     const places = await this.#failed.get();
     return queue => places.has(keyOf(queue));
   }

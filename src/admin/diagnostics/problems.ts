@@ -20,8 +20,8 @@ import type { Finding } from './findings.ts';
 import { zoneLossText } from './zone-loss-text.ts';
 
 /** Says whether a queue contains dead letters of other queues. */
-type HasFailed = (queue: QueuePlace) => boolean;
-type QueuePlace = Pick<QueueRecord, 'vhost' | 'name'>;
+type HasFailed = (queue: QueueInVhost) => boolean;
+type QueueInVhost = Pick<QueueRecord, 'vhost' | 'name'>;
 
 /**
  * The maximum number of missing log entries without a warning. A replica that has just restarted is always behind for a moment.
@@ -343,10 +343,10 @@ function* ofHistories({ shortHistories, fillingDisks }: Facts): Generator<Proble
 
 /** The problems that nodes have found: see `problems.ts`. */
 function ofQueuesAndClients({ problems, hasFailed, failedJobs = [] }: Facts): Problem[] {
-  const isCounted = ({ vhost, name }: QueuePlace): boolean =>
+  const isCounted = ({ vhost, name }: QueueInVhost): boolean =>
     failedJobs.some(jobs => jobs.vhost === vhost && jobs.heldBy.includes(name));
   return problems.flatMap(({ ofDeadLetters, ...problem }) => {
-    const place = ofDeadLetters?.about as QueuePlace | undefined;
+    const place = ofDeadLetters?.about as QueueInVhost | undefined;
     if (place === undefined || !hasFailed(place)) return problem;
     // The warning about failed jobs covers these messages.
     return isCounted(place) ? [] : ofDeadLetters!;

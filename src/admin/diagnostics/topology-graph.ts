@@ -106,7 +106,7 @@ export async function topologyGraph(
     if (++steps % STEPS_PER_TURN === 0) await nextTurn();
   };
   const isThere = (id: GraphId): boolean => exchanges.has(id) || queues.has(id) || clusters.has(id);
-  for (const way of waysIn(gateway, vhost, [...exchanges.values()], queues, neighbours)) {
+  for (const way of edgesIn(gateway, vhost, [...exchanges.values()], queues, neighbours)) {
     await pause();
     if (way === undefined) continue;
     const noted = note(ways, way);
@@ -223,7 +223,7 @@ function queueNode(rows: readonly QueueRow[]): GraphNode {
 }
 
 /** Yields undefined for each object without a connection, so that the caller can pause. */
-function* waysIn(
+function* edgesIn(
   { topology, settings }: Pick<ClusterGateway, 'topology' | 'settings'>,
   vhost: string,
   exchanges: readonly ExchangeRecord[],

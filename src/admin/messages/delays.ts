@@ -5,7 +5,7 @@ import { failed, invalid } from '../../broker/port/broker-error.ts';
 import { described } from '../../broker/port/names.ts';
 import { type GroupId, groupId } from '../../lib/ids.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
-import { cancelDelayed, type DelayedPage, type DelayedPlace, type DelayedRow } from '../rows/delayed-messages.ts';
+import { cancelDelayed, type DelayedCursor, type DelayedPage, type DelayedRow } from '../rows/delayed-messages.ts';
 
 export interface DelaysDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'home'>;
@@ -25,9 +25,9 @@ export function parseDelayedId(id: string): Pick<DelayedRow, 'shard' | 'position
 }
 
 /** Returns the beginning of a page as a text, which clients send to request the page. */
-export const delayedPlaceText = ({ node, shard, position }: DelayedPlace): string => `${node}-${shard}-${position}`;
+export const delayedCursorText = ({ node, shard, position }: DelayedCursor): string => `${node}-${shard}-${position}`;
 
-export function parseDelayedPlace(text: string): DelayedPlace | undefined {
+export function parseDelayedCursor(text: string): DelayedCursor | undefined {
   const numbers = /^(\d{1,10})-(\d{1,4})-(\d{1,14})$/.exec(text)?.slice(1).map(Number);
   if (numbers === undefined) return undefined;
   const [node, shard, position] = numbers as [number, number, number];
@@ -43,7 +43,7 @@ export class Delays {
   }
 
   /** Lists delayed messages of an exchange. Without `from`, returns the first page. */
-  async list(vhost: string, exchange: string, from: DelayedPlace | undefined): Promise<Result<DelayedPage>> {
+  async list(vhost: string, exchange: string, from: DelayedCursor | undefined): Promise<Result<DelayedPage>> {
     const found = this.#exchange(vhost, exchange);
     return found.ok ? { ok: true, value: await this.#deps.questions.delayed(found.value, from) } : found;
   }

@@ -26,7 +26,7 @@ import {
   type ValueOf,
   Variants,
 } from '../../lib/layout.ts';
-import { ResultWay } from '../../message/message-block.ts';
+import { ResultMode } from '../../message/message-block.ts';
 import { REMEMBERED_MAX, RESULT_BYTES_MAX } from '../../queue/commands/limits.ts';
 import { storedEnds } from '../../queue/commands/message-status.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
@@ -102,7 +102,7 @@ export async function storeJobStates(
     page.results
       .filter(({ expiresAtMs }) => expiresAtMs > nowMs)
       .map(({ key, expiresAtMs, ...given }) =>
-        storeResult(gateway, queue, key, { ...given, ttlMs: expiresAtMs - nowMs }, ResultWay.restored),
+        storeResult(gateway, queue, key, { ...given, ttlMs: expiresAtMs - nowMs }, ResultMode.restored),
       ),
   );
   const isExpired = gateway.topology.isRemoved(queue.id);

@@ -1,5 +1,5 @@
-import type { MessagePlace } from '../../broker/operators/partition-positions.ts';
-import type { QueuedMessageRow, QueuePlace } from '../../broker/operators/queued-message.ts';
+import type { MessagePosition } from '../../broker/operators/partition-positions.ts';
+import type { QueuedMessageRow, QueuePosition } from '../../broker/operators/queued-message.ts';
 import type { StreamRange } from '../../broker/operators/stream-search.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 
@@ -7,11 +7,11 @@ import { decodeMessageBlock } from '../../message/message-block.ts';
  * Returns a position in a queue in the form for operators: `17`, or `5.17` for priority 5. Where a newer message can take the position,
  * `17@4711` names the one that arrived with log entry 4711.
  */
-export const placeText = ({ priority, position, entry }: QueuePlace & Partial<MessagePlace>): string =>
+export const positionText = ({ priority, position, entry }: QueuePosition & Partial<MessagePosition>): string =>
   `${priority === 0 ? '' : `${priority}.`}${position}${entry === undefined ? '' : `@${entry}`}`;
 
 /** Parses a position. Undefined if it is malformed. */
-export function parsePlace(text: string): (QueuePlace & MessagePlace) | undefined {
+export function parseMessagePosition(text: string): (QueuePosition & MessagePosition) | undefined {
   const [, priority = '0', position, entry] = /^(?:(\d{1,3})\.)?(\d{1,15})(?:@(\d{1,15}))?$/.exec(text) ?? [];
   if (position === undefined) return undefined;
   return {

@@ -1,6 +1,6 @@
 import { isStream } from '../../broker/arguments/queue-type.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { QueuePlace } from '../../broker/operators/queued-message.ts';
+import type { QueuePosition } from '../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
 import { inPages } from '../lists/pages.ts';
@@ -16,7 +16,7 @@ const STAGES = ['failed', 'queue', 'delayed', ...AGES_MS.slice(1).map(() => 'pas
 export type Stage = (typeof STAGES)[number];
 
 /** The position at which a search continues. */
-export interface SearchPlace {
+export interface SearchCursor {
   readonly begunMs: number;
   /** Ids of the queues that had failed messages when the search began. They are searched first. */
   readonly failed: readonly number[];
@@ -24,14 +24,14 @@ export interface SearchPlace {
   /** The id of the next queue. Queues are searched in ascending order of their ids. */
   readonly queue: number;
   /** The next message in `queue`. Undefined for the first one. */
-  readonly from: QueuePlace | undefined;
+  readonly from: QueuePosition | undefined;
 }
 
 /** A queue to search, or the messages that an exchange delays. */
 export interface SearchTarget {
   readonly stage: Stage;
   /** The position at which the search continues if it stops before this target. */
-  readonly place: SearchPlace;
+  readonly place: SearchCursor;
   readonly queue: QueueRecord;
   /** For `past`, the time in which the messages were stored. */
   readonly sinceMs: number | undefined;
@@ -56,7 +56,7 @@ export type MaySee = (kind: 'queue' | 'exchange', record: QueueRecord) => boolea
 export async function searchStart(
   { gateway, failed }: Pick<SearchCourseDependencies, 'gateway' | 'failed'>,
   begunMs: number,
-): Promise<SearchPlace> {
+): Promise<SearchCursor> {
   const queues = (await failed.all()).flatMap(({ vhost, name }) => gateway.topology.queue(vhost, name)?.id ?? []);
   return { begunMs: Math.floor(begunMs), failed: queues, stage: 0, queue: 0, from: undefined };
 }
@@ -67,14 +67,14 @@ export async function searchStart(
  */
 export async function* searchCourse(
   deps: SearchCourseDependencies,
-  start: SearchPlace,
+  start: SearchCursor,
   vhost: string | undefined,
   maySee: MaySee,
 ): AsyncGenerator<SearchTarget | Pick<SearchTarget, 'place'>> {
   for (let stage = start.stage; stage < STAGES.length; stage++) {
     const name = STAGES[stage]!;
     const isBegun = stage === start.stage;
-    const placeOf = (queue: QueueRecord): SearchPlace => {
+    const placeOf = (queue: QueueRecord): SearchCursor => {
       const from = isBegun && queue.id === start.queue ? start.from : undefined;
       return { ...start, stage, queue: queue.id, from };
     };
@@ -95,7 +95,7 @@ export async function* searchCourse(
 }
 
 /** Returns the stage of a search at this position. Its messages were stored at `sinceMs` or later. */
-export function stageAt({ stage, begunMs }: SearchPlace): Pick<SearchTarget, 'stage' | 'sinceMs'> {
+export function stageAt({ stage, begunMs }: SearchCursor): Pick<SearchTarget, 'stage' | 'sinceMs'> {
   return { stage: STAGES[stage]!, sinceMs: timesOf(stage, begunMs).sinceMs };
 }
 
@@ -129,7 +129,7 @@ function queuesOf(
 function filterFor(
   { gateway: { settings } }: SearchCourseDependencies,
   stage: Stage,
-  { failed }: SearchPlace,
+  { failed }: SearchCursor,
 ): (queue: QueueRecord) => boolean {
   if (stage === 'delayed') return () => true;
   if (stage === 'past') return queue => isStream(queue.arguments) || settings.historyOf(queue) !== undefined;
@@ -140,10 +140,10 @@ function filterFor(
 const FORM = /^(\d{1,15})-(\d)-(\d{1,16})-(?:(\d{1,3})\.(\d{1,15}))?-((?:\d{1,16}\.){0,100})$/;
 
 /** Returns the position as a text, which clients send to continue. */
-export const searchPlaceText = ({ begunMs, stage, queue, from, failed }: SearchPlace): string =>
+export const searchCursorText = ({ begunMs, stage, queue, from, failed }: SearchCursor): string =>
   `${begunMs}-${stage}-${queue}-${from ? `${from.priority}.${from.position}` : ''}-${failed.map(id => `${id}.`).join('')}`;
 
-export function parseSearchPlace(text: string): SearchPlace | undefined {
+export function parseSearchCursor(text: string): SearchCursor | undefined {
   const [, begunMs, stage, queue, priority, position, failed] = FORM.exec(text) ?? [];
   if (failed === undefined || Number(stage) >= STAGES.length) return undefined;
   return {

@@ -1,5 +1,5 @@
 import { isSearch } from '../../broker/operators/message-search.ts';
-import type { QueuedMessageRow, QueuePlace } from '../../broker/operators/queued-message.ts';
+import type { QueuedMessageRow, QueuePosition } from '../../broker/operators/queued-message.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
@@ -9,7 +9,7 @@ import type { Messages } from './messages.ts';
 import {
   type MaySee,
   type SearchCourseDependencies,
-  type SearchPlace,
+  type SearchCursor,
   type SearchTarget,
   type Stage,
   searchCourse,
@@ -34,11 +34,11 @@ export interface FoundEverywhere {
   /** The number of queues whose leader did not answer. */
   readonly silent: number;
   /** Undefined if the search is complete. */
-  readonly next: SearchPlace | undefined;
+  readonly next: SearchCursor | undefined;
 }
 
 interface EverywhereRequest {
-  readonly from: SearchPlace | undefined;
+  readonly from: SearchCursor | undefined;
   readonly vhost: string | undefined;
   readonly count: number;
   readonly bodyBytesMax: number;
@@ -71,7 +71,7 @@ export class SearchEverywhere {
     const isOver = (): boolean => found.length >= countMax || clock.monotonicMs() >= endMs;
     const found: FoundMessage[] = [];
     let [looked, silent] = [0, 0];
-    const upTo = (next: SearchPlace | undefined): Result<FoundEverywhere> => ({
+    const upTo = (next: SearchCursor | undefined): Result<FoundEverywhere> => ({
       ok: true,
       value: { found, looked, silent, next },
     });
@@ -106,7 +106,7 @@ export class SearchEverywhere {
     {
       from,
       ...wanted
-    }: { readonly from: QueuePlace | undefined; readonly count: number; readonly bodyBytesMax: number },
+    }: { readonly from: QueuePosition | undefined; readonly count: number; readonly bodyBytesMax: number },
     order: SearchOrder,
   ) {
     if (stage !== 'past') return this.#deps.messages.findIn(queue, { from, ...wanted }, order);

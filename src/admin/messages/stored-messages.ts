@@ -1,6 +1,6 @@
 import type { Actor } from '../../broker/audit/audit-trail.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import type { QueuedMessageRow, QueuePlace } from '../../broker/operators/queued-message.ts';
+import type { QueuedMessageRow, QueuePosition } from '../../broker/operators/queued-message.ts';
 import { type EarlierMessage, storeAgain } from '../../broker/operators/store-again.ts';
 import type {
   DeadLetterPageRequest,
@@ -33,7 +33,7 @@ import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
 import { readJobStates, storeJobStates } from './job-states.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
-import { GONE, type Stored, type StoredPiece, type StoredPlace, TRIES_MAX } from './stored-piece.ts';
+import { type BackupLocation, GONE, type Stored, type StoredPiece, TRIES_MAX } from './stored-piece.ts';
 
 /** The maximum number of messages in one page, and of bytes in one piece of a large message. */
 const COUNT = 200;
@@ -63,14 +63,14 @@ export class StoredMessages {
   }
 
   /** Reads all messages of a queue or an exchange, page by page. */
-  async *read(place: StoredPlace): AsyncGenerator<Result<readonly StoredPiece[]>> {
+  async *read(place: BackupLocation): AsyncGenerator<Result<readonly StoredPiece[]>> {
     const found = this.#queuesOf(place);
     if (!found.ok) yield found;
     else for (const queue of found.value) yield* this.#readQueue(queue);
   }
 
   /** Returns the ids that a queue uses for deduplication. */
-  async *readIds(place: StoredPlace): AsyncGenerator<Result<Uint8Array>> {
+  async *readIds(place: BackupLocation): AsyncGenerator<Result<Uint8Array>> {
     const found = this.#queuesOf(place);
     if (!found.ok) yield found;
     else for (const queue of found.value) yield* readIds(this.#deps, queue);
@@ -118,7 +118,7 @@ export class StoredMessages {
   }
 
   /** Returns the queues of a place. An exchange that delays messages has one queue in each shard. */
-  #queuesOf({ vhost, queue: name, exchange: delaying }: StoredPlace): Result<readonly QueueRecord[]> {
+  #queuesOf({ vhost, queue: name, exchange: delaying }: BackupLocation): Result<readonly QueueRecord[]> {
     const { gateway, questions } = this.#deps;
     if (delaying === undefined) {
       const queue = gateway.topology.queue(vhost, name);
@@ -130,7 +130,7 @@ export class StoredMessages {
   }
 
   async *#readQueue(queue: QueueRecord): AsyncGenerator<Result<readonly StoredPiece[]>> {
-    let from: QueuePlace | undefined;
+    let from: QueuePosition | undefined;
     do {
       const request = { from, countMax: COUNT, skip: 0, bytesMax: PIECE_BYTES, areNoted: true };
       const page = await leaderAnswer(this.#deps, 'messages', queue, request, TRIES_MAX);
@@ -196,7 +196,7 @@ const decoded = (text: string | undefined): Uint8Array | undefined =>
 class MessageStorer {
   readonly #deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'questions' | 'by'>;
   readonly #deadLetters: DeadLetterStorer;
-  readonly #queuesOf: (place: StoredPlace) => Result<readonly QueueRecord[]>;
+  readonly #queuesOf: (place: BackupLocation) => Result<readonly QueueRecord[]>;
   /** The pieces of a large message that is still incomplete. */
   #pieces: StoredPiece[] = [];
   #bytes = 0;
@@ -204,7 +204,7 @@ class MessageStorer {
 
   constructor(
     deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'questions' | 'by'>,
-    queuesOf: (place: StoredPlace) => Result<readonly QueueRecord[]>,
+    queuesOf: (place: BackupLocation) => Result<readonly QueueRecord[]>,
   ) {
     this.#deps = deps;
     this.#deadLetters = new DeadLetterStorer({ ...deps, shards: deps.questions.shards });
@@ -212,14 +212,14 @@ class MessageStorer {
   }
 
   /** Restores the ids for deduplication. Must be called before the messages of the queue are restored. */
-  async storeIds(place: StoredPlace, ids: Uint8Array): Promise<Result<void>> {
+  async storeIds(place: BackupLocation, ids: Uint8Array): Promise<Result<void>> {
     const found = this.#queuesOf(place);
     const known = found.ok ? await rememberIds(this.#deps.gateway, found.value[0]!, ids) : found;
     return hasExpired(known) ? { ok: true, value: undefined } : known;
   }
 
   /** Stores the next pieces. Resolves when all complete messages are stored. */
-  async store(place: StoredPlace, pieces: readonly StoredPiece[]): Promise<Result<Stored>> {
+  async store(place: BackupLocation, pieces: readonly StoredPiece[]): Promise<Result<Stored>> {
     const messages: EarlierMessage[] = [];
     for (const piece of pieces) {
       this.#pieces.push(piece);
@@ -312,7 +312,7 @@ async function* readIds(deps: StoredMessagesDependencies, queue: QueueRecord): A
 const START: DeadLetterPosition = { queue: queueId(0), number: 0 };
 
 interface StoredDeadLetters {
-  readonly place: StoredPlace;
+  readonly place: BackupLocation;
   readonly pieces: readonly StoredPiece[];
 }
 
@@ -333,7 +333,7 @@ async function* readDeadLetters(
         return;
       }
       for (const rows of together(page.value.rows)) {
-        const place = placeOf(rows[0]!);
+        const place = backupLocationOf(rows[0]!);
         yield { ok: true, value: { place, pieces: rows.map(firstPieceOf) } };
         const { queue, number, length, block } = rows.at(-1)!;
         for (let through = block.length; through < length; ) {
@@ -369,7 +369,7 @@ function together(rows: readonly WaitingDeadLetterRow[]): WaitingDeadLetterRow[]
 const isSame = (one: QueueHome, other: QueueHome): boolean => JSON.stringify(one) === JSON.stringify(other);
 
 /** A due delayed message is restored to its exchange, which routes it at once. */
-function placeOf({ source: { vhost, name, deadLetter, delays } }: WaitingDeadLetterRow): StoredPlace {
+function backupLocationOf({ source: { vhost, name, deadLetter, delays } }: WaitingDeadLetterRow): BackupLocation {
   if (delays) return { vhost, queue: '', exchange: name };
   const { exchange, atMostOnce } = deadLetter!;
   return { vhost, queue: '', exchange: undefined, deadLetters: { queue: name, exchange, atMostOnce } };

@@ -17,7 +17,7 @@ export interface StoredPiece {
 export const GONE: StoredPiece = { block: new Uint8Array(0), continues: false, expiresAtMs: undefined, gone: true };
 
 /** The place of messages in a backup. */
-export interface StoredPlace {
+export interface BackupLocation {
   readonly vhost: string;
   readonly queue: string;
   /** Set instead of a queue for delayed messages of an exchange. */

@@ -20,7 +20,7 @@ export interface DelayedRow {
 }
 
 /** The beginning of a page. Each node lists the shards that it leads. */
-export interface DelayedPlace {
+export interface DelayedCursor {
   readonly node: number;
   readonly shard: number;
   readonly position: number;
@@ -31,7 +31,7 @@ export interface DelayedPage {
   /** The name of a node that did not answer. */
   readonly silentNode: string | undefined;
   /** Undefined on the last page. */
-  readonly next: DelayedPlace | undefined;
+  readonly next: DelayedCursor | undefined;
 }
 
 /** Deletes the delayed messages of an exchange in a shard at these positions, or all of them. Returns how many were still waiting. */
@@ -43,7 +43,7 @@ export async function cancelDelayed(
 ): Promise<Result<number>> {
   const queue = delayQueueId(exchange, shard);
   const home = gateway.home({ kind: 'shard', group: shard });
-  if (home === undefined) return failed(NO_PLACE);
+  if (home === undefined) return failed(NOT_SERVING);
   const count =
     positions === 'all'
       ? removedBy([await ask(home, { kind: 'purge', queue })])
@@ -52,7 +52,7 @@ export async function cancelDelayed(
           queue,
           positions.map(position => ({ position })),
         );
-  return count === undefined ? failed(NO_PLACE) : { ok: true, value: count };
+  return count === undefined ? failed(NOT_SERVING) : { ok: true, value: count };
 }
 
-const NO_PLACE: BrokerError = { code: 'unavailable', text: 'this node has lost its place in the cluster' };
+const NOT_SERVING: BrokerError = { code: 'unavailable', text: 'this node has lost its place in the cluster' };

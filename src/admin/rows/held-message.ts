@@ -1,5 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { type MessagePlace, placesAt } from '../../broker/operators/partition-positions.ts';
+import { type MessagePosition, positionsAt } from '../../broker/operators/partition-positions.ts';
 import { QueueTaker, type TakeAnswer } from '../../broker/operators/queue-taker.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { MessageOrigin } from '../../message/message-block.ts';
@@ -17,11 +17,11 @@ export interface HeldMessage {
 export async function holdMessage(
   gateway: Pick<ClusterGateway, 'home' | 'settings' | 'topology' | 'version' | 'nextConsumerId'>,
   queue: QueueRecord,
-  place: MessagePlace,
+  place: MessagePosition,
 ): Promise<HeldMessage | undefined> {
   const current = gateway.topology.current(queue);
   for (const [i, part] of placesOf(current).entries()) {
-    const [own] = placesAt(current, i, [place]);
+    const [own] = positionsAt(current, i, [place]);
     const home = own && gateway.home(part.home);
     if (home === undefined) continue;
     const taker = new QueueTaker(part, { gateway, home }, () => true);
@@ -43,7 +43,7 @@ export async function holdMessage(
   return undefined;
 }
 
-async function take(taker: QueueTaker<true>, place: MessagePlace): Promise<TakeAnswer<true>> {
+async function take(taker: QueueTaker<true>, place: MessagePosition): Promise<TakeAnswer<true>> {
   for (;;) {
     const answer = await new Promise<TakeAnswer<true>>(resolve => taker.take(resolve, place));
     if (answer !== 'stale') return answer;

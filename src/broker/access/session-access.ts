@@ -26,7 +26,7 @@ const DEAD_LETTER_EXCHANGE = 'x-dead-letter-exchange';
 /** The maximum number of cached answers for each permission of a connection. Beyond it, the cache is emptied. */
 const REMEMBERED_MAX = 1_000;
 
-export interface SessionPlace {
+export interface SessionScope {
   readonly identity: Identity;
   readonly vhost: string;
   /** Only for protocols with client ids. */
@@ -63,7 +63,7 @@ class RememberedAnswers {
  * that RabbitMQ refuses before it checks permissions pass here, and the topology refuses them.
  */
 export class SessionAccess {
-  readonly #place: SessionPlace;
+  readonly #scope: SessionScope;
   readonly #identity: Identity;
   readonly #topology: TopologyView;
   readonly #refused: (reason: string) => void;
@@ -78,10 +78,10 @@ export class SessionAccess {
   #declared = 0;
 
   /** `refused` is called with the reason of each refusal. */
-  constructor(place: SessionPlace, topology: TopologyView, refused: (reason: string) => void = () => {}) {
+  constructor(scope: SessionScope, topology: TopologyView, refused: (reason: string) => void = () => {}) {
     this.#refused = refused;
-    this.#place = place;
-    this.#identity = place.identity;
+    this.#scope = scope;
+    this.#identity = scope.identity;
     this.#topology = topology;
   }
 
@@ -108,7 +108,7 @@ export class SessionAccess {
     const name = withoutLineBreaks(request.name);
     if (request.passive || name === DEFAULT_EXCHANGE || exchangeType(request.type) === undefined) return undefined;
     const refused = this.exchange('configure', name);
-    if (refused !== undefined || this.#topology.exchange(this.#place.vhost, name) !== undefined) return refused;
+    if (refused !== undefined || this.#topology.exchange(this.#scope.vhost, name) !== undefined) return refused;
     const alternate = nameIn(request.arguments, ALTERNATE_EXCHANGE);
     if (alternate === undefined) return undefined;
     return this.exchange('read', name) ?? this.exchange('write', alternate);
@@ -124,9 +124,9 @@ export class SessionAccess {
     if (request.passive) return undefined;
     const name = request.name === '' ? GENERATED_SAMPLE : withoutLineBreaks(request.name);
     if (request.name !== '' && name.startsWith(RESERVED_PREFIX)) return undefined;
-    if (request.exclusive && isClaimName(name)) return this.#refusal(described('queue', this.#place.vhost, name));
+    if (request.exclusive && isClaimName(name)) return this.#refusal(described('queue', this.#scope.vhost, name));
     const refused = this.queue('configure', name);
-    if (refused !== undefined || this.#topology.queue(this.#place.vhost, name) !== undefined) return refused;
+    if (refused !== undefined || this.#topology.queue(this.#scope.vhost, name) !== undefined) return refused;
     const deadLetter = nameIn(request.arguments, DEAD_LETTER_EXCHANGE);
     if (deadLetter === undefined) return undefined;
     return this.queue('read', name) ?? this.exchange('write', deadLetter);
@@ -164,13 +164,13 @@ export class SessionAccess {
   }
 
   #isTopic(exchange: string): boolean {
-    return this.#topology.exchange(this.#place.vhost, exchange)?.record.type === 'topic';
+    return this.#topology.exchange(this.#scope.vhost, exchange)?.record.type === 'topic';
   }
 
   #check(operation: Operation, kind: 'exchange' | 'queue', name: string): BrokerError | undefined {
     this.#refresh();
     if (this.#answers?.allows(operation, name)) return undefined;
-    return this.#refusal(described(kind, this.#place.vhost, name));
+    return this.#refusal(described(kind, this.#scope.vhost, name));
   }
 
   #checkTopic(
@@ -180,7 +180,7 @@ export class SessionAccess {
     routingKey: string,
   ): BrokerError | undefined {
     if (topic.allows(operation, routingKey)) return undefined;
-    return this.#refusal(`topic '${routingKey}' in ${described('exchange', this.#place.vhost, exchange)}`);
+    return this.#refusal(`topic '${routingKey}' in ${described('exchange', this.#scope.vhost, exchange)}`);
   }
 
   #refusal(what: string): BrokerError {
@@ -192,7 +192,7 @@ export class SessionAccess {
   #topic(exchange: string): RememberedAnswers | undefined {
     if (this.#topics.has(exchange)) return this.#topics.get(exchange);
     if (this.#topics.size >= REMEMBERED_MAX) this.#topics.clear();
-    const { vhost, clientId } = this.#place;
+    const { vhost, clientId } = this.#scope;
     const permission = this.#identity.topicPermission({ vhost, exchange, clientId });
     const topic = permission && new RememberedAnswers(permission);
     this.#topics.set(exchange, topic);
@@ -205,7 +205,7 @@ export class SessionAccess {
     this.#version = version;
     this.#lastExchange = undefined;
     this.#topics.clear();
-    const permission = this.#identity.permission(this.#place.vhost);
+    const permission = this.#identity.permission(this.#scope.vhost);
     if (permission === this.#permission) return;
     this.#permission = permission;
     this.#answers = permission && new RememberedAnswers(permission);

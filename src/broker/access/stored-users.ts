@@ -6,7 +6,7 @@ import {
   type Identity,
   type Operation,
   type Permission,
-  type TopicPlace,
+  type TopicScope,
 } from '../port/identity.ts';
 import type { AccessView } from './access-control.ts';
 import type { PermissionRecord } from './access-records.ts';
@@ -89,7 +89,7 @@ export class StoredIdentity implements Identity {
     return this.#permission;
   }
 
-  topicPermission({ vhost, exchange, clientId }: TopicPlace): Permission | undefined {
+  topicPermission({ vhost, exchange, clientId }: TopicScope): Permission | undefined {
     const names: Readonly<Record<string, string | undefined>> = {
       '{username}': this.name,
       '{vhost}': vhost,

@@ -2,7 +2,7 @@ import { getOrCreate } from '../../lib/maps.ts';
 import { alikeReason } from '../../message/failure-reason.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { failureReasonIn, lastDeathOf } from '../../message/first-life.ts';
-import type { QueuePlace } from '../../queue/views/browse.ts';
+import type { QueuePosition } from '../../queue/views/browse.ts';
 
 /** The properties that the messages of a group have in common. */
 export interface FailureKind {
@@ -25,7 +25,7 @@ export interface FailurePage {
   readonly groups: readonly FailureGroup[];
   /** The number of messages that were read. */
   readonly looked: number;
-  readonly next: QueuePlace | undefined;
+  readonly next: QueuePosition | undefined;
 }
 
 /** The maximum number of groups in an answer. Further messages are counted in one group without a reason. */

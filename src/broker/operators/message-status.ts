@@ -1,6 +1,6 @@
 import { type Digest, digestOf } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { ResultWay, TRACKED_ID } from '../../message/message-block.ts';
+import { ResultMode, TRACKED_ID } from '../../message/message-block.ts';
 import { encodeProperties } from '../../message/properties.ts';
 import { RESULT_BYTES_MAX } from '../../queue/commands/limits.ts';
 import type { KnownEnd, MessageStatus } from '../../queue/commands/message-status.ts';
@@ -44,7 +44,7 @@ export interface ResultPage {
 
 /** A result for a backup. */
 export interface KeyedResult extends Pick<MessageResult, 'contentType' | 'body'> {
-  /** See `ResultWay.restored`. */
+  /** See `ResultMode.restored`. */
   readonly key: Digest;
   readonly expiresAtMs: number;
 }
@@ -125,7 +125,7 @@ export async function storeResult(
   queue: QueueRecord,
   digest: Digest,
   { contentType, body, ttlMs }: GivenResult,
-  way: ResultWay = ResultWay.ofMessage,
+  way: ResultMode = ResultMode.ofMessage,
 ): Promise<Result<boolean>> {
   if (body.length > RESULT_BYTES_MAX) {
     return failed({ code: 'too-large', bytes: body.length, bytesMax: RESULT_BYTES_MAX });

@@ -12,17 +12,17 @@ export const partitionOfPosition = (position: number): number => position % PART
 export const positionInPartition = (position: number): number => Math.floor(position / PARTITIONS_MAX);
 
 /** Names a message of a queue. A newer message can have its position, but not its log entry. Released programs send only positions. */
-export interface MessagePlace {
+export interface MessagePosition {
   readonly position: number;
   readonly entry?: number | undefined;
 }
 
 /** The number of places in partitions that a queue with `count` partitions does not have. */
-export const countElsewhere = (count: number, places: readonly MessagePlace[]): number =>
+export const countElsewhere = (count: number, places: readonly MessagePosition[]): number =>
   places.filter(({ position }) => partitionOfPosition(position) >= count).length;
 
 /** The places that are in this partition, as the partition counts them. */
-export const positionsInPartition = (partition: number, places: readonly MessagePlace[]): MessagePlace[] =>
+export const positionsInPartition = (partition: number, places: readonly MessagePosition[]): MessagePosition[] =>
   places
     .filter(({ position }) => partitionOfPosition(position) === partition)
     .map(({ position, entry }) => ({ position: positionInPartition(position), entry }));
@@ -31,5 +31,5 @@ export const positionsInPartition = (partition: number, places: readonly Message
  * The places of messages that `placesOf(queue)[i]` may have, as it counts them. Without `x-parts`, a position is in one place only, so each of
  * them can be asked for all.
  */
-export const placesAt = ({ partCount }: QueueRecord, i: number, places: readonly MessagePlace[]) =>
+export const positionsAt = ({ partCount }: QueueRecord, i: number, places: readonly MessagePosition[]) =>
   partCount === undefined ? places : positionsInPartition(i, places);

@@ -1,13 +1,13 @@
 import type { MessageStatus, SavedProgress } from '../../queue/commands/message-status.ts';
 import type { PastAttempt } from '../../queue/rules/failures.ts';
-import type { QueuePlace } from '../../queue/views/browse.ts';
+import type { QueuePosition } from '../../queue/views/browse.ts';
 import type { MessageSearch } from './message-search.ts';
 import type { MessageResult } from './message-status.ts';
 
-export type { QueuePlace, SavedProgress };
+export type { QueuePosition, SavedProgress };
 
 /** A message of a queue for operators. Reading it changes nothing. */
-export interface QueuedMessageRow extends QueuePlace {
+export interface QueuedMessageRow extends QueuePosition {
   /** False if a consumer holds the message, or if it waits for a delay. */
   readonly isReady: boolean;
   /** The end of the delay before the next delivery. */
@@ -40,7 +40,7 @@ export interface QueuedMessageRow extends QueuePlace {
 export interface QueuedPage {
   readonly rows: readonly QueuedMessageRow[];
   /** Undefined on the last page. */
-  readonly next: QueuePlace | undefined;
+  readonly next: QueuePosition | undefined;
 }
 
 /** The matching messages since `from`. */
@@ -57,7 +57,7 @@ export interface FoundPage extends QueuedPage {
 
 export interface PageRequest {
   /** Undefined: from the head of the queue. */
-  readonly from: QueuePlace | undefined;
+  readonly from: QueuePosition | undefined;
   readonly countMax: number;
   /** The bytes to leave out at the beginning of each message block. The part before the body is always included. */
   readonly skip: number;

@@ -66,7 +66,7 @@ export const notBeforeUpgrade = (what: string): BrokerError => ({
 });
 
 /** The error of a node that cannot serve anybody, for example because it is a standby. */
-export const NO_PLACE = {
+export const NOT_SERVING = {
   code: 'unavailable',
   text: 'this node has no place in the cluster at the moment: ask another one, or see what warren status says',
 } as const satisfies BrokerError;

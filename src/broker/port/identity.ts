@@ -47,12 +47,12 @@ export interface Identity {
   /** Undefined if the user may not open the virtual host. The same object until something changes, so that answers can be cached. */
   permission(vhost: string): Permission | undefined;
   /** The permission for the routing keys of a topic exchange. Undefined if every key is permitted. */
-  topicPermission(place: TopicPlace): Permission | undefined;
+  topicPermission(place: TopicScope): Permission | undefined;
   /** Renews the login with a new secret. Returns an error if it is refused. */
   renew(secret: string): Promise<BrokerError | undefined>;
 }
 
-export interface TopicPlace {
+export interface TopicScope {
   readonly vhost: string;
   readonly exchange: string;
   /** Undefined for protocols without client ids. */

@@ -9,7 +9,7 @@ import type {
   Result,
   ServerInfo,
 } from '../port/broker.ts';
-import { NO_PLACE } from '../port/broker-error.ts';
+import { NOT_SERVING } from '../port/broker-error.ts';
 import type { Credentials, Identity, NoCredentials } from '../port/identity.ts';
 import type { BrokerService } from './broker-service.ts';
 
@@ -41,17 +41,17 @@ export class BrokerFacade implements InternalBroker {
   }
 
   authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
-    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NO_PLACE });
+    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NOT_SERVING });
     return this.#service.authenticate(credentials, peerAddress);
   }
 
   connect(request: ConnectRequest, listener: ConnectionListener): Promise<Result<BrokerConnection>> {
-    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NO_PLACE });
+    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NOT_SERVING });
     return this.#service.connect(request, listener);
   }
 
   connectInternally(request: InternalRequest, listener: ConnectionListener): Promise<Result<BrokerConnection>> {
-    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NO_PLACE });
+    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NOT_SERVING });
     return this.#service.connectInternally(request, listener);
   }
 

@@ -77,7 +77,7 @@ const CLEARED_MS = 30_000;
 const IMPERSONATOR = 'impersonator';
 
 /** The progress of consumers at the time of a mark. */
-interface Mark {
+interface Watermark {
   readonly mark: number;
   readonly progress: readonly { readonly consumer: FlushListener; readonly number: number; readonly bytes: number }[];
 }
@@ -95,8 +95,8 @@ export class Connection implements BrokerConnection, ListedConnection {
   #isPublishing = false;
   /** Consumers with deliveries since the last mark. */
   readonly #justDelivered = new Set<FlushListener>();
-  #lastMark = 0;
-  #marks: Mark[] = [];
+  #lastWatermark = 0;
+  #watermarks: Watermark[] = [];
   /** Whether the connection may have declared exclusive queues. */
   #mayOwnQueues = false;
   #lastSession = 0;
@@ -245,19 +245,20 @@ export class Connection implements BrokerConnection, ListedConnection {
         number: consumer.credit.socket.delivered,
         bytes: consumer.credit.socket.deliveredBytes,
       }));
-      this.#marks.push({ mark: ++this.#lastMark, progress });
+      this.#watermarks.push({ mark: ++this.#lastWatermark, progress });
       this.#justDelivered.clear();
     }
-    return this.#lastMark;
+    return this.#lastWatermark;
   }
 
   flushed(mark: number): void {
     let done = 0;
-    while (done < this.#marks.length && this.#marks[done]!.mark <= mark) {
-      for (const { consumer, number, bytes } of this.#marks[done]!.progress) consumer.flushedThrough(number, bytes);
+    while (done < this.#watermarks.length && this.#watermarks[done]!.mark <= mark) {
+      for (const { consumer, number, bytes } of this.#watermarks[done]!.progress)
+        consumer.flushedThrough(number, bytes);
       done++;
     }
-    if (done > 0) this.#marks = this.#marks.slice(done);
+    if (done > 0) this.#watermarks = this.#watermarks.slice(done);
   }
 
   /** Called when the node's hold has changed, or when a stream has room again. */

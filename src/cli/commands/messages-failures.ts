@@ -14,7 +14,7 @@ interface Group {
   readonly retried: boolean;
 }
 
-interface QueuePlace {
+interface QueueInVhost {
   readonly vhost: string;
   readonly name: string;
 }
@@ -34,14 +34,14 @@ async function* groupsIn(client: AdminClient, { positionals, flags }: Given): As
   const queues =
     positionals.length > 0
       ? positionals.map(name => ({ vhost: vhost ?? '/', name }))
-      : (await client.api<readonly QueuePlace[]>('GET', 'warren/failed-queues')).filter(
+      : (await client.api<readonly QueueInVhost[]>('GET', 'warren/failed-queues')).filter(
           queue => vhost === undefined || queue.vhost === vhost,
         );
   for (const queue of queues) yield { rows: await groupsOf(client, queue) };
 }
 
 /** Adds up the groups in the node's answers, each of which covers some thousands of messages. */
-async function groupsOf(client: AdminClient, { vhost, name: queue }: QueuePlace): Promise<Row[]> {
+async function groupsOf(client: AdminClient, { vhost, name: queue }: QueueInVhost): Promise<Row[]> {
   const path = at`warren/queues/${vhost}/${queue}/failures`;
   const found = new Map<string, Row>();
   let after: string | undefined;

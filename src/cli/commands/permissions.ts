@@ -10,14 +10,14 @@ export const PATTERNS =
   'Patterns are regular expressions that match any part of a name; an empty pattern allows nothing. To use a pattern that begins ' +
   'with a hyphen, write -- before it.';
 
-interface Place {
+interface UserInVhost {
   readonly user: string;
   readonly vhost: string;
 }
 
 export const isWanted =
   ({ flags }: Given) =>
-  ({ user, vhost }: Place): boolean =>
+  ({ user, vhost }: UserInVhost): boolean =>
     user === (flags.get('of') ?? user) && vhost === (flags.get('vhost') ?? vhost);
 
 export const PERMISSION_COMMANDS: readonly Command[] = [

@@ -25,7 +25,7 @@ interface Schedule {
 }
 
 const NAME = { name: 'NAME', count: 'one' } as const;
-const placeOf = ({ positionals: [name], flags }: Given): string => at`schedules/vhost/${vhostIn(flags)}/${name!}`;
+const pathOf = ({ positionals: [name], flags }: Given): string => at`schedules/vhost/${vhostIn(flags)}/${name!}`;
 
 /** Reads a property of a message. Its name may have hyphens, as in `reply-to`. */
 function propertyOf([given, text]: [string, string]): [string, string | number] {
@@ -94,7 +94,7 @@ const changeCommand = (word: string, help: string, method: 'PUT' | 'DELETE', end
   help,
   run: given =>
     withAdmin(given.flags, async client => {
-      await client.api(method, `${placeOf(given)}${ending}`);
+      await client.api(method, `${pathOf(given)}${ending}`);
       return EXIT_OK;
     }),
 });
@@ -163,7 +163,7 @@ export const SCHEDULE_COMMANDS: readonly Command[] = [
     help: 'Publish the message of a schedule now',
     run: given =>
       withAdmin(given.flags, async client => {
-        const { routed } = await client.api<{ readonly routed: boolean }>('POST', `${placeOf(given)}/run`, {});
+        const { routed } = await client.api<{ readonly routed: boolean }>('POST', `${pathOf(given)}/run`, {});
         if (!routed) return complain('no queue takes the message');
         print('confirmed\n');
         return EXIT_OK;

@@ -9,8 +9,8 @@ import {
   isForNewCluster,
   MOUNTED,
   mountedFiles,
+  REMEDY,
   unusedMounts,
-  WAY_OUT,
 } from '../../node/config/conf-mounted.ts';
 import { type Config, type ConfigResult, OPTIONS, parseConfig } from '../../node/config/config.ts';
 import { type Environment, environmentName, withoutLineBreak } from '../../node/config/environment.ts';
@@ -18,7 +18,7 @@ import { givenKeys, isRecord } from '../../node/config/given-keys.ts';
 import { withoutOverridden } from '../../node/config/given-values.ts';
 import { configOfInstance, INSTANCES_MAX } from '../../node/config/instance.ts';
 import { type ConvertedConf, convertRabbitmqConf, keyOf } from '../../node/config/rabbitmq-conf.ts';
-import { placeBehind, readTextFile, WrongInput } from '../../node/config/text-input.ts';
+import { lineAndColumnAfter, readTextFile, WrongInput } from '../../node/config/text-input.ts';
 import { parseZone, ZONE_OPTION } from '../../node/config/zone-option.ts';
 import { usableBytes } from '../../node/health/process-memory.ts';
 import type { FlagSpec } from './arguments.ts';
@@ -186,7 +186,7 @@ function readTogether(
     } catch (error) {
       if (!(error instanceof WrongLine) || error.line.isMounted !== true) throw error;
       const isNeeded = !isDispensable(error.line, isGiven);
-      const refusal = `${error.message}; ${WAY_OUT}`;
+      const refusal = `${error.message}; ${REMEDY}`;
       if (isNeeded && !isForNewCluster(error.line)) throw new WrongInput(refusal);
       if (isNeeded) foundingFault ??= refusal;
       const effect = isNeeded ? 'an existing cluster ignores the line' : 'the line is ignored';
@@ -244,7 +244,7 @@ function readDocument(path: string | undefined): OwnDocument | Failed {
     const cause =
       copied < 0
         ? ''
-        : `; there is a non-breaking space at ${placeBehind(text.slice(0, copied))}, as copied from a web page`;
+        : `; there is a non-breaking space at ${lineAndColumnAfter(text.slice(0, copied))}, as copied from a web page`;
     const [fault] = (error as Error).message.split('\n');
     return { ok: false, error: `the configuration file ${path} is not valid YAML: ${fault}${cause}` };
   }

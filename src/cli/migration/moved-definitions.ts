@@ -7,7 +7,7 @@ import { keyOf } from './side.ts';
 
 type Entry = Readonly<Record<string, unknown>>;
 
-const placeOf = (vhost: unknown, name: unknown): string => keyOf({ vhost: String(vhost), name: String(name) });
+const objectKeyOf = (vhost: unknown, name: unknown): string => keyOf({ vhost: String(vhost), name: String(name) });
 
 /**
  * Returns the definitions to copy to the other broker. Leaves out auto-delete queues, bridges, and users that already exist there. `vhost`
@@ -24,7 +24,7 @@ export function movedDefinitions(
     return Array.isArray(list) ? (list as readonly Entry[]) : [];
   };
   const queues = entriesOf('queues').filter(entry => isMeant(entry) && entry.auto_delete !== true);
-  const kept = new Set(queues.map(({ vhost: place, name }) => placeOf(place, name)));
+  const kept = new Set(queues.map(({ vhost: place, name }) => objectKeyOf(place, name)));
   const moved: Record<string, unknown> = {};
   for (const [section, value] of Object.entries(document)) {
     moved[section] = Array.isArray(value) ? entriesOf(section).filter(isMeant) : value;
@@ -39,7 +39,7 @@ export function movedDefinitions(
   moved.bindings = entriesOf('bindings').filter(
     binding =>
       isMeant(binding) &&
-      (binding.destination_type !== 'queue' || kept.has(placeOf(binding.vhost, binding.destination))),
+      (binding.destination_type !== 'queue' || kept.has(objectKeyOf(binding.vhost, binding.destination))),
   );
   return moved;
 }

@@ -3,7 +3,7 @@ import { at, type OwnNode, orMissing, orNothing } from './own-node.ts';
 import { EXIT, type Tools } from './tool.ts';
 
 /** Reports a missing virtual host or user in RabbitMQ's words and order. */
-async function checkPlace(node: OwnNode, user: string, vhost: string): Promise<void> {
+async function checkUserAndVhost(node: OwnNode, user: string, vhost: string): Promise<void> {
   await orMissing(node.ask('GET', at`/vhosts/${vhost}`), EXIT.unavailable, `Virtual host ${vhost} does not exist`);
   await orMissing(node.ask('GET', at`/users/${user}`), EXIT.noUser, `User ${user} does not exist`);
 }
@@ -38,7 +38,7 @@ export const PERMISSION_TOOLS: Tools = {
     usage: '<username> <conf> <write> <read>',
     heading: ({ rest: [user], vhost }) => `Setting permissions for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user, configure, write, read], vhost }) => {
-      await checkPlace(node, user!, vhost);
+      await checkUserAndVhost(node, user!, vhost);
       await node.ask('PUT', at`/permissions/${vhost}/${user!}`, { body: { configure, write, read } });
       return undefined;
     },
@@ -47,7 +47,7 @@ export const PERMISSION_TOOLS: Tools = {
     usage: '<username>',
     heading: ({ rest: [user], vhost }) => `Clearing permissions for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user], vhost }) => {
-      await checkPlace(node, user!, vhost);
+      await checkUserAndVhost(node, user!, vhost);
       await orNothing(node.ask('DELETE', at`/permissions/${vhost}/${user!}`));
       return undefined;
     },
@@ -68,7 +68,7 @@ export const PERMISSION_TOOLS: Tools = {
     heading: ({ rest: [user, exchange], vhost }) =>
       `Setting topic permissions on "${exchange}" for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user, exchange, write, read], vhost }) => {
-      await checkPlace(node, user!, vhost);
+      await checkUserAndVhost(node, user!, vhost);
       await node.ask('PUT', at`/topic-permissions/${vhost}/${user!}`, { body: { exchange, write, read } });
       return undefined;
     },
@@ -78,7 +78,7 @@ export const PERMISSION_TOOLS: Tools = {
     heading: ({ rest: [user, exchange], vhost }) =>
       `Clearing topic permissions${exchange === undefined ? '' : ` on "${exchange}"`} for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user, exchange], vhost }) => {
-      await checkPlace(node, user!, vhost);
+      await checkUserAndVhost(node, user!, vhost);
       const all = at`/topic-permissions/${vhost}/${user!}`;
       await orNothing(node.ask('DELETE', exchange === undefined ? all : `${all}/${encodeURIComponent(exchange)}`));
       return undefined;

@@ -159,7 +159,7 @@ type Stored = ValueOf<typeof COMMANDS>;
 export type MetadataCommand = Exclude<Stored, { readonly kind: 'bind-exchange' | 'unbind-exchange' }>;
 export type CommandOf<Kind extends MetadataCommand['kind']> = Extract<MetadataCommand, { readonly kind: Kind }>;
 /** Changes the shards of a queue (R33, R34). */
-export type PlaceChange = CommandOf<'move-queue' | 'end-part' | 'change-parts'>;
+export type PlacementChange = CommandOf<'move-queue' | 'end-part' | 'change-parts'>;
 
 export function writeCommand(out: ByteWriter, command: MetadataCommand): void {
   const isToExchange = 'destination' in command && command.destination.kind === 'exchange';

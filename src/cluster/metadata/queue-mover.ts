@@ -9,7 +9,7 @@ import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts
 import { moveNumberOf } from '../../queue/rules/moving.ts';
 import type { Departure, LeftPartition } from '../../queue/state/departures.ts';
 import type { PartitionEnd } from '../shard/shard-departures.ts';
-import { endPartition, moveQueue, type PlaceChange } from './metadata-commands.ts';
+import { endPartition, moveQueue, type PlacementChange } from './metadata-commands.ts';
 import type { MetadataGroup } from './metadata-group.ts';
 
 /**
@@ -32,7 +32,7 @@ import type { MetadataGroup } from './metadata-group.ts';
  */
 
 type MoverGateway = Pick<ClusterGateway, 'home' | 'mayRoute'> & {
-  changePlaces(change: PlaceChange): Promise<Result<void>>;
+  changePlaces(change: PlacementChange): Promise<Result<void>>;
 };
 
 export interface QueueMoverDependencies {

@@ -1,6 +1,6 @@
 import type { ShardRecovery, ShardRecoveryRequest } from '../../broker/operators/shard-recovery.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, NO_PLACE } from '../../broker/port/broker-error.ts';
+import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { placesOf, shardOf } from '../../broker/records/topology-records.ts';
 import { type Clock, until } from '../../lib/clock.ts';
 import { type GroupId, groupId, type LogIndex, type NodeId, type Term } from '../../lib/ids.ts';
@@ -127,7 +127,7 @@ export class LostShards {
     const epoch = 1 + Math.max(machine.shards.lastEpoch, ...found.value.map(({ term }) => epochOf(term)));
     if (epoch > EPOCH_MAX) return refused(`a cluster can recover shards at most ${EPOCH_MAX} times`);
     const decision = { group, epoch, survivor: best.node, lastIndex: best.durable, running };
-    const decided = (await nodeSession()?.recoverShard(decision)) ?? failed(NO_PLACE);
+    const decided = (await nodeSession()?.recoverShard(decision)) ?? failed(NOT_SERVING);
     if (!decided.ok) return decided;
     logger.warn({ group, peer: recovery.node, index: best.durable }, 'an operator has recovered a shard');
     const leads = async (): Promise<boolean> => (await overview.reports()).has(group);

@@ -88,7 +88,7 @@ export class Stamps {
   /** Whether the disk has this start. */
   #isStored = false;
   /** The number of calls of `markOutdated` that are not durable yet. */
-  #marks = 0;
+  #pendingWrites = 0;
 
   constructor(options: StampsOptions, deps: StampsDependencies) {
     this.#options = options;
@@ -153,7 +153,7 @@ export class Stamps {
     const { peers, store, replicas } = this.#deps;
     const link = peers.link(node);
     if (link === undefined || link.peer.isStandby || !this.#areUsed) return;
-    const mayTell = this.#isStored && this.#marks === 0 && this.#silence === undefined && this.#told.has(link);
+    const mayTell = this.#isStored && this.#pendingWrites === 0 && this.#silence === undefined && this.#told.has(link);
     const state = this.ownState();
     const own = mayTell && !state.isDamaged ? this.#book.own(store.syncedBatch) : undefined;
     const voters = replicas.metadata.driver.raft.membership.voters.length;
@@ -213,11 +213,11 @@ export class Stamps {
       { peer: peer.nodeName, next: 'see "Older copies of a data directory" in docs/operate/recovery.md' },
       `the data directory is outdated, because node ${peer.nodeName} has seen a later state of it: ${effect}`,
     );
-    this.#marks++;
+    this.#pendingWrites++;
     const marked = markOutdated(replicas, store, spared).then(() => {
       // Votes that waited for the disk are among the answers now.
       this.#silence?.discard();
-      this.#marks--;
+      this.#pendingWrites--;
     });
     this.#book.setBack(seen);
     this.#save({ sync: true, after: marked });
@@ -225,7 +225,7 @@ export class Stamps {
 
   #checkSilence(): void {
     const silence = this.#silence;
-    if (silence === undefined || this.#marks > 0) return;
+    if (silence === undefined || this.#pendingWrites > 0) return;
     const { peers, replicas, logger } = this.#deps;
     const { members } = replicas.metadata.machine;
     const missing = membersOf(this.membership!).filter(

@@ -32,16 +32,16 @@ export const LISTENER_NAMES = PORT_NAMES.filter((name): name is ListenerName => 
 /** The actual port of each open listener. */
 export type ClientPorts = { readonly [Name in PortName]?: number };
 /** Where a port is open. Without an address, it is open at those of `listen.host` or `listen.amqpHosts`. */
-export interface ListenPlace {
+export interface ListenAddress {
   readonly address: string | undefined;
   readonly port: number;
 }
 
-export type ListenPlaces = { readonly [Name in PortName]?: readonly ListenPlace[] };
+export type ListenAddresses = { readonly [Name in PortName]?: readonly ListenAddress[] };
 /** The configured ports. Disabled ones are missing. */
 export type PortSettings = { readonly [Name in PortName as `${Name}Port`]?: number } & {
   /** The places of single ports. `...Port` is the port of the first one. */
-  readonly places: ListenPlaces;
+  readonly places: ListenAddresses;
 };
 
 /** The host and port of each socket of a port. `hosts` are those of places without an address. */
@@ -81,7 +81,7 @@ export const PROXIED_PORTS_OPTION: Option = {
 };
 
 export const ADDRESSES = 'listen.addresses';
-const PLACE = /^(?:(.+):)?(\d{1,5})$/;
+const HOST_AND_PORT = /^(?:(.+):)?(\d{1,5})$/;
 const ADDRESS_TEXTS = texts(
   ADDRESSES,
   'addresses of single ports, in place of listen.host and the setting of the port: amqpTls: 10.0.0.1:5671',
@@ -93,15 +93,15 @@ export const ADDRESSES_OPTION: Option = {
   parse: raw => {
     const given = ADDRESS_TEXTS.parse(raw) as Readonly<Record<string, string>> | undefined;
     const isRight = ([name, text]: readonly [string, string]): boolean =>
-      PORT_NAMES.some(known => known === name) && placesIn(text) !== undefined;
+      PORT_NAMES.some(known => known === name) && addressesIn(text) !== undefined;
     return given !== undefined && Object.entries(given).every(isRight) ? given : undefined;
   },
 };
 
 /** Returns undefined if an address is not valid. */
-function placesIn(text: string): readonly ListenPlace[] | undefined {
+function addressesIn(text: string): readonly ListenAddress[] | undefined {
   const places = text.split(/\s+/).map(written => {
-    const [, host, digits] = PLACE.exec(written) ?? [];
+    const [, host, digits] = HOST_AND_PORT.exec(written) ?? [];
     const address = host?.replace(/^\[(.*)\]$/, '$1');
     const isRight = digits !== undefined && Number(digits) <= 65_535 && (address === undefined || isIP(address) !== 0);
     return isRight ? { address, port: Number(digits) } : undefined;
@@ -112,8 +112,8 @@ function placesIn(text: string): readonly ListenPlace[] | undefined {
 export function buildPorts(values: ReadonlyMap<string, OptionValue>): PortSettings {
   const texts = values.get(ADDRESSES) as Readonly<Record<string, string>>;
   const places = Object.fromEntries(
-    Object.entries(texts).map(([name, text]) => [name, placesIn(text)!]),
-  ) as ListenPlaces;
+    Object.entries(texts).map(([name, text]) => [name, addressesIn(text)!]),
+  ) as ListenAddresses;
   const given = PORT_NAMES.map(
     name => [`${name}Port`, places[name]?.[0]?.port ?? values.get(portOption(name))] as const,
   );

@@ -48,12 +48,12 @@ export function convertListeners(conf: ConfSettings): ConfLine | undefined {
     if (none !== undefined && none.value !== 'none') refuse(none, 'it must be none, or a name must follow the key');
     if (none !== undefined) conf.set(portOption(port), OFF, none);
     else if (lines.length > 0)
-      setPlaces(
+      setListenAddresses(
         conf,
         port,
-        lines.map(line => [placeOf(line), line]),
+        lines.map(line => [addressOf(line), line]),
       );
-    else if (port === 'amqp') setPlaces(conf, port, [[{ port: CLIENT_PORTS.amqp.port }, undefined]]);
+    else if (port === 'amqp') setListenAddresses(conf, port, [[{ port: CLIENT_PORTS.amqp.port }, undefined]]);
     else if (port === 'amqpTls' && !(conf.isMounted && conf.isGiven('tls.certificateFile')))
       conf.set(portOption(port), OFF);
   }
@@ -85,12 +85,12 @@ function convertProxies(conf: ConfSettings): void {
   );
 }
 
-interface Place {
+interface ListenAddress {
   readonly host?: string | undefined;
   readonly port: number;
 }
 
-function placeOf(line: ConfLine): Place {
+function addressOf(line: ConfLine): ListenAddress {
   const [, host, port] = ADDRESS.exec(line.value) ?? [];
   const address = host?.replace(/^\[(.*)\]$/, '$1');
   if (port === undefined || Number(port) > 65_535 || (address !== undefined && isIP(address) === 0)) {
@@ -109,8 +109,10 @@ function convertOne(conf: ConfSettings, section: string, name: PortName): boolea
     return false;
   }
   if (ip !== undefined && isIP(ip.value) === 0) refuse(ip, 'it must be an IP address');
-  const given = port === undefined ? CLIENT_PORTS[name].port : placeOf(port).port;
-  setPlaces(conf, name, [[listener === undefined ? { host: ip?.value, port: given } : placeOf(listener), line]]);
+  const given = port === undefined ? CLIENT_PORTS[name].port : addressOf(port).port;
+  setListenAddresses(conf, name, [
+    [listener === undefined ? { host: ip?.value, port: given } : addressOf(listener), line],
+  ]);
   return true;
 }
 
@@ -121,10 +123,10 @@ function convertOldListener(conf: ConfSettings): void {
   if (convertOne(conf, 'management.listener', name) && isTls) conf.set(portOption('management'), OFF);
 }
 
-function setPlaces(
+function setListenAddresses(
   conf: ConfSettings,
   name: PortName,
-  places: readonly (readonly [Place, ConfLine | undefined])[],
+  places: readonly (readonly [ListenAddress, ConfLine | undefined])[],
 ): void {
   if (conf.isGiven(portOption(name))) return;
   const isAmqp = name === 'amqp' || name === 'amqpTls';

@@ -11,7 +11,7 @@ export const MOUNTED = 'rabbitmqDirectory';
 const VOLUME = '/var/lib/rabbitmq';
 
 /** How a node starts although a mounted file has something that it cannot follow. */
-export const WAY_OUT = `change the file, or set ${environmentName(MOUNTED)} to an empty string to start without the files of RabbitMQ`;
+export const REMEDY = `change the file, or set ${environmentName(MOUNTED)} to an empty string to start without the files of RabbitMQ`;
 
 /** Keys about logins and TLS. */
 const PROTECTING = /ssl|tls|auth|login|credential|loopback_user|default_(user|pas|perm)/i;
@@ -74,7 +74,7 @@ function warningAboutTerms(path: string, text: string): string {
   const warning = `${path} has Erlang terms and is not read; write its settings as in rabbitmq.conf`;
   const key = PROTECTING_TERM.exec(text.replace(/("(?:[^"\\\n]|\\.)*")|%.*/g, '$1'))?.[1];
   if (key === undefined) return warning;
-  throw new WrongInput(`${warning}. A node does not start without its ${key}: ${WAY_OUT}`);
+  throw new WrongInput(`${warning}. A node does not start without its ${key}: ${REMEDY}`);
 }
 
 /** Whether a node may start without a line that it cannot use. `isGiven` says whether a setting of Warren has a value. */

@@ -3,7 +3,7 @@ import { integer, type Option, type OptionValue, text, texts } from './option-ki
 
 const SPANS_PATH = '/v1/traces';
 /** Replaced by the id of the trace in `tracing.link`. */
-const TRACE_PLACE = '{trace}';
+const TRACE_PLACEHOLDER = '{trace}';
 
 /** Settings for the spans of messages whose traces are recorded. */
 export interface TracingConfig {
@@ -28,7 +28,7 @@ export const TRACING_OPTIONS: readonly Option[] = [
   text(
     'tracing.link',
     '',
-    `address of a trace in your tracing system, with ${TRACE_PLACE} for its id; the web UI links messages to it`,
+    `address of a trace in your tracing system, with ${TRACE_PLACEHOLDER} for its id; the web UI links messages to it`,
   ),
 ];
 
@@ -62,8 +62,8 @@ export function checkTracing({ endpoint, headers, authorityFile, link }: Tracing
     if (!isHeader(name, headers[name]!))
       return `"tracing.headers" has the header ${JSON.stringify(name)}, which cannot be sent`;
   }
-  if (link !== '' && !(isWebAddress(link) && link.includes(TRACE_PLACE))) {
-    return `"tracing.link" must be an address that begins with http:// or https:// and contains ${TRACE_PLACE}`;
+  if (link !== '' && !(isWebAddress(link) && link.includes(TRACE_PLACEHOLDER))) {
+    return `"tracing.link" must be an address that begins with http:// or https:// and contains ${TRACE_PLACEHOLDER}`;
   }
   return undefined;
 }

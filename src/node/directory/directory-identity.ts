@@ -1,6 +1,6 @@
 import type { AccessView } from '../../broker/access/access-control.ts';
 import { StoredIdentity } from '../../broker/access/stored-users.ts';
-import type { Identity, Permission, TopicPlace } from '../../broker/port/identity.ts';
+import type { Identity, Permission, TopicScope } from '../../broker/port/identity.ts';
 
 /** A user of the directory. All connections of the user on this node share this object. */
 export class DirectoryUser {
@@ -69,7 +69,7 @@ export class DirectoryIdentity implements Identity {
     return this.#present.permission(vhost);
   }
 
-  topicPermission(place: TopicPlace): Permission | undefined {
+  topicPermission(place: TopicScope): Permission | undefined {
     return this.#present.topicPermission(place);
   }
 

@@ -19,7 +19,7 @@ function readTimes(): LoopTimes {
   return { activeMs: performance.eventLoopUtilization().active, cpuMs: (user + system) / 1_000 };
 }
 
-interface Mark extends LoopTimes {
+interface Sample extends LoopTimes {
   readonly atMs: number;
 }
 
@@ -28,26 +28,26 @@ export class LoopLoad {
   readonly #monotonicMs: () => number;
   readonly #read: () => LoopTimes;
   /** Two earlier measurements, so that the time since the first one is never shorter than a period. */
-  #marks: readonly [Mark, Mark];
+  #samples: readonly [Sample, Sample];
 
   constructor(monotonicMs: () => number, read = readTimes) {
     this.#monotonicMs = monotonicMs;
     this.#read = read;
-    const mark = this.#mark();
-    this.#marks = [mark, mark];
+    const mark = this.#sample();
+    this.#samples = [mark, mark];
   }
 
   /** Whether the node has had little time left since the last question, or at least for a minute. */
   get isHigh(): boolean {
-    const now = this.#mark();
-    if (now.atMs - this.#marks[1].atMs >= PERIOD_MS) this.#marks = [this.#marks[1], now];
-    const [first] = this.#marks;
+    const now = this.#sample();
+    if (now.atMs - this.#samples[1].atMs >= PERIOD_MS) this.#samples = [this.#samples[1], now];
+    const [first] = this.#samples;
     const passedMs = now.atMs - first.atMs;
     const workedMs = Math.min(now.activeMs - first.activeMs, now.cpuMs - first.cpuMs);
     return passedMs >= PERIOD_MS && workedMs > HIGH_SHARE * passedMs;
   }
 
-  #mark(): Mark {
+  #sample(): Sample {
     return { atMs: this.#monotonicMs(), ...this.#read() };
   }
 }

@@ -82,7 +82,7 @@ export class ClientListener {
       accept(socket);
       return;
     }
-    const leave = this.#takePlace(socket);
+    const leave = this.#reserveConnection(socket);
     if (leave === undefined) return;
     const enter = (client?: ProxiedClient, mayBeCheck = false): void => {
       const begin = (ready: Socket): void => {
@@ -97,7 +97,7 @@ export class ClientListener {
   }
 
   /** Reserves a connection during the handshake. The reservation ends when the protocol's server accepts the socket. */
-  #takePlace(socket: Socket): (() => void) | undefined {
+  #reserveConnection(socket: Socket): (() => void) | undefined {
     const { room } = this.#deps;
     const hasRoom = room.enter();
     if (!hasRoom && this.#roomless >= ROOMLESS_MAX) {

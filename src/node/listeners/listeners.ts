@@ -6,7 +6,7 @@ import type { Management } from '../../admin/management.ts';
 import type { AuditTrail } from '../../broker/audit/audit-trail.ts';
 import { LoginNotes } from '../../broker/audit/login-notes.ts';
 import type { ListenerFacts } from '../../broker/operators/node-facts.ts';
-import { NO_PLACE } from '../../broker/port/broker-error.ts';
+import { NOT_SERVING } from '../../broker/port/broker-error.ts';
 import type { CertificateLogin } from '../../broker/port/identity.ts';
 import type { BrokerFacade } from '../../broker/service/broker-facade.ts';
 import { LoginAttempts, type LoginCounts } from '../../broker/service/login-attempts.ts';
@@ -348,7 +348,7 @@ export class Listeners {
 
   /** Ends all watches and requests that wait, over HTTP and gRPC, because the node has lost its place in the cluster. */
   endWaits(): void {
-    this.#httpServer.api.waits.endAll(NO_PLACE.text);
+    this.#httpServer.api.waits.endAll(NOT_SERVING.text);
   }
 
   /** Stops accepting clients, except for operators. Existing connections stay. */

@@ -16,7 +16,7 @@ const TIMEOUT_MS = 5_000;
 const DISCOVERY = '/.well-known/openid-configuration';
 
 /** The issuer's addresses for logins. In OpenID Connect they are `authorization_endpoint`, `token_endpoint` and `end_session_endpoint`. */
-export interface LoginPlaces {
+export interface LoginEndpoints {
   readonly authorizationUrl: string;
   readonly tokenUrl: string;
   /** Undefined if the issuer does not support ending its sessions. */
@@ -37,7 +37,7 @@ export class Issuer {
   /** Ends the regular requests. */
   readonly close: () => void;
   #keys = new KeyRing([]);
-  #places: LoginPlaces | undefined;
+  #loginEndpoints: LoginEndpoints | undefined;
   #asking: Promise<void> | undefined;
   #askedMs = Number.NEGATIVE_INFINITY;
   #problem: string | undefined;
@@ -52,8 +52,8 @@ export class Issuer {
     return this.#keys;
   }
   /** Undefined until the issuer has answered. */
-  get places(): LoginPlaces | undefined {
-    return this.#places;
+  get places(): LoginEndpoints | undefined {
+    return this.#loginEndpoints;
   }
   /** Why the last request to the issuer has failed. */
   get trouble(): string | undefined {
@@ -102,7 +102,7 @@ export class Issuer {
     const authorizationUrl = textOf(about, 'authorization_endpoint');
     const tokenUrl = textOf(about, 'token_endpoint');
     const logoutUrl = textOf(about, 'end_session_endpoint');
-    this.#places = authorizationUrl && tokenUrl ? { authorizationUrl, tokenUrl, logoutUrl } : undefined;
+    this.#loginEndpoints = authorizationUrl && tokenUrl ? { authorizationUrl, tokenUrl, logoutUrl } : undefined;
     const keysUrl = jwksUrl || textOf(about, 'jwks_uri');
     if (keysUrl === undefined) throw new Error(`the issuer ${issuer} does not publish the address of its keys`);
     return keysUrl;

@@ -8,7 +8,7 @@ import {
   type UntypedServiceImplementation,
 } from '@grpc/grpc-js';
 import type { Management } from '../../admin/management.ts';
-import { NO_PLACE } from '../../broker/port/broker-error.ts';
+import { NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { hasTag, type Identity, missingTagText } from '../../broker/port/identity.ts';
 import { AdminService, type CallApiRequest } from '../../gen/warren/v1/admin_pb.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -135,7 +135,7 @@ async function enterManagement(
   }
   const management = deps.management()?.by(identity.name, call.getPeer(), 'gRPC');
   if (management !== undefined) return { management, identity };
-  return callError(status.UNAVAILABLE, 'UNAVAILABLE', NO_PLACE.text);
+  return callError(status.UNAVAILABLE, 'UNAVAILABLE', NOT_SERVING.text);
 }
 
 /** Answers one request after another. The permission is checked only once, because an import may change users. */

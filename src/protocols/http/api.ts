@@ -3,7 +3,7 @@ import { LoopShare } from '../../admin/lists/loop-share.ts';
 import { RateMeter } from '../../admin/lists/rate-meter.ts';
 import type { Management } from '../../admin/management.ts';
 import type { Broker } from '../../broker/port/broker.ts';
-import { NO_PLACE } from '../../broker/port/broker-error.ts';
+import { NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { hasTag, type Identity, missingTagText, withAllPermissions } from '../../broker/port/identity.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -118,7 +118,7 @@ export class Api {
 
   get management(): Management {
     const management = this.#deps.management();
-    if (management === undefined) throw unavailable(NO_PLACE.text);
+    if (management === undefined) throw unavailable(NOT_SERVING.text);
     return management;
   }
 

@@ -2,7 +2,7 @@
 export type NumberRanges = number[];
 
 /** The number of bounds before `number`. Odd: the number is in a range. */
-function placeOf(ranges: Readonly<NumberRanges>, number: number): number {
+function boundsBefore(ranges: Readonly<NumberRanges>, number: number): number {
   let low = 0;
   let high = ranges.length;
   while (low < high) {
@@ -14,11 +14,12 @@ function placeOf(ranges: Readonly<NumberRanges>, number: number): number {
   return low;
 }
 
-export const hasNumber = (ranges: Readonly<NumberRanges>, number: number): boolean => placeOf(ranges, number) % 2 === 1;
+export const hasNumber = (ranges: Readonly<NumberRanges>, number: number): boolean =>
+  boundsBefore(ranges, number) % 2 === 1;
 
 /** The number must not be in the set. */
 export function addNumber(ranges: NumberRanges, number: number): void {
-  const at = placeOf(ranges, number);
+  const at = boundsBefore(ranges, number);
   const joinsBefore = at > 0 && ranges[at - 1] === number - 1;
   const joinsAfter = ranges[at] === number + 1;
   if (joinsBefore && joinsAfter) ranges.splice(at - 1, 2);
@@ -41,7 +42,7 @@ export function addRanges(ranges: NumberRanges, more: Readonly<NumberRanges>): v
 
 /** Adds all numbers from 1 to this one. */
 export function addThrough(ranges: NumberRanges, number: number): void {
-  const at = placeOf(ranges, number);
+  const at = boundsBefore(ranges, number);
   if (at % 2 === 1) ranges.splice(0, at, 1);
   else if (ranges[at] === number + 1) ranges.splice(0, at + 1, 1);
   else ranges.splice(0, at, 1, number);

@@ -94,7 +94,7 @@ export class ReferenceChunk extends StatePage {
   isMixed = false;
   storage: ChunkStorage | undefined = undefined;
   /** The distances from `origin` of the references in a packed chunk, ascending. The other references are gone. */
-  #places: Uint16Array | undefined = undefined;
+  #distances: Uint16Array | undefined = undefined;
 
   constructor(queue: QueueId, number: number, generation: number, priority: number) {
     super();
@@ -115,17 +115,17 @@ export class ReferenceChunk extends StatePage {
 
   /** The number of slots in the storage. Its references are in the order of their positions. */
   get slots(): number {
-    return this.#places?.length ?? this.count;
+    return this.#distances?.length ?? this.count;
   }
 
   /** The slot of the reference at a position; -1 if the reference is gone and has no slot. */
   slotOf(position: number): number {
     const place = position - this.origin;
-    return this.#places === undefined ? place : indexOf(this.#places, place);
+    return this.#distances === undefined ? place : indexOf(this.#distances, place);
   }
 
   positionAt(slot: number): number {
-    return this.origin + (this.#places === undefined ? slot : this.#places[slot]!);
+    return this.origin + (this.#distances === undefined ? slot : this.#distances[slot]!);
   }
 
   append(pool: ChunkPool, message: ArrivingMessage): void {
@@ -148,7 +148,7 @@ export class ReferenceChunk extends StatePage {
     assert(this.alive === 0, 'a chunk with live references is emptied');
     if (this.storage) pool.give(this.storage);
     this.storage = undefined;
-    this.#places = undefined;
+    this.#distances = undefined;
     this.origin += this.count;
     this.count = 0;
   }
@@ -170,7 +170,7 @@ export class ReferenceChunk extends StatePage {
     }
     pool.give(old);
     this.storage = packed;
-    this.#places = places;
+    this.#distances = places;
   }
 
   /** Calls `pack` when a message has left, but only if the number of references that are left is a power of two. */
@@ -185,7 +185,7 @@ export class ReferenceChunk extends StatePage {
     copy.origin = this.origin;
     copy.count = this.count;
     copy.storage = new ChunkStorage(this.storage.capacity, this.storage);
-    copy.#places = this.#places;
+    copy.#distances = this.#distances;
     return copy;
   }
 

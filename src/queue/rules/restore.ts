@@ -328,7 +328,7 @@ function restoreOrder(messages: MessageList, heads: ReadonlyMap<number, number>,
   const waiting = new Map(messages.allLists().map(list => [list, 0]));
   for (const chunk of messages.chunks?.values() ?? []) {
     const list = messages.listOf(chunk.priority);
-    restorePlaces(list, chunk, heads.get(chunk.priority));
+    restorePositions(list, chunk, heads.get(chunk.priority));
     list.tailChunk = chunk;
     if (chunk.generation !== messages.generation) continue;
     let ready = 0;
@@ -378,7 +378,7 @@ function holdsSuspect({ messages, isStream }: QueueState, { unsettled, lastDeliv
 }
 
 /** Adds the positions of a chunk to the list. No `head`: all messages of the list were delivered, or are gone. */
-function restorePlaces(list: ReadyList, chunk: ReferenceChunk, head: number | undefined): void {
+function restorePositions(list: ReadyList, chunk: ReferenceChunk, head: number | undefined): void {
   const end = chunk.origin + chunk.count;
   if (head === undefined || end <= head) list.head = end;
   else if (list.head < head) list.head = head;

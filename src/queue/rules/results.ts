@@ -1,7 +1,7 @@
 import type { Digest } from '../../lib/digest.ts';
 import { consumerId, type QueueId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { type ResultOf, ResultWay, TRACKED_ID } from '../../message/message-block.ts';
+import { ResultMode, type ResultOf, TRACKED_ID } from '../../message/message-block.ts';
 import type { BodyReference } from '../commands/effects.ts';
 import { resultsId } from '../commands/histories.ts';
 import type { MessageStatus } from '../commands/message-status.ts';
@@ -13,7 +13,7 @@ import type { ShardState } from '../state/shard-state.ts';
 import { bodyAt } from '../state/shard-state.ts';
 import { removeReady } from './give-up.ts';
 import { heldPlace } from './notes.ts';
-import { keyOf, placeOf, resultPlace, STORED_WAYS, type StoredWay } from './result-places.ts';
+import { keyOf, positionOf, resultPosition, STORED_MODES, type StoredMode } from './result-positions.ts';
 import { isLiving, lastStatus } from './tracking.ts';
 
 /** The `header` of the ids of results. */
@@ -30,7 +30,7 @@ export function resultsFor(
   { consumer, number }: ResultOf,
 ): QueueState | undefined {
   const { arriving } = state;
-  if (consumer === 0 && number !== ResultWay.ofMessage && state.version >= VERSIONS.v0_4_0) {
+  if (consumer === 0 && number !== ResultMode.ofMessage && state.version >= VERSIONS.v0_4_0) {
     return resultsForAnyId(state, queue, number);
   }
   const holder = consumer === 0 ? undefined : session.consumers.get(consumerId(consumer));
@@ -48,11 +48,11 @@ export function resultsFor(
 function resultsForAnyId(state: ShardState, queue: QueueState, way: number): QueueState | undefined {
   const id = state.arriving.ids?.[0]?.digest;
   if (id === undefined || queue.config.track === undefined) return undefined;
-  if (way === ResultWay.restored && state.version >= VERSIONS.v0_5_0) return resultsUnder(state, queue, id);
-  const isWrite = way === ResultWay.kept || way === ResultWay.final;
-  if (isWrite ? placeOf(state, queue.id, id, ResultWay.final) !== undefined : way !== ResultWay.deleted)
+  if (way === ResultMode.restored && state.version >= VERSIONS.v0_5_0) return resultsUnder(state, queue, id);
+  const isWrite = way === ResultMode.kept || way === ResultMode.final;
+  if (isWrite ? positionOf(state, queue.id, id, ResultMode.final) !== undefined : way !== ResultMode.deleted)
     return undefined;
-  for (const stored of STORED_WAYS) removeResult(state, queue, id, stored);
+  for (const stored of STORED_MODES) removeResult(state, queue, id, stored);
   return isWrite ? resultsUnder(state, queue, keyOf(id, way)) : undefined;
 }
 
@@ -61,8 +61,8 @@ function resultsUnder(state: ShardState, queue: QueueState, digest: Digest): Que
   return state.histories.get(resultsId(queue.id)) ?? openResults(state, queue.config, resultsId(queue.id));
 }
 
-function removeResult(state: ShardState, queue: QueueState, id: Digest, way: StoredWay): void {
-  const position = placeOf(state, queue.id, id, way);
+function removeResult(state: ShardState, queue: QueueState, id: Digest, way: StoredMode): void {
+  const position = positionOf(state, queue.id, id, way);
   if (position !== undefined) removeReady(state, state.histories.get(resultsId(queue.id))!, position);
 }
 
@@ -72,7 +72,7 @@ export function storedResult(
   queue: QueueId,
   id: Digest,
 ): { readonly position: number; readonly body: BodyReference } | undefined {
-  const position = resultPlace(state, queue, id);
+  const position = resultPosition(state, queue, id);
   if (position === undefined) return undefined;
   const chunk = state.histories.get(resultsId(queue))!.messages.chunkOfHeld(position);
   return { position, body: bodyAt(state, chunk, chunk.slotOf(position)) };
@@ -109,7 +109,7 @@ export const resultsConfig = ({ vhost, name, track }: QueueConfig): QueueConfig 
 
 /** The message with this id begins a new attempt, so an earlier result does not count. */
 export function forgetResult(state: ShardState, queue: QueueState, id: Digest | undefined): void {
-  if (id !== undefined && state.histories.size > 0) removeResult(state, queue, id, ResultWay.ofMessage);
+  if (id !== undefined && state.histories.size > 0) removeResult(state, queue, id, ResultMode.ofMessage);
 }
 
 /** Forgets the result of an earlier message with the id of the arriving one. */

@@ -25,7 +25,7 @@ import { restoredByQueue } from './deduplication.ts';
 import { lastFailure } from './failures.ts';
 import { offsetOfCopy } from './history-copies.ts';
 import { noteDeadline } from './next-deadline.ts';
-import { resultPlace } from './result-places.ts';
+import { resultPosition } from './result-positions.ts';
 
 /**
  * The state of a message by its id. Only ends are stored. The state of a message that is still in its queue follows from its reference, so
@@ -221,7 +221,7 @@ export function lastStatus(state: ShardState, queueId: QueueId, id: Digest, isNa
   const { timeMs } = state;
   const knownSinceMs = Math.max(sinceMs, timeMs - config.track.ms, ends.knownSinceMs(timeMs, config.track) ?? 0);
   const position = living.find(id);
-  const told = { knownSinceMs, resultAt: resultPlace(state, queueId, id) };
+  const told = { knownSinceMs, resultAt: resultPosition(state, queueId, id) };
   if (position !== NOT_FOUND) return { ...livingStatus(state, queue, position, isNamed), ...told };
   const found = ends.find(id, timeMs, config.track);
   if (found === undefined) return { state: 'unknown', ...none, knownSinceMs };

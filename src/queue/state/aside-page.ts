@@ -47,18 +47,18 @@ export class AsidePage extends StatePage {
   }
 
   get(number: number): PendingDeadLetter | undefined {
-    const place = this.#placeFrom(number);
+    const place = this.#indexFrom(number);
     return this.#numbers[place - 1] === number ? this.#at(place) : undefined;
   }
 
   /** The dead letter with this number, or the next one on the page. */
   from(number: number): PendingDeadLetter | undefined {
-    return this.#at(this.#deadLetters.numberFrom(this.#placeFrom(number)));
+    return this.#at(this.#deadLetters.numberFrom(this.#indexFrom(number)));
   }
 
   /** The dead letter must be on the page. */
   remove(number: number): void {
-    this.#deadLetters.remove(this.#placeFrom(number));
+    this.#deadLetters.remove(this.#indexFrom(number));
   }
 
   *all(): IterableIterator<PendingDeadLetter> {
@@ -71,7 +71,7 @@ export class AsidePage extends StatePage {
   }
 
   /** The place of `number`, or of the next higher one. */
-  #placeFrom(number: number): number {
+  #indexFrom(number: number): number {
     let low = 0;
     let high = this.#numbers.length;
     while (low < high) {
@@ -97,7 +97,7 @@ export class AsidePage extends StatePage {
     for (let count = from.u16(); count > 0; count--) deadLetters.#numbers.push(from.u48());
     for (let count = from.u16(); count > 0; count--) {
       const deadLetter = readDeadLetter(from);
-      deadLetters.#deadLetters.add(deadLetters.#placeFrom(deadLetter.number), deadLetter);
+      deadLetters.#deadLetters.add(deadLetters.#indexFrom(deadLetter.number), deadLetter);
     }
     return deadLetters;
   }

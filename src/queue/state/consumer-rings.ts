@@ -26,7 +26,7 @@ export function appendToRing(rings: ConsumerRings, consumer: QueueConsumer): voi
 function appendToLower(rings: ConsumerRings, consumer: QueueConsumer): void {
   rings.lowerFronts ??= [];
   const lower = rings.lowerFronts;
-  const at = placeOf(lower, consumer.priority);
+  const at = ringIndexOf(lower, consumer.priority);
   const front = lower[at];
   if (front?.priority === consumer.priority) linkBehind(front, consumer);
   else lower.splice(at, 0, alone(consumer));
@@ -48,7 +48,7 @@ export function leaveRing(rings: ConsumerRings, consumer: QueueConsumer): void {
 }
 
 function leaveLower(lower: QueueConsumer[], consumer: QueueConsumer, others: QueueConsumer | undefined): void {
-  const at = placeOf(lower, consumer.priority);
+  const at = ringIndexOf(lower, consumer.priority);
   if (lower[at] !== consumer) return;
   if (others === undefined) lower.splice(at, 1);
   else lower[at] = others;
@@ -83,7 +83,7 @@ function linkBehind(front: QueueConsumer, consumer: QueueConsumer): void {
 }
 
 /** The index of the ring with this priority, or the index at which it belongs. */
-function placeOf(fronts: readonly QueueConsumer[], priority: number): number {
+function ringIndexOf(fronts: readonly QueueConsumer[], priority: number): number {
   let low = 0;
   let high = fronts.length;
   while (low < high) {

@@ -15,7 +15,7 @@ export interface KnownIdPage {
 
 /** The size of the ring of pages: more than a queue may have at once. The ids in them fit into an `IdTable` of 32 bits. */
 const RING_PAGES = 4_096;
-const RING_PLACES = RING_PAGES * IDS_PER_PAGE;
+const RING_SLOTS = RING_PAGES * IDS_PER_PAGE;
 
 /**
  * The ids that a queue has had lately, whatever happened to their messages. They are removed one page at a time, when new ones arrive. The
@@ -155,11 +155,11 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   }
 
   #index(id: Digest, page: Kind, slot: number): void {
-    const place = placeOf(page, slot);
+    const place = ringSlotOf(page, slot);
     const before = this.#table.set(id, place);
     if (before === NOT_FOUND) return;
     const distances = this.#distances[page.number % RING_PAGES] ?? [];
-    distances[slot] = (place - before + RING_PLACES) % RING_PLACES;
+    distances[slot] = (place - before + RING_SLOTS) % RING_SLOTS;
     this.#distances[page.number % RING_PAGES] = distances;
   }
 
@@ -176,7 +176,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
 
   #dropFirst(tracker: PageTracker): void {
     const page = this.#first;
-    for (let slot = 0; slot < page.count; slot++) this.#table.remove(idAt(page, slot), placeOf(page, slot));
+    for (let slot = 0; slot < page.count; slot++) this.#table.remove(idAt(page, slot), ringSlotOf(page, slot));
     this.#removeFirst(tracker);
   }
 
@@ -193,7 +193,7 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
   }
 }
 
-const placeOf = (page: IdPage, slot: number): number => (page.number % RING_PAGES) * IDS_PER_PAGE + slot;
+const ringSlotOf = (page: IdPage, slot: number): number => (page.number % RING_PAGES) * IDS_PER_PAGE + slot;
 
 export const idAt = (page: IdPage, slot: number): Digest => [
   page.wordAt(slot, 0),

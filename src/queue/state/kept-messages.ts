@@ -5,7 +5,7 @@ import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { ReturnedPositions } from '../pages/returned-positions.ts';
 
 /** Positions of messages, of which some may have another state by now. */
-export interface PlaceOrder {
+export interface PositionOrder {
   /** The next position. There must be one. */
   readonly first: number;
   putBack(position: number): void;
@@ -15,7 +15,7 @@ export interface PlaceOrder {
 const TIDY_MIN = 1_000;
 
 /** The positions in ascending order. */
-export class AscendingPlaces implements PlaceOrder {
+export class AscendingPositions implements PositionOrder {
   #positions = new ReturnedPositions();
   #tidyAt = TIDY_MIN;
   readonly #isHere: (position: number) => boolean;
@@ -51,17 +51,17 @@ interface Waiting {
   readonly release: string;
   readonly number: ReleaseNumber;
   readonly priority: number;
-  order: PlaceOrder;
+  order: PositionOrder;
   count: number;
 }
 
 /** Messages that wait for consumers, by the release that these must have. */
 export class NeededOrder {
-  readonly #newOrder: (release: string) => PlaceOrder;
+  readonly #newOrder: (release: string) => PositionOrder;
   readonly #precedes: (position: number, other: number) => boolean;
   readonly #waiting: Waiting[] = [];
 
-  constructor(newOrder: (release: string) => PlaceOrder, precedes: (position: number, other: number) => boolean) {
+  constructor(newOrder: (release: string) => PositionOrder, precedes: (position: number, other: number) => boolean) {
     this.#newOrder = newOrder;
     this.#precedes = precedes;
   }
@@ -119,11 +119,11 @@ export class NeededOrder {
   }
 }
 
-interface Places {
+interface PositionStates {
   /** Whether the message at `position` has this state, and needs this release. */
   isKept(position: number, state: number, release: string): boolean;
   precedes(position: number, other: number): boolean;
-  newReservedOrder(isReserved: (position: number) => boolean): PlaceOrder;
+  newReservedOrder(isReserved: (position: number) => boolean): PositionOrder;
 }
 
 /** The waiting messages of a queue that only certain consumers may have. */
@@ -133,10 +133,10 @@ export class KeptMessages {
   /** For consumers with the release that they need. */
   readonly reserved: NeededOrder;
 
-  constructor(places: Places) {
+  constructor(places: PositionStates) {
     const { suspect, reserved } = ReferenceState;
     this.suspects = new NeededOrder(
-      release => new AscendingPlaces(position => places.isKept(position, suspect, release)),
+      release => new AscendingPositions(position => places.isKept(position, suspect, release)),
       (position, other) => position < other,
     );
     this.reserved = new NeededOrder(
@@ -154,7 +154,7 @@ export class KeptMessages {
 /** Adds the message in this slot if it waits for certain consumers. */
 export function withKept(
   kept: KeptMessages | undefined,
-  places: Places,
+  places: PositionStates,
   chunk: ReferenceChunk,
   slot: number,
 ): KeptMessages | undefined {

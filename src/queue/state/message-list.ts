@@ -12,7 +12,7 @@ import { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { TimeOrder } from '../pages/time-order.ts';
 import { BehindOrder } from './behind-order.ts';
 import { NO_CURSOR } from './consumers.ts';
-import { AscendingPlaces, type KeptMessages, type PlaceOrder, withKept } from './kept-messages.ts';
+import { AscendingPositions, type KeptMessages, type PositionOrder, withKept } from './kept-messages.ts';
 import { ReadyList } from './ready-list.ts';
 
 const chunkNumberOf = (position: number): number => Math.floor(position / CHUNK_REFERENCES);
@@ -230,8 +230,8 @@ export class MessageList {
   }
 
   /** An order for messages that wait for the same release. `isReserved` tells whether a message still does. */
-  newReservedOrder(isReserved: (position: number) => boolean): PlaceOrder {
-    return new AscendingPlaces(isReserved);
+  newReservedOrder(isReserved: (position: number) => boolean): PositionOrder {
+    return new AscendingPositions(isReserved);
   }
 
   /** Position of the first message of the lowest priority that waits for others, or is a suspect if these count. There must be one. */

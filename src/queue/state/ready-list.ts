@@ -3,7 +3,7 @@ import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { ReturnedPositions } from '../pages/returned-positions.ts';
 
 /** Tells whether messages are ready. */
-interface Places {
+interface PositionStates {
   isReady(position: number): boolean;
 }
 
@@ -42,7 +42,7 @@ export class ReadyList {
     return this.#returned === undefined ? this.head : this.#returned.first;
   }
 
-  take(places: Places): number {
+  take(places: PositionStates): number {
     if (this.#returned !== undefined) {
       const position = this.#returned.pop();
       // A message that was passed over and returned is listed twice.
@@ -61,7 +61,7 @@ export class ReadyList {
   }
 
   /** Called when the message at `position` has left, whatever its place. */
-  passOver(places: Places, position: number): void {
+  passOver(places: PositionStates, position: number): void {
     if (position < this.head) {
       if (!this.#returned!.takeLast(position)) this.#returnedGaps++;
       if (this.#returned!.size === 0) this.#returned = undefined;
@@ -132,14 +132,14 @@ export class ReadyList {
   }
 
   /** Moves `head` to the first ready message, or to the tail. */
-  #passGaps(places: Places): void {
+  #passGaps(places: PositionStates): void {
     while (this.#gaps > 0 && !places.isReady(this.head)) {
       this.#advance();
       this.#gaps--;
     }
   }
 
-  #passReturnedGaps(places: Places): void {
+  #passReturnedGaps(places: PositionStates): void {
     while (this.#returnedGaps > 0 && !places.isReady(this.#returned!.first)) {
       this.#returned!.pop();
       this.#returnedGaps--;

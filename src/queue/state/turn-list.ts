@@ -8,7 +8,7 @@ import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { ReturnedPositions } from '../pages/returned-positions.ts';
 import { TimeOrder } from '../pages/time-order.ts';
 import { GroupedList } from './grouped-list.ts';
-import type { PlaceOrder } from './kept-messages.ts';
+import type { PositionOrder } from './kept-messages.ts';
 import { TurnOrder } from './turn-order.ts';
 
 /** Shared by message groups without offers. An array that can grow reserves memory: too much for hundreds of thousands of groups. */
@@ -214,7 +214,7 @@ export class TurnList extends GroupedList {
     return difference === 0 ? position < other : difference < 0;
   }
 
-  override newReservedOrder(isReady: (position: number) => boolean): PlaceOrder {
+  override newReservedOrder(isReady: (position: number) => boolean): PositionOrder {
     return this.isFair ? new TurnOrder({ isReady, turnAt: at => this.turnAt(at) }) : super.newReservedOrder(isReady);
   }
 

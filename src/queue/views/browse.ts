@@ -42,17 +42,17 @@ import { PastStatuses } from './past-status.ts';
 import { queueEndings, queueTraffic } from './shard-view.ts';
 
 /** The place of a message in its queue. Higher priorities come first. Without priorities, all are 0. */
-export interface QueuePlace {
+export interface QueuePosition {
   readonly priority: number;
   readonly position: number;
 }
 
 /** A message as operators see it without taking it. */
-export interface QueuedMessage extends QueuePlace {
+export interface QueuedMessage extends QueuePosition {
   /** False: a consumer has the message, or it is delayed. */
   readonly isReady: boolean;
   /** The newer message with the same id that waits for this one, which is never delivered again. */
-  readonly replacedBy: QueuePlace | undefined;
+  readonly replacedBy: QueuePosition | undefined;
   /** Shard time until which the message is delayed. Undefined: it is not delayed. */
   readonly restsUntilMs: number | undefined;
   /** The number of failures; at least 1 if the message was returned. */
@@ -71,11 +71,11 @@ export interface QueuedMessage extends QueuePlace {
 export interface QueuePage {
   readonly messages: readonly QueuedMessage[];
   /** The start of the next page. Undefined: this is the last page. */
-  readonly next: QueuePlace | undefined;
+  readonly next: QueuePosition | undefined;
 }
 
 /** The first offset of a stream, the offset after its last message, and the first offset at or after each of the given times. */
-export interface StreamPlaces {
+export interface StreamOffsets {
   readonly first: number;
   readonly end: number;
   readonly since: readonly number[];
@@ -85,7 +85,7 @@ export interface StreamPlaces {
 const CHUNKS_PER_PAGE = 64;
 /** The maximum number of chunks that are searched for the oldest message that a consumer has. */
 const HELD_CHUNKS_MAX = 8;
-const START: QueuePlace = { priority: Number.POSITIVE_INFINITY, position: 0 };
+const START: QueuePosition = { priority: Number.POSITIVE_INFINITY, position: 0 };
 
 /** Shows single messages to operators, without changing the state. */
 export class QueueBrowser {
@@ -215,7 +215,7 @@ export class QueueBrowser {
   /** The messages of a queue from a place on, both waiting and with consumers, in delivery order. */
   messages(
     id: QueueId,
-    from: QueuePlace | undefined,
+    from: QueuePosition | undefined,
     { countMax, bytesMax }: { readonly countMax: number; readonly bytesMax: number },
   ): QueuePage {
     const queue = this.#state.stored(id);
@@ -297,7 +297,7 @@ export class QueueBrowser {
   }
 
   /** Undefined: the queue is not a stream, or was never used. */
-  streamPlaces(id: QueueId, timesMs: readonly number[]): StreamPlaces | undefined {
+  streamPlaces(id: QueueId, timesMs: readonly number[]): StreamOffsets | undefined {
     const queue = this.#state.stored(id);
     if (queue?.isStream !== true) return undefined;
     const { messages } = queue;
@@ -329,7 +329,7 @@ function oldestHeld({ unacked, chunks }: MessageList): LogIndex | undefined {
 }
 
 /** The chunks with messages at or after this place, in the order of the queue. */
-function* chunksFrom(queue: QueueState, { priority: highest, position }: QueuePlace): Generator<ReferenceChunk> {
+function* chunksFrom(queue: QueueState, { priority: highest, position }: QueuePosition): Generator<ReferenceChunk> {
   for (const { priority } of queue.messages.allLists().reverse()) {
     if (priority > highest) continue;
     for (const chunk of queue.messages.chunks?.values() ?? []) {
@@ -367,7 +367,11 @@ function messageAt(
   };
 }
 
-function replacementOf({ messages, queuedIds }: QueueState, chunk: ReferenceChunk, i: number): QueuePlace | undefined {
+function replacementOf(
+  { messages, queuedIds }: QueueState,
+  chunk: ReferenceChunk,
+  i: number,
+): QueuePosition | undefined {
   const position = queuedIds?.followerOf(chunk, i);
   return position === undefined ? undefined : { priority: messages.chunkOfHeld(position).priority, position };
 }

@@ -1,5 +1,5 @@
 import type { MessageSearch } from '../../broker/operators/message-search.ts';
-import type { MessagePlace } from '../../broker/operators/partition-positions.ts';
+import type { MessagePosition } from '../../broker/operators/partition-positions.ts';
 
 /** `move` keeps messages unchanged; `redrive` restores them as published. */
 export type RedriveKind = 'redrive' | 'move' | 'delete';
@@ -33,7 +33,7 @@ export interface RedriveRequest extends MessageSearch {
 /** The request with selected messages by their places. */
 export interface PlacedRequest extends Omit<RedriveRequest, 'positions' | 'entries'> {
   /** Undefined: all messages that match. */
-  readonly places?: readonly MessagePlace[] | undefined;
+  readonly places?: readonly MessagePosition[] | undefined;
 }
 
 export const placed = ({ positions, entries, ...request }: RedriveRequest): PlacedRequest => ({

@@ -4,7 +4,7 @@ import type { ShovelDestination, ShovelSource } from '../../service-definitions/
 import type { PumpedMessage } from '../pump/ends.ts';
 
 /** The content of RabbitMQ's header `x-shovelled`: the shovel, and its two ends. */
-export interface ShovelMark {
+export interface ShovelledHeader {
   readonly clusterName: string;
   readonly vhost: string;
   readonly name: string;
@@ -21,7 +21,7 @@ const TIMESTAMP = 'x-shovelled-timestamp';
 export function addressed(
   message: PumpedMessage,
   destination: ShovelDestination,
-  mark: ShovelMark,
+  mark: ShovelledHeader,
   nowSeconds: () => number,
 ): PumpedMessage {
   const { queue, addsForwardHeaders, addsTimestampHeader } = destination;
@@ -41,7 +41,7 @@ export function addressed(
   return { ...message, exchange, routingKey, properties: encodeProperties(properties) };
 }
 
-function wayOf(destination: ShovelDestination, mark: ShovelMark): ReadonlyMap<string, FieldValue> {
+function wayOf(destination: ShovelDestination, mark: ShovelledHeader): ReadonlyMap<string, FieldValue> {
   const { source } = mark;
   const fields: readonly (readonly [name: string, value: string | undefined])[] = [
     ['shovelled-by', mark.clusterName],

@@ -9,7 +9,7 @@ import type { Opened, PumpSource, PumpTarget, SourceListener, TakenMessage, Targ
 import { Pump } from '../pump/pump.ts';
 import { SETTLED, STOP_WAIT_MS } from '../pump/work.ts';
 import { AS_PUBLISHED, type Carrier, type LinkDependencies, type LinkProgress } from './carrier.ts';
-import { type ExchangeWay, received } from './hops.ts';
+import { type ExchangeHop, received } from './hops.ts';
 import { openUpstreamExchange, removeFromUpstream, type UpstreamExchange } from './upstream-exchange.ts';
 
 /** The intervals at which the link counts waiting messages, and checks that everything it has created still exists. */
@@ -24,7 +24,7 @@ export class ExchangeLink implements Carrier {
   #address: RemoteAddress;
   /** Undefined while the upstream is not connected. */
   #source: UpstreamExchange | undefined;
-  #way: ExchangeWay | undefined;
+  #hop: ExchangeHop | undefined;
   #lastMs: number | undefined;
   #waiting: number | undefined;
   #countedMs = 0;
@@ -115,7 +115,7 @@ export class ExchangeLink implements Carrier {
     });
     if (!opened.ok) return opened;
     this.#source = opened.end;
-    this.#way = opened.end.way;
+    this.#hop = opened.end.way;
     this.#checkedMs = this.#deps.clock.monotonicMs();
     this.#countedMs = 0;
     return opened;
@@ -136,7 +136,7 @@ export class ExchangeLink implements Carrier {
       ok: true,
       end: {
         publish: (message, decided) => {
-          const arrived = received(message, this.#way!);
+          const arrived = received(message, this.#hop!);
           if (arrived === undefined) {
             decided(undefined);
             return;

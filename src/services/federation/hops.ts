@@ -18,7 +18,7 @@ export interface Binding {
   readonly arguments: FieldTable;
 }
 
-export interface ExchangeWay {
+export interface ExchangeHop {
   readonly from: ClusterVhost;
   readonly to: ClusterVhost;
   /** The local exchange. */
@@ -42,7 +42,7 @@ const hasPassed = (places: readonly FieldValue[], { cluster, vhost }: ClusterVho
   });
 
 /** The message as it is published here. Undefined: it was here before, or has passed the maximum number of clusters. */
-export function received(message: TakenMessage, way: ExchangeWay): TakenMessage | undefined {
+export function received(message: TakenMessage, way: ExchangeHop): TakenMessage | undefined {
   const { from, to, exchange, uri, maxHops, trustsUserId } = way;
   const { headers, userId, ...others } = decodeProperties(message.properties) ?? {};
   const places = placesIn(headers, RECEIVED_FROM);
@@ -69,7 +69,7 @@ export function received(message: TakenMessage, way: ExchangeWay): TakenMessage 
  * The bindings that the upstream needs to send the messages for the local ones, by a unique key. Bindings of other clusters are passed on
  * until their hops are used up, in the opposite direction of messages.
  */
-export function boundUpstream(bindings: readonly Binding[], way: ExchangeWay): ReadonlyMap<string, Binding> {
+export function boundUpstream(bindings: readonly Binding[], way: ExchangeHop): ReadonlyMap<string, Binding> {
   const bound = new Map<string, Binding>();
   for (const { routingKey, arguments: own } of bindings) {
     const places = placesIn(own, BOUND_FROM);

@@ -8,7 +8,7 @@ import type { AmqpChannel } from '../ends/amqp-channel.ts';
 import type { Reach } from '../ends/reach.ts';
 import { failed, takerOf } from '../ends/remote-end.ts';
 import type { Opened, PumpSource, SourceListener } from '../pump/ends.ts';
-import { type Binding, boundUpstream, type ClusterVhost, type ExchangeWay } from './hops.ts';
+import { type Binding, boundUpstream, type ClusterVhost, type ExchangeHop } from './hops.ts';
 
 /** The local exchange, and its link. */
 export interface LinkedExchange {
@@ -21,7 +21,7 @@ export interface LinkedExchange {
 
 /** An exchange of an upstream, as the source of a pump. */
 export interface UpstreamExchange extends PumpSource {
-  readonly way: ExchangeWay;
+  readonly way: ExchangeHop;
   /** Binds and unbinds on the upstream what has changed here. `isWhole`: also repeats existing bindings. */
   reconcile(isWhole: boolean): Promise<void>;
   /** Messages that wait on the upstream. Undefined: the connection has ended. */
@@ -41,7 +41,7 @@ export async function openUpstreamExchange(
   const { link, own, exchange, bindings } = linked;
   const { upstream, upstreamName: source } = link;
   const name = channel.serverProperties.get('cluster_name');
-  const way: ExchangeWay = {
+  const way: ExchangeHop = {
     from: { cluster: name?.type === 'string' ? name.value : '', vhost: address.vhost },
     to: own,
     exchange: link.name,

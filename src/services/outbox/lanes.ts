@@ -23,7 +23,7 @@ interface Lane extends Pick<OutboxRow, 'group' | 'exchange' | 'routingKey'> {
 }
 
 /** The rows with the same exchange and routing key, of all groups. */
-interface Way {
+interface Destination {
   underWay: number;
   /** The maximum number of rows under way: 1 after a refusal. It doubles with each success. */
   allowed: number;
@@ -35,8 +35,9 @@ interface Way {
 
 export type FullLane = Pick<OutboxRow, 'group' | 'exchange' | 'routingKey'>;
 
-const wayOf = ({ exchange, routingKey }: FullLane): string => JSON.stringify([exchange, routingKey]);
-const keyOf = (row: FullLane): string => (row.group === undefined ? wayOf(row) : JSON.stringify([row.group]));
+const destinationKeyOf = ({ exchange, routingKey }: FullLane): string => JSON.stringify([exchange, routingKey]);
+const keyOf = (row: FullLane): string =>
+  row.group === undefined ? destinationKeyOf(row) : JSON.stringify([row.group]);
 
 /**
  * Decides which rows are claimed, and when each is published. A refused row holds up its group and the rows with its destination. All of
@@ -47,7 +48,7 @@ export class Lanes {
   readonly #windowMax: number;
   readonly #lanes = new Map<string, Lane>();
   /** The destinations of rows under way, and of those that wait for these. */
-  readonly #ways = new Map<string, Way>();
+  readonly #destinations = new Map<string, Destination>();
   /** The lanes that may have rows to publish, those that have published last at the end. */
   readonly #ready = new Set<Lane>();
   /** The keys of the lanes that have published a row since there are more than `CROWDED`. */
@@ -94,7 +95,7 @@ export class Lanes {
   /** The refused rows that are sent again, and all rows that wait for them, in the order of their numbers. */
   get blocked(): readonly ClaimedRow[] {
     const rows = new Set<ClaimedRow>();
-    for (const { probe, held } of this.#ways.values()) {
+    for (const { probe, held } of this.#destinations.values()) {
       if (probe === undefined) continue;
       rows.add(probe);
       for (const { waiting } of [this.#laneOf(probe), ...held]) for (const row of waiting) rows.add(row);
@@ -127,15 +128,15 @@ export class Lanes {
   #takeFrom(lane: Lane, rows: ClaimedRow[]): void {
     while (lane.waiting.length > 0 && (lane.group === undefined || lane.underWay === 0)) {
       if (this.#underWay >= this.#windowMax) return;
-      const way = this.#wayFor(lane.waiting[0]!);
-      if (way.underWay >= way.allowed) {
-        way.held.add(lane);
+      const destination = this.#destinationFor(lane.waiting[0]!);
+      if (destination.underWay >= destination.allowed) {
+        destination.held.add(lane);
         break;
       }
-      way.held.delete(lane);
+      destination.held.delete(lane);
       rows.push(lane.waiting.shift()!);
       lane.underWay++;
-      way.underWay++;
+      destination.underWay++;
       this.#underWay++;
     }
     this.#ready.delete(lane);
@@ -143,51 +144,53 @@ export class Lanes {
 
   /** The row was published, or set aside. */
   over(row: ClaimedRow): void {
-    const way = this.#wayFor(row);
-    way.allowed = Math.min(way.allowed * 2, this.#windowMax);
+    const destination = this.#destinationFor(row);
+    destination.allowed = Math.min(destination.allowed * 2, this.#windowMax);
     this.#claimed--;
     if (this.#claimed >= CROWDED && this.#flowing.size < CLAIMED_MAX) this.#flowing.add(keyOf(row));
     else if (this.#flowing.size > 0) this.#flowing.clear();
-    this.#leave(row, way);
+    this.#leave(row, destination);
   }
 
   /** Returns whether the row waits here until another one with its destination is accepted. Otherwise it has to be sent again. */
   refused(row: ClaimedRow): boolean {
-    const way = this.#wayFor(row);
-    way.allowed = 1;
+    const destination = this.#destinationFor(row);
+    destination.allowed = 1;
     this.#flowing.delete(keyOf(row));
-    if (way.probe === row) return false;
-    if (way.underWay === 1) {
-      way.probe = row;
+    if (destination.probe === row) return false;
+    if (destination.underWay === 1) {
+      destination.probe = row;
       this.#underWay--;
       return false;
     }
     const { waiting } = this.#laneOf(row);
     const at = waiting.findIndex(({ number }) => number > row.number);
     waiting.splice(at === -1 ? waiting.length : at, 0, row);
-    this.#leave(row, way);
+    this.#leave(row, destination);
     return true;
   }
 
   /** The row is no longer under way. */
-  #leave(row: ClaimedRow, way: Way): void {
+  #leave(row: ClaimedRow, destination: Destination): void {
     const lane = this.#laneOf(row);
     lane.underWay--;
-    way.underWay--;
-    if (way.probe === row) way.probe = undefined;
+    destination.underWay--;
+    if (destination.probe === row) destination.probe = undefined;
     else this.#underWay--;
     this.#ready.delete(lane);
     if (lane.waiting.length > 0) this.#ready.add(lane);
     else if (lane.underWay === 0) this.#lanes.delete(keyOf(row));
-    let free = way.allowed - way.underWay;
-    let isInUse = way.underWay > 0 || (lane.waiting.length > 0 && wayOf(lane.waiting[0]!) === wayOf(row));
-    for (const held of way.held) {
+    let free = destination.allowed - destination.underWay;
+    let isInUse =
+      destination.underWay > 0 ||
+      (lane.waiting.length > 0 && destinationKeyOf(lane.waiting[0]!) === destinationKeyOf(row));
+    for (const held of destination.held) {
       if (free-- <= 0) break;
-      way.held.delete(held);
+      destination.held.delete(held);
       this.#ready.add(held);
       isInUse = true;
     }
-    if (!isInUse) this.#ways.delete(wayOf(row));
+    if (!isInUse) this.#destinations.delete(destinationKeyOf(row));
   }
 
   #laneOf(row: ClaimedRow): Lane {
@@ -195,9 +198,9 @@ export class Lanes {
     return getOrCreate(this.#lanes, keyOf(row), () => ({ group, exchange, routingKey, waiting: [], underWay: 0 }));
   }
 
-  #wayFor(row: ClaimedRow): Way {
+  #destinationFor(row: ClaimedRow): Destination {
     const create = () => ({ underWay: 0, allowed: this.#windowMax, probe: undefined, held: new Set<Lane>() });
-    return getOrCreate(this.#ways, wayOf(row), create);
+    return getOrCreate(this.#destinations, destinationKeyOf(row), create);
   }
 
   #laneMaxOf(lane: FullLane): number {
@@ -205,7 +208,7 @@ export class Lanes {
     if (isCrowded && (this.#claimed >= JAMMED || !this.#flowing.has(keyOf(lane)))) return 1;
     if (lane.group !== undefined) return GROUP_ROWS_MAX;
     // The next row of a destination that refuses rows shows whether it accepts them again; more would only fill memory.
-    const allowed = this.#ways.get(wayOf(lane))?.allowed ?? this.#windowMax;
+    const allowed = this.#destinations.get(destinationKeyOf(lane))?.allowed ?? this.#windowMax;
     return isCrowded ? Math.min(allowed, CROWDED_ROWS_MAX) : allowed;
   }
 

@@ -89,7 +89,7 @@ export class OutboxTable {
   async enter(readers: readonly string[]): Promise<string | undefined> {
     const { count } = await this.#database.query(
       `UPDATE ${this.#readers} SET reader = ?, token = ?, seen_at = CURRENT_TIMESTAMP
-       WHERE reader IS NULL OR reader IN (${marks(readers.length)})
+       WHERE reader IS NULL OR reader IN (${placeholders(readers.length)})
          OR seen_at < CURRENT_TIMESTAMP - INTERVAL '${SILENCE_SECONDS_MAX}' SECOND`,
       [readers.at(-1)!, this.#token, ...readers],
     );
@@ -183,11 +183,11 @@ export class OutboxTable {
     const others = without.filter(({ group }) => group === undefined);
     let condition = 'publish_no IS NULL AND error IS NULL';
     if (groups.length > 0) {
-      condition += ` AND (group_id IS NULL OR group_id NOT IN (${listOf(marks(groups.length, '(?)'))}))`;
+      condition += ` AND (group_id IS NULL OR group_id NOT IN (${listOf(placeholders(groups.length, '(?)'))}))`;
       values.push(...groups);
     }
     if (others.length > 0) {
-      condition += ` AND (group_id IS NOT NULL OR (exchange, routing_key) NOT IN (${listOf(marks(others.length, '(?, ?)'))}))`;
+      condition += ` AND (group_id IS NOT NULL OR (exchange, routing_key) NOT IN (${listOf(placeholders(others.length, '(?, ?)'))}))`;
       values.push(...others.flatMap(({ exchange, routingKey }) => [exchange, routingKey]));
     }
     const search = `SELECT id, exchange, routing_key, group_id FROM ${this.#table} WHERE ${condition} ORDER BY id LIMIT ${countMax}`;
@@ -256,7 +256,7 @@ export class OutboxTable {
   }
 }
 
-const marks = (count: number, mark = '?'): string => Array.from({ length: count }, () => mark).join(', ');
+const placeholders = (count: number, mark = '?'): string => Array.from({ length: count }, () => mark).join(', ');
 
 /** Ids are digits, as databases send them, so they can stand in statements. */
 const idsOf = (rows: readonly Pick<OutboxRow, 'id'>[]): string => rows.map(({ id }) => id).join(', ');

@@ -1,7 +1,7 @@
 import type { PumpSource, PumpTarget, TakenMessage } from './ends.ts';
 import { Line, PAUSE_MAX_MS, PAUSE_MIN_MS } from './line.ts';
 import type { PumpDependencies, PumpOptions, PumpState } from './pump-options.ts';
-import { RefusedWays, type Travelling } from './refused-ways.ts';
+import { RefusingDestinations, type Travelling } from './refusing-destinations.ts';
 import { fingerprintOf, hasComeBackOften, SettledMessages } from './settled-messages.ts';
 
 /** The maximum size of messages under way. Above it, the source is paused until half of them are safe. */
@@ -42,7 +42,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   readonly #orphans = new Map<string, Entry<Message>>();
   readonly #settled: SettledMessages;
   readonly #caution: Caution;
-  readonly #ways: RefusedWays<Entry<Message>>;
+  readonly #destinations: RefusingDestinations<Entry<Message>>;
   #lastOrder = 0;
   #bytes = 0;
   #isPaused = false;
@@ -71,7 +71,9 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     this.#settled = new SettledMessages(options.prefetch);
     this.#caution = new Caution(options.prefetch);
     const hasOneWay = options.closesSource === 'after any refusal';
-    this.#ways = new RefusedWays(({ message }) => (hasOneWay ? '' : `${message.exchange}\n${message.routingKey}`));
+    this.#destinations = new RefusingDestinations(({ message }) =>
+      hasOneWay ? '' : `${message.exchange}\n${message.routingKey}`,
+    );
     this.#countMax = typeof options.countMax === 'number' ? options.countMax : Number.POSITIVE_INFINITY;
     const shared = { clock: deps.clock, pauseMs: options.reconnectPauseMs, changed: () => this.#reconcile() };
     this.#source = new Line<PumpSource>({
@@ -306,7 +308,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   }
 
   #send(entry: Entry<Message>): void {
-    if (this.#maySend && !this.#ways.holds(entry)) this.#sendNow(entry);
+    if (this.#maySend && !this.#destinations.holds(entry)) this.#sendNow(entry);
   }
 
   #sendNow(entry: Entry<Message>): void {
@@ -327,7 +329,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   /** Sends the messages that may follow a refused one. */
   #sendNext(): void {
     while (this.#maySend) {
-      const next = this.#ways.next();
+      const next = this.#destinations.next();
       if (next === undefined) return;
       this.#sendNow(next);
     }
@@ -353,7 +355,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     }
     this.#forwarded++;
     this.#refusedPauseMs = PAUSE_MIN_MS;
-    this.#ways.accepted(entry);
+    this.#destinations.accepted(entry);
     this.#target.proved();
     this.#source.proved();
     if (entry.tag !== undefined) this.#settle(entry);
@@ -394,7 +396,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     }
     if (entry.refusal === undefined) this.#refused++;
     entry.refusal = refusal;
-    this.#ways.refused(entry, isOdd);
+    this.#destinations.refused(entry, isOdd);
     if (!isOdd && this.#options.closesSource === 'after any refusal') this.#stuck ??= entry;
     this.#checkSource();
     this.#checkDrained();
@@ -405,13 +407,13 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   #sendRefused(): void {
     this.#cancelRetry = undefined;
     this.#refusedPauseMs = Math.min(this.#refusedPauseMs * 2, PAUSE_MAX_MS);
-    this.#ways.retry();
+    this.#destinations.retry();
     this.#sendNext();
   }
 
   #forget(entry: Entry<Message>): void {
     if (!this.#entries.delete(entry)) return;
-    this.#ways.forget(entry);
+    this.#destinations.forget(entry);
     if (entry.message.producerSequence !== undefined) this.#options.numbers?.over(entry.message.producerSequence);
     this.#bytes -= entry.message.bodyBytes;
     if (entry.isDoubtful) this.#doubtful--;
@@ -431,7 +433,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   #targetLost(reason: string): void {
     this.#hold = undefined;
     this.#orphans.clear();
-    this.#ways.clear();
+    this.#destinations.clear();
     let isSuspicious = this.#caution.lineLost();
     for (const entry of this.#entries) {
       const wasSent = entry.isSent;

@@ -1,4 +1,4 @@
-import { type MessagePlace, positionInQueue } from '../../broker/operators/partition-positions.ts';
+import { type MessagePosition, positionInQueue } from '../../broker/operators/partition-positions.ts';
 import type { QueueMark } from '../../broker/operators/queue-mark.ts';
 import { removeFromPartitions } from '../../broker/operators/remove-messages.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
@@ -9,7 +9,7 @@ import { TaskRun, type WantedTask } from '../task/task-run.ts';
 import type { RedriveDependencies } from './redrive.ts';
 import { missedWarning } from './redrive-selection.ts';
 import { wantedPartitions } from './wanted-partitions.ts';
-import { wantedPlaces } from './wanted-places.ts';
+import { wantedPositions } from './wanted-positions.ts';
 
 /** Deletes selected or matching messages of a queue. Repeated deletions have no effect, so the next worker starts again. */
 export class Deletion extends TaskRun<TakenMessage> {
@@ -54,7 +54,7 @@ export class Deletion extends TaskRun<TakenMessage> {
   /** False: the worker must stop. */
   async #removeAll(queue: QueueRecord, mark: QueueMark): Promise<boolean> {
     const { count = Number.POSITIVE_INFINITY } = this.#request;
-    for await (const places of this.#placesIn(queue, mark)) {
+    for await (const places of this.#positionsIn(queue, mark)) {
       const left = count - this.done!;
       if (left <= 0) break;
       const removed = await this.answerTo(() => removeFromPartitions(this.gateway, queue, places.slice(0, left)));
@@ -64,11 +64,11 @@ export class Deletion extends TaskRun<TakenMessage> {
     return this.isWanted;
   }
 
-  async *#placesIn(queue: QueueRecord, mark: QueueMark): AsyncGenerator<readonly MessagePlace[]> {
+  async *#positionsIn(queue: QueueRecord, mark: QueueMark): AsyncGenerator<readonly MessagePosition[]> {
     const answerTo = <Answer>(ask: () => Promise<Answer | undefined>) => this.answerTo(ask);
     const deps = { ask: this.#deps.ask, answerTo };
     for (const [i, { queue: partition, isPart, request }] of wantedPartitions(queue, mark, this.#request).entries()) {
-      for await (const places of wantedPlaces({ ...partition, isPart }, request, deps)) {
+      for await (const places of wantedPositions({ ...partition, isPart }, request, deps)) {
         yield queue.siblings === undefined
           ? places
           : places.map(place => ({ ...place, position: positionInQueue(i, place.position) }));

@@ -11,7 +11,7 @@ import type { TaskEnd } from '../../service-definitions/task.ts';
 import type { Opened, PumpTarget, TargetListener } from '../pump/ends.ts';
 import { Pump } from '../pump/pump.ts';
 import { TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
-import { BEGINNING, type ReplayPlace, ReplaySequences } from './replay-sequences.ts';
+import { BEGINNING, type ReplayCursor, ReplaySequences } from './replay-sequences.ts';
 import { type KeptMessage, StreamSource } from './stream-source.ts';
 
 /**
@@ -45,7 +45,7 @@ export class Replay extends TaskRun<KeptMessage> {
   readonly #request: ReplayRequest;
   readonly #sequences: ReplaySequences;
   /** The progress after the last published message. */
-  #place: ReplayPlace = BEGINNING;
+  #cursor: ReplayCursor = BEGINNING;
   #source: StreamSource | undefined;
   /** The number of messages that are older than others with their ids in the queue. */
   #outdated = 0;
@@ -62,7 +62,7 @@ export class Replay extends TaskRun<KeptMessage> {
 
   protected override warnings(end: TaskEnd['state'] | undefined): readonly string[] {
     const { missed = 0, undecided = 0 } = this.#source ?? {};
-    const { next } = this.#place;
+    const { next } = this.#cursor;
     const refused = this.#refused.join(', ');
     const warnings = [
       ...warning(missed, 'deleted before the replay reached them'),
@@ -93,8 +93,8 @@ export class Replay extends TaskRun<KeptMessage> {
     const { publisher } = this.#sequences;
     const known = await this.answerTo(() => this.#deps.ask('last-publish', target, { publisher, after: before }));
     if (known === undefined) return;
-    if (known.last !== undefined) this.#place = this.#sequences.placeAfter(known.last);
-    this.doneBefore = this.#place.done;
+    if (known.last !== undefined) this.#cursor = this.#sequences.placeAfter(known.last);
+    this.doneBefore = this.#cursor.done;
     if (task.isStopped) this.end('stopped');
     else if (await this.enter([])) await this.#pumpFrom(kept.value, target);
   }
@@ -103,7 +103,7 @@ export class Replay extends TaskRun<KeptMessage> {
     const { clock } = this;
     const { ranges, rate, ...search } = this.#request;
     const window = (): number => (this.#isOneByOne(target) ? 1 : UNDER_WAY_MAX);
-    const options = { stream, name: this.task.order.queue, ranges, search, next: this.#place.next, rate, window };
+    const options = { stream, name: this.task.order.queue, ranges, search, next: this.#cursor.next, rate, window };
     const { ask } = this.#deps;
     const pump = new Pump<KeptMessage>(
       {
@@ -165,8 +165,8 @@ export class Replay extends TaskRun<KeptMessage> {
   /** Returns the reason if the message is not accepted now. */
   async #publish(target: QueueRecord, message: KeptMessage): Promise<string | undefined> {
     const { tag: offset, properties, expirationMs: ttlMs, body } = message;
-    const before = this.#place;
-    this.#place = { ...before, next: offset + 1, done: before.done + 1 };
+    const before = this.#cursor;
+    this.#cursor = { ...before, next: offset + 1, done: before.done + 1 };
     const stored = await storeAgain(this.gateway, target, {
       exchange: utf8Encode(message.exchange),
       routingKey: utf8Encode(message.routingKey),
@@ -183,7 +183,7 @@ export class Replay extends TaskRun<KeptMessage> {
     }
     const why = stored.ok ? noRoomIn(target) : brokerErrorText(stored.error);
     // The message is sent again when there is room.
-    if (stored.ok && this.#place.next === offset + 1) this.#place = { ...before, refusals: before.refusals + 1 };
+    if (stored.ok && this.#cursor.next === offset + 1) this.#cursor = { ...before, refusals: before.refusals + 1 };
     else {
       this.#refused.push(offset);
       void this.fail(why);

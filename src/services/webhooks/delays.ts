@@ -3,7 +3,7 @@ import { BriefMemory } from '../../lib/brief-memory.ts';
 /** The delays after failures, if the queue has none. Each one is twice as long as the previous one. */
 const RETRY_MS_MIN = 5_000;
 export const RETRY_MS_MAX = 300_000;
-/** The first delay of a message for which its endpoint has no place. */
+/** The first delay of a message for which its endpoint has no slot. */
 const DEFER_MS_MIN = 1_000;
 /** Delays are shortened at random by up to this part, so that messages that failed together are not sent together. */
 const JITTER = 0.25;
@@ -32,7 +32,7 @@ export class Deferrals {
     const grownMs = Math.min(DEFER_MS_MIN * 2 ** returns, Math.max(DEFER_MS_MIN, (nowMs - sinceMs) / 2));
     const delayMs = Math.max(Math.ceil(leastMs), withJitter(grownMs, chance));
     const lastMs = Math.max(untilMs, nowMs + delayMs);
-    // A message that is due may wait for a place before it is deferred again.
+    // A message that is due may wait for a slot before it is deferred again.
     this.#backlogs.set(url, { sinceMs, untilMs: lastMs }, nowMs, lastMs - nowMs + 2 * DEFER_MS_MIN);
     return delayMs;
   }

@@ -126,7 +126,7 @@ export class HttpCaller {
 
   #request(call: Call, agents: readonly Agent[], attempt: Attempt): Promise<EndpointAnswer | Failed> {
     return new Promise(resolve => {
-      const { isSecured, options, isForwarded } = this.#wayOf(call);
+      const { isSecured, options, isForwarded } = this.#nextHopOf(call);
       const agent = agents[isSecured ? 1 : 0]!;
       const isLast = Object.keys(agent.freeSockets).length >= IDLE_HOSTS_MAX;
       const headers = isLast ? { ...options.headers, connection: 'close' } : options.headers;
@@ -159,7 +159,7 @@ export class HttpCaller {
   }
 
   /** The next hop of a call. `isForwarded`: it is a proxy that reads the request. */
-  #wayOf({ address, headers }: Call): { isSecured: boolean; isForwarded: boolean; options: CallOptions } {
+  #nextHopOf({ address, headers }: Call): { isSecured: boolean; isForwarded: boolean; options: CallOptions } {
     const { origin, isSecured, host, port, target } = address;
     const proxy = proxyFor(this.#deps.proxy, address);
     const authority = origin.slice(origin.indexOf('//') + 2);

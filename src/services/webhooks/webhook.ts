@@ -24,7 +24,7 @@ import type { PumpState } from '../pump/pump-options.ts';
 import { type ShovelDependencies, type ShovelProgress, STOP_WAIT_MS } from '../pump/work.ts';
 import { type EndpointAnswer, type NoAnswer, verdictOf } from './answers.ts';
 import { callHeaders, customerKeyIn, textOf } from './call-headers.ts';
-import { BYTES_MAX, type Callable, CallPlaces } from './call-places.ts';
+import { BYTES_MAX, type Callable, CallSlots } from './call-slots.ts';
 import { Deferrals, RETRY_MS_MAX, retryDelayMs } from './delays.ts';
 import { type Endpoint, type EndpointCall, Endpoints } from './endpoints.ts';
 import { HttpCaller, type HttpCallerDependencies } from './http-caller.ts';
@@ -32,7 +32,7 @@ import { LastAnswers } from './last-answers.ts';
 
 /** A message that may be the reason why an endpoint backs off returns this time after the backoff, so that the next probe gets another one. */
 const BEHIND_MS = 1_000;
-/** The interval at which messages that wait for a place are checked. */
+/** The interval at which messages that wait for a slot are checked. */
 const WAITING_RECONCILE_MS = 100;
 /** The maximum number of endpoints in backoff that operators see, and the maximum length of the key that they see with each. */
 const BACKING_OFF_MAX = 20;
@@ -63,7 +63,7 @@ interface Taken {
   /** The numbers of earlier failures, and of returns without one. */
   readonly failures: number;
   readonly returns: number;
-  /** Identifies the message in each delivery, on any node. Undefined if its place in the queue is unknown. */
+  /** Identifies the message in each delivery, on any node. Undefined if its slot in the queue is unknown. */
   readonly place: string | undefined;
 }
 
@@ -78,14 +78,14 @@ interface Job extends Taken, Callable {
  * the queue, whose settings determine further attempts.
  */
 export class Webhook {
-  readonly #place: NameInVhost;
+  readonly #shovel: NameInVhost;
   readonly #definition: ShovelDefinition;
   readonly #destination: WebhookDestination;
   readonly #deps: WebhookDependencies;
   readonly #caller: HttpCaller;
   readonly #endpoints = new Endpoints(() => this.#givesUp);
   /** Undefined unless the addresses come from the messages, so that endpoints must not wait for each other. */
-  readonly #places: CallPlaces<Job> | undefined;
+  readonly #slots: CallSlots<Job> | undefined;
   readonly #deferrals = new Deferrals();
   readonly #rate = new CallRate();
   readonly #answers = new LastAnswers();
@@ -99,7 +99,7 @@ export class Webhook {
   /** The queue that was opened last. Its permissions apply to the answers, even while it is closed. */
   #lastSource: Source | undefined;
   #consumer: number | undefined;
-  /** Cancels the timer for the end of a backoff, or for the messages that wait for a place. */
+  /** Cancels the timer for the end of a backoff, or for the messages that wait for a slot. */
   #cancelTimer: (() => void) | undefined;
   #window = 0;
   #calls = 0;
@@ -123,14 +123,14 @@ export class Webhook {
   ) {
     const { source, reconnectDelayMs: pauseMs } = definition;
     const { clock, hosts, names, proxy, changed } = deps;
-    this.#place = place;
+    this.#shovel = place;
     this.#definition = definition;
     this.#destination = destination;
     this.#deps = deps;
     this.#fixed = destination.addresses.map(address => endpointOf(address));
     this.#sourceUri = source.addresses[0]!.shown;
     this.#caller = new HttpCaller({ clock, hosts, names, proxy, timeoutMs: destination.timeoutMs });
-    this.#places = destination.addressHeader === undefined ? undefined : this.#newPlaces();
+    this.#slots = destination.addressHeader === undefined ? undefined : this.#newSlots();
     this.#left = typeof source.deleteAfter === 'number' ? source.deleteAfter : undefined;
     this.#line = new Line<Source>({
       clock,
@@ -236,8 +236,8 @@ export class Webhook {
 
   #openQueue(address: LocalAddress, lost: (reason: string) => void): Promise<Opened<OpenQueue>> {
     const { broker, isDeleted } = this.#deps;
-    const context = { broker, name: `Shovel ${this.#place.name}` };
-    const name = ownQueueOf(this.#place, this.#definition);
+    const context = { broker, name: `Shovel ${this.#shovel.name}` };
+    const name = ownQueueOf(this.#shovel, this.#definition);
     const own = name === undefined ? undefined : { name, isDeleted, isStopped: () => this.#isStopping };
     return openLocalQueue(context, address, this.#definition.source, lost, own);
   }
@@ -257,7 +257,7 @@ export class Webhook {
     const consumed = await source.client.consume(
       {
         queue: source.name,
-        tag: this.#places === undefined ? WEBHOOK_TAG : SHARED_WEBHOOK_TAG,
+        tag: this.#slots === undefined ? WEBHOOK_TAG : SHARED_WEBHOOK_TAG,
         arguments: forEveryRelease(this.#definition.source.consumerArguments),
         window: this.#window,
       },
@@ -285,7 +285,7 @@ export class Webhook {
   #wantedWindow(nowMs: number): number {
     const working = this.#fixed.find(one => !this.#endpoints.isBackingOff(one, nowMs));
     const calls = working === undefined ? 1 : Math.min(this.#endpoints.callsMax(working), this.#destination.callsMax);
-    return Math.max(1, Math.min(this.#places?.messagesMax ?? calls, this.#left ?? Number.POSITIVE_INFINITY));
+    return Math.max(1, Math.min(this.#slots?.messagesMax ?? calls, this.#left ?? Number.POSITIVE_INFINITY));
   }
 
   /**
@@ -308,7 +308,7 @@ export class Webhook {
     if (backoffMs > 0) {
       this.#cancelTimer?.();
       this.#wakeAfter(backoffMs);
-    } else if (this.#places?.hasWaiting && this.#cancelTimer === undefined) this.#wakeAfter(WAITING_RECONCILE_MS);
+    } else if (this.#slots?.hasWaiting && this.#cancelTimer === undefined) this.#wakeAfter(WAITING_RECONCILE_MS);
     if (isBlocked !== this.#wasBlocked) {
       this.#wasBlocked = isBlocked;
       this.#deps.changed();
@@ -319,7 +319,7 @@ export class Webhook {
     const { clock } = this.#deps;
     this.#cancelTimer = clock.after(Math.ceil(delayMs), () => {
       this.#cancelTimer = undefined;
-      this.#places?.reconcile(clock.monotonicMs());
+      this.#slots?.reconcile(clock.monotonicMs());
       this.#reconcile();
     });
   }
@@ -348,7 +348,7 @@ export class Webhook {
     }
     const endpoint = endpointOf(address, customerKeyIn(properties.headers, this.#destination));
     const job = Object.assign(taken, { properties, address, endpoint, bytes });
-    if (this.#places !== undefined) this.#places.offer(job, nowMs);
+    if (this.#slots !== undefined) this.#slots.offer(job, nowMs);
     else if (this.#endpoints.mayCall(endpoint, nowMs)) void this.#call(job);
     else if (this.#awaitsProbe(nowMs)) {
       this.#reconcile();
@@ -375,8 +375,8 @@ export class Webhook {
     return (all.length > 1 && all.find(one => this.#endpoints.mayCall(endpointOf(one), nowMs))) || all[0]!;
   }
 
-  #newPlaces(): CallPlaces<Job> {
-    return new CallPlaces<Job>(this.#destination.callsMax, {
+  #newSlots(): CallSlots<Job> {
+    return new CallSlots<Job>(this.#destination.callsMax, {
       allowed: endpoint => {
         const nowMs = this.#deps.clock.monotonicMs();
         if (this.#endpoints.mayCall(endpoint, nowMs)) return this.#endpoints.callsMax(endpoint);
@@ -390,7 +390,7 @@ export class Webhook {
   }
 
   #spareWaiting(): void {
-    for (const job of this.#places?.takeWaiting() ?? []) this.#settle(job, 'spare');
+    for (const job of this.#slots?.takeWaiting() ?? []) this.#settle(job, 'spare');
   }
 
   /** Returns a message to its queue without a call. */
@@ -410,7 +410,7 @@ export class Webhook {
     const id = properties.messageId || this.#idOf(job);
     const seconds = Math.floor(clock.wallMs() / 1_000);
     const headers = callHeaders(
-      this.#place.name,
+      this.#shovel.name,
       address,
       this.#destination,
       { properties, body, bodyBytes, id },
@@ -421,7 +421,7 @@ export class Webhook {
     this.#calls++;
     this.#end(job, call, await this.#caller.call({ address, headers, body }));
     this.#calls--;
-    this.#places?.ended(job, clock.monotonicMs());
+    this.#slots?.ended(job, clock.monotonicMs());
     this.#reconcile();
     if (this.#calls === 0) this.#drained?.();
   }
@@ -439,7 +439,7 @@ export class Webhook {
     const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     const wallMs = clock.wallMs();
-    const isShared = this.#places !== undefined;
+    const isShared = this.#slots !== undefined;
     const verdict =
       isShared && 'fault' in answer && answer.stage === 'refused'
         ? ({ how: 'discard', reason: answer.fault } as const)
@@ -465,7 +465,7 @@ export class Webhook {
     else {
       const isSuspect = verdict.how === 'later' || call.probes.length > 0 || job.failures > 0;
       const backoffMs = Math.ceil(Math.max(askedMs, this.#endpoints.probeInMs(job.endpoint, nowMs)));
-      // With a pause of 0, the message keeps its place until the probe.
+      // With a pause of 0, the message keeps its slot until the probe.
       const pauseMs = isSuspect ? backoffMs + BEHIND_MS : this.#isBlocked(nowMs) ? 0 : backoffMs;
       this.#settle(job, 'release', { pauseMs, reason: failureReason(verdict.reason), isRecorded: true });
     }

@@ -161,8 +161,8 @@ export const REDRIVE_MUTANTS: readonly Mutant[] = [
     name: 'mark-names-no-part',
     breaks: 'messages at equal places of two shards pass for one when a task moves them (R31)',
     file: 'src/services/redrive/redrive.ts',
-    find: 'new PlaceSequences(task.id, of, shard)',
-    replace: 'new PlaceSequences(task.id, of)',
+    find: 'new PositionSequences(task.id, of, shard)',
+    replace: 'new PositionSequences(task.id, of)',
     runsMax: 4,
   },
 ];

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { QueuePlace } from '../../../src/broker/operators/queued-message.ts';
+import type { QueuePosition } from '../../../src/broker/operators/queued-message.ts';
 import { partitionsOf } from '../../../src/broker/records/topology-records.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -54,7 +54,7 @@ it('operators see all messages of a quorum queue with partitions, whatever their
   const [ask] = cluster.names.map(name => askAt(cluster, name));
   const queue = client.gateway.topology.queue('/', 'q')!;
   const places = new Set<string>();
-  let from: QueuePlace | undefined;
+  let from: QueuePosition | undefined;
   do {
     const request = { from, countMax: 200, skip: 0, bytesMax: 1_000 };
     const page = await client.answer('a page', ask!('messages', queue, request));

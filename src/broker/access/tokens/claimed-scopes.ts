@@ -2,7 +2,7 @@ import { type Claims, isRecord } from './claims.ts';
 import { requestedScopes } from './rich-authorization.ts';
 
 /** The claims of a token that contain scopes. */
-export interface ScopePlaces {
+export interface ScopeClaims {
   /** The name of this cluster at the issuer, which is the audience of its tokens. */
   readonly resourceServerId: string;
   /** The `type` of rich authorization requests for this cluster; empty: they are ignored. */
@@ -19,7 +19,7 @@ export interface ScopePlaces {
 const KEYCLOAK_PERMISSIONS = 'authorization.permissions.scopes';
 
 /** All scopes of a token with their prefixes, without duplicates. */
-export function claimedScopes(claims: Claims, places: ScopePlaces): string[] {
+export function claimedScopes(claims: Claims, places: ScopeClaims): string[] {
   const { resourceServerId, scopeAliases, additionalScopesKey } = places;
   const paths = ['scope', KEYCLOAK_PERMISSIONS, ...words(additionalScopesKey)];
   const claimed = paths.flatMap(path =>

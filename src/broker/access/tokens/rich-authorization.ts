@@ -1,4 +1,4 @@
-import type { ScopePlaces } from './claimed-scopes.ts';
+import type { ScopeClaims } from './claimed-scopes.ts';
 import { type Claims, isRecord } from './claims.ts';
 import { Wildcard } from './wildcard.ts';
 
@@ -16,14 +16,14 @@ export const TAGS: readonly string[] = [
  * Converts rich authorization requests (RFC 9396) to scopes. A request permits its `actions`, which are operations and tags, in its
  * `locations`, such as `cluster:ID/vhost:V/queue:Q/routing-key:K`.
  */
-export function requestedScopes(claims: Claims, places: ScopePlaces): string[] {
+export function requestedScopes(claims: Claims, places: ScopeClaims): string[] {
   const { resourceServerId, resourceServerType, scopePrefix } = places;
   const requests = claims.authorization_details;
   if (!Array.isArray(requests) || resourceServerType === '') return [];
   return requests
     .filter(request => isRecord(request) && request.type === resourceServerType)
     .flatMap(({ actions, locations }) => {
-      const found = texts(locations).flatMap(location => placeOf(location, resourceServerId) ?? []);
+      const found = texts(locations).flatMap(location => resourceOf(location, resourceServerId) ?? []);
       if (found.length === 0) return [];
       const wanted = texts(actions);
       const tags = wanted.filter(action => TAGS.includes(action)).map(tag => `tag:${tag}`);
@@ -34,7 +34,7 @@ export function requestedScopes(claims: Claims, places: ScopePlaces): string[] {
 }
 
 /** The location as `VHOST/NAME/KEY`. Undefined if it is in another cluster, or has a queue and an exchange with different names. */
-function placeOf(location: string, resourceServerId: string): string | undefined {
+function resourceOf(location: string, resourceServerId: string): string | undefined {
   const parts = new Map<string, string>();
   for (const part of location.split('/')) {
     const [name, value] = part.split(':').filter(text => text !== '');

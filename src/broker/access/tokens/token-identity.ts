@@ -1,6 +1,6 @@
 import type { Result } from '../../port/broker.ts';
 import type { BrokerError } from '../../port/broker-error.ts';
-import type { Identity, Operation, Permission, TopicPlace } from '../../port/identity.ts';
+import type { Identity, Operation, Permission, TopicScope } from '../../port/identity.ts';
 import { type Grant, namesVhost, parseScope, withVhost } from './scope.ts';
 import type { Token } from './token.ts';
 
@@ -47,7 +47,7 @@ export class TokenIdentity implements Identity {
   }
 
   /** Unlike for stored users, routing keys must be permitted explicitly, as in RabbitMQ. */
-  topicPermission({ vhost, exchange }: TopicPlace): Permission | undefined {
+  topicPermission({ vhost, exchange }: TopicScope): Permission | undefined {
     const grants = this.#in(vhost).grants.filter(({ name, key }) => key !== undefined && name.matches(exchange));
     const allowsAll = (wanted: Operation): boolean =>
       grants.some(({ operation, key }) => operation === wanted && key!.matchesAll);

@@ -1,11 +1,11 @@
 import { utf8Encode } from '../../../lib/bytes.ts';
 import { NAME_BYTES_MAX } from '../../port/names.ts';
-import { claimedScopes, type ScopePlaces, words } from './claimed-scopes.ts';
+import { claimedScopes, type ScopeClaims, words } from './claimed-scopes.ts';
 import { type Claims, textOf } from './claims.ts';
 import { tagOf, withClaims } from './scope.ts';
 
 /** The requirements of this cluster for tokens. */
-export interface TokenRules extends ScopePlaces {
+export interface TokenRules extends ScopeClaims {
   /** The required issuer; empty: every issuer with the key is accepted. */
   readonly issuer: string;
   /** Whether the audience must be this cluster. */

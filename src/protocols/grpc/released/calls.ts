@@ -12,7 +12,7 @@ import { explainToken } from '../../../admin/diagnostics/login-help.ts';
 import { idOf } from '../../../admin/diagnostics/topology-graph.ts';
 import { notClosedText } from '../../../admin/lists/connection-id.ts';
 import type { Management } from '../../../admin/management.ts';
-import { delayedPlaceText, parseDelayedPlace } from '../../../admin/messages/delays.ts';
+import { delayedCursorText, parseDelayedCursor } from '../../../admin/messages/delays.ts';
 import { ADMINISTRATOR } from '../../../admin/parameters/agreed-work.ts';
 import type { DelayedPage } from '../../../admin/rows/delayed-messages.ts';
 import type { MemberStanding } from '../../../broker/operators/member-row.ts';
@@ -80,7 +80,7 @@ const SHOVEL_CHANGES: ReadonlyMap<ChangeShovelRequest_Change, 'pause' | 'resume'
 const delayedMessages = ({ rows, silentNode, next }: DelayedPage) => ({
   messages: rows.map(delayedRow),
   silentNodes: silentNode === undefined ? [] : [silentNode],
-  nextPage: next === undefined ? '' : delayedPlaceText(next),
+  nextPage: next === undefined ? '' : delayedCursorText(next),
 });
 
 /** The handlers of calls with one response. */
@@ -135,7 +135,7 @@ export const CALLS: Calls = {
     return { ok: false, error: callError(status.UNAVAILABLE, 'UNAVAILABLE', text, { id }) };
   }),
   listDelayedMessages: call('listDelayedMessages', async (management, { vhost, exchange, page }) => {
-    const from = parseDelayedPlace(page);
+    const from = parseDelayedCursor(page);
     if (from === undefined && page !== '') return { ok: false, error: invalidArgument(`'${page}' is not a page`) };
     const listed = await management.delays.list(vhost, exchange, from);
     return listed.ok ? { ok: true, value: delayedMessages(listed.value) } : listed;

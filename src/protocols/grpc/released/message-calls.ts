@@ -2,7 +2,7 @@ import { connectionId } from '../../../admin/lists/connection-id.ts';
 import type { Management } from '../../../admin/management.ts';
 import type { KeptOrder } from '../../../admin/messages/kept-messages.ts';
 import { BROWSED_BODY_BYTES_MAX } from '../../../admin/messages/messages.ts';
-import { bodyBytesOf, parsePlace, placeText } from '../../../admin/messages/queued-message.ts';
+import { bodyBytesOf, parseMessagePosition, positionText } from '../../../admin/messages/queued-message.ts';
 import type { LongMessageGroupRow } from '../../../broker/operators/long-message-groups.ts';
 import type { QueuedMessageRow } from '../../../broker/operators/queued-message.ts';
 import type { Result } from '../../../broker/port/broker.ts';
@@ -32,7 +32,7 @@ export async function findMessages(
   { messages }: Management,
   { vhost, queue, count, bodyBytesMax, page, search }: FindMessagesRequest,
 ) {
-  const from = page === '' ? undefined : parsePlace(page);
+  const from = page === '' ? undefined : parseMessagePosition(page);
   if (page !== '' && from === undefined) return invalid(`'${page}' is not a page`);
   const found = await messages.find(
     { vhost, queue, from, count: Math.max(1, count), bodyBytesMax },
@@ -40,7 +40,7 @@ export async function findMessages(
   );
   if (!found.ok) return found;
   const { rows, looked, next } = found.value;
-  const nextPage = next === undefined ? '' : placeText(next);
+  const nextPage = next === undefined ? '' : positionText(next);
   return { ok: true as const, value: { messages: rows.map(queuedMessage), looked, nextPage } };
 }
 
@@ -67,18 +67,18 @@ export async function browseMessages(
   { messages }: Management,
   { vhost, queue, count, bodyBytesMax, page }: BrowseMessagesRequest,
 ) {
-  const from = page === '' ? undefined : parsePlace(page);
+  const from = page === '' ? undefined : parseMessagePosition(page);
   if (page !== '' && from === undefined) return invalid(`'${page}' is not a page`);
   const request = { vhost, queue, from, count, bodyBytesMax: Math.min(bodyBytesMax, BROWSED_BODY_BYTES_MAX) };
   const found = await messages.browse(request);
   if (!found.ok) return found;
   const { rows, next } = found.value;
-  const value = { messages: rows.map(queuedMessage), nextPage: next === undefined ? '' : placeText(next) };
+  const value = { messages: rows.map(queuedMessage), nextPage: next === undefined ? '' : positionText(next) };
   return { ok: true as const, value };
 }
 
 const queuedMessage = (row: QueuedMessageRow) => ({
-  position: placeText(row),
+  position: positionText(row),
   ready: row.isReady,
   deliveryCount: row.returns,
   ...(row.expiresMs === undefined ? {} : { expiresAtMs: BigInt(Math.round(row.expiresMs)) }),

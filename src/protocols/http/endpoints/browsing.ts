@@ -1,8 +1,8 @@
 import { connectionId } from '../../../admin/lists/connection-id.ts';
 import { BROWSED_BODY_BYTES_MAX } from '../../../admin/messages/messages.ts';
-import { bodyBytesOf, parsePlace, placeText } from '../../../admin/messages/queued-message.ts';
+import { bodyBytesOf, parseMessagePosition, positionText } from '../../../admin/messages/queued-message.ts';
 import type { SessionAccess } from '../../../broker/access/session-access.ts';
-import type { QueuedMessageRow, QueuePlace } from '../../../broker/operators/queued-message.ts';
+import type { QueuedMessageRow, QueuePosition } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { lastDeathOf } from '../../../message/first-life.ts';
@@ -66,14 +66,14 @@ export function refusalToSee(
 const browse = action('management', async (call: Call) => {
   const { management, query } = call;
   const { vhost, name } = shownQueue(call);
-  const from = query.after === undefined ? undefined : placeOf(query.after);
+  const from = query.after === undefined ? undefined : positionOf(query.after);
   const count = numberOf(query, 'count', COUNT, COUNT_MAX);
   const truncate = numberOf(query, 'truncate', BODY_BYTES, BROWSED_BODY_BYTES_MAX);
   const bodyBytesMax = bytesToRead(truncate);
   const page = orRefuse(await management.messages.browse({ vhost, queue: name, from, count, bodyBytesMax }));
   return ok({
     messages: page.rows.map(row => messageJson(row, truncate)),
-    next: page.next && placeText(page.next),
+    next: page.next && positionText(page.next),
   });
 });
 
@@ -83,7 +83,7 @@ const find = action(
   async (call: Call<Sought & Page>) => {
     const { vhost, name: queue } = shownQueue(call);
     const { after, count, truncate } = call.body;
-    const from = after === undefined ? undefined : placeOf(after);
+    const from = after === undefined ? undefined : positionOf(after);
     const request = { vhost, queue, from, count, bodyBytesMax: bytesToRead(truncate) };
     const page = orRefuse(await call.management.messages.find(request, searchOrder(call.body)));
     const { rows, free, held, looked, next } = page;
@@ -92,7 +92,7 @@ const find = action(
       free,
       held,
       looked,
-      next: next && placeText(next),
+      next: next && positionText(next),
     });
   },
   fields({
@@ -106,7 +106,7 @@ const find = action(
 /** Groups the next thousands of messages by the reason of their failure. A client continues with `after`, and adds the groups up. */
 const listFailures = action('management', async (call: Call) => {
   const { vhost, name } = shownQueue(call);
-  const from = call.query.after === undefined ? undefined : placeOf(call.query.after);
+  const from = call.query.after === undefined ? undefined : positionOf(call.query.after);
   const { groups, looked, next } = orRefuse(await call.management.messages.failures(vhost, name, from));
   return ok({
     groups: groups.map(({ queue, reason, messages, firstMs, lastMs, isRetried }) => ({
@@ -118,7 +118,7 @@ const listFailures = action('management', async (call: Call) => {
       retried: isRetried,
     })),
     looked,
-    next: next && placeText(next),
+    next: next && positionText(next),
   });
 });
 
@@ -148,7 +148,7 @@ const downloadBody = action('management', (call: Call) => bodyOf(call, shownQueu
 export async function bodyOf(
   { management, path }: Call,
   queue: QueueRecord,
-  place = parsePlace(path.position!),
+  place = parseMessagePosition(path.position!),
 ): Promise<HttpResponse> {
   const body = place === undefined ? undefined : orRefuse(await management.messages.body(queue, place));
   if (body === undefined) throw notFound(`message at '${path.position}'`);
@@ -161,8 +161,8 @@ export async function bodyOf(
   return { status: 200, body: body.pieces, headers };
 }
 
-function placeOf(after: string): QueuePlace {
-  const place = parsePlace(after);
+function positionOf(after: string): QueuePosition {
+  const place = parseMessagePosition(after);
   if (place === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
   return place;
 }
@@ -185,7 +185,7 @@ export function messageJson(row: QueuedMessageRow, truncate: number): JsonObject
   const named = jobNameOf(known, body);
   const shown = body.subarray(0, truncate);
   return {
-    position: placeText(row),
+    position: positionText(row),
     state: isReady ? 'ready' : restsUntilMs === undefined ? 'unacked' : 'resting',
     rests_until: restsUntilMs && Math.ceil(restsUntilMs),
     redelivered: returns > 0,

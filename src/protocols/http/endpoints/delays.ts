@@ -1,4 +1,4 @@
-import { delayedId, delayedPlaceText, parseDelayedId, parseDelayedPlace } from '../../../admin/messages/delays.ts';
+import { delayedCursorText, delayedId, parseDelayedCursor, parseDelayedId } from '../../../admin/messages/delays.ts';
 import type { DelayedRow } from '../../../admin/rows/delayed-messages.ts';
 import { delayQueue } from '../../../broker/topology/delay-queues.ts';
 import { orRefuse } from '../requests/broker-session.ts';
@@ -13,7 +13,7 @@ const DELAYED_MIN = 100;
 
 const listDelayed = action('administrator', async (call: Call) => {
   const { after } = call.query;
-  let next = after === undefined ? undefined : parseDelayedPlace(after);
+  let next = after === undefined ? undefined : parseDelayedCursor(after);
   if (after !== undefined && next === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
   const [vhost, exchange] = [vhostOf(call), exchangeNamed(call.path.exchange!)];
   const rows: DelayedRow[] = [];
@@ -34,7 +34,7 @@ const listDelayed = action('administrator', async (call: Call) => {
       payload_bytes: row.bytes,
     })),
     silent_nodes: silentNodes,
-    next: next && delayedPlaceText(next),
+    next: next && delayedCursorText(next),
   });
 });
 

@@ -5,7 +5,7 @@ import { toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { stateJson } from '../rows/message-state.ts';
 import type { Wait } from '../state/waits.ts';
-import { placeToWait, readStates } from './message-states.ts';
+import { beginWait, readStates } from './message-states.ts';
 
 /** The maximum number of queues that a request without a name watches. */
 const QUEUES_MAX = 20;
@@ -26,7 +26,7 @@ const HEADERS = {
 async function messageEvents(call: Call): Promise<HttpResponse> {
   if (call.headers['last-event-id'] === END) return NO_CONTENT;
   // The wait begins first, so that it also ends if the node loses its place during the first read.
-  const wait = placeToWait(call);
+  const wait = beginWait(call);
   try {
     const states = orRefuse(await readStates(call));
     const { length } = states.asked;

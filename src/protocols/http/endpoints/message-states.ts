@@ -23,7 +23,7 @@ export function readStates(call: Call, isCancelled = false): Promise<Result<Mess
 }
 
 /** Lets the request wait. Its answer ends with `Wait.end`. */
-export function placeToWait({ waits, connection }: Call): Wait {
+export function beginWait({ waits, connection }: Call): Wait {
   const place = waits.enter(connection);
   if (place === 'full') throw tooMany('too many requests wait on this node');
   if (place === 'stopping') throw unavailable(STOPPING);
@@ -36,7 +36,7 @@ async function statesFor(call: Call, isCancelled: boolean): Promise<MessageState
   const endMs = call.clock.monotonicMs() + waitMs;
   let states = orRefuse(await readStates(call, isCancelled));
   if (waitMs === 0 || queuesWith(states).length === 0) return states;
-  const wait = placeToWait(call);
+  const wait = beginWait(call);
   const watch = call.management.watches.begin(call.path.id!, wait.tell);
   try {
     for (let isOver = false; !isOver && queuesWith(states).length > 0; ) {

@@ -1,4 +1,4 @@
-import { bodyBytesOf, parsePlace } from '../../../admin/messages/queued-message.ts';
+import { bodyBytesOf, parseMessagePosition } from '../../../admin/messages/queued-message.ts';
 import type { QueuedMessageRow } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
@@ -28,7 +28,7 @@ interface Published {
 
 /** Returns the message in the path as it was before it was first dead-lettered. */
 async function publishedAt({ management, path }: Call, queue: QueueRecord): Promise<Published> {
-  const place = parsePlace(path.position!);
+  const place = parseMessagePosition(path.position!);
   const row = place && orRefuse(await management.messages.one(queue, place));
   if (row === undefined) throw notFound(`message at '${path.position}'`);
   const block = decodeMessageBlock(row.block);
@@ -119,7 +119,9 @@ const CHANGED = {
  * Replaces a message by a changed one. No consumer gets the original meanwhile. It returns to its place if the changed one is not stored.
  */
 async function replaceMessage(call: Call<Changed>, queue: QueueRecord): Promise<boolean> {
-  const held = orRefuse(await call.management.messages.hold(queue, parsePlace(call.path.position!) ?? NO_POSITION));
+  const held = orRefuse(
+    await call.management.messages.hold(queue, parseMessagePosition(call.path.position!) ?? NO_POSITION),
+  );
   if (held === undefined) {
     // Throws if the message has left the queue.
     await publishedAt(call, queue);

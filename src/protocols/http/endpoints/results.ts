@@ -17,7 +17,7 @@ import {
 import { badRequest, Refusal, unavailable } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { payloadJson } from '../rows/message-row.ts';
-import { placeToWait, WAIT_MAX_S } from './message-states.ts';
+import { beginWait, WAIT_MAX_S } from './message-states.ts';
 
 /** The maximum number of ids in one request. A request with more is refused. */
 const IDS_MAX = 1_000;
@@ -49,7 +49,7 @@ async function readOne(call: Call): Promise<HttpResponse> {
   const read = () => management.results.read(queueOf(call), ids);
   let page = orRefuse(await read());
   if (page.found[0]?.version !== known || clock.monotonicMs() >= endMs) return answerWith(ids, page);
-  const wait = placeToWait(call);
+  const wait = beginWait(call);
   const watch = management.watches.begin(path.id!, wait.tell);
   try {
     watch.includeResult(queue, known);

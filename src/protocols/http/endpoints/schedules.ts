@@ -37,14 +37,14 @@ const listSchedules = action('monitoring', async (call: Call) => {
   return ok(visible(call, await call.management.schedules.list(vhost)).map(scheduleJson));
 });
 
-function placeOf(call: Call): NameInVhost {
+function nameInVhostOf(call: Call): NameInVhost {
   const place = { vhost: vhostOf(call), name: call.path.name! };
   if (call.management.schedules.find(place) === undefined) throw notFound(noSuch('schedule', place));
   return place;
 }
 
 const oneSchedule = action('monitoring', async (call: Call) => {
-  const { vhost, name } = placeOf(call);
+  const { vhost, name } = nameInVhostOf(call);
   const found = (await call.management.schedules.list(vhost)).find(one => one.name === name);
   if (found === undefined) throw notFound(noSuch('schedule', { vhost, name }));
   return ok(scheduleJson(found));
@@ -54,13 +54,13 @@ const change = (
   run: (schedules: Call['management']['schedules'], place: NameInVhost, setter: Setter) => Promise<Result<void>>,
 ): Action =>
   action('policymaker', async (call: Call) => {
-    orRefuse(await run(call.management.schedules, placeOf(call), setterOf(call)));
+    orRefuse(await run(call.management.schedules, nameInVhostOf(call), setterOf(call)));
     return NO_CONTENT;
   });
 
 /** Publishes the message of the schedule now, as the caller. */
 const runNow = action('policymaker', async (call: Call) => {
-  const place = placeOf(call);
+  const place = nameInVhostOf(call);
   const definition = orRefuse(call.management.schedules.definition(place));
   const { exchange, key: routingKey, body } = definition;
   const properties = runProperties(place.name, definition, randomUUID());

@@ -1,5 +1,5 @@
 import { delayedId } from '../../../admin/messages/delays.ts';
-import { type MaySee, parseSearchPlace, searchPlaceText, stageAt } from '../../../admin/messages/search-course.ts';
+import { type MaySee, parseSearchCursor, searchCursorText, stageAt } from '../../../admin/messages/search-course.ts';
 import type { FoundMessage } from '../../../admin/messages/search-everywhere.ts';
 import type { SessionAccess } from '../../../broker/access/session-access.ts';
 import { delayingGroup } from '../../../broker/topology/delay-queues.ts';
@@ -30,7 +30,7 @@ const search = action(
   'management',
   async (call: Call<Pick<Sought, 'where' | 'key' | 'text' | 'match'> & Page>) => {
     const { after, count, truncate, ...sought } = call.body;
-    const from = after === undefined ? undefined : parseSearchPlace(after);
+    const from = after === undefined ? undefined : parseSearchCursor(after);
     if (after !== undefined && from === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
     const vhost = call.path.vhost === undefined ? undefined : vhostOf(call);
     const request = { from, vhost, count, bodyBytesMax: bytesToRead(truncate), maySee: sightOf(call) };
@@ -43,7 +43,7 @@ const search = action(
       silent_queues: silent,
       searching: ahead?.stage,
       searching_since: ahead?.sinceMs,
-      next: next && searchPlaceText(next),
+      next: next && searchCursorText(next),
     });
   },
   fields({

@@ -20,7 +20,7 @@ const list = action('management', async (call: Call) =>
   ok(visible(call, await call.management.sharedLimits.list()).map(limitJson)),
 );
 
-const placeOf = (call: Call): NameInVhost => ({ vhost: vhostOf(call), name: call.path.name! });
+const nameInVhostOf = (call: Call): NameInVhost => ({ vhost: vhostOf(call), name: call.path.name! });
 
 const all = { about: '[Shared limits](use/queues.md#shared-limits), with their queues and what these use', GET: list };
 
@@ -33,13 +33,13 @@ export const SHARED_LIMITS: Endpoints = {
       'policymaker',
       async call => {
         const { per_second: perSecond, at_once: atOnce } = call.body;
-        orRefuse(await call.management.sharedLimits.set(placeOf(call), { perSecond, atOnce }));
+        orRefuse(await call.management.sharedLimits.set(nameInVhostOf(call), { perSecond, atOnce }));
         return NO_CONTENT;
       },
       fields({ per_second: optional(number), at_once: optional(whole(1)) }),
     ),
     DELETE: action('policymaker', async (call: Call) => {
-      orRefuse(await call.management.sharedLimits.delete(placeOf(call)));
+      orRefuse(await call.management.sharedLimits.delete(nameInVhostOf(call)));
       return NO_CONTENT;
     }),
   },

@@ -82,7 +82,7 @@ const listShovels = action('monitoring', async (call: Call) =>
   ok(visible(call, await shovelsFor(call)).map(one => shovelJson(nodeOf(call), one))),
 );
 
-function placeOf(call: Call): NameInVhost {
+function nameInVhostOf(call: Call): NameInVhost {
   const place = { vhost: vhostOf(call), name: call.path.name! };
   if (call.management.parameters.get({ component: SHOVEL, ...place }) === undefined)
     throw notFound(noSuch(SHOVEL, place));
@@ -90,7 +90,7 @@ function placeOf(call: Call): NameInVhost {
 }
 
 const oneShovel = action('monitoring', async (call: Call) => {
-  const { vhost, name } = placeOf(call);
+  const { vhost, name } = nameInVhostOf(call);
   const found = (await shovelsFor(call)).find(one => one.vhost === vhost && one.name === name);
   if (found === undefined) throw notFound(noSuch(SHOVEL, { vhost, name }));
   return ok(shovelJson(nodeOf(call), found));
@@ -101,7 +101,7 @@ const change = (
   run: (shovels: Call['management']['shovels'], place: NameInVhost, setter: Setter) => Promise<Result<void>>,
 ): Action =>
   action('policymaker', async (call: Call) => {
-    orRefuse(await run(call.management.shovels, placeOf(call), setterOf(call)));
+    orRefuse(await run(call.management.shovels, nameInVhostOf(call), setterOf(call)));
     return NO_CONTENT;
   });
 
@@ -110,7 +110,11 @@ const secret = action(
   'policymaker',
   async (call: Call<{ endpoint: string | undefined; key: string | undefined; renew: boolean }>) => {
     const { endpoint, key, renew: isRenewed } = call.body;
-    const found = await call.management.shovels.secret(placeOf(call), { endpoint, key, isRenewed }, setterOf(call));
+    const found = await call.management.shovels.secret(
+      nameInVhostOf(call),
+      { endpoint, key, isRenewed },
+      setterOf(call),
+    );
     return ok({ ...orRefuse(found) });
   },
   fields({ endpoint: optional(text), key: optional(text), renew: usually(false, flag) }),

@@ -1,7 +1,7 @@
 import { TextDecoder } from 'node:util';
 import { badRequest } from './refusal.ts';
 
-const MARK_BYTES = 2;
+const BOM_BYTES = 2;
 
 /**
  * Decodes text that arrives in parts: UTF-8, or the encoding in its byte order mark. Other bytes are refused, because a wrong guess would
@@ -15,7 +15,7 @@ export class BodyDecoder {
   push(part: Uint8Array): string {
     if (this.#decoder !== undefined) return decoded(this.#decoder, part, true);
     this.#begin = Buffer.concat([this.#begin, part]);
-    return this.#begin.length < MARK_BYTES ? '' : decoded(this.#choose(), this.#begin, true);
+    return this.#begin.length < BOM_BYTES ? '' : decoded(this.#choose(), this.#begin, true);
   }
 
   end(): string {

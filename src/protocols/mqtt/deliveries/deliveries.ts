@@ -11,7 +11,7 @@ import type { AckPacket } from '../packets/packets.ts';
 import { MQTT_5, type MqttError, mqttError, PacketType, type QoS, Reason } from '../packets/spec.ts';
 import { OWN_CONSUMER } from '../subscriptions/session-queue.ts';
 import type { Match, Subscriptions } from '../subscriptions/subscriptions.ts';
-import { markOf, type UnfinishedMessage } from '../subscriptions/unfinished-exchanges.ts';
+import { fingerprintOf, type UnfinishedMessage } from '../subscriptions/unfinished-exchanges.ts';
 import { GroupMessage } from './group-messages.ts';
 import { type InflightMessage, InflightMessages } from './inflight-messages.ts';
 import { RetainedOrder } from './retained-order.ts';
@@ -210,7 +210,7 @@ export class Deliveries {
 
   #newInflight({ consumer, number, content }: Delivery, qos: 1 | 2): InflightMessage {
     const isMarked = this.#options.isLasting && consumer === OWN_CONSUMER;
-    const mark = isMarked ? markOf(content, qos) : undefined;
+    const mark = isMarked ? fingerprintOf(content, qos) : undefined;
     return { consumer, number, qos, mark, ofGroup: undefined, isReceived: false };
   }
 

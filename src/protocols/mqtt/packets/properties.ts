@@ -42,14 +42,14 @@ type Form = 'flag' | 'u16' | 'u32' | 'variable' | 'text' | 'binary' | 'pair';
 
 /** Stands for the properties of a will, which follow those of CONNECT. */
 export const WILL = 0;
-type Place = (typeof PacketType)[keyof typeof PacketType] | typeof WILL;
+type PropertyOwner = (typeof PacketType)[keyof typeof PacketType] | typeof WILL;
 
 const { connect, connack, publish, subscribe, unsubscribe, disconnect, auth } = PacketType;
 const ANSWERS = [PacketType.puback, PacketType.pubrec, PacketType.pubrel, PacketType.pubcomp];
 const SUBSCRIBED = [PacketType.suback, PacketType.unsuback];
 
 /** The number, name, format and packets of each property. With `not-zero`, 0 is a protocol error. */
-const PROPERTIES: readonly (readonly [number, Name, Form, readonly Place[], 'not-zero'?])[] = [
+const PROPERTIES: readonly (readonly [number, Name, Form, readonly PropertyOwner[], 'not-zero'?])[] = [
   [0x01, 'payloadFormat', 'flag', [publish, WILL]],
   [0x02, 'messageExpirySeconds', 'u32', [publish, WILL]],
   [0x03, 'contentType', 'text', [publish, WILL]],
@@ -88,7 +88,7 @@ const byNumber = new Map(PROPERTIES.map(property => [property[0], property]));
 export const NO_PROPERTIES: Properties = Object.freeze({});
 
 /** Reads properties with their length in front. A malformed or misplaced one makes the reader fail. */
-export function readProperties(reader: PacketReader, place: Place): Properties {
+export function readProperties(reader: PacketReader, place: PropertyOwner): Properties {
   const length = reader.variable();
   if (length === 0) return NO_PROPERTIES;
   const end = reader.position + length;
@@ -99,7 +99,7 @@ export function readProperties(reader: PacketReader, place: Place): Properties {
   return properties;
 }
 
-function readProperty(reader: PacketReader, place: Place, into: Properties): void {
+function readProperty(reader: PacketReader, place: PropertyOwner, into: Properties): void {
   const number = reader.variable();
   const property = byNumber.get(number);
   if (property === undefined || !property[3].includes(place)) {

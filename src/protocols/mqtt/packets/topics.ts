@@ -47,8 +47,8 @@ export function mayMatch(filter: string, beginning: string): boolean {
   return levels.length > known.length && known.every((name, i) => levels[i] === '+' || levels[i] === name);
 }
 
-const PLACES: Readonly<Record<string, string>> = { '/': '.', '.': '/' };
-const swapped = (text: string): string => text.replace(/[./]/g, separator => PLACES[separator]!);
+const SWAPPED_SEPARATORS: Readonly<Record<string, string>> = { '/': '.', '.': '/' };
+const swapped = (text: string): string => text.replace(/[./]/g, separator => SWAPPED_SEPARATORS[separator]!);
 
 export const toRoutingKey = swapped;
 export const toTopic = swapped;

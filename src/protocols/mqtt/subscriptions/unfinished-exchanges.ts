@@ -66,7 +66,7 @@ export function decodeExchanges(bytes: Uint8Array): UnfinishedExchanges {
 const MARKED_BYTES = { 1: 8, 2: 64 } as const;
 
 /** A hash (FNV-1a) of a message's length and end. */
-export function markOf(content: Uint8Array, qos: 1 | 2): number {
+export function fingerprintOf(content: Uint8Array, qos: 1 | 2): number {
   let hash = (0x811c9dc5 ^ content.length) >>> 0;
   for (let at = Math.max(0, content.length - MARKED_BYTES[qos]); at < content.length; at++) {
     hash = Math.imul(hash ^ content[at]!, 0x01000193);

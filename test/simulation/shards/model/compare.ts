@@ -7,7 +7,7 @@ import { accountedBytes } from '../../../../src/queue/pages/reference-chunks.ts'
 import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
 import type { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { Wish } from '../../../../src/queue/state/permits.ts';
-import type { QueuedMessage, QueuePlace } from '../../../../src/queue/views/browse.ts';
+import type { QueuedMessage, QueuePosition } from '../../../../src/queue/views/browse.ts';
 import type { QueueOverview } from '../../../../src/queue/views/shard-view.ts';
 import { countFor } from './model-delays.ts';
 import { placesOf } from './model-notes.ts';
@@ -199,7 +199,7 @@ function compareFailures(model: ShardModel, machine: ShardMachine): string | und
   for (const queue of model.queues.values()) {
     if (isStream(queue)) continue;
     const messages: QueuedMessage[] = [];
-    let from: QueuePlace | undefined;
+    let from: QueuePosition | undefined;
     do {
       const page = machine.browser.messages(queue.id, from, { countMax: 1_000, bytesMax: 1_000_000 });
       messages.push(...page.messages);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { findingsIn } from '../../../../src/admin/diagnostics/findings.ts';
-import { neighbourWays } from '../../../../src/admin/diagnostics/neighbours.ts';
+import { neighbourLinks } from '../../../../src/admin/diagnostics/neighbours.ts';
 import { type GraphId, type GraphSources, topologyGraph } from '../../../../src/admin/diagnostics/topology-graph.ts';
 import type { QueueRecord } from '../../../../src/broker/records/topology-records.ts';
 import type { FederationLink } from '../../../../src/service-definitions/federation/links.ts';
@@ -103,7 +103,7 @@ describe('other clusters', async () => {
   const link = (type: 'exchange' | 'queue', name: string, upstream: string, upstreamName = name) =>
     ({ type, name, upstreamName, upstream: { name: upstream } }) as FederationLink;
   const edgesWith = async (links: readonly FederationLink[]) => {
-    const neighbours = neighbourWays(links, gateway.topology.shownQueues('/'));
+    const neighbours = neighbourLinks(links, gateway.topology.shownQueues('/'));
     return topologyGraph(gateway, { vhost: '/', around: undefined, depth: 9, neighbours }, sources);
   };
 

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { Digest } from '../../../../src/lib/digest.ts';
-import { ResultWay, TRACKED_ID } from '../../../../src/message/message-block.ts';
+import { ResultMode, TRACKED_ID } from '../../../../src/message/message-block.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
@@ -28,7 +28,7 @@ const send =
     writeEnqueue(out, [QUEUE], withId(number));
 
 const give =
-  (number: number, way: ResultWay): Write =>
+  (number: number, way: ResultMode): Write =>
   out =>
     writeEnqueue(out, [QUEUE], { ...withId(number), resultOf: { consumer: 0, number: way } });
 
@@ -47,7 +47,7 @@ const versions = ({ machine }: ShardDriver, ...numbers: readonly number[]) =>
   numbers.map(number => machine.resultOf(QUEUE, idOf(number))?.position);
 
 it.each([
-  ['results', (driver: ShardDriver, number: number) => driver.run(ALICE, give(number, ResultWay.final))],
+  ['results', (driver: ShardDriver, number: number) => driver.run(ALICE, give(number, ResultMode.final))],
   ['ends', (driver: ShardDriver, number: number) => driver.run(ALICE, send(number), cancel(number))],
 ])('tells for how long it keeps %s while their number limits that time', (_, add) => {
   const driver = driverWith(3);
@@ -64,8 +64,8 @@ it.each([
 
 it('stores a result under an id without a message, and gives each write a new version', () => {
   const driver = driverWith();
-  expect(outcomes(driver.run(ALICE, give(1, ResultWay.kept), give(2, ResultWay.kept)))).toEqual([]);
-  driver.run(ALICE, give(1, ResultWay.kept));
+  expect(outcomes(driver.run(ALICE, give(1, ResultMode.kept), give(2, ResultMode.kept)))).toEqual([]);
+  driver.run(ALICE, give(1, ResultMode.kept));
   driver.restore();
   expect(versions(driver, 1, 2, 3)).toEqual([2, 1, undefined]);
   expect(driver.machine.browser.statusOf(QUEUE, idOf(1))).toMatchObject({ state: 'unknown' });
@@ -75,21 +75,21 @@ it('stores a result under an id without a message, and gives each write a new ve
 
 it('keeps a final result until it is deleted', () => {
   const driver = driverWith();
-  driver.run(ALICE, give(1, ResultWay.kept), give(1, ResultWay.final));
+  driver.run(ALICE, give(1, ResultMode.kept), give(1, ResultMode.final));
   driver.restore();
-  expect(outcomes(driver.run(ALICE, give(1, ResultWay.kept)))).toEqual(REFUSED);
-  expect(outcomes(driver.run(ALICE, give(1, ResultWay.final)))).toEqual(REFUSED);
+  expect(outcomes(driver.run(ALICE, give(1, ResultMode.kept)))).toEqual(REFUSED);
+  expect(outcomes(driver.run(ALICE, give(1, ResultMode.final)))).toEqual(REFUSED);
   expect(versions(driver, 1)).toEqual([1]);
-  driver.run(ALICE, give(1, ResultWay.deleted));
+  driver.run(ALICE, give(1, ResultMode.deleted));
   expect(versions(driver, 1)).toEqual([undefined]);
-  driver.run(ALICE, give(1, ResultWay.kept));
+  driver.run(ALICE, give(1, ResultMode.kept));
   expect(versions(driver, 1)).toEqual([2]);
   driver.machine.checkInvariants();
 });
 
 it('keeps it when a message with its id arrives, or is delivered again', () => {
   const driver = driverWith();
-  driver.run(ALICE, give(1, ResultWay.kept), consume(WORKER), send(1));
+  driver.run(ALICE, give(1, ResultMode.kept), consume(WORKER), send(1));
   driver.run(ALICE, settle(Settlement.return, WORKER, 1, 1));
   expect(versions(driver, 1)).toEqual([0]);
   expect(driver.machine.browser.statusOf(QUEUE, idOf(1))).toMatchObject({ resultAt: 0 });
@@ -97,17 +97,17 @@ it('keeps it when a message with its id arrives, or is delivered again', () => {
 
 it('reads and deletes the result of a message, too', () => {
   const driver = driverWith();
-  driver.run(ALICE, send(1), give(1, ResultWay.ofMessage));
+  driver.run(ALICE, send(1), give(1, ResultMode.ofMessage));
   expect(versions(driver, 1)).toEqual([0]);
-  driver.run(ALICE, give(1, ResultWay.deleted));
+  driver.run(ALICE, give(1, ResultMode.deleted));
   expect(versions(driver, 1)).toEqual([undefined]);
 });
 
 it('deletes the results that were written longest ago, by their number and by their age', () => {
   const driver = driverWith(2);
-  driver.run(ALICE, ...[1, 2, 1].map(number => give(number, ResultWay.kept)));
+  driver.run(ALICE, ...[1, 2, 1].map(number => give(number, ResultMode.kept)));
   driver.waitedMs += HOUR_MS / 2;
-  driver.run(ALICE, give(3, ResultWay.final));
+  driver.run(ALICE, give(3, ResultMode.final));
   expect(versions(driver, 1, 2, 3)).toEqual([2, undefined, 3]);
   driver.waitedMs += HOUR_MS / 2 + 10;
   driver.lead(writeContinue);
@@ -118,6 +118,6 @@ it('deletes the results that were written longest ago, by their number and by th
 it('stores no result in a queue without x-track', () => {
   const driver = new ShardDriver();
   driver.run(ALICE, declare(QUEUE));
-  expect(outcomes(driver.run(ALICE, give(1, ResultWay.kept)))).toEqual(REFUSED);
+  expect(outcomes(driver.run(ALICE, give(1, ResultMode.kept)))).toEqual(REFUSED);
   expect(versions(driver, 1)).toEqual([undefined]);
 });

@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
-import { AscendingPlaces } from '../../../../src/queue/state/kept-messages.ts';
+import { AscendingPositions } from '../../../../src/queue/state/kept-messages.ts';
 
 it('forgets messages that have left, also while no consumer can take the others', () => {
   const here = new Set<number>();
   let looks = 0;
-  const places = new AscendingPlaces(position => {
+  const places = new AscendingPositions(position => {
     looks++;
     return here.has(position);
   });

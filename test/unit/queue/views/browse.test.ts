@@ -4,7 +4,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CHUNK_REFERENCES } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
-import type { QueuePlace } from '../../../../src/queue/views/browse.ts';
+import type { QueuePosition } from '../../../../src/queue/views/browse.ts';
 import {
   ALICE,
   consume,
@@ -26,7 +26,7 @@ function queueWith(config: Partial<QueueConfig>, ...writes: readonly Write[]): S
 /** Position, and `*` for what a consumer has, page by page. */
 function pages(driver: ShardDriver, countMax: number): string[] {
   const found: string[] = [];
-  let from: QueuePlace | undefined;
+  let from: QueuePosition | undefined;
   do {
     const { messages, next } = driver.machine.browser.messages(QUEUE, from, { countMax, bytesMax: 1_000_000 });
     found.push(messages.map(({ position, isReady }) => `${position}${isReady ? '' : '*'}`).join(' '));

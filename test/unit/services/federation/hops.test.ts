@@ -1,9 +1,9 @@
 import { expect, it } from 'vitest';
 import type { FieldTable } from '../../../../src/message/field-table.ts';
 import { decodeProperties, encodeProperties } from '../../../../src/message/properties.ts';
-import { boundUpstream, type ExchangeWay, received } from '../../../../src/services/federation/hops.ts';
+import { boundUpstream, type ExchangeHop, received } from '../../../../src/services/federation/hops.ts';
 
-const wayBetween = (from: string, to: string, maxHops = 1): ExchangeWay => ({
+const wayBetween = (from: string, to: string, maxHops = 1): ExchangeHop => ({
   from: { cluster: from, vhost: '/' },
   to: { cluster: to, vhost: '/' },
   exchange: 'x',

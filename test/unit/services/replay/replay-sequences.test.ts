@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { KnownPublishes } from '../../../../src/queue/pages/known-publishes.ts';
-import { BEGINNING, type ReplayPlace, ReplaySequences } from '../../../../src/services/replay/replay-sequences.ts';
+import { BEGINNING, type ReplayCursor, ReplaySequences } from '../../../../src/services/replay/replay-sequences.ts';
 
 const sequences = new ReplaySequences('a');
 
 /** Returns a home's knowledge after these offsets in turn; an offset below 0 was refused and comes again. */
-function after(...offsets: readonly number[]): ReplayPlace {
+function after(...offsets: readonly number[]): ReplayCursor {
   const known = new KnownPublishes();
   let place = BEGINNING;
   for (const [i, offset] of offsets.entries()) {

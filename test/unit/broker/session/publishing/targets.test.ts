@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { type Keyed, partitionIndex, partitionKeyOf } from '../../../../../src/broker/session/publishing/targets.ts';
 import { digestOf } from '../../../../../src/lib/digest.ts';
-import { PlaceSequences } from '../../../../../src/services/redrive/place-sequence.ts';
+import { PositionSequences } from '../../../../../src/services/redrive/position-sequences.ts';
 import { ReplaySequences } from '../../../../../src/services/replay/replay-sequences.ts';
 import { int, table } from '../../../../harness/broker/metadata.ts';
 import { begin, Client, gateway } from '../../../../harness/broker/session-client.ts';
@@ -43,7 +43,7 @@ describe('the partition of a message', () => {
     const replay = new ReplaySequences('a');
     const replayed = [0, 1, 2, 3].map(done => keyOf({ producerSequence: replay.of(done, { done, refusals: 0 }) }));
     expect(new Set(replayed).size).toBe(1);
-    const redrive = new PlaceSequences('a', 1);
+    const redrive = new PositionSequences('a', 1);
     const entries = Array.from({ length: 2_000 }, (_, i) => i + 1);
     for (const partitions of [2, 3, 8, 16, 64]) {
       const found = entries.map(entry =>

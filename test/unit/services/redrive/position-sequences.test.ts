@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { type GroupId, groupId } from '../../../../src/lib/ids.ts';
-import { PlaceSequences } from '../../../../src/services/redrive/place-sequence.ts';
+import { PositionSequences } from '../../../../src/services/redrive/position-sequences.ts';
 
 const PLACES = [
   { entry: 1, position: 30 },
@@ -12,7 +12,7 @@ const PLACES = [
 
 it('a later worker can calculate the producer sequence of a message, which no other message, worker or task has', () => {
   const sequences = (task: string, run = 1, priority = 0, part?: GroupId): string[] =>
-    PLACES.map(place => JSON.stringify(new PlaceSequences(task, run, part).of(place, priority)));
+    PLACES.map(place => JSON.stringify(new PositionSequences(task, run, part).of(place, priority)));
   expect(sequences('a')).toEqual(sequences('a'));
   // The queue may have messages in two shards, at the same places.
   const others = [
@@ -26,7 +26,7 @@ it('a later worker can calculate the producer sequence of a message, which no ot
 });
 
 it('numbers of one publisher ascend with the places, and fit into 48 bits', () => {
-  const sequences = new PlaceSequences('a', 1);
+  const sequences = new PositionSequences('a', 1);
   const numbers = PLACES.slice(0, 3).map(place => sequences.of(place, 0).number);
   expect(numbers).toEqual([...numbers].sort((a, b) => a - b));
   expect(sequences.of({ entry: 2 ** 24 - 1, position: 2 ** 24 - 1 }, 0).number).toBeLessThan(2 ** 48);

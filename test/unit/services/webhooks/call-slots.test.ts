@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { type Callable, CallPlaces } from '../../../../src/services/webhooks/call-places.ts';
+import { type Callable, CallSlots } from '../../../../src/services/webhooks/call-slots.ts';
 
 const job = (host: string, path: string | number = '', bytes = 1): Callable => ({
   endpoint: { origin: host, url: `${host}/${path}`, shown: host },
@@ -9,7 +9,7 @@ const job = (host: string, path: string | number = '', bytes = 1): Callable => (
 function placesOf(count: number, allowed: () => number | undefined = () => 100) {
   const begun: Callable[] = [];
   const deferred: Callable[] = [];
-  const places = new CallPlaces<Callable>(count, {
+  const places = new CallSlots<Callable>(count, {
     allowed,
     begin: one => void begun.push(one),
     defer: one => void deferred.push(one),
@@ -29,7 +29,7 @@ it.each([
   ['500 URLs', 1_000, (i: number) => job(`host ${i % 500}`)],
   ['a host with a new URL for each message', 1_000, (i: number) => job('a', i)],
   ['large messages for one host', 1_000, (i: number) => job('a', i, 4_000_000)],
-])('others get a place while the calls for %s hang', (_, count, hanging) => {
+])('others get a slot while the calls for %s hang', (_, count, hanging) => {
   const { places, begun, deferred, offer } = placesOf(count);
   offer(10_000, hanging);
   expect(10_000 - deferred.length).toBeLessThan(places.messagesMax);
@@ -48,7 +48,7 @@ it('messages wait for their URL in order, and for a second at most', () => {
   expect([deferred.map(({ bytes }) => bytes), places.hasWaiting]).toEqual([[3, 4], false]);
 });
 
-it('while all places are taken, messages wait for the next one, however long it takes', () => {
+it('while all slots are taken, messages wait for the next one, however long it takes', () => {
   const { places, begun, deferred, offer } = placesOf(2);
   offer(4, i => job(`host ${i}`));
   places.reconcile(60_000);

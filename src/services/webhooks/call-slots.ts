@@ -4,8 +4,8 @@ import type { Endpoint } from './endpoints.ts';
 export const BYTES_MAX = 64 * 1024 * 1024;
 /** A URL takes at most this part of the free bytes, and so do all waiting messages of `BYTES_MAX`. */
 const BYTES_SHARE = 1 / 4;
-/** For each this number of places, a URL leaves one place free for each that it takes. */
-const PLACES_PER_SHARE = 100;
+/** For each this number of slots, a URL leaves one slot free for each that it takes. */
+const SLOTS_PER_SHARE = 100;
 /** For the first call of a URL, the calls of its neighbours on the host count only in part, because they may hang. */
 const FIRST_CALL_WEIGHT = 1 / 3;
 /** A message that has waited this long for its endpoint returns to its queue. */
@@ -21,7 +21,7 @@ export interface Callable {
   readonly bytes: number;
 }
 
-export interface CallPlacesDependencies<Job> {
+export interface CallSlotsDependencies<Job> {
   /** The number of calls under way that the endpoint allows now. Undefined: it backs off, so that waiting is useless. */
   readonly allowed: (endpoint: Endpoint) => number | undefined;
   /** Begins the call. `ended` must follow, but not at once. */
@@ -39,12 +39,12 @@ interface Load {
 const NO_LOAD: Readonly<Load> = { calls: 0, bytes: 0 };
 
 /**
- * Divides the concurrent calls of a shovel among many endpoints. A host or a URL may take another place only while it has fewer than a part
+ * Divides the concurrent calls of a shovel among many endpoints. A host or a URL may take another slot only while it has fewer than a part
  * of the free ones, so endpoints that hang never take all of them. Other messages wait in a short line for their URL, or return to the queue.
  */
-export class CallPlaces<Job extends Callable> {
-  readonly #placesMax: number;
-  readonly #deps: CallPlacesDependencies<Job>;
+export class CallSlots<Job extends Callable> {
+  readonly #slotsMax: number;
+  readonly #deps: CallSlotsDependencies<Job>;
   readonly #calls: Load = { ...NO_LOAD };
   readonly #waiting: Load = { ...NO_LOAD };
   readonly #hosts = new Map<string, Load>();
@@ -52,14 +52,14 @@ export class CallPlaces<Job extends Callable> {
   /** The waiting messages by URL. The line whose last turn is longest ago is the first. */
   readonly #lines = new Map<string, { readonly job: Job; readonly sinceMs: number }[]>();
 
-  constructor(placesMax: number, deps: CallPlacesDependencies<Job>) {
-    this.#placesMax = placesMax;
+  constructor(slotsMax: number, deps: CallSlotsDependencies<Job>) {
+    this.#slotsMax = slotsMax;
     this.#deps = deps;
   }
 
-  /** The maximum number of messages here. With one place, none waits, which keeps the order. */
+  /** The maximum number of messages here. With one slot, none waits, which keeps the order. */
   get messagesMax(): number {
-    return this.#placesMax === 1 ? 1 : 2 * this.#placesMax;
+    return this.#slotsMax === 1 ? 1 : 2 * this.#slotsMax;
   }
 
   get hasWaiting(): boolean {
@@ -70,9 +70,8 @@ export class CallPlaces<Job extends Callable> {
     const { url } = job.endpoint;
     const allowed = this.#deps.allowed(job.endpoint);
     const line = this.#lines.get(url) ?? [];
-    const hasRoom =
-      line.length < this.#placesMax - this.#waiting.calls && this.#waiting.bytes < BYTES_MAX * BYTES_SHARE;
-    if (allowed !== undefined && line.length === 0 && this.#hasPlace(job.endpoint, allowed)) this.#begin(job);
+    const hasRoom = line.length < this.#slotsMax - this.#waiting.calls && this.#waiting.bytes < BYTES_MAX * BYTES_SHARE;
+    if (allowed !== undefined && line.length === 0 && this.#hasSlot(job.endpoint, allowed)) this.#begin(job);
     else if (allowed === undefined || !hasRoom) this.#deps.defer(job);
     else {
       line.push({ job, sinceMs: nowMs });
@@ -101,18 +100,18 @@ export class CallPlaces<Job extends Callable> {
   }
 
   #giveTurns(count: number, nowMs: number): void {
-    for (let left = Math.min(count, this.#lines.size); left > 0 && this.#calls.calls < this.#placesMax; left--) {
+    for (let left = Math.min(count, this.#lines.size); left > 0 && this.#calls.calls < this.#slotsMax; left--) {
       this.#serve(this.#lines.keys().next().value!, nowMs);
     }
   }
 
   #serve(url: string, nowMs: number): void {
     const line = this.#lines.get(url);
-    if (line === undefined || this.#calls.calls >= this.#placesMax) return;
-    while (line.length > 0 && this.#calls.calls < this.#placesMax) {
+    if (line === undefined || this.#calls.calls >= this.#slotsMax) return;
+    while (line.length > 0 && this.#calls.calls < this.#slotsMax) {
       const { job, sinceMs } = line[0]!;
       const allowed = this.#deps.allowed(job.endpoint);
-      const hasPlace = allowed !== undefined && this.#hasPlace(job.endpoint, allowed);
+      const hasPlace = allowed !== undefined && this.#hasSlot(job.endpoint, allowed);
       const waitMs = this.#deps.hasSharedLimit?.(job) ? LIMITED_WAIT_MS_MAX : WAIT_MS_MAX;
       if (!hasPlace && allowed !== undefined && nowMs - sinceMs < waitMs) break;
       line.shift();
@@ -124,15 +123,15 @@ export class CallPlaces<Job extends Callable> {
     if (line.length > 0) this.#lines.set(url, line);
   }
 
-  #hasPlace({ origin, url }: Endpoint, allowed: number): boolean {
+  #hasSlot({ origin, url }: Endpoint, allowed: number): boolean {
     const host = this.#hosts.get(origin) ?? NO_LOAD;
     const own = this.#urls.get(url) ?? NO_LOAD;
-    // The calls to other URLs of the host reduce the free places, so that one host cannot take all.
+    // The calls to other URLs of the host reduce the free slots, so that one host cannot take all.
     const weight = own.calls === 0 ? FIRST_CALL_WEIGHT : 1;
-    const places = this.#placesMax - this.#calls.calls - (host.calls - own.calls) * weight;
+    const slots = this.#slotsMax - this.#calls.calls - (host.calls - own.calls) * weight;
     const bytes = BYTES_MAX - this.#calls.bytes - (host.bytes - own.bytes) * weight;
-    const share = Math.min(1, PLACES_PER_SHARE / this.#placesMax);
-    return own.calls < Math.min(allowed, places * share) && own.bytes < bytes * BYTES_SHARE;
+    const share = Math.min(1, SLOTS_PER_SHARE / this.#slotsMax);
+    return own.calls < Math.min(allowed, slots * share) && own.bytes < bytes * BYTES_SHARE;
   }
 
   #begin(job: Job): void {

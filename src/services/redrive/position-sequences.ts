@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import type { LogPlace } from '../../broker/operators/queue-taker.ts';
+import type { LogPosition } from '../../broker/operators/queue-taker.ts';
 import { assert } from '../../lib/assert.ts';
 import type { GroupId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
@@ -13,7 +13,7 @@ const ID_BYTES = 6;
  * Gives producer sequences to the messages that one worker of a task publishes, by their places. So the next worker can ask whether they have arrived. Shards
  * remember the highest numbers of a publisher, and messages of one priority arrive in the order of their places.
  */
-export class PlaceSequences {
+export class PositionSequences {
   readonly #worker: string;
   readonly #publishers = new Map<string, ProducerSequence['publisher']>();
 
@@ -26,7 +26,7 @@ export class PlaceSequences {
    * `isLate`: for a message that arrives after later ones, because it was delayed or with a consumer. With the normal sequence, it would count
    * as forgotten and be refused.
    */
-  of({ entry, position }: LogPlace, priority: number, isLate = false): ProducerSequence {
+  of({ entry, position }: LogPosition, priority: number, isLate = false): ProducerSequence {
     assert(position > 0 && position < HALF, () => `no message can be at ${position} of an entry`);
     const publisher = this.#publisher(
       `${this.#worker} ${priority} ${Math.floor(entry / HALF)}${isLate ? ' late' : ''}`,
@@ -40,7 +40,7 @@ export class PlaceSequences {
    * entries do not ascend with the places, and the number begins with the place in the queue.
    */
   all(
-    place: LogPlace,
+    place: LogPosition,
     priority: number,
     replaceable?: number,
   ): readonly [first: ProducerSequence, late: ProducerSequence, ...ProducerSequence[]] {

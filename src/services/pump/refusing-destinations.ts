@@ -8,7 +8,7 @@ export interface Travelling {
   isOdd: boolean;
 }
 
-interface Way<Entry> {
+interface DestinationState<Entry> {
   /** In their order. */
   readonly waiting: Entry[];
   readonly underWay: Set<Entry>;
@@ -19,9 +19,9 @@ interface Way<Entry> {
 }
 
 /** The destinations that refuse messages. Later messages with such a destination wait for the refused ones, and do not overtake them. */
-export class RefusedWays<Entry extends Travelling> {
+export class RefusingDestinations<Entry extends Travelling> {
   readonly #destinationOf: (entry: Entry) => string;
-  readonly #ways = new Map<string, Way<Entry>>();
+  readonly #destinations = new Map<string, DestinationState<Entry>>();
 
   constructor(destinationOf: (entry: Entry) => string) {
     this.#destinationOf = destinationOf;
@@ -30,15 +30,15 @@ export class RefusedWays<Entry extends Travelling> {
   /** Whether the message has to wait for refused ones. */
   holds(entry: Entry): boolean {
     if (entry.isWaiting) return true;
-    const way = this.#wayOf(entry);
-    if (way === undefined || way.underWay.has(entry)) return false;
-    insert(way.waiting, entry);
+    const state = this.#stateOf(entry);
+    if (state === undefined || state.underWay.has(entry)) return false;
+    insert(state.waiting, entry);
     return true;
   }
 
   /** The next message that may be sent. The caller must send it. */
   next(): Entry | undefined {
-    for (const { isPausing, waiting, underWay, allowed } of this.#ways.values()) {
+    for (const { isPausing, waiting, underWay, allowed } of this.#destinations.values()) {
       if (isPausing || waiting.length === 0 || underWay.size >= allowed) continue;
       const entry = waiting.shift()!;
       entry.isWaiting = false;
@@ -51,43 +51,43 @@ export class RefusedWays<Entry extends Travelling> {
   refused(entry: Entry, isOdd: boolean): void {
     this.forget(entry);
     entry.isOdd ||= isOdd;
-    const way = this.#wayOf(entry) ?? { waiting: [], underWay: new Set(), allowed: 1, isPausing: true };
-    this.#ways.set(this.#keyOf(entry), way);
-    way.allowed = 1;
-    way.isPausing = true;
-    insert(way.waiting, entry);
+    const state = this.#stateOf(entry) ?? { waiting: [], underWay: new Set(), allowed: 1, isPausing: true };
+    this.#destinations.set(this.#keyOf(entry), state);
+    state.allowed = 1;
+    state.isPausing = true;
+    insert(state.waiting, entry);
   }
 
   accepted(entry: Entry): void {
-    const way = this.#wayOf(entry);
-    if (way === undefined) return;
-    if (way.underWay.has(entry)) way.allowed *= 2;
-    way.isPausing = false;
+    const state = this.#stateOf(entry);
+    if (state === undefined) return;
+    if (state.underWay.has(entry)) state.allowed *= 2;
+    state.isPausing = false;
     this.forget(entry);
   }
 
   forget(entry: Entry): void {
-    const way = this.#wayOf(entry);
-    if (way === undefined) return;
-    way.underWay.delete(entry);
-    if (entry.isWaiting) way.waiting.splice(way.waiting.indexOf(entry), 1);
+    const state = this.#stateOf(entry);
+    if (state === undefined) return;
+    state.underWay.delete(entry);
+    if (entry.isWaiting) state.waiting.splice(state.waiting.indexOf(entry), 1);
     entry.isWaiting = false;
-    if (way.waiting.length === 0 && way.underWay.size === 0) this.#ways.delete(this.#keyOf(entry));
+    if (state.waiting.length === 0 && state.underWay.size === 0) this.#destinations.delete(this.#keyOf(entry));
   }
 
   /** Allows the next attempt of each destination. */
   retry(): void {
-    for (const way of this.#ways.values()) way.isPausing = false;
+    for (const state of this.#destinations.values()) state.isPausing = false;
   }
 
   /** Called when the target was lost, and with it the messages under way. */
   clear(): void {
-    for (const { waiting } of this.#ways.values()) for (const entry of waiting) entry.isWaiting = false;
-    this.#ways.clear();
+    for (const { waiting } of this.#destinations.values()) for (const entry of waiting) entry.isWaiting = false;
+    this.#destinations.clear();
   }
 
-  #wayOf(entry: Entry): Way<Entry> | undefined {
-    return this.#ways.size === 0 ? undefined : this.#ways.get(this.#keyOf(entry));
+  #stateOf(entry: Entry): DestinationState<Entry> | undefined {
+    return this.#destinations.size === 0 ? undefined : this.#destinations.get(this.#keyOf(entry));
   }
 
   #keyOf(entry: Entry): string {

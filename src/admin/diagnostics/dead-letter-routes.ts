@@ -6,15 +6,17 @@ import type { QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { CachedAnswer } from '../lists/cached-answer.ts';
 
-export interface DeadLetterWaysDependencies {
+export interface DeadLetterRoutesDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'router'>;
   readonly nextTurn: () => Promise<void>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-type DeadLetterTarget = NonNullable<ReturnType<DeadLetterWaysDependencies['gateway']['settings']['of']>['deadLetter']>;
+type DeadLetterTarget = NonNullable<
+  ReturnType<DeadLetterRoutesDependencies['gateway']['settings']['of']>['deadLetter']
+>;
 
-interface Ways {
+interface Routes {
   /** For each queue, the queues that send their dead letters to it. Several queues may share a list. */
   readonly sources: ReadonlyMap<QueueRecord, readonly (readonly QueueRecord[])[]>;
   /** Queues that send dead letters to others. */
@@ -25,17 +27,17 @@ interface Ways {
 const STEPS_PER_TURN = 500;
 
 /** Finds the queues to which other queues send their dead letters. */
-export class DeadLetterWays {
-  readonly #deps: DeadLetterWaysDependencies;
-  readonly #ways: CachedAnswer<Ways>;
+export class DeadLetterRoutes {
+  readonly #deps: DeadLetterRoutesDependencies;
+  readonly #routes: CachedAnswer<Routes>;
 
-  constructor(deps: DeadLetterWaysDependencies) {
+  constructor(deps: DeadLetterRoutesDependencies) {
     this.#deps = deps;
-    this.#ways = new CachedAnswer(deps.clock, () => this.#find());
+    this.#routes = new CachedAnswer(deps.clock, () => this.#find());
   }
 
-  ways(): Promise<Ways> {
-    return this.#ways.get();
+  ways(): Promise<Routes> {
+    return this.#routes.get();
   }
 
   /** Returns at most `max` names of other queues that send their dead letters to one of these, and their total number. */
@@ -58,7 +60,7 @@ export class DeadLetterWays {
     return deadLetter === undefined ? [] : this.#endsOf(queue.vhost, deadLetter);
   }
 
-  async #find(): Promise<Ways> {
+  async #find(): Promise<Routes> {
     const { nextTurn } = this.#deps;
     const sources = new Map<QueueRecord, (readonly QueueRecord[])[]>();
     const givesOn = new Set<QueueId>();

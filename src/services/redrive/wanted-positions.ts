@@ -1,10 +1,10 @@
 import type { Asked, AskLeader } from '../../broker/operators/leader-questions.ts';
 import { searchIn } from '../../broker/operators/message-search.ts';
-import type { MessagePlace } from '../../broker/operators/partition-positions.ts';
+import type { MessagePosition } from '../../broker/operators/partition-positions.ts';
 import type { FoundPage, SearchRequest } from '../../broker/operators/queued-message.ts';
 import type { PlacedRequest } from '../../service-definitions/requests/redrive-request.ts';
 
-export interface WantedPlacesDependencies {
+export interface WantedPositionsDependencies {
   readonly ask: AskLeader;
   /** Repeats the request until there is an answer. Undefined: the worker must stop. */
   readonly answerTo: <Answer>(ask: () => Promise<Answer | undefined>) => Promise<Answer | undefined>;
@@ -14,11 +14,11 @@ export interface WantedPlacesDependencies {
 const FOUND_MAX = 200;
 
 /** The places of selected or matching messages, in their order and in portions. */
-export async function* wantedPlaces(
+export async function* wantedPositions(
   queue: Asked,
   { places, through, areReturned, ...wanted }: PlacedRequest & Pick<SearchRequest, 'areReturned'>,
-  { ask, answerTo }: WantedPlacesDependencies,
-): AsyncGenerator<readonly MessagePlace[]> {
+  { ask, answerTo }: WantedPositionsDependencies,
+): AsyncGenerator<readonly MessagePosition[]> {
   if (places !== undefined) {
     yield places;
     return;
