@@ -1,7 +1,7 @@
 import { LASTING, type ProducerSequence } from './message-block.ts';
 
 /**
- * The maximum distance of a publisher's numbers from its first message that is under way. Shards remember the last 1,000 ranges of a
+ * The maximum distance of a publisher's numbers from its first message that is in flight. Shards remember the last 1,000 ranges of a
  * publisher's numbers, which are at least 2,000 numbers. An outbox takes up to 1,000 more at once.
  */
 const DISTANCE_MAX = 1_000;
@@ -28,7 +28,7 @@ export class PublishNumbers {
   readonly #newPublisher: () => number;
   #publisher: number;
   #last = 0;
-  /** The numbers of messages that are under way, in ascending order: those of the present publisher, and those of earlier ones. */
+  /** The numbers of messages that are in flight, in ascending order: those of the present publisher, and those of earlier ones. */
   #open = new Set<number>();
   readonly #earlier = new Set<number>();
 

@@ -107,7 +107,7 @@ export class Progress {
   /** The number of heartbeat responses without progress since the last one with it, or since something was sent again. */
   #standstill = 0;
   /**
-   * The standstill after which unanswered appends count as lost. It doubles each time, because appends can be under way for longer than the
+   * The standstill after which unanswered appends count as lost. It doubles each time, because appends can be in flight for longer than the
    * time between two heartbeats, and then each repetition makes a slow line slower.
    */
   #resendTimeout = 1;

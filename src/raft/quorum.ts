@@ -23,14 +23,14 @@ export function majorityReached(voters: readonly NodeId[], reachedBy: (voter: No
   return descending[majorityOf(count) - 1]!;
 }
 
-/** The commit rule (Raft 5.3), by both majorities while a change is under way (Raft 6). */
+/** The commit rule (Raft 5.3), by both majorities while a change is in progress (Raft 6). */
 export function committedIndex(membership: Membership, matchOf: (voter: NodeId) => LogIndex): LogIndex {
   const incoming = majorityReached(membership.voters, matchOf);
   if (membership.outgoing.length === 0) return incoming;
   return Math.min(incoming, majorityReached(membership.outgoing, matchOf));
 }
 
-/** The election rule (Raft 5.2), by both majorities while a change is under way (Raft 6). */
+/** The election rule (Raft 5.2), by both majorities while a change is in progress (Raft 6). */
 export function voteResult(membership: Membership, votes: ReadonlyMap<NodeId, boolean>): VoteResult {
   const incoming = majorityVote(membership.voters, votes);
   if (membership.outgoing.length === 0) return incoming;

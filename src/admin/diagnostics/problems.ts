@@ -14,7 +14,7 @@ import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { WaitingSchedules } from '../../service-definitions/schedule/progress.ts';
-import type { MoveUnderWay } from '../../service-definitions/shovel/move.ts';
+import type { MoveInProgress } from '../../service-definitions/shovel/move.ts';
 import type { FailedJobs } from './failed-jobs.ts';
 import type { Finding } from './findings.ts';
 import { zoneLossText } from './zone-loss-text.ts';
@@ -42,7 +42,7 @@ export interface PlacedFinding extends Finding {
 export interface FurtherFacts {
   /** Jobs that failed for good. */
   readonly failedJobs?: readonly FailedJobs[];
-  readonly move?: MoveUnderWay | undefined;
+  readonly move?: MoveInProgress | undefined;
   readonly restore?: Restore | undefined;
   readonly waitingSchedules?: WaitingSchedules | undefined;
 }

@@ -16,7 +16,7 @@ export interface AuditWriterDependencies {
 }
 
 /** The maximum number of events that are being stored. */
-const UNDER_WAY_MAX = 1_000;
+const IN_FLIGHT_MAX = 1_000;
 /** Events are stored together, so a thousand changes a second cost twenty writes to the log of the shard. */
 const TOGETHER_MS = 50;
 const RETRY_MS = 200;
@@ -28,7 +28,7 @@ export class AuditWriter implements PublishOrigin {
   readonly #config: QueueConfig;
   readonly #deps: AuditWriterDependencies;
   /** Events that are being stored, by their numbers. */
-  readonly #underWay = new Map<number, WrittenEvent>();
+  readonly #inFlight = new Map<number, WrittenEvent>();
   #last = 0;
   #isPlanned = false;
   #isOver = false;
@@ -50,8 +50,8 @@ export class AuditWriter implements PublishOrigin {
 
   published(first: number, last: number, outcome: Decision | undefined): void {
     for (let number = first; number <= last; number++) {
-      if (outcome !== undefined) this.#deps.trail.lose(this.#underWay.get(number)!.weight);
-      this.#underWay.delete(number);
+      if (outcome !== undefined) this.#deps.trail.lose(this.#inFlight.get(number)!.weight);
+      this.#inFlight.delete(number);
     }
     this.#writeIn(TOGETHER_MS);
   }
@@ -72,11 +72,11 @@ export class AuditWriter implements PublishOrigin {
       this.#writeIn(RETRY_MS);
       return;
     }
-    const events = this.#deps.trail.take(UNDER_WAY_MAX - this.#underWay.size);
+    const events = this.#deps.trail.take(IN_FLIGHT_MAX - this.#inFlight.size);
     if (events.length === 0) return;
     home.introduce(AUDIT_STREAM, this.#config);
     for (const event of events) {
-      this.#underWay.set(++this.#last, event);
+      this.#inFlight.set(++this.#last, event);
       home.publish([AUDIT_STREAM], messageOf(event), this, this.#last);
     }
   }

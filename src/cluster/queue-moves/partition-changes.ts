@@ -352,7 +352,7 @@ const groupsOf = ({ siblings = [] }: QueueRecord): GroupId[] => siblings.flatMap
 
 /**
  * Whether a task takes messages from the queue, whose partitions it knows by their places, or a replay copies some into it. A replay has several
- * messages under way, of which the last one to arrive would not prove that the earlier ones have.
+ * messages in flight, of which the last one to arrive would not prove that the earlier ones have.
  */
 const isInTask = (queue: QueueId, parameters: ParametersView): boolean =>
   isSource(queue, parameters) ||

@@ -71,7 +71,7 @@ export class PartitionHandover {
     return places.some(place => view?.hasManyDelayedGroups(part, group => partitionOfGroup(group, wanted) === place));
   }
 
-  /** Hands over to each partition that gets messages from this one. The caller has checked that no publish is under way. */
+  /** Hands over to each partition that gets messages from this one. The caller has checked that no publish is in flight. */
   async give(partition: QueueRecord, queue: QueueRecord): Promise<MoveRefusal | undefined> {
     const present = this.#deps.nodeSession();
     const shard = this.#deps.replacer.ledShard(partition.id);

@@ -41,7 +41,7 @@ import type { SettingsSource } from './settings-updates.ts';
  */
 
 /** The maximum number of dead letters of one queue that are in transit, and that are examined in one turn. */
-const UNDER_WAY_MAX = 1_000;
+const IN_FLIGHT_MAX = 1_000;
 /**
  * The pause before undeliverable dead letters are tried again, and the maximum number that are tried for each queue. More follow when one was
  * delivered.
@@ -106,8 +106,8 @@ interface Course {
   readonly bodies: DeadLetterBodies;
   readonly done: OnDeadLetterResult;
   /** Dead letters that were sent, each with what stands for its queues. */
-  readonly underWay: Map<number, QueueId | undefined>;
-  /** Retried dead letters in `underWay`, with the probe that they belong to. */
+  readonly inFlight: Map<number, QueueId | undefined>;
+  /** Retried dead letters in `inFlight`, with the probe that they belong to. */
   readonly again: Map<number, Probe>;
   /** Undeliverable dead letters by their refusal, in the order in which they failed: the refusal of some dead letters does not stop others. */
   readonly failed: Map<Refusal, Probe>;
@@ -249,7 +249,7 @@ export class DeadLetterSender {
         read: () => this.#goOn(box, course),
       }),
       done: (number, result, homes, noRoute) => this.#ended(box, course, { number, result, homes, noRoute }),
-      underWay: new Map(),
+      inFlight: new Map(),
       again: new Map(),
       failed: new Map(),
       aside: new AsideProbes(),
@@ -266,7 +266,7 @@ export class DeadLetterSender {
 
   #send(box: DeadLetterBox, course: Course): void {
     // The loop is bounded by `left`, because dead letters that finish at once never count as in transit.
-    for (let left = UNDER_WAY_MAX; course.underWay.size < UNDER_WAY_MAX; left--) {
+    for (let left = IN_FLIGHT_MAX; course.inFlight.size < IN_FLIGHT_MAX; left--) {
       const deadLetter = box.inRoomFrom(course.tried + 1);
       if (deadLetter === undefined) return;
       if (left === 0) {
@@ -282,20 +282,20 @@ export class DeadLetterSender {
   #retry(box: DeadLetterBox, course: Course): void {
     const nowMs = this.#deps.monotonicMs();
     if (course.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, course, nowMs));
-    else if (course.underWay.size === 0) this.#noteProblem(box, course, undefined);
+    else if (course.inFlight.size === 0) this.#noteProblem(box, course, undefined);
     if (box.isCrowded) this.#setAside(box, course);
     for (const probe of course.aside.due(box, nowMs, RETRY_MS)) {
       for (const number of probe.numbers) course.retried.push({ number, probe, isPostponed: false });
     }
     for (const [refusal, probe] of course.failed) {
-      if (course.retried.length >= UNDER_WAY_MAX) break;
+      if (course.retried.length >= IN_FLIGHT_MAX) break;
       if (nowMs < probe.retryMs) continue;
       probe.retryMs = nowMs + RETRY_MS;
       const isPostponed = box.config.delays === true && (probe.numbers.size > CROWD || box.size > box.sizeMax / 2);
       // Dead letters for the same queues keep their order.
       const isOrdered = typeof refusal === 'number' && !isPostponed;
       const numbers = isOrdered ? [...probe.numbers].sort((a, b) => a - b) : probe.numbers;
-      let left = isPostponed ? UNDER_WAY_MAX : RETRIED_MAX;
+      let left = isPostponed ? IN_FLIGHT_MAX : RETRIED_MAX;
       for (const number of numbers) {
         if (left-- === 0) break;
         course.retried.push({ number, probe, isPostponed });
@@ -358,7 +358,7 @@ export class DeadLetterSender {
     }
     const { number, reason, timeMs, failure } = deadLetter;
     const [content, ...more] = pieces;
-    course.underWay.set(number, undefined);
+    course.inFlight.set(number, undefined);
     if (retry !== undefined) course.again.set(number, retry.probe);
     const outgoing = {
       source: box.queue,
@@ -379,12 +379,12 @@ export class DeadLetterSender {
       return true;
     }
     if (state === 'closed' || state === 'full') {
-      course.underWay.delete(number);
+      course.inFlight.delete(number);
       course.again.delete(number);
       this.#held.set(box.queue, 0);
       return false;
     }
-    if (course.underWay.has(number)) course.underWay.set(number, to);
+    if (course.inFlight.has(number)) course.inFlight.set(number, to);
     if (course.fullSinceMs.size > 0) course.fullSinceMs.delete(to);
     course.bodies.sent(number);
     return true;
@@ -399,7 +399,7 @@ export class DeadLetterSender {
   #failed(box: DeadLetterBox, course: Course, number: number, refusal: Refusal): void {
     const tried = course.again.get(number);
     course.again.delete(number);
-    course.underWay.delete(number);
+    course.inFlight.delete(number);
     if (!this.#held.has(box.queue)) this.#held.set(box.queue, 0);
     if (course.aside.has(tried)) return;
     const failed = getOrCreate(course.failed, refusal, () => ({ numbers: new Set(), retryMs: 0 }));
@@ -415,7 +415,7 @@ export class DeadLetterSender {
         box,
         course,
         number,
-        result === 'no-exchange' ? NO_EXCHANGE : (noRoute ?? course.underWay.get(number)),
+        result === 'no-exchange' ? NO_EXCHANGE : (noRoute ?? course.inFlight.get(number)),
       );
     } else {
       // A retried dead letter was delivered, so those after it are tried at once.
@@ -426,7 +426,7 @@ export class DeadLetterSender {
         if (this.#held.has(box.queue)) this.#held.set(box.queue, 0);
       }
       course.again.delete(number);
-      course.underWay.delete(number);
+      course.inFlight.delete(number);
       this.#ends.note(box.queue, end, number);
       for (const home of homes) course.homes.add(home);
     }

@@ -206,7 +206,7 @@ const COMMANDS = new Variants({
   /**
    * Deliveries from number `first` on have not reached the client, and go back to their places, unmarked and uncounted. `last` is the
    * highest number for which the consumer ever had credit. No number up to it is used any more, so the client session knows at once which
-   * deliveries under way it must ignore.
+   * deliveries in flight it must ignore.
    */
   withdraw: [16, { consumer, first: number('u48', 1), last: number('u48') }],
   /** Sets the credit like `credit`. The answer tells how much of it is left because the queue has no more messages. */

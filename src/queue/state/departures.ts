@@ -35,31 +35,31 @@ export class Departures extends StatePage {
   readonly pageKey: PageKey = { space: 0, kind: PageKind.departures, number: 0 };
   /** Whether a queue has ever left this shard. */
   isUsed = false;
-  readonly #underWay = new Map<QueueId, Departure>();
+  readonly #inProgress = new Map<QueueId, Departure>();
   /** By queue: the index of group 0's log since which it is in the other shard. Ascending. */
   readonly #arrived = new Map<QueueId, number>();
   /** Queues that have left messages here (see `QueueState.isSealed`), and the numbers of the moves that did. */
   readonly sealed = new Map<QueueId, number>();
 
   get size(): number {
-    return this.#underWay.size + this.#arrived.size;
+    return this.#inProgress.size + this.#arrived.size;
   }
 
   has(queue: QueueId): boolean {
-    return this.#underWay.has(queue) || this.#arrived.has(queue);
+    return this.#inProgress.has(queue) || this.#arrived.has(queue);
   }
 
   underWay(): IterableIterator<Departure> {
-    return this.#underWay.values();
+    return this.#inProgress.values();
   }
 
   isUnderWay(queue: QueueId): boolean {
-    return this.#underWay.has(queue);
+    return this.#inProgress.has(queue);
   }
 
   /** Whether a client session that has applied group 0 up to `topologyIndex` knows that the queue has left. Only such a session may bring it back. */
   isKnownBy(queue: QueueId, topologyIndex: number): boolean {
-    return !this.#underWay.has(queue) && (this.#arrived.get(queue) ?? 0) <= topologyIndex;
+    return !this.#inProgress.has(queue) && (this.#arrived.get(queue) ?? 0) <= topologyIndex;
   }
 
   returned(queue: QueueId): void {
@@ -69,11 +69,11 @@ export class Departures extends StatePage {
   add(departure: Departure): void {
     this.isUsed = true;
     this.#arrived.delete(departure.queue);
-    this.#underWay.set(departure.queue, departure);
+    this.#inProgress.set(departure.queue, departure);
   }
 
   arrived(queue: QueueId, topologyIndex: number): void {
-    if (this.#underWay.delete(queue)) this.#arrived.set(queue, topologyIndex);
+    if (this.#inProgress.delete(queue)) this.#arrived.set(queue, topologyIndex);
   }
 
   /** Called when the last message of a sealed queue has left. Nodes that have applied group 0 up to `topologyIndex` know that. */
@@ -101,7 +101,7 @@ export class Departures extends StatePage {
 
   encode(out: ByteWriter): void {
     const sealed = this.sealed.size === 0 ? undefined : this.sealed;
-    page.write(out, { underWay: [...this.#underWay.values()], arrived: this.#arrived, sealed });
+    page.write(out, { underWay: [...this.#inProgress.values()], arrived: this.#arrived, sealed });
   }
 
   decode(from: ByteReader): void {

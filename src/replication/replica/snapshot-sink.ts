@@ -63,7 +63,7 @@ export interface SnapshotSinkDependencies {
  * The maximum size of bodies that are not durable yet: confirms may wait for the same sync. Beyond it no more chunks are requested until half
  * of them are durable.
  */
-const UNDER_WAY_BYTES_MAX = 1024 * 1024;
+const IN_FLIGHT_BYTES_MAX = 1024 * 1024;
 /** More chunks are requested when this share of the room for chunks is free. */
 const ASKED_SHARE = 1 / 4;
 const UNPACED: SnapshotSinkDependencies['pace'] = { taken: () => undefined };
@@ -189,9 +189,9 @@ class IncomingSnapshot {
   readonly #pin: SnapshotPin;
   #lastReplaced: LogIndex = 0;
   /** The number of bodies that are not durable yet, and the callback for the last one. */
-  #bodiesUnderWay = 0;
+  #bodiesInFlight = 0;
   #bodiesDurable: (() => void) | undefined;
-  #bytesUnderWay = 0;
+  #bytesInFlight = 0;
   #diskFollows: (() => void) | undefined;
 
   constructor(
@@ -289,7 +289,7 @@ class IncomingSnapshot {
       }
       this.#stored++;
       const pause = this.#deps.pace.taken(chunk.length);
-      const isAhead = (): boolean => this.#bytesUnderWay > UNDER_WAY_BYTES_MAX;
+      const isAhead = (): boolean => this.#bytesInFlight > IN_FLIGHT_BYTES_MAX;
       if (pause !== undefined || isAhead() || this.#waiting.length === 0) this.#deps.store.flush();
       await pause;
       if (isAhead()) {
@@ -339,13 +339,13 @@ class IncomingSnapshot {
   #appendBody(entry: Entry): void {
     this.#counts.bodies++;
     const { length } = entry.payload;
-    this.#bodiesUnderWay++;
-    this.#bytesUnderWay += length;
+    this.#bodiesInFlight++;
+    this.#bytesInFlight += length;
     this.#deps.store.appendBody(this.#options.group, this.#generation, entry, () => {
-      this.#bodiesUnderWay--;
-      this.#bytesUnderWay -= length;
-      if (this.#bytesUnderWay <= UNDER_WAY_BYTES_MAX / 2) this.#diskFollows?.();
-      if (this.#bodiesUnderWay === 0) this.#bodiesDurable?.();
+      this.#bodiesInFlight--;
+      this.#bytesInFlight -= length;
+      if (this.#bytesInFlight <= IN_FLIGHT_BYTES_MAX / 2) this.#diskFollows?.();
+      if (this.#bodiesInFlight === 0) this.#bodiesDurable?.();
     });
   }
 
@@ -364,7 +364,7 @@ class IncomingSnapshot {
     const { store, checkpointer, driver, restore } = this.#deps;
     const { group } = this.#options;
     await asserted(this.#writer, 'a checkpoint ends after it has begun').finish();
-    if (this.#bodiesUnderWay > 0) {
+    if (this.#bodiesInFlight > 0) {
       await new Promise<void>(resolve => {
         this.#bodiesDurable = resolve;
       });

@@ -10,7 +10,7 @@ const CAPACITY_MIN = 4 * 1024;
 /** Larger buffers have the size of a whole message. */
 const CAPACITY_GROWN_MAX = 64 * 1024;
 /** The maximum number of messages that gRPC has and the socket has not. Meanwhile, frames are combined into larger messages. */
-const MESSAGES_UNDER_WAY_MAX = 8;
+const MESSAGES_IN_FLIGHT_MAX = 8;
 const SPARE_BUFFERS_MAX = 2;
 /** Memory for whole messages, which all lanes share: a large body fills dozens of them at once, and new memory costs more than copying. */
 const WHOLE_BYTES = MESSAGE_HEAD_BYTES + MESSAGE_BYTES_MAX;
@@ -31,7 +31,7 @@ export class LaneWriter {
   #buffer: Buffer;
   #length = MESSAGE_HEAD_BYTES;
   #spare: Buffer[] = [];
-  #underWay = 0;
+  #inFlight = 0;
   #queuedBytes = 0;
   #isOverfull = false;
 
@@ -78,7 +78,7 @@ export class LaneWriter {
 
   /** Sends as much as the network takes now; the rest follows automatically. */
   flush(): void {
-    while (this.#underWay < MESSAGES_UNDER_WAY_MAX) {
+    while (this.#inFlight < MESSAGES_IN_FLIGHT_MAX) {
       if (this.#sealedFrom < this.#sealed.length) {
         const { buffer, length } = this.#sealed[this.#sealedFrom++]!;
         this.#send(buffer, length);
@@ -98,11 +98,11 @@ export class LaneWriter {
   }
 
   #send(buffer: Buffer, length: number): void {
-    this.#underWay++;
+    this.#inFlight++;
     buffer[0] = 0;
     buffer.writeUInt32BE(length - MESSAGE_HEAD_BYTES, 1);
     this.#write(buffer.subarray(0, length), () => {
-      this.#underWay--;
+      this.#inFlight--;
       this.#queuedBytes -= length - MESSAGE_HEAD_BYTES;
       if (this.#spare.length < SPARE_BUFFERS_MAX) this.#spare.push(buffer);
       else wholeMessages.give(buffer);

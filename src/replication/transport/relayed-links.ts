@@ -195,7 +195,7 @@ function encodeHead(head: Omit<RelayHead, 'kind' | 'position'>): Uint8Array {
 }
 
 /** The maximum number of bytes in transit; beyond it the link is closed, long before the link that forwards them. */
-const UNDER_WAY_BYTES_MAX: Readonly<Record<Lane, number>> = {
+const IN_FLIGHT_BYTES_MAX: Readonly<Record<Lane, number>> = {
   control: 2 * 1024 * 1024,
   log: 64 * 1024 * 1024,
   clients: CLIENTS_BYTES_MAX,
@@ -252,7 +252,7 @@ class RelayedLink implements PeerLink {
     if (!this.#isOpen || this.#isOverfull) return;
     const state = this.#lanes[lane];
     const bytes = payload.length + more.reduce((sum, part) => sum + part.length, 0);
-    if (this.queuedBytes(lane) + bytes > UNDER_WAY_BYTES_MAX[lane]) {
+    if (this.queuedBytes(lane) + bytes > IN_FLIGHT_BYTES_MAX[lane]) {
       this.#isOverfull = true;
       return;
     }

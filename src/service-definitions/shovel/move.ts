@@ -33,11 +33,11 @@ export function parseMove(value: string): KeptMove | undefined {
 }
 
 /** The current move, as shown to operators. */
-export interface MoveUnderWay extends KeptMove {
+export interface MoveInProgress extends KeptMove {
   readonly queues: number;
 }
 
-export function moveIn(parameters: Pick<ParametersView, 'get' | 'list'>): MoveUnderWay | undefined {
+export function moveIn(parameters: Pick<ParametersView, 'get' | 'list'>): MoveInProgress | undefined {
   const move = parseMove(parameters.get(MOVE)?.value ?? '');
   if (move === undefined) return undefined;
   const bridges = parameters

@@ -15,7 +15,7 @@ export interface WebhookDestination {
   readonly headers: ReadonlyMap<string, string>;
   /** The maximum time for an answer. */
   readonly timeoutMs: number;
-  /** The maximum number of calls under way. */
+  /** The maximum number of calls in flight. */
   readonly callsMax: number;
   /** All of them sign each call; the newest is the first. Empty: calls are not signed. */
   readonly secrets: readonly string[];

@@ -92,14 +92,14 @@ export class Bridge {
     };
   }
 
-  /** Resolves when no messages are under way. */
+  /** Resolves when no messages are in flight. */
   async stop(): Promise<void> {
     this.#stopChecking();
     await this.#checking;
     await Promise.all(this.#directions.map(direction => direction.stop()));
   }
 
-  /** Ends at once, even with messages under way, because another node may be about to take over. */
+  /** Ends at once, even with messages in flight, because another node may be about to take over. */
   abandon(): void {
     this.#stopChecking();
     for (const { pump } of this.#directions) pump.close();

@@ -50,7 +50,7 @@ export class Clearing extends TaskRun<TakenMessage> {
     return [...this.#refusals.slice(0, REASONS_MAX), ...(more > 0 ? [`${more} more were refused`] : [])];
   }
 
-  /** `begin` waits for everything that is under way. */
+  /** `begin` waits for everything that is in progress. */
   protected override async released(): Promise<void> {}
 
   protected override async begin(): Promise<void> {

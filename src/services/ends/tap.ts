@@ -4,10 +4,10 @@ import type { QueueLevel } from '../pump/work.ts';
 export interface Tap {
   /** Begins to take messages. At most `window` of them are unsettled. */
   open(window: number): Promise<void>;
-  /** Stops taking messages. Those under way still arrive before this resolves. */
+  /** Stops taking messages. Those in flight still arrive before this resolves. */
   shut(): Promise<void>;
   settle(tag: number): void;
-  /** Stops deliveries until `resume`, except for messages under way. */
+  /** Stops deliveries until `resume`, except for messages in flight. */
   pause(): void;
   resume(): void;
   close(): void;

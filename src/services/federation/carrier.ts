@@ -16,9 +16,9 @@ export interface Carrier {
   readonly progress: LinkProgress;
   /** Called every second. */
   check(): void;
-  /** Resolves when no messages are under way. */
+  /** Resolves when no messages are in flight. */
   stop(): Promise<void>;
-  /** Ends at once, even with messages under way, because another node may be about to take over. */
+  /** Ends at once, even with messages in flight, because another node may be about to take over. */
   abandon(): void;
   /** Deletes everything that the link has created on the upstream. */
   remove(): Promise<void>;

@@ -41,7 +41,7 @@ export interface Database {
   /** Asks the database to report new rows of the table. False: the database does not report them. */
   sleep(table: string): Promise<boolean>;
   wake(): Promise<void>;
-  /** Ends the connection after the statements that are under way. */
+  /** Ends the connection after the statements that are in flight. */
   close(): Promise<void>;
 }
 

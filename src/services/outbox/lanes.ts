@@ -19,13 +19,13 @@ interface Lane extends Pick<OutboxRow, 'group' | 'exchange' | 'routingKey'> {
   /** In the order of their numbers. */
   readonly waiting: ClaimedRow[];
   /** At most 1 for a group. */
-  underWay: number;
+  inFlight: number;
 }
 
 /** The rows with the same exchange and routing key, of all groups. */
 interface Destination {
-  underWay: number;
-  /** The maximum number of rows under way: 1 after a refusal. It doubles with each success. */
+  inFlight: number;
+  /** The maximum number of rows in flight: 1 after a refusal. It doubles with each success. */
   allowed: number;
   /** The refused row that is sent again, to find out whether this way is open. */
   probe: ClaimedRow | undefined;
@@ -44,17 +44,17 @@ const keyOf = (row: FullLane): string =>
  * them wait for one row, which is sent again and takes no place from other destinations.
  */
 export class Lanes {
-  /** The maximum number of rows under way, apart from refused ones that are sent again. */
+  /** The maximum number of rows in flight, apart from refused ones that are sent again. */
   readonly #windowMax: number;
   readonly #lanes = new Map<string, Lane>();
-  /** The destinations of rows under way, and of those that wait for these. */
+  /** The destinations of rows in flight, and of those that wait for these. */
   readonly #destinations = new Map<string, Destination>();
   /** The lanes that may have rows to publish, those that have published last at the end. */
   readonly #ready = new Set<Lane>();
   /** The keys of the lanes that have published a row since there are more than `CROWDED`. */
   readonly #flowing = new Set<string>();
   #claimed = 0;
-  #underWay = 0;
+  #inFlight = 0;
 
   constructor(windowMax: number) {
     this.#windowMax = windowMax;
@@ -69,7 +69,7 @@ export class Lanes {
     return CLAIMED_MAX - this.#claimed;
   }
 
-  /** The claimed rows that are not under way. */
+  /** The claimed rows that are not in flight. */
   get waiting(): readonly ClaimedRow[] {
     return [...this.#lanes.values()].flatMap(({ waiting }) => waiting);
   }
@@ -117,7 +117,7 @@ export class Lanes {
   next(): readonly ClaimedRow[] {
     const rows: ClaimedRow[] = [];
     for (const lane of this.#ready) {
-      if (this.#underWay >= this.#windowMax) break;
+      if (this.#inFlight >= this.#windowMax) break;
       this.#takeFrom(lane, rows);
     }
     // Rows with different destinations are published in their order, too.
@@ -126,18 +126,18 @@ export class Lanes {
 
   /** Takes the next rows of a lane, and removes it from `#ready` unless it has to wait for the window only. */
   #takeFrom(lane: Lane, rows: ClaimedRow[]): void {
-    while (lane.waiting.length > 0 && (lane.group === undefined || lane.underWay === 0)) {
-      if (this.#underWay >= this.#windowMax) return;
+    while (lane.waiting.length > 0 && (lane.group === undefined || lane.inFlight === 0)) {
+      if (this.#inFlight >= this.#windowMax) return;
       const destination = this.#destinationFor(lane.waiting[0]!);
-      if (destination.underWay >= destination.allowed) {
+      if (destination.inFlight >= destination.allowed) {
         destination.held.add(lane);
         break;
       }
       destination.held.delete(lane);
       rows.push(lane.waiting.shift()!);
-      lane.underWay++;
-      destination.underWay++;
-      this.#underWay++;
+      lane.inFlight++;
+      destination.inFlight++;
+      this.#inFlight++;
     }
     this.#ready.delete(lane);
   }
@@ -158,9 +158,9 @@ export class Lanes {
     destination.allowed = 1;
     this.#flowing.delete(keyOf(row));
     if (destination.probe === row) return false;
-    if (destination.underWay === 1) {
+    if (destination.inFlight === 1) {
       destination.probe = row;
-      this.#underWay--;
+      this.#inFlight--;
       return false;
     }
     const { waiting } = this.#laneOf(row);
@@ -170,19 +170,19 @@ export class Lanes {
     return true;
   }
 
-  /** The row is no longer under way. */
+  /** The row is no longer in flight. */
   #leave(row: ClaimedRow, destination: Destination): void {
     const lane = this.#laneOf(row);
-    lane.underWay--;
-    destination.underWay--;
+    lane.inFlight--;
+    destination.inFlight--;
     if (destination.probe === row) destination.probe = undefined;
-    else this.#underWay--;
+    else this.#inFlight--;
     this.#ready.delete(lane);
     if (lane.waiting.length > 0) this.#ready.add(lane);
-    else if (lane.underWay === 0) this.#lanes.delete(keyOf(row));
-    let free = destination.allowed - destination.underWay;
+    else if (lane.inFlight === 0) this.#lanes.delete(keyOf(row));
+    let free = destination.allowed - destination.inFlight;
     let isInUse =
-      destination.underWay > 0 ||
+      destination.inFlight > 0 ||
       (lane.waiting.length > 0 && destinationKeyOf(lane.waiting[0]!) === destinationKeyOf(row));
     for (const held of destination.held) {
       if (free-- <= 0) break;
@@ -195,11 +195,11 @@ export class Lanes {
 
   #laneOf(row: ClaimedRow): Lane {
     const { group, exchange, routingKey } = row;
-    return getOrCreate(this.#lanes, keyOf(row), () => ({ group, exchange, routingKey, waiting: [], underWay: 0 }));
+    return getOrCreate(this.#lanes, keyOf(row), () => ({ group, exchange, routingKey, waiting: [], inFlight: 0 }));
   }
 
   #destinationFor(row: ClaimedRow): Destination {
-    const create = () => ({ underWay: 0, allowed: this.#windowMax, probe: undefined, held: new Set<Lane>() });
+    const create = () => ({ inFlight: 0, allowed: this.#windowMax, probe: undefined, held: new Set<Lane>() });
     return getOrCreate(this.#destinations, destinationKeyOf(row), create);
   }
 
@@ -213,6 +213,6 @@ export class Lanes {
   }
 
   #roomIn(lane: Lane): number {
-    return this.#laneMaxOf(lane) - lane.underWay - lane.waiting.length;
+    return this.#laneMaxOf(lane) - lane.inFlight - lane.waiting.length;
   }
 }

@@ -1,6 +1,6 @@
 import type { ProducerSequence, StoredAgain } from '../../message/message-block.ts';
 
-/** A message under way. Its properties are not decoded, so they arrive with the same bytes. */
+/** A message in flight. Its properties are not decoded, so they arrive with the same bytes. */
 export interface PumpedMessage {
   readonly exchange: string;
   /** Routes the message to this queue only, whatever the exchange is bound to. Not all targets support this. */
@@ -37,7 +37,7 @@ export interface PumpSource {
   refused?(tag: number, refusal: string, isOdd: boolean): boolean;
   /** Takes as many messages as usual from now on. Called if the source was opened for one message at a time. */
   widen?(): void;
-  /** Stops deliveries until `resume`, except for messages under way. */
+  /** Stops deliveries until `resume`, except for messages in flight. */
   pause(): void;
   resume(): void;
   close(): void;

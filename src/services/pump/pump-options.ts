@@ -7,7 +7,7 @@ export type SettleWhen = 'taken' | 'sent' | 'safe';
 
 export interface PumpOptions {
   readonly settleWhen: SettleWhen;
-  /** The maximum number of messages under way, which the source enforces. */
+  /** The maximum number of messages in flight, which the source enforces. */
   readonly prefetch: number;
   /** The pump ends after this number of messages; `all`: after those that the source has at first. Undefined: never. */
   readonly countMax: number | 'all' | undefined;

@@ -1,10 +1,10 @@
 import type { PumpSource, PumpTarget, TakenMessage } from './ends.ts';
 import { Line, PAUSE_MAX_MS, PAUSE_MIN_MS } from './line.ts';
 import type { PumpDependencies, PumpOptions, PumpState } from './pump-options.ts';
-import { RefusingDestinations, type Travelling } from './refusing-destinations.ts';
+import { type InFlightMessage, RefusingDestinations } from './refusing-destinations.ts';
 import { fingerprintOf, hasComeBackOften, SettledMessages } from './settled-messages.ts';
 
-/** The maximum size of messages under way. Above it, the source is paused until half of them are safe. */
+/** The maximum size of messages in flight. Above it, the source is paused until half of them are safe. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
 /**
@@ -14,7 +14,7 @@ const BYTES_MAX = 64 * 1024 * 1024;
 const STALL_TIMEOUT_MS = 5_000;
 
 /** A message that is not safe yet, or not acknowledged to its source yet. */
-interface Entry<Message> extends Travelling {
+interface Entry<Message> extends InFlightMessage {
   readonly message: Message;
   /** Undefined: the message is acknowledged, or its source was lost and will deliver it again. */
   tag: number | undefined;
@@ -108,7 +108,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     return this.#forwarded;
   }
 
-  /** The number of messages under way. */
+  /** The number of messages in flight. */
   get pending(): number {
     return this.#entries.size;
   }
@@ -119,14 +119,14 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     return entries.filter(({ refusal }) => refusal === reason).map(({ message }) => message);
   }
 
-  /** Stops taking messages, waits at most `waitMs` for those under way, and ends. */
+  /** Stops taking messages, waits at most `waitMs` for those in flight, and ends. */
   async stop(waitMs: number): Promise<void> {
     if (this.#isClosed) return;
     this.#isStopping = true;
     this.#cancelTimeout?.();
     this.#source.end?.pause();
     this.#countMax = 0;
-    if (this.#isUnderWay()) {
+    if (this.#isInFlight()) {
       await new Promise<void>(resolve => {
         const cancel = this.#deps.clock.after(waitMs, resolve);
         this.#drained = () => {
@@ -450,10 +450,10 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   // ---- State ----
 
   #checkDrained(): void {
-    if (this.#drained !== undefined && !this.#isUnderWay()) this.#drained();
+    if (this.#drained !== undefined && !this.#isInFlight()) this.#drained();
   }
 
-  #isUnderWay(): boolean {
+  #isInFlight(): boolean {
     for (const entry of this.#entries) if (entry.isSent || entry.isOurs) return true;
     return false;
   }

@@ -1,5 +1,5 @@
 /** A message on its way to a destination. */
-export interface Travelling {
+export interface InFlightMessage {
   /** Ascends in the order of the messages. */
   readonly order: number;
   /** Whether the message waits here. */
@@ -11,15 +11,15 @@ export interface Travelling {
 interface DestinationState<Entry> {
   /** In their order. */
   readonly waiting: Entry[];
-  readonly underWay: Set<Entry>;
-  /** The maximum number of messages under way. It doubles with each success. */
+  readonly inFlight: Set<Entry>;
+  /** The maximum number of messages in flight. It doubles with each success. */
   allowed: number;
   /** Whether the messages wait for the next attempt. */
   isPausing: boolean;
 }
 
 /** The destinations that refuse messages. Later messages with such a destination wait for the refused ones, and do not overtake them. */
-export class RefusingDestinations<Entry extends Travelling> {
+export class RefusingDestinations<Entry extends InFlightMessage> {
   readonly #destinationOf: (entry: Entry) => string;
   readonly #destinations = new Map<string, DestinationState<Entry>>();
 
@@ -31,18 +31,18 @@ export class RefusingDestinations<Entry extends Travelling> {
   holds(entry: Entry): boolean {
     if (entry.isWaiting) return true;
     const state = this.#stateOf(entry);
-    if (state === undefined || state.underWay.has(entry)) return false;
+    if (state === undefined || state.inFlight.has(entry)) return false;
     insert(state.waiting, entry);
     return true;
   }
 
   /** The next message that may be sent. The caller must send it. */
   next(): Entry | undefined {
-    for (const { isPausing, waiting, underWay, allowed } of this.#destinations.values()) {
-      if (isPausing || waiting.length === 0 || underWay.size >= allowed) continue;
+    for (const { isPausing, waiting, inFlight, allowed } of this.#destinations.values()) {
+      if (isPausing || waiting.length === 0 || inFlight.size >= allowed) continue;
       const entry = waiting.shift()!;
       entry.isWaiting = false;
-      underWay.add(entry);
+      inFlight.add(entry);
       return entry;
     }
     return undefined;
@@ -51,7 +51,7 @@ export class RefusingDestinations<Entry extends Travelling> {
   refused(entry: Entry, isOdd: boolean): void {
     this.forget(entry);
     entry.isOdd ||= isOdd;
-    const state = this.#stateOf(entry) ?? { waiting: [], underWay: new Set(), allowed: 1, isPausing: true };
+    const state = this.#stateOf(entry) ?? { waiting: [], inFlight: new Set(), allowed: 1, isPausing: true };
     this.#destinations.set(this.#keyOf(entry), state);
     state.allowed = 1;
     state.isPausing = true;
@@ -61,7 +61,7 @@ export class RefusingDestinations<Entry extends Travelling> {
   accepted(entry: Entry): void {
     const state = this.#stateOf(entry);
     if (state === undefined) return;
-    if (state.underWay.has(entry)) state.allowed *= 2;
+    if (state.inFlight.has(entry)) state.allowed *= 2;
     state.isPausing = false;
     this.forget(entry);
   }
@@ -69,10 +69,10 @@ export class RefusingDestinations<Entry extends Travelling> {
   forget(entry: Entry): void {
     const state = this.#stateOf(entry);
     if (state === undefined) return;
-    state.underWay.delete(entry);
+    state.inFlight.delete(entry);
     if (entry.isWaiting) state.waiting.splice(state.waiting.indexOf(entry), 1);
     entry.isWaiting = false;
-    if (state.waiting.length === 0 && state.underWay.size === 0) this.#destinations.delete(this.#keyOf(entry));
+    if (state.waiting.length === 0 && state.inFlight.size === 0) this.#destinations.delete(this.#keyOf(entry));
   }
 
   /** Allows the next attempt of each destination. */
@@ -80,7 +80,7 @@ export class RefusingDestinations<Entry extends Travelling> {
     for (const state of this.#destinations.values()) state.isPausing = false;
   }
 
-  /** Called when the target was lost, and with it the messages under way. */
+  /** Called when the target was lost, and with it the messages in flight. */
   clear(): void {
     for (const { waiting } of this.#destinations.values()) for (const entry of waiting) entry.isWaiting = false;
     this.#destinations.clear();
@@ -95,7 +95,7 @@ export class RefusingDestinations<Entry extends Travelling> {
   }
 }
 
-function insert<Entry extends Travelling>(waiting: Entry[], entry: Entry): void {
+function insert<Entry extends InFlightMessage>(waiting: Entry[], entry: Entry): void {
   entry.isWaiting = true;
   const at = waiting.findLastIndex(({ order }) => order < entry.order);
   waiting.splice(at + 1, 0, entry);

@@ -4,7 +4,7 @@ import type { Clock } from '../../lib/clock.ts';
 import type { AckMode } from '../../service-definitions/shovel/definition.ts';
 import type { SettleWhen } from './pump-options.ts';
 
-/** The maximum time for which a pump that stops waits for the messages under way. */
+/** The maximum time for which a pump that stops waits for the messages in flight. */
 export const STOP_WAIT_MS = 5_000;
 
 export const SETTLED: Readonly<Record<AckMode, SettleWhen>> = {

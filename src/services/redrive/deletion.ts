@@ -37,7 +37,7 @@ export class Deletion extends TaskRun<TakenMessage> {
     return end === 'done' && positions !== undefined ? missedWarning(positions.length - (this.done ?? 0)) : [];
   }
 
-  /** `begin` waits for everything that is under way. */
+  /** `begin` waits for everything that is in progress. */
   protected override async released(): Promise<void> {}
 
   protected override async begin(): Promise<void> {

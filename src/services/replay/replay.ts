@@ -36,8 +36,8 @@ export interface ReplayDependencies extends TaskRunDependencies {
 const warning = (count: number, what: string): readonly string[] =>
   count === 0 ? [] : [`${count} ${count === 1 ? 'was' : 'were'} ${what}`];
 
-/** The maximum number of messages under way. */
-const UNDER_WAY_MAX = 1_000;
+/** The maximum number of messages in flight. */
+const IN_FLIGHT_MAX = 1_000;
 
 /** Publishes copies of a stream's messages to a queue, each exactly once and in their order. */
 export class Replay extends TaskRun<KeptMessage> {
@@ -102,13 +102,13 @@ export class Replay extends TaskRun<KeptMessage> {
   async #pumpFrom(stream: QueueRecord, target: QueueRecord): Promise<void> {
     const { clock } = this;
     const { ranges, rate, ...search } = this.#request;
-    const window = (): number => (this.#isOneByOne(target) ? 1 : UNDER_WAY_MAX);
+    const window = (): number => (this.#isOneByOne(target) ? 1 : IN_FLIGHT_MAX);
     const options = { stream, name: this.task.order.queue, ranges, search, next: this.#cursor.next, rate, window };
     const { ask } = this.#deps;
     const pump = new Pump<KeptMessage>(
       {
         settleWhen: 'safe',
-        prefetch: UNDER_WAY_MAX,
+        prefetch: IN_FLIGHT_MAX,
         countMax: undefined,
         reconnectPauseMs: undefined,
         closesSource: 'never',

@@ -13,7 +13,7 @@ import { RateLimiter } from '../task/rate-limiter.ts';
 
 /** The maximum number of messages in one page, and the maximum bytes that are read of one message at once. */
 const PAGE = { countMax: 1_000, bytesMax: 512 * 1024 };
-/** The maximum size of messages under way, except for a single larger one. */
+/** The maximum size of messages in flight, except for a single larger one. */
 const BYTES_MAX = 8 * 1024 * 1024;
 
 export interface StreamSourceOptions {
@@ -25,7 +25,7 @@ export interface StreamSourceOptions {
   /** Messages before this offset are done. */
   readonly next: number;
   readonly rate: number | undefined;
-  /** The current maximum number of messages under way. */
+  /** The current maximum number of messages in flight. */
   readonly window: () => number;
 }
 
@@ -48,8 +48,8 @@ export class StreamSource implements PumpSource {
   readonly #deps: StreamSourceDependencies;
   readonly #listener: SourceListener<KeptMessage>;
   readonly #pace: RateLimiter | undefined;
-  /** The size of each message under way, by tag. */
-  readonly #underWay = new Map<number, number>();
+  /** The size of each message in flight, by tag. */
+  readonly #inFlight = new Map<number, number>();
   #bytes = 0;
   #missed = 0;
   #undecided = 0;
@@ -79,8 +79,8 @@ export class StreamSource implements PumpSource {
   }
 
   settle(tag: number): void {
-    this.#bytes -= this.#underWay.get(tag)!;
-    this.#underWay.delete(tag);
+    this.#bytes -= this.#inFlight.get(tag)!;
+    this.#inFlight.delete(tag);
     this.#roomMade();
   }
 
@@ -108,7 +108,7 @@ export class StreamSource implements PumpSource {
         this.#missed += page.next - next - page.looked;
         this.#undecided += page.undecided ?? 0;
         next = page.next;
-        // The next page is read while the messages of this one are under way.
+        // The next page is read while the messages of this one are in flight.
         coming = this.#pageOf({ first: next, end });
         for (const row of page.rows) {
           const message = await this.#messageOf(row);
@@ -129,17 +129,17 @@ export class StreamSource implements PumpSource {
   }
 
   #give(message: KeptMessage): void {
-    this.#underWay.set(message.tag, message.bodyBytes);
+    this.#inFlight.set(message.tag, message.bodyBytes);
     this.#bytes += message.bodyBytes;
     this.#listener.taken(message);
   }
 
-  /** Waits until another message may be under way. False: the source is closed. */
+  /** Waits until another message may be in flight. False: the source is closed. */
   async #mayGo(): Promise<boolean> {
     const { clock } = this.#deps;
     for (;;) {
       if (this.#isClosed) return false;
-      const isFull = this.#underWay.size >= this.#options.window() || this.#bytes >= BYTES_MAX;
+      const isFull = this.#inFlight.size >= this.#options.window() || this.#bytes >= BYTES_MAX;
       const waitMs = isFull || this.#isPaused ? undefined : (this.#pace?.waitMs(clock.monotonicMs()) ?? 0);
       if (waitMs === 0) return true;
       await new Promise<void>(resolve => {

@@ -62,7 +62,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
   /** Finds out the progress of the task, and continues it. */
   protected abstract begin(): Promise<void>;
 
-  /** Resolves when nothing is under way any more. Called after the pump has stopped. */
+  /** Resolves when nothing is in progress any more. Called after the pump has stopped. */
   protected abstract released(): Promise<void>;
 
   /** Must be called at the end of each subclass's constructor. */
@@ -83,7 +83,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
     if (this.#end !== undefined) void this.#tellEnd(this.#end);
   }
 
-  /** Waits until everything under way is decided, however long that takes: later, it is not possible to find out what has arrived. */
+  /** Waits until everything in progress is decided, however long that takes: later, it is not possible to find out what has arrived. */
   async stop(): Promise<void> {
     this.#isOver = true;
     await this.#begun;

@@ -22,7 +22,7 @@ export interface Callable {
 }
 
 export interface CallSlotsDependencies<Job> {
-  /** The number of calls under way that the endpoint allows now. Undefined: it backs off, so that waiting is useless. */
+  /** The number of calls in flight that the endpoint allows now. Undefined: it backs off, so that waiting is useless. */
   readonly allowed: (endpoint: Endpoint) => number | undefined;
   /** Begins the call. `ended` must follow, but not at once. */
   readonly begin: (job: Job) => void;

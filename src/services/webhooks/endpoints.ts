@@ -8,7 +8,7 @@ const SLOW_DOWN_MS_MIN = 1_000;
 const BACKOFF_MS_MAX = 300_000;
 /** After a backoff of this length, failures count for their messages again, as with a circuit breaker. */
 const OUTAGE_TIMEOUT_MS = 86_400_000;
-/** The maximum number of calls under way to one URL. After a backoff it is 2, and each success adds one. */
+/** The maximum number of calls in flight to one URL. After a backoff it is 2, and each success adds one. */
 export const URL_CALLS_MAX = 100;
 const CALLS_AFTER_BACKOFF = 2;
 /** The maximum number of hosts, and that of URLs, whose failures are remembered. Beyond it, the one that has not failed for longest is forgotten. */
@@ -45,7 +45,7 @@ interface EndpointFailures {
   reason: string;
 }
 
-/** A call under way. */
+/** A call in flight. */
 export interface EndpointCall {
   readonly endpoint: Endpoint;
   /** Identifies the message. */
@@ -77,7 +77,7 @@ export class Endpoints {
     return this.#backoffsOf(endpoint, nowMs).length > 0;
   }
 
-  /** The time until the next probe of an endpoint that backs off. 0: it does not back off, or its probe is due or under way. */
+  /** The time until the next probe of an endpoint that backs off. 0: it does not back off, or its probe is due or in flight. */
   probeInMs(endpoint: Endpoint, nowMs: number): number {
     return this.#backoffsOf(endpoint, nowMs).reduce((most, { probeMs }) => Math.max(most, probeMs - nowMs), 0);
   }
@@ -86,7 +86,7 @@ export class Endpoints {
     return this.#backoffsOf(endpoint, nowMs).every(({ probeMs, isHalfOpen }) => !isHalfOpen && probeMs <= nowMs);
   }
 
-  /** The maximum number of calls under way to the URL. */
+  /** The maximum number of calls in flight to the URL. */
   callsMax({ url }: Endpoint): number {
     return this.#urls.get(url)?.callsMax ?? URL_CALLS_MAX;
   }

@@ -63,7 +63,7 @@ export class HttpCaller {
   readonly #keeping: readonly Agent[];
   readonly #fresh: readonly Agent[];
   /** Each of them ends a call with a reason. */
-  readonly #underWay = new Set<(why: string) => void>();
+  readonly #inFlight = new Set<(why: string) => void>();
 
   constructor(deps: HttpCallerDependencies) {
     this.#deps = deps;
@@ -102,9 +102,9 @@ export class HttpCaller {
     });
   }
 
-  /** Ends all calls under way. */
+  /** Ends all calls in flight. */
   close(): void {
-    for (const end of [...this.#underWay]) end('before the shovel stopped');
+    for (const end of [...this.#inFlight]) end('before the shovel stopped');
     for (const agent of [...this.#keeping, ...this.#fresh]) agent.destroy();
   }
 
@@ -113,14 +113,14 @@ export class HttpCaller {
     const { clock, timeoutMs } = this.#deps;
     const finish = (): void => {
       cancel();
-      this.#underWay.delete(once);
+      this.#inFlight.delete(once);
     };
     const once = (why: string): void => {
       finish();
       end(why);
     };
     const cancel = clock.after(timeoutMs, () => once(`within ${timeoutMs / 1_000} s`));
-    this.#underWay.add(once);
+    this.#inFlight.add(once);
     return finish;
   }
 

@@ -37,7 +37,7 @@ export interface NameSources {
 export class NameResolver {
   readonly #clock: Pick<Clock, 'after' | 'monotonicMs'>;
   readonly #sources: NameSources;
-  readonly #underWay = new Map<string, Promise<FoundAddresses>>();
+  readonly #inFlight = new Map<string, Promise<FoundAddresses>>();
   #files: { readonly atMs: number; readonly lines: Promise<readonly Lines[]> } | undefined;
   #system: Promise<unknown> = Promise.resolve();
   #systemWaiting = 0;
@@ -49,10 +49,10 @@ export class NameResolver {
 
   /** Returns at least one address, or throws. */
   find(host: string): Promise<FoundAddresses> {
-    let found = this.#underWay.get(host);
+    let found = this.#inFlight.get(host);
     if (found === undefined) {
-      found = this.#find(host).finally(() => this.#underWay.delete(host));
-      this.#underWay.set(host, found);
+      found = this.#find(host).finally(() => this.#inFlight.delete(host));
+      this.#inFlight.set(host, found);
     }
     return found;
   }

@@ -180,7 +180,7 @@ export class Webhook {
     return { state: this.#isBlocked(nowMs) ? 'blocked' : 'running', reason };
   }
 
-  /** Resolves when no calls are under way, or have taken too long. Their messages are called again. */
+  /** Resolves when no calls are in flight, or have taken too long. Their messages are called again. */
   async stop(): Promise<void> {
     this.#isStopping = true;
     this.#reconcile();
@@ -380,7 +380,7 @@ export class Webhook {
       allowed: endpoint => {
         const nowMs = this.#deps.clock.monotonicMs();
         if (this.#endpoints.mayCall(endpoint, nowMs)) return this.#endpoints.callsMax(endpoint);
-        // The probe that is under way may end the backoff in a moment.
+        // The probe that is in flight may end the backoff in a moment.
         return this.#endpoints.probeInMs(endpoint, nowMs) === 0 ? 0 : undefined;
       },
       begin: job => void this.#call(job),

@@ -39,7 +39,7 @@ export class LevelStore implements KeyValueStore {
   #opened: Promise<void> = Promise.resolve();
   #isReopening = false;
   #isFull = false;
-  /** How often the store was opened again. Operations that were under way at that moment end with a meaningless error. */
+  /** How often the store was opened again. Operations that were in progress at that moment end with a meaningless error. */
   #reopenings = 0;
 
   private constructor(level: Level<Uint8Array, Uint8Array>, deps: LevelStoreDependencies) {

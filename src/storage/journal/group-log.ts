@@ -296,7 +296,7 @@ export class GroupLog {
     for (const bodies of this.#bodies) yield* bodies.chunks;
   }
 
-  /** Truncates the log after an index. Bodies of a transfer that is under way stay, because they belong to another log. */
+  /** Truncates the log after an index. Bodies of a transfer that is in progress stay, because they belong to another log. */
   #forgetBehind(index: LogIndex): void {
     const installed = this.#bodies.filter(({ generation }) => generation <= this.base.generation);
     for (const chunks of [this.#entries, ...installed.map(({ chunks }) => chunks)]) {

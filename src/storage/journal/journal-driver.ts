@@ -273,7 +273,7 @@ export class JournalDriver {
     for (let i = 0; i < done; i++) waiting[i]!.durable();
   }
 
-  /** A failed work stays under way, so the journal returns no further one. */
+  /** A failed work stays in progress, so the journal returns no further one. */
   #workedLast({ number, outcome }: Extract<DiskReply, { did: 'work' }>): void {
     if (outcome === 'done') this.core.workCompleted(number);
     this.#written?.();

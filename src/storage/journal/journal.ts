@@ -137,7 +137,7 @@ export class Journal {
   /** Whether nothing was appended since the last idle work. */
   #isQuiet = false;
   #gathering: WorkInHand = newWork(1);
-  #underWay: WorkInHand | undefined;
+  #inProgress: WorkInHand | undefined;
   #isRetry = false;
   #durableThrough = 0;
 
@@ -257,14 +257,14 @@ export class Journal {
     return this.#gathering.number;
   }
 
-  /** The next work. Undefined: one is under way, or there is nothing to do. */
+  /** The next work. Undefined: one is in progress, or there is nothing to do. */
   takeWork(): JournalWork | undefined {
     if (this.#isRetry) {
-      assert(this.#underWay !== undefined, 'nothing to do again');
+      assert(this.#inProgress !== undefined, 'nothing to do again');
       this.#isRetry = false;
-      return { number: this.#underWay.number, operations: this.#underWay.operations };
+      return { number: this.#inProgress.number, operations: this.#inProgress.operations };
     }
-    if (this.#underWay !== undefined) return undefined;
+    if (this.#inProgress !== undefined) return undefined;
     if (this.#hasRecords) this.#closePart();
     this.#reclaim();
     return this.#begin();
@@ -276,7 +276,7 @@ export class Journal {
    * known to belong to none of them. All of this is optional.
    */
   takeIdleWork(): JournalWork | undefined {
-    if (this.#underWay !== undefined || this.#hasRecords) return undefined;
+    if (this.#inProgress !== undefined || this.#hasRecords) return undefined;
     if (this.#isQuiet && !this.#isStated && this.#groups.size > 0) {
       this.#stateGroups();
       this.#closePart();
@@ -294,7 +294,7 @@ export class Journal {
 
   /** Work for the end of the process: see `noteEnd`. */
   takeLastWork(): JournalWork | undefined {
-    if (this.#underWay !== undefined || this.#hasRecords) return undefined;
+    if (this.#inProgress !== undefined || this.#hasRecords) return undefined;
     const complete = this.#writer.isOpen ? this.#batch - 1 : this.#batch;
     this.#gathering.operations.push(...noteEnd(complete, this.#groups.values()));
     return this.#begin();
@@ -306,9 +306,9 @@ export class Journal {
   }
 
   workCompleted(number: number): void {
-    const work = this.#underWay;
+    const work = this.#inProgress;
     assert(work?.number === number, () => `work ${number} is not under way`);
-    this.#underWay = undefined;
+    this.#inProgress = undefined;
     this.#durableThrough = number;
     this.#syncedBatch = Math.max(this.#syncedBatch, work.batch);
     for (const { segment, end } of work.ends) segment.durableEnd = Math.max(segment.durableEnd, end);
@@ -320,7 +320,7 @@ export class Journal {
    * make room. Otherwise, the driver waits.
    */
   workFull(number: number, at: number): boolean {
-    const work = this.#underWay;
+    const work = this.#inProgress;
     assert(work?.number === number && !this.#isRetry, () => `work ${number} is not under way`);
     reached('journal.no-room');
     this.#isRetry = true;
@@ -544,7 +544,7 @@ export class Journal {
   #begin(): JournalWork | undefined {
     const work = this.#gathering;
     if (work.operations.length === 0) return undefined;
-    this.#underWay = work;
+    this.#inProgress = work;
     this.#gathering = newWork(work.number + 1);
     return { number: work.number, operations: work.operations };
   }

@@ -21,7 +21,7 @@ export interface WithheldDependencies {
 
 interface Kept {
   readonly publish: MqttPublish;
-  isUnderWay: boolean;
+  isInFlight: boolean;
 }
 
 /**
@@ -53,7 +53,7 @@ export class WithheldMessages {
     if (!this.#deps.memory.take(costOf(publish))) return undefined;
     const copy = publish.copy();
     copy.producerSequence = this.#deps.numbers.next();
-    this.#kept.set(publish.sequence, { publish: copy, isUnderWay: true });
+    this.#kept.set(publish.sequence, { publish: copy, isInFlight: true });
     return copy.producerSequence;
   }
 
@@ -62,7 +62,7 @@ export class WithheldMessages {
     const line = this.#lines.get(publish.routingKey);
     if (line === undefined || this.keep(publish) === undefined) return false;
     const kept = this.#kept.get(publish.sequence)!;
-    kept.isUnderWay = false;
+    kept.isInFlight = false;
     line.push(kept);
     return true;
   }
@@ -71,7 +71,7 @@ export class WithheldMessages {
   refused(sequence: number): boolean {
     const kept = this.#kept.get(sequence);
     if (kept === undefined) return false;
-    kept.isUnderWay = false;
+    kept.isInFlight = false;
     const { routingKey } = kept.publish;
     const line = getOrCreate(this.#lines, routingKey, () => []);
     if (!line.includes(kept)) {
@@ -121,9 +121,9 @@ export class WithheldMessages {
     this.#isPublishing = true;
     // Without a queue, a message has its result at once, and the next one is the first.
     let last: Kept | undefined;
-    for (let [first] = line; first !== undefined && first !== last && !first.isUnderWay; [first] = line) {
+    for (let [first] = line; first !== undefined && first !== last && !first.isInFlight; [first] = line) {
       last = first;
-      first.isUnderWay = true;
+      first.isInFlight = true;
       this.#deps.publish(first.publish);
     }
     this.#isPublishing = false;

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type PlacedFinding, problemsOf } from '../../../../src/admin/diagnostics/problems.ts';
 import type { ClusterState } from '../../../../src/broker/operators/cluster-state.ts';
-import type { MoveUnderWay } from '../../../../src/service-definitions/shovel/move.ts';
+import type { MoveInProgress } from '../../../../src/service-definitions/shovel/move.ts';
 
 const WELL: ClusterState = {
   cluster: { id: '1', name: 'test' },
@@ -32,7 +32,7 @@ it('is silent while all is well', () => {
 
 it('tells of a move from or to another broker', () => {
   const move = { name: 'old:5672', management: 'http://old:15672', to: 'here', queues: 20 } as const;
-  const tell = (about: MoveUnderWay): unknown =>
+  const tell = (about: MoveInProgress): unknown =>
     problemsOf(WELL, [], undefined, { move: about }).map(({ level, text }) => `${level}: ${text}`);
   expect(tell(move)).toEqual(['note: a migration from old:5672 is in progress, with 20 queues']);
   expect(tell({ ...move, to: 'there', queues: 1 })).toEqual([
