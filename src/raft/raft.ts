@@ -75,12 +75,12 @@ export class Raft {
   readonly #core: Core;
   #writesTaken = 0;
   #role: SoftState;
-  #commitTold: LogIndex;
+  #reportedCommit: LogIndex;
 
   constructor(options: RaftOptions, recovered: RecoveredState, random: Random) {
     this.#core = new Core(options, recovered, random);
     this.#role = { role: 'follower', term: this.#core.term, leader: undefined };
-    this.#commitTold = this.#core.log.applied;
+    this.#reportedCommit = this.#core.log.applied;
     if (options.electsSoon) expectNoLeader(this.#core);
   }
 
@@ -374,10 +374,10 @@ export class Raft {
     const { messages, reads, fetches, snapshotsWanted } = core;
     const asked = messages.length + reads.length + fetches.length + snapshotsWanted.length > 0;
     const { commit } = core.log;
-    if (write === undefined && !roleChanged && install === undefined && !asked && commit === this.#commitTold) {
+    if (write === undefined && !roleChanged && install === undefined && !asked && commit === this.#reportedCommit) {
       return undefined;
     }
-    this.#commitTold = commit;
+    this.#reportedCommit = commit;
     core.installDue = false;
     core.messages = [];
     core.reads = [];

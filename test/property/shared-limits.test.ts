@@ -37,7 +37,7 @@ class Limited {
   #limit = new SharedLimit();
   #term = 1;
   /** Queues whose numbers the node does not know yet, and permits that have not arrived. */
-  readonly #untold = new Set<QueueId>();
+  readonly #unreported = new Set<QueueId>();
   readonly #permits: Command[] = [];
   #revision = 0;
   #last = 0;
@@ -65,8 +65,8 @@ class Limited {
     for (let i = 0; ; i++) {
       expect(i).toBeLessThan(100);
       const nowMs = driver.index + driver.waitedMs;
-      for (const id of isAll || this.#random.next() < 0.5 ? this.#untold : []) {
-        this.#untold.delete(id);
+      for (const id of isAll || this.#random.next() < 0.5 ? this.#unreported : []) {
+        this.#unreported.delete(id);
         const use = browser.limitUse(id);
         if (use === undefined) this.#limit.forget(String(id));
         else this.#limit.told(String(id), use, nowMs);
@@ -86,7 +86,7 @@ class Limited {
     for (const { consumer, number } of driver.deliveries(effects)) this.#held.push({ consumer, number });
     driver.machine.checkInvariants();
     const told = effects.hasNewLimiter ? driver.machine.browser.limitedQueues() : effects.limited;
-    for (const id of told) this.#untold.add(id);
+    for (const id of told) this.#unreported.add(id);
   }
 
   #config(): Partial<QueueConfig> {

@@ -15,7 +15,7 @@ import type { AutoAckClient } from '../../broker/session/listing/auto-ack-client
 import type { SilentClient } from '../../broker/session/listing/silence.ts';
 import type { UnconfirmedPublisher } from '../../broker/session/listing/unconfirmed-publishers.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
+import { CLOCK_OFFSET_REPORTED_MS } from '../../cluster/peers/node-gossip.ts';
 import { HELD_GROUPS_MAX, RATE_MAX } from '../../queue/commands/limits.ts';
 import { type Backlog, backlogsOf, pausedQueuesOf, withHolders } from './backlogs.ts';
 import { droppingQueuesOf, togetherDropped } from './dropping-lists.ts';
@@ -42,7 +42,7 @@ import {
 const FOUND_MAX = 20;
 
 /** Shards that are less ahead catch up within minutes. */
-const AHEAD_TOLD_MS = 60_000;
+const AHEAD_REPORTED_MS = 60_000;
 
 /** What a node knows of itself, its clients and shovels. */
 export interface ProblemSources {
@@ -103,7 +103,7 @@ const PROBLEMS = {
     find: ({ members }, max) =>
       members
         .clockOffsets()
-        .filter(({ aheadMs }) => Math.abs(aheadMs) > CLOCK_OFFSET_TOLD_MS)
+        .filter(({ aheadMs }) => Math.abs(aheadMs) > CLOCK_OFFSET_REPORTED_MS)
         .slice(0, max),
     join: found => [...new Map(found.map(one => [one.name, one])).values()],
     tell: ({ name, aheadMs }) => ({
@@ -336,7 +336,7 @@ const PROBLEMS = {
     find: ({ replicas, shardClocks }) => {
       const led = [...replicas.shards()].filter(({ driver }) => driver.isServing);
       const aheadMs = Math.max(0, ...led.map(({ group }) => shardClocks.aheadMs({ kind: 'shard', group })));
-      return aheadMs > AHEAD_TOLD_MS ? [{ aheadMs }] : [];
+      return aheadMs > AHEAD_REPORTED_MS ? [{ aheadMs }] : [];
     },
     join: found => (found.length === 0 ? [] : [{ aheadMs: Math.max(...found.map(({ aheadMs }) => aheadMs)) }]),
     tell: ({ aheadMs }) => ({

@@ -11,7 +11,7 @@ import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
-import { CLOCK_OFFSET_TOLD_MS } from '../../cluster/peers/node-gossip.ts';
+import { CLOCK_OFFSET_REPORTED_MS } from '../../cluster/peers/node-gossip.ts';
 import type { Preparing } from '../../cluster/standby/handed-clients.ts';
 import { queuesAtRisk } from '../../cluster/standby/promotion.ts';
 import type { StandbyState } from '../../cluster/standby/recovery-point-maker.ts';
@@ -169,7 +169,7 @@ export class SwitchoverCoordinator {
     if (state.alarm !== undefined) return `${standbyAlarmText(name, state.alarm)}, so it would block publishers`;
     // The promoted standby is the only voter, so the time of the shards jumps to its clock (R28).
     const { aheadMs = 0 } = members.clockOffsets().find(one => one.name === name) ?? {};
-    if (aheadMs > CLOCK_OFFSET_TOLD_MS)
+    if (aheadMs > CLOCK_OFFSET_REPORTED_MS)
       return `the clock of standby ${name} is ${lengthText(Math.round(aheadMs / 1_000) * 1_000)} ahead, so messages would expire early: set the clocks of both sites by NTP`;
     return state.upToMs === undefined ? `standby ${name} is catching up` : undefined;
   }

@@ -9,7 +9,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { turnsOf } from '../lists/loop-share.ts';
 
 /** The maximum number of policies that the status names. */
-const TOLD_MAX = 20;
+const LISTED_MAX = 20;
 
 interface IdlePolicyDependencies {
   readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'parameters'>;
@@ -44,9 +44,9 @@ export async function idlePolicies(deps: IdlePolicyDependencies): Promise<Proble
       }
     }
     for (const [selection, problem] of problems) if (unproven.has(selection)) found.push(problem);
-    if (found.length >= TOLD_MAX) break;
+    if (found.length >= LISTED_MAX) break;
   }
-  return found.slice(0, TOLD_MAX);
+  return found.slice(0, LISTED_MAX);
 }
 
 const isForQueues = ({ policy }: Selection): boolean =>

@@ -9,7 +9,7 @@ import {
   type Problem,
   timeText,
 } from '../../broker/operators/problem.ts';
-import { BEHIND_TOLD_MS, standbyAlarmText, standbyState } from '../../broker/operators/standby-row.ts';
+import { BEHIND_REPORTED_MS, standbyAlarmText, standbyState } from '../../broker/operators/standby-row.ts';
 import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { getOrCreate } from '../../lib/maps.ts';
@@ -48,7 +48,7 @@ export interface FurtherFacts {
 }
 
 /** The maximum number of findings that are listed individually. */
-const FINDINGS_TOLD_MAX = 20;
+const FINDINGS_LISTED_MAX = 20;
 
 interface Facts extends ClusterState, FurtherFacts {
   readonly findings: readonly PlacedFinding[];
@@ -173,7 +173,7 @@ function* ofStandbys({ standbys, awaitedMessages }: Facts): Generator<Problem> {
         command: 'warren cluster standby',
       };
     }
-    if (state === 'ready' && behindMs < BEHIND_TOLD_MS) continue;
+    if (state === 'ready' && behindMs < BEHIND_REPORTED_MS) continue;
     const known =
       upToMs === undefined ? 'is not ready for a failover yet' : `has nothing newer than ${timeText(upToMs)}`;
     const end = state === 'unknown' ? 'its state is unknown' : known;
@@ -187,18 +187,20 @@ function* ofStandbys({ standbys, awaitedMessages }: Facts): Generator<Problem> {
 }
 
 /** The maximum number of virtual hosts with a warning about failed jobs, and of queues that each warning names. */
-const FAILED_VHOSTS_TOLD_MAX = 20;
-const FAILED_QUEUES_TOLD_MAX = 5;
+const FAILED_VHOSTS_LISTED_MAX = 20;
+const FAILED_QUEUES_LISTED_MAX = 5;
 
 /** Each virtual host has its own warning, because users may see the queues of some virtual hosts only. */
 function ofFailedJobs({ failedJobs = [] }: Facts): Problem[] {
   const vhosts = new Map<string, FailedJobs[]>();
   for (const one of failedJobs) getOrCreate(vhosts, one.vhost, () => []).push(one);
-  return [...vhosts].slice(0, FAILED_VHOSTS_TOLD_MAX).map(([vhost, queues]) => {
+  return [...vhosts].slice(0, FAILED_VHOSTS_LISTED_MAX).map(([vhost, queues]) => {
     const sorted = queues.sort((a, b) => b.count - a.count);
     const count = sorted.reduce((sum, { count: each }) => sum + each, 0);
     const least = sorted.some(({ isMore }) => isMore) ? 'more than ' : '';
-    const named = sorted.slice(0, FAILED_QUEUES_TOLD_MAX).map(({ queue, count: each }) => `${queue} ${grouped(each)}`);
+    const named = sorted
+      .slice(0, FAILED_QUEUES_LISTED_MAX)
+      .map(({ queue, count: each }) => `${queue} ${grouped(each)}`);
     const more = sorted.length > named.length ? [`${sorted.length - named.length} more queues`] : [];
     const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
     return {
@@ -247,7 +249,7 @@ function* ofSchedules({ waitingSchedules }: Facts): Generator<Problem> {
 }
 
 /** The maximum number of virtual hosts whose queues are named for a lost shard, and of the queues of each. */
-const LOST_TOLD_MAX = 20;
+const LOST_LISTED_MAX = 20;
 
 /** Each virtual host has its own problem, because users may see the queues of some virtual hosts only. */
 function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Generator<Problem> {
@@ -262,10 +264,10 @@ function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Genera
     yield { level: 'error', text, ...remedy, about: { kind: 'shard', name: String(shard) } };
     const vhosts = new Map<string, string[]>();
     for (const { vhost, name } of queues) getOrCreate(vhosts, vhost, () => []).push(name);
-    for (const [vhost, names] of [...vhosts].slice(0, LOST_TOLD_MAX)) {
-      const more = names.length > LOST_TOLD_MAX ? ` and ${grouped(names.length - LOST_TOLD_MAX)} more` : '';
+    for (const [vhost, names] of [...vhosts].slice(0, LOST_LISTED_MAX)) {
+      const more = names.length > LOST_LISTED_MAX ? ` and ${grouped(names.length - LOST_LISTED_MAX)} more` : '';
       const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
-      const text = `queues of shard ${shard}${place} are not available: ${names.slice(0, LOST_TOLD_MAX).join(', ')}${more}`;
+      const text = `queues of shard ${shard}${place} are not available: ${names.slice(0, LOST_LISTED_MAX).join(', ')}${more}`;
       yield { level: 'error', text, ...remedy, about: { kind: 'queue', vhost, name: names[0]! } };
     }
   }
@@ -292,7 +294,7 @@ function* ofShards({ shards, nodes, lostShards = [], lostMajority }: Facts): Gen
 }
 
 /** Operators who look once a day learn of it in time. */
-const FULL_TOLD_MS = 3 * 24 * 60 * 60 * 1_000;
+const FULL_REPORTED_MS = 3 * 24 * 60 * 60 * 1_000;
 
 function* ofTrends({ nodes, fillingDisks }: Facts): Generator<Problem> {
   for (const { name, facts, diskAlarm, memoryAlarm } of nodes) {
@@ -301,7 +303,7 @@ function* ofTrends({ nodes, fillingDisks }: Facts): Generator<Problem> {
     const about = { kind: 'node', name } as const;
     // The warning about histories is more precise.
     const isTold = diskAlarm || fillingDisks.some(({ node }) => node === name);
-    if (disk < FULL_TOLD_MS && !isTold) {
+    if (disk < FULL_REPORTED_MS && !isTold) {
       const text = `at the present rate, the disk of node ${name} is full in ${lengthText(disk)}, and publishers are blocked`;
       yield {
         level: 'warning',
@@ -310,7 +312,7 @@ function* ofTrends({ nodes, fillingDisks }: Facts): Generator<Problem> {
         about,
       };
     }
-    if (memory < FULL_TOLD_MS && !memoryAlarm) {
+    if (memory < FULL_REPORTED_MS && !memoryAlarm) {
       const text = `at the present rate, the memory of node ${name} is full in ${lengthText(memory)}, and publishers are blocked`;
       yield {
         level: 'warning',
@@ -407,14 +409,14 @@ const MENDED: Readonly<Record<Finding['kind'], string>> = {
 };
 
 function* ofTopology({ findings }: Facts): Generator<Problem> {
-  for (const { vhost, kind, text, about } of findings.slice(0, FINDINGS_TOLD_MAX)) {
+  for (const { vhost, kind, text, about } of findings.slice(0, FINDINGS_LISTED_MAX)) {
     const level = kind === 'ignored-argument' ? 'note' : 'warning';
     yield { level, text, next: MENDED[kind], about: { ...about, vhost }, kind };
   }
-  const more = findings.length - FINDINGS_TOLD_MAX;
+  const more = findings.length - FINDINGS_LISTED_MAX;
   if (more <= 0) return;
   const next = 'see the topology of each virtual host';
-  const isHarmless = findings.slice(FINDINGS_TOLD_MAX).every(({ kind }) => kind === 'ignored-argument');
+  const isHarmless = findings.slice(FINDINGS_LISTED_MAX).every(({ kind }) => kind === 'ignored-argument');
   yield { level: isHarmless ? 'note' : 'warning', text: `${more} more problems in the topology`, next };
 }
 

@@ -56,7 +56,7 @@ export const standbyAlarmText = (name: string, alarm: NonNullable<StandbyRow['al
   `standby ${name} has little ${alarm === 'disk' ? 'disk space' : 'memory'} left`;
 
 /** A standby is usually about a second behind. */
-export const BEHIND_TOLD_MS = 30_000;
+export const BEHIND_REPORTED_MS = 30_000;
 
 export const standbyState = ({
   isUp,

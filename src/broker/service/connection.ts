@@ -106,7 +106,7 @@ export class Connection implements BrokerConnection, ListedConnection {
   /** When the user was first seen without any permission in the virtual host. */
   #clearedMs: number | undefined;
   /** The version of the permissions that the listener knows. */
-  #toldVersion: number;
+  #reportedVersion: number;
   #isClosed = false;
   #isDismissed = false;
   /** Whether the broker ends the connection without a fault of the client. */
@@ -121,7 +121,7 @@ export class Connection implements BrokerConnection, ListedConnection {
     const { request, by } = options;
     this.#permission = request.identity.permission(request.vhost);
     this.#permissionVersion = request.identity.version;
-    this.#toldVersion = this.#permissionVersion;
+    this.#reportedVersion = this.#permissionVersion;
     this.#access = new SessionAccess(request, topology, reason => {
       if (!request.notesRefusals) by?.did({ event: 'access.refused', vhost: request.vhost, reason });
     });
@@ -332,8 +332,8 @@ export class Connection implements BrokerConnection, ListedConnection {
       return;
     }
     this.#recheckPermission(nowMs);
-    if (version === this.#toldVersion || this.#clearedMs !== undefined) return;
-    this.#toldVersion = version;
+    if (version === this.#reportedVersion || this.#clearedMs !== undefined) return;
+    this.#reportedVersion = version;
     this.#deps.listener.permissionsChanged?.();
   }
 

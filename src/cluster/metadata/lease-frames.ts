@@ -32,8 +32,8 @@ export const decodeTopologyApplied = (payload: Uint8Array): ValueOf<typeof appli
   decoded(appliedFrame, payload);
 
 /** The current time of a shard, according to its leader (R28). */
-const toldTime = record({ group: number<GroupId>('u32'), timeMs: number('f64') });
-export type ToldTime = ValueOf<typeof toldTime>;
+const reportedTime = record({ group: number<GroupId>('u32'), timeMs: number('f64') });
+export type ReportedTime = ValueOf<typeof reportedTime>;
 
 /** The regular message of each node to all others. */
 const gossip = record({
@@ -45,7 +45,7 @@ const gossip = record({
    */
   flags: flags('disk', 'memory', 'isLeaving'),
   /** The times of the shards that the node leads. Earlier releases do not send them. */
-  times: rest(toldTime),
+  times: rest(reportedTime),
 });
 export type Gossip = ValueOf<typeof gossip>;
 export type NodeState = Pick<Gossip, 'disk' | 'memory' | 'isLeaving'>;

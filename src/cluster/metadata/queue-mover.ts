@@ -47,7 +47,7 @@ const COMMAND_HEAD_BYTES = 32;
 /** A list of held groups is told again after one look for each of this many groups, because it is a large entry in the log. */
 const GROUPS_PER_CHECK = 250;
 
-interface Told {
+interface LastReport {
   /** The numbers that the new shard knows. */
   readonly text: string;
   /** The number of checks until it hears newer ones. */
@@ -58,7 +58,7 @@ interface Told {
 export class QueueMover {
   readonly #deps: QueueMoverDependencies;
   /** By queue with two partitions, of which this node leads or has led the old one. */
-  readonly #told = new Map<QueueId, Told>();
+  readonly #lastReports = new Map<QueueId, LastReport>();
 
   constructor(deps: QueueMoverDependencies) {
     this.#deps = deps;
@@ -108,7 +108,8 @@ export class QueueMover {
     const { machine, driver } = this.#deps.metadata();
     const { topology } = machine;
     // Another leader may have ended the partition.
-    for (const known of this.#told.keys()) if (!isInFormerShard(topology.queueById(known))) this.#told.delete(known);
+    for (const known of this.#lastReports.keys())
+      if (!isInFormerShard(topology.queueById(known))) this.#lastReports.delete(known);
     const record = topology.queueById(queue);
     const end = (): PartitionEnd => ({ topologyIndex: driver.applied.index, isDeleted: record === undefined });
     // This node has not applied the move yet, so its record says nothing about this partition. Leaders of earlier releases may not wait for it.
@@ -117,12 +118,15 @@ export class QueueMover {
     // waiting for this one to take the queue back.
     if (record === undefined || (record.moves ?? 0) > move || !isInFormerShard(record)) return end();
     assert(record.moves === move, 'only the partition of the last move tells its numbers');
-    const told = this.#told.get(queue);
+    const told = this.#lastReports.get(queue);
     const isEarly = left === 'messages' && told !== undefined && told.checksLeft-- > 0;
     const text = isEarly ? told.text : JSON.stringify({ ...numbers, entry: 0 });
     if (left === undefined || told?.text !== text) {
       await this.#tell(gateway, record, numbers);
-      this.#told.set(queue, { text, checksLeft: Math.floor((numbers.heldGroups?.length ?? 0) / GROUPS_PER_CHECK) });
+      this.#lastReports.set(queue, {
+        text,
+        checksLeft: Math.floor((numbers.heldGroups?.length ?? 0) / GROUPS_PER_CHECK),
+      });
     }
     if (left === 'messages' || (left === 'letters' && record.previous === undefined)) return undefined;
     const { ready, unacked, resting } = numbers;
@@ -130,7 +134,7 @@ export class QueueMover {
     const ended = await gateway.changePlaces(endPartition({ queue, number: move, leavesLetters: left === 'letters' }));
     if (!ended.ok) throw new Error(`group 0 has not ended the old partition of queue ${queue}`);
     if (left === 'letters') return undefined;
-    this.#told.delete(queue);
+    this.#lastReports.delete(queue);
     return end();
   }
 

@@ -27,7 +27,7 @@ import type { SnapshotChunk, SnapshotRequest } from '../../replication/replica/s
 import { StragglerSweep, type SweepOptions } from '../../replication/replica/straggler-sweep.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import { type Formation, metadataMembership } from '../metadata/formation.ts';
-import type { ToldTime } from '../metadata/lease-frames.ts';
+import type { ReportedTime } from '../metadata/lease-frames.ts';
 import {
   MetadataGroup,
   type MetadataGroupDependencies,
@@ -160,7 +160,7 @@ export class Replicas {
   }
 
   /** Returns the shard times of the shards that this node leads. */
-  times(): ToldTime[] {
+  times(): ReportedTime[] {
     const led = [...this.#shards.values()].filter(({ driver }) => driver.isServing);
     return led.map(({ group, leaderRole }) => ({ group, timeMs: leaderRole.timeMs }));
   }

@@ -26,7 +26,7 @@ export class LoadExchange {
   readonly #others = new Map<NodeId, Map<string, number>>();
   /** Nodes that need a full report. */
   readonly #behind = new Set<NodeId>();
-  #told: { readonly load: NodeLoad; readonly version: number } | undefined;
+  #lastReported: { readonly load: NodeLoad; readonly version: number } | undefined;
 
   constructor(deps: LoadExchangeDependencies) {
     this.#deps = deps;
@@ -70,8 +70,8 @@ export class LoadExchange {
     if (load === undefined) return;
     const access = this.#deps.access();
     const changed = load.takeChanged();
-    if (this.#told?.load !== load || this.#told.version !== access.version) {
-      this.#told = { load, version: access.version };
+    if (this.#lastReported?.load !== load || this.#lastReported.version !== access.version) {
+      this.#lastReported = { load, version: access.version };
       for (const node of this.#deps.peers.nodes()) this.#behind.add(node);
     }
     const news = encode(limited(changed, access), { isAll: false });

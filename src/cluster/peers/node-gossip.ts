@@ -1,7 +1,13 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { NodeId } from '../../lib/ids.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
-import { decodeGossip, encodeGossip, type Gossip, type Shortages, type ToldTime } from '../metadata/lease-frames.ts';
+import {
+  decodeGossip,
+  encodeGossip,
+  type Gossip,
+  type ReportedTime,
+  type Shortages,
+} from '../metadata/lease-frames.ts';
 import type { Peers } from './peers.ts';
 
 export interface NodeGossipDependencies {
@@ -9,20 +15,20 @@ export interface NodeGossipDependencies {
   readonly clock: Clock;
   readonly peers: Peers;
   readonly own: () => Shortages;
-  readonly times: { own(): readonly ToldTime[]; told(leader: NodeId, time: ToldTime): void };
+  readonly times: { own(): readonly ReportedTime[]; told(leader: NodeId, time: ReportedTime): void };
 }
 
 const NO_NEWS: Omit<Gossip, 'wallMs'> = { disk: false, memory: false, isLeaving: false, times: [] };
 
 /** Gossip about other clocks can be as old as the lease of a node, so smaller differences may not be real. */
-export const CLOCK_OFFSET_TOLD_MS = 30_000;
+export const CLOCK_OFFSET_REPORTED_MS = 30_000;
 
 /** State that the nodes send each other with each renewal of their leases, and at once when it changes. */
 export class NodeGossip {
   readonly #deps: NodeGossipDependencies;
   readonly #others = new Map<NodeId, Gossip & { readonly heardMs: number }>();
   /** The shortages that were sent last. A change is sent at once: under full load, the next regular message may come too late. */
-  #told: Shortages = { disk: false, memory: false };
+  #lastReported: Shortages = { disk: false, memory: false };
   #isLeaving = false;
   /** Cached, because it is read with every publish. */
   #isAnyShortOfMemory = false;
@@ -42,9 +48,9 @@ export class NodeGossip {
 
   tell(): void {
     const { clock, peers, own, times } = this.#deps;
-    this.#told = own();
+    this.#lastReported = own();
     const gossip = encodeGossip({
-      ...this.#told,
+      ...this.#lastReported,
       isLeaving: this.#isLeaving,
       wallMs: clock.wallMs(),
       times: times.own(),
@@ -70,7 +76,7 @@ export class NodeGossip {
   tick(): void {
     this.#reconcile();
     const { disk, memory } = this.#deps.own();
-    const told = this.#told;
+    const told = this.#lastReported;
     if (disk !== told.disk || memory !== told.memory) this.tell();
   }
 

@@ -1,7 +1,7 @@
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import type { MessageFields } from '../../message/message-block.ts';
-import type { ToldTime } from '../metadata/lease-frames.ts';
+import type { ReportedTime } from '../metadata/lease-frames.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import { SLOWING } from '../shard/shard-time.ts';
 import type { VolatileShard } from '../shard/volatile-shard.ts';
@@ -33,7 +33,7 @@ export class ShardClocks {
   }
 
   /** Returns the times that this node tells the others. Group 0 stands for the queues in its memory. */
-  own(): ToldTime[] {
+  own(): ReportedTime[] {
     const { self, replicas, volatile } = this.#deps;
     const times = replicas().times();
     const volatileMs = volatile()?.leaderRole.timeMs;
@@ -43,7 +43,7 @@ export class ShardClocks {
   }
 
   /** Called twice a second with the time of each shard, and of the queues in the memory of `node` if the group is 0. */
-  told(node: NodeId, { group, timeMs }: ToldTime): void {
+  told(node: NodeId, { group, timeMs }: ReportedTime): void {
     if (node !== this.#deps.self) this.#deps.replicas().shard(group)?.timeTold(node, timeMs);
     this.#aheadMs.set(group || -node, timeMs - this.#deps.wallMs());
   }

@@ -54,7 +54,7 @@ const ASIDE_AFTER_MS = 250;
 const CROWD = 1_000;
 const POSTPONED_MS = 10_000;
 /** The number of finished dead letters after which the homes that took them are told. */
-const TOLD_EVERY = 1_000;
+const REPORT_EVERY = 1_000;
 /** The maximum number of dead letters that one command sets aside, and that an operator drops in one step. */
 const STEP_MAX = 10_000;
 /** The maximum pause between attempts for a deleted queue. Each pause is twice as long as the one before. */
@@ -445,7 +445,7 @@ export class DeadLetterSender {
   /** Tells the homes which dead letters will not be sent again, so that they can forget them. */
   #tellHomes(box: DeadLetterBox, course: Course): void {
     const through = box.firstNumber - 1;
-    if (through < course.toldThrough + TOLD_EVERY) return;
+    if (through < course.toldThrough + REPORT_EVERY) return;
     course.toldThrough = through;
     const moves = this.#deps.machine.movesOf(box.queue);
     if (moves !== undefined) this.#deps.router()?.over({ source: box.queue, moves, through }, course.homes);

@@ -15,14 +15,14 @@ type Ten = [number, number, number, number, number, number, number, number, numb
 const PAGE_SAMPLES = 2_000;
 
 /** A sample for another node: the ages of its beginning and its end, because clocks differ, then the numbers of `FIELDS`. */
-type ToldSample = readonly number[];
+type ReportedSample = readonly number[];
 /** Counters of a queue, which never decrease. */
 const GROWING = ['published', 'delivered', 'got', 'returned', 'settled'] as const;
 /** The order is that of answers to other nodes. */
 export const FIELDS = [...GROWING, 'ready', 'unacked', 'resting', 'timed', 'workedMs'] as const;
 
 export interface SamplesPage {
-  readonly queues: readonly (readonly [QueueId, readonly ToldSample[]])[];
+  readonly queues: readonly (readonly [QueueId, readonly ReportedSample[]])[];
   /** The number of requested queues that this page covers; the rest must be requested again. */
   readonly count: number;
 }
@@ -57,7 +57,7 @@ export class QueueSamples {
 
   /** Returns the history of these queues for another node that has replicas of them. */
   page(wanted: readonly QueueId[], nowMs: number): SamplesPage {
-    const queues: [QueueId, ToldSample[]][] = [];
+    const queues: [QueueId, ReportedSample[]][] = [];
     let [count, samples] = [0, 0];
     for (const queue of wanted) {
       if (samples >= PAGE_SAMPLES) break;

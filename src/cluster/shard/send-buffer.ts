@@ -93,7 +93,7 @@ export class SendBuffer {
   readonly #stale = new Set<QueueId>();
   #staleThrough = 0;
   /** The topology index in the last report to the shard, and whether outcomes have arrived since that the shard still keeps. */
-  #toldTopologyIndex = 0;
+  #reportedTopologyIndex = 0;
   #hasSeenOutcomes = false;
 
   constructor(options: SendBufferOptions, deps: SendBufferDependencies) {
@@ -276,7 +276,7 @@ export class SendBuffer {
    */
   get hasReport(): boolean {
     if (!this.isIdle || this.#ring.next === 1) return false;
-    return this.#hasSeenOutcomes || this.#toldTopologyIndex < this.#deps.topologyIndex();
+    return this.#hasSeenOutcomes || this.#reportedTopologyIndex < this.#deps.topologyIndex();
   }
 
   /** Returns a batch without commands, which only reports. */
@@ -284,17 +284,17 @@ export class SendBuffer {
     const topologyIndex = this.#deps.topologyIndex();
     const bytes = new Uint8Array(BATCH_HEADER_BYTES);
     this.#writeHeader(bytes, { firstSequence: this.#ring.next, topologyIndex, commandCount: 0 });
-    this.#told(topologyIndex);
+    this.#noteReport(topologyIndex);
     return bytes;
   }
 
   /** Called when the leader may not have received the last report. */
   forgetReports(): void {
-    this.#toldTopologyIndex = 0;
+    this.#reportedTopologyIndex = 0;
   }
 
-  #told(topologyIndex: number): void {
-    this.#toldTopologyIndex = topologyIndex;
+  #noteReport(topologyIndex: number): void {
+    this.#reportedTopologyIndex = topologyIndex;
     this.#hasSeenOutcomes = false;
   }
 
@@ -373,7 +373,7 @@ export class SendBuffer {
     if (bytes.buffer === this.#piece.buffer) this.#memory.shorten(this.#piece, bytes.length);
     else Arena.release(this.#piece);
     this.#writer = new ByteWriter(NO_PIECE);
-    this.#told(this.#openTopologyIndex);
+    this.#noteReport(this.#openTopologyIndex);
     this.#openFirst = last + 1;
     this.#batches.push({ first, last, bytes });
     this.#keptBytes += bytes.length;

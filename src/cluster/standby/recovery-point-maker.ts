@@ -41,7 +41,7 @@ const STANDBY_ANSWER_MS = 20_000;
 /** A standby that has not answered for this time is asked for its state, even if there is no recovery point. */
 const ASK_AFTER_MS = 2_000;
 /** The number of failed attempts in a row from which on they are reported. Single ones are usual when leaders change. */
-const FAILURES_TOLD = 5;
+const FAILURES_UNTIL_REPORT = 5;
 
 const TOO_SLOW = 'nodes do not answer in time, for example because they are short of CPU';
 const NO_LEADER = 'a shard has no leader';
@@ -143,9 +143,9 @@ export class RecoveryPointMaker {
     this.#pausedUntilMs = clock.monotonicMs() + this.#holdMs;
     if (typeof found === 'string') {
       if (found === TOO_SLOW) this.#holdMs = Math.min(this.#holdMs * 2, HOLD_MS_MAX);
-      if (++this.#failures === FAILURES_TOLD)
+      if (++this.#failures === FAILURES_UNTIL_REPORT)
         logger.warn({ reason: found }, 'standbys fall behind: the cluster cannot set a recovery point');
-      if (this.#failures >= FAILURES_TOLD) this.#problem = found;
+      if (this.#failures >= FAILURES_UNTIL_REPORT) this.#problem = found;
       return;
     }
     if (this.#problem !== undefined)

@@ -14,7 +14,7 @@ import { SpanSender } from './span-sender.ts';
 /** A collector that takes longer is treated as unavailable. */
 const TIMEOUT_MS = 10_000;
 /** How long operators are informed that the rate limit has left out spans. */
-const OMITTED_TOLD_MS = 60_000;
+const OMITTED_REPORTED_MS = 60_000;
 
 /** Sends the spans of a node's broker to the collector (docs/operate/tracing.md). */
 export class Tracing {
@@ -60,7 +60,7 @@ export class Tracing {
       lost,
       trouble,
       omitted,
-      isLimited: omittedAgoMs < OMITTED_TOLD_MS,
+      isLimited: omittedAgoMs < OMITTED_REPORTED_MS,
     };
   }
 

@@ -15,10 +15,10 @@ export class OutcomeLedger {
   #numbered = 0;
   /** All messages up to this number have an outcome. */
   #decidedTo = 0;
-  #toldTo = 0;
+  #reportedThrough = 0;
   /** Ranges with an outcome after a gap: first number to last. */
   readonly #ahead = new Map<number, number>();
-  #untold: PublishOutcome[] = [];
+  #unreported: PublishOutcome[] = [];
 
   constructor(mode: ConfirmMode) {
     this.#mode = mode;
@@ -30,7 +30,7 @@ export class OutcomeLedger {
   }
 
   get untoldCount(): number {
-    return this.#untold.length;
+    return this.#unreported.length;
   }
 
   /** Whether every message has an outcome. */
@@ -45,7 +45,7 @@ export class OutcomeLedger {
   confirmed(first: number, last: number): void {
     this.#decided(first, last);
     if (this.#mode === ConfirmMode.CUMULATIVE || this.#mode === ConfirmMode.NONE) return;
-    const previous = this.#untold.at(-1);
+    const previous = this.#unreported.at(-1);
     if (previous?.status === PublishStatus.CONFIRMED && previous.last === BigInt(first - 1))
       previous.last = BigInt(last);
     else this.#tell(first, last, PublishStatus.CONFIRMED, '', '');
@@ -63,12 +63,12 @@ export class OutcomeLedger {
 
   /** Returns the outcomes that were not sent yet. Undefined if there are none. */
   take(): PublishResponse | undefined {
-    if (this.#untold.length === 0 && this.#toldTo === this.#decidedTo) return undefined;
+    if (this.#unreported.length === 0 && this.#reportedThrough === this.#decidedTo) return undefined;
     const response = create(PublishResponseSchema);
-    response.outcomes = this.#untold;
+    response.outcomes = this.#unreported;
     response.confirmedTo = BigInt(this.#decidedTo);
-    this.#untold = [];
-    this.#toldTo = this.#decidedTo;
+    this.#unreported = [];
+    this.#reportedThrough = this.#decidedTo;
     return response;
   }
 
@@ -79,7 +79,7 @@ export class OutcomeLedger {
     outcome.status = status;
     outcome.reason = reason;
     outcome.text = text;
-    this.#untold.push(outcome);
+    this.#unreported.push(outcome);
   }
 
   #decided(first: number, last: number): void {

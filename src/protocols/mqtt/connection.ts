@@ -41,7 +41,7 @@ import {
   Reason,
 } from './packets/spec.ts';
 import type { RetainedMessages } from './retained/retained-messages.ts';
-import { termsOf, told } from './session-terms.ts';
+import { connackProperties, termsOf } from './session-terms.ts';
 import type { Departures } from './wills/departures.ts';
 import type { Wills } from './wills/wills.ts';
 
@@ -257,7 +257,7 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
     this.parser.cutsPublishes = connect.version !== MQTT_5;
     this.cancelDeadline();
     this.keepAlive = this.#watch(connect.keepAliveSeconds);
-    if (!this.#writer.connack(Reason.success, opened.isPresent, told(connect, terms, clientId, limits))) {
+    if (!this.#writer.connack(Reason.success, opened.isPresent, connackProperties(connect, terms, clientId, limits))) {
       return mqttError(Reason.packetTooLarge, `the client accepts at most ${terms.packetBytesMax} bytes`);
     }
     void session.begin().then(error => error && this.fail(error));

@@ -32,7 +32,12 @@ export function termsOf({ version, isClean, properties, will }: Connect, limits:
 }
 
 /** The properties of CONNACK for a client of MQTT 5: values that differ from its request or from MQTT's defaults. */
-export function told(connect: Connect, terms: SessionTerms, clientId: string, limits: MqttLimits): Properties {
+export function connackProperties(
+  connect: Connect,
+  terms: SessionTerms,
+  clientId: string,
+  limits: MqttLimits,
+): Properties {
   const properties: Properties = {
     receiveMax: limits.unreleasedMax,
     topicAliasMax: limits.topicAliasMax,

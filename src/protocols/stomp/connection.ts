@@ -51,7 +51,7 @@ const TIMEOUT_INTERVALS = 2;
 /** Frames whose receipt waits for the broker's decision. */
 const DECIDED_LATER: ReadonlySet<string> = new Set(['ACK', 'NACK', 'COMMIT']);
 /** Frames whose receipt is sent elsewhere: when the message is stored, and before the first message of a subscription. */
-const TOLD_ELSEWHERE: ReadonlySet<string> = new Set(['SEND', 'SUBSCRIBE']);
+const RECEIPT_SENT_ELSEWHERE: ReadonlySet<string> = new Set(['SEND', 'SUBSCRIBE']);
 
 /** The state after the login. */
 interface Session {
@@ -210,7 +210,7 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
     if (error !== undefined) this.fail(error, receipt);
     const session = this.#session;
     if (this.hasEnded || session === undefined) return;
-    if (receipt !== undefined && !TOLD_ELSEWHERE.has(command)) {
+    if (receipt !== undefined && !RECEIPT_SENT_ELSEWHERE.has(command)) {
       session.subscriptions.flush();
       const decided = DECIDED_LATER.has(command) ? session.broker.settled() : undefined;
       if (decided === undefined) this.#receipt(receipt);

@@ -3,7 +3,7 @@ import { type FailedAttempt, REASON_BYTES_MAX } from '../../message/failure-reas
 import { Settlement } from './commands.ts';
 
 /** Flag in the byte of the settlement: the failed attempt follows. */
-const ATTEMPT_TOLD = 0x80;
+const ATTEMPT_FOLLOWS = 0x80;
 /** The maximum length of a worker's name in UTF-8. */
 export const WORKER_BYTES_MAX = 255;
 
@@ -18,9 +18,9 @@ export const NO_TERMS: SettleTerms = { pauseMs: 0, attempt: undefined };
 
 /** The settlement, with a flag if `writeTerms` writes an attempt. */
 export const flaggedSettlement = (how: Settlement, { attempt }: SettleTerms): number =>
-  attempt === undefined ? how : how | ATTEMPT_TOLD;
+  attempt === undefined ? how : how | ATTEMPT_FOLLOWS;
 
-export const settlementOf = (flagged: number): Settlement => (flagged & ~ATTEMPT_TOLD) as Settlement;
+export const settlementOf = (flagged: number): Settlement => (flagged & ~ATTEMPT_FOLLOWS) as Settlement;
 
 const hasPause = (how: Settlement): boolean => how === Settlement.postponed || how === Settlement.released;
 
@@ -34,14 +34,14 @@ export function writeTerms(out: ByteWriter, how: Settlement, { pauseMs, attempt 
 export function readTerms(from: ByteReader, flagged: number): SettleTerms {
   if (flagged < Settlement.postponed) return NO_TERMS;
   const pauseMs = hasPause(settlementOf(flagged)) ? from.u48() : 0;
-  const attempt = (flagged & ATTEMPT_TOLD) === 0 ? undefined : { worker: from.string(), reason: from.string() };
+  const attempt = (flagged & ATTEMPT_FOLLOWS) === 0 ? undefined : { worker: from.string(), reason: from.string() };
   return { pauseMs, attempt };
 }
 
 /** Whether the terms of a command from another node are well-formed. */
 export function areTermsSound(from: ByteReader, flagged: number): boolean {
   if (hasPause(settlementOf(flagged))) from.u48();
-  if ((flagged & ATTEMPT_TOLD) === 0) return true;
+  if ((flagged & ATTEMPT_FOLLOWS) === 0) return true;
   return [WORKER_BYTES_MAX, REASON_BYTES_MAX].every(bytesMax => {
     const bytes = from.u16();
     from.skip(bytes);

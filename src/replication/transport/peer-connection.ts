@@ -16,7 +16,7 @@ const BACKOFF_MAX_MS = 1_000;
 const DIALLED_BACK_MS = 1_000;
 
 /** The number of failed attempts, during some seconds, before they are reported: nodes that start together are not reachable at once. */
-const ATTEMPTS_UNTIL_TOLD = 8;
+const ATTEMPTS_UNTIL_REPORT = 8;
 
 const PROBED = {
   refused: 'refuses connections: nothing listens there',
@@ -151,7 +151,7 @@ export class PeerConnection {
     for (const { done, reason } of failures) if (done === 'not-secure') notSecure(this.nodeName, reason);
     const saysGone = failures.filter(({ done }) => done !== 'no-way');
     if (saysGone.length > 0 && saysGone.every(({ done }) => done === 'refused')) this.#isGone();
-    if (this.#attempts === ATTEMPTS_UNTIL_TOLD) {
+    if (this.#attempts === ATTEMPTS_UNTIL_REPORT) {
       const tried = failures.map(({ reason }) => reason).join('; ');
       unreached(this.nodeName, failures.length === 0 ? `the name ${host} has no address` : tried);
     }

@@ -201,7 +201,7 @@ const IN_FLIGHT_BYTES_MAX: Readonly<Record<Lane, number>> = {
   clients: CLIENTS_BYTES_MAX,
 };
 /** The number of new bytes after which the other end is told what has arrived; each tick tells the rest. */
-const TOLD_BYTES = 256 * 1024;
+const REPORT_AFTER_BYTES = 256 * 1024;
 
 interface RelayedLinkOptions {
   readonly self: string;
@@ -271,7 +271,7 @@ class RelayedLink implements PeerLink {
     const state = this.#lanes[lane];
     if (position !== state.received) return false;
     state.received += bytes;
-    if (state.received - state.told >= TOLD_BYTES) this.#tellTaken(lane);
+    if (state.received - state.told >= REPORT_AFTER_BYTES) this.#tellTaken(lane);
     return true;
   }
 

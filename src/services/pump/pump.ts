@@ -60,7 +60,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   #forwarded = 0;
   /** The source has no more messages. */
   #isDry = false;
-  #told: PumpState = { state: 'starting', reason: undefined };
+  #lastReported: PumpState = { state: 'starting', reason: undefined };
   #isStopping = false;
   #isClosed = false;
   #drained: (() => void) | undefined;
@@ -100,7 +100,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   }
 
   get state(): PumpState {
-    return this.#told;
+    return this.#lastReported;
   }
 
   /** The number of messages that are safe at the target. */
@@ -468,8 +468,8 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   #reconcile(): void {
     if (this.#isClosed) return;
     const now = this.#now();
-    const isSame = now.state === this.#told.state && now.reason === this.#told.reason;
-    this.#told = now;
+    const isSame = now.state === this.#lastReported.state && now.reason === this.#lastReported.reason;
+    this.#lastReported = now;
     if (!isSame) this.#deps.changed();
   }
 
