@@ -71,8 +71,8 @@ export const HEADINGS: Readonly<Record<string, Files>> = {
 const FILES: Files = Object.assign({}, ...Object.values(HEADINGS));
 
 /** First words of released commands that have another one today. */
-export const EARLIER_WORDS: Readonly<Record<string, string>> = { jobs: 'tasks' };
-const wordOf = (word: string): string => (Object.hasOwn(EARLIER_WORDS, word) ? EARLIER_WORDS[word]! : word);
+export const COMMAND_ALIASES: Readonly<Record<string, string>> = { jobs: 'tasks' };
+const wordOf = (word: string): string => (Object.hasOwn(COMMAND_ALIASES, word) ? COMMAND_ALIASES[word]! : word);
 
 /** Returns all commands in the order of `warren help`. */
 export async function allCommands(): Promise<readonly Command[]> {

@@ -5,13 +5,13 @@ import type { FlagSpec } from './lib/arguments.ts';
 import { type Command, complain, EXIT_OK, optionsOf, print } from './lib/command.ts';
 
 /** A word that can be completed, and its description. */
-type Offer = readonly [word: string, help: string];
+type Completion = readonly [word: string, help: string];
 
 interface Table {
-  readonly firstWords: readonly Offer[];
+  readonly firstWords: readonly Completion[];
   /** Words that can follow `help`, besides the first words. */
-  readonly topics: readonly Offer[];
-  readonly secondWords: readonly (readonly [first: string, seconds: readonly Offer[]])[];
+  readonly topics: readonly Completion[];
+  readonly secondWords: readonly (readonly [first: string, seconds: readonly Completion[]])[];
   readonly commands: readonly Command[];
 }
 
@@ -22,7 +22,7 @@ export async function completionScript(shell: Shell): Promise<string> {
   const families = await Promise.all(COMMAND_WORDS.map(async word => [word, await offeredCommands(word)] as const));
   return SCRIPTS[shell]({
     firstWords: [
-      ...families.map(([word, family]): Offer => [word, summaryOf(family)]),
+      ...families.map(([word, family]): Completion => [word, summaryOf(family)]),
       ['help', 'Describe a command'],
       ['version', 'Print the version'],
     ],
@@ -61,7 +61,7 @@ const firstValue = ({ positionals }: Command): string | undefined => positionals
 const brief = (help: string): string => help.split(/; | \(|: \{/)[0]!;
 /** Quotes a string for all three shells. */
 const quoted = (text: string): string => `'${text.replaceAll("'", `'"'"'`)}'`;
-const wordsOf = (offers: readonly Offer[]): string => offers.map(([word]) => word).join(' ');
+const wordsOf = (offers: readonly Completion[]): string => offers.map(([word]) => word).join(' ');
 /** Returns the pattern of a `case` for the first two words of a command line. */
 const patternOf = ({ name }: Command): string => (name.includes(' ') ? `'${name}'` : `'${name} '*`);
 
@@ -101,7 +101,7 @@ complete -F _warren warren
 }
 
 function zsh({ firstWords, topics, secondWords, commands }: Table): string {
-  const described = (offers: readonly Offer[]): string =>
+  const described = (offers: readonly Completion[]): string =>
     offers.map(([word, help]) => quoted(`${word}:${brief(help)}`)).join(' ');
   const valueSpec = (value: string): string =>
     `:${value.replaceAll(':', '\\:')}:${isPath(value) ? '_files' : choicesOf(value) === '' ? ' ' : `(${choicesOf(value)})`}`;
@@ -140,7 +140,7 @@ fi
 
 function fish({ firstWords, topics, secondWords, commands }: Table): string {
   const line = (condition: string, rest: string): string => `complete -c warren -n '${condition}' ${rest}`;
-  const offered = (condition: string, offers: readonly Offer[]): string[] =>
+  const offered = (condition: string, offers: readonly Completion[]): string[] =>
     offers.map(([word, help]) => line(condition, `-a ${word} -d ${quoted(brief(help))}`));
   const valueSpec = (value: string): string => (isPath(value) ? '-r -F' : `-x -a '${choicesOf(value)}'`);
   const linesOf = (command: Command): string[] => {

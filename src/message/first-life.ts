@@ -18,17 +18,17 @@ const SECOND_MS = 1_000;
 /**
  * `exchange` and `routingKey` are the message's current ones. Undefined: the message is no dead letter.
  * Frameworks such as Laravel delay a job in a temporary queue, which could be deleted with a message that returns there. So the expiry in a
- * queue that is not lasting does not count as a death, unless it is the last one.
+ * queue that is not permanent does not count as a death, unless it is the last one.
  */
 export function firstLifeOf(
   known: BasicProperties,
   exchange: string,
   routingKey: string,
-  isLasting: (queue: string) => boolean,
+  isPermanent: (queue: string) => boolean,
 ): FirstLife | undefined {
   const { headers } = known;
   const isDelay = (death: FieldTable | undefined): boolean =>
-    textIn(death, 'reason') === 'expired' && !isLasting(textIn(death, 'queue') ?? '');
+    textIn(death, 'reason') === 'expired' && !isPermanent(textIn(death, 'queue') ?? '');
   const oldest = firstDeathIn(headers);
   const first = isDelay(oldest) ? deathsIn(headers).findLast((death, i) => i === 0 || !isDelay(death)) : oldest;
   const queue = textIn(first, 'queue') ?? textIn(headers, 'x-first-death-queue');

@@ -28,7 +28,7 @@ const ANSWER = { forMs: 3_000, everyMs: CHECK_MS };
  * After a yes, the node that was asked answers the operator, and tells nodes that were unreachable. It ends when it hears from the new
  * primary, usually within a second, or after this time.
  */
-const LAST_WORDS_MS = 10_000;
+const LAST_ANSWERS_MS = 10_000;
 
 export interface SwitchoverDependencies {
   readonly state: () => Promise<Pick<ClusterState, 'awaitedMessages'>>;
@@ -227,7 +227,7 @@ export class SwitchoverCoordinator {
   /** Ends all nodes of the primary. */
   async #accepted(switchover: Switchover): Promise<Result<void>> {
     const { standbys, calls, peers } = this.#node;
-    if (!standbys.end(switchover, LAST_WORDS_MS))
+    if (!standbys.end(switchover, LAST_ANSWERS_MS))
       return refusal(
         'the standby was promoted after the switchover was cancelled: stop it, and empty its data directory',
       );

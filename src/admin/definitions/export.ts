@@ -95,7 +95,7 @@ export function* exportDefinitions(source: ExportSource, vhost: string | undefin
   );
   yield* list(
     'bindings',
-    map(lastingBindings(topology, vhost), binding => bindingJson(binding, isWhole)),
+    map(exportedBindings(topology, vhost), binding => bindingJson(binding, isWhole)),
   );
   yield '\n}\n';
 }
@@ -243,6 +243,6 @@ function bindingJson(binding: BindingRow, isWhole: boolean): string {
 }
 
 /** Returns the bindings without those to exclusive queues, which end with their connections. */
-function* lastingBindings(topology: TopologyView, vhost: string | undefined): Iterable<BindingRow> {
+function* exportedBindings(topology: TopologyView, vhost: string | undefined): Iterable<BindingRow> {
   for (const row of bindingRows(topology, vhost)) if (row.queue?.exclusiveOwner === undefined) yield row;
 }

@@ -4,7 +4,7 @@ import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { printable } from '../lib/table.ts';
 import { keepMove, putBridge, readMove, type WantedMove } from './bridges.ts';
 import { moveDefinitions } from './definitions.ts';
-import { lastingFault } from './lasting-fault.ts';
+import { persistentFault } from './persistent-fault.ts';
 import { sidesOf } from './progress.ts';
 import { problemWith } from './recognition.ts';
 import { idleAmong } from './refusals.ts';
@@ -34,7 +34,9 @@ export async function beginMove(client: AdminClient, wanted: WantedMove, clock: 
   const joined = `joined ${queuesText(queues.length)} with ${other.name}`;
   const begun = await readMove(client);
   const fault =
-    typeof begun === 'object' ? await lastingFault(client, begun, { clock, waitMs: RUNNING_MS }, idleAmong) : undefined;
+    typeof begun === 'object'
+      ? await persistentFault(client, begun, { clock, waitMs: RUNNING_MS }, idleAmong)
+      : undefined;
   if (fault === undefined) {
     print(`${joined}: clients may move now\n`);
     return missing.length === 0 ? EXIT_OK : EXIT_PARTLY;

@@ -3,7 +3,7 @@ import type { AdminClient } from '../lib/admin-client.ts';
 import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { printable } from '../lib/table.ts';
 import { deleteBridge, forgetMove, type Move, putBridge } from './bridges.ts';
-import { lastingFault } from './lasting-fault.ts';
+import { persistentFault } from './persistent-fault.ts';
 import { isIdle, type MovingQueue, movingQueues, sidesOf } from './progress.ts';
 import { idleAmong, refusalToFinish, surplusAmong, unknownAmong } from './refusals.ts';
 import { isMeant, listed, queuesText, queueText } from './side.ts';
@@ -21,7 +21,7 @@ export async function finishMove(client: AdminClient, move: Move, clock: Clock):
   const before =
     (await refusalToFinish(client, old, move)) ??
     // RabbitMQ's counts still include messages that have just left.
-    (await lastingFault(
+    (await persistentFault(
       client,
       move,
       { clock, waitMs: EMPTY_MS },

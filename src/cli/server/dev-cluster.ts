@@ -56,7 +56,7 @@ export class DevCluster {
       stdio: ['ignore', 'inherit', hasFile ? 'pipe' : 'inherit', 'ipc'],
     });
     if (child.stderr !== null) {
-      this.#logs[i] ??= new DevLog(logFile(options, i), text => this.#warned(text));
+      this.#logs[i] ??= new DevLog(logFile(options, i), text => this.#printWarning(text));
       this.#logs[i].follow(child.stderr);
     }
     this.#children[i] = child;
@@ -126,7 +126,7 @@ export class DevCluster {
   }
 
   /** Prints a line of a node's log, with advice for `warren dev`. */
-  #warned(text: string): void {
+  #printWarning(text: string): void {
     process.stderr.write(text);
     if (this.#isAnnounced || this.#hasAdvised || !/ is in use /.test(text)) return;
     this.#hasAdvised = true;

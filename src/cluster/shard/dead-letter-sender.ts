@@ -100,7 +100,7 @@ interface Ended {
 }
 
 /** The progress of the dead letters of one queue. */
-interface Course {
+interface Progress {
   /** Every dead letter up to this number was sent at least once. */
   tried: number;
   readonly bodies: DeadLetterBodies;
@@ -127,7 +127,7 @@ interface Course {
 /** Sends the dead letters of the queues of one shard while this node leads it. */
 export class DeadLetterSender {
   readonly #deps: DeadLetterSenderDependencies;
-  readonly #courses = new Map<QueueId, Course>();
+  readonly #courses = new Map<QueueId, Progress>();
   /** Queues whose dead letters continue with a later reconciliation, and the time of that; 0: with the next reconciliation. */
   readonly #held = new Map<QueueId, number>();
   readonly #ends: DeadLetterEnds;
@@ -141,7 +141,7 @@ export class DeadLetterSender {
 
   serve(): void {
     this.#isServing = true;
-    for (const box of this.#deps.machine.deadLetterBoxes()) if (box.size > 0) this.#takeOn(box, this.#course(box));
+    for (const box of this.#deps.machine.deadLetterBoxes()) if (box.size > 0) this.#takeOn(box, this.#progressOf(box));
   }
 
   stop(): void {
@@ -165,7 +165,7 @@ export class DeadLetterSender {
       if (monotonicMs() > nowMs + RECONCILE_MS_MAX) return;
       this.#held.delete(queue);
       const box = machine.deadLetterBox(queue);
-      if (box !== undefined) this.#retry(box, this.#course(box));
+      if (box !== undefined) this.#retry(box, this.#progressOf(box));
     }
   }
 
@@ -173,10 +173,10 @@ export class DeadLetterSender {
   #hurry(): void {
     for (const queue of this.#held.keys()) {
       this.#held.set(queue, 0);
-      const course = this.#courses.get(queue);
-      if (course === undefined) continue;
-      course.pauseMs = 0;
-      for (const probe of course.failed.values()) probe.retryMs = 0;
+      const progress = this.#courses.get(queue);
+      if (progress === undefined) continue;
+      progress.pauseMs = 0;
+      for (const probe of progress.failed.values()) probe.retryMs = 0;
     }
   }
 
@@ -187,9 +187,9 @@ export class DeadLetterSender {
       const box = this.#deps.machine.deadLetterBox(queue);
       if (box === undefined) this.#courses.delete(queue);
       else {
-        const course = this.#course(box);
-        this.#takeOn(box, course);
-        this.#tellHomes(box, course);
+        const progress = this.#progressOf(box);
+        this.#takeOn(box, progress);
+        this.#tellHomes(box, progress);
       }
     }
   }
@@ -198,8 +198,8 @@ export class DeadLetterSender {
    * Sends new dead letters, and has those that are set aside reconciled. A reconciliation between the command that sets dead letters aside and
    * its entry finds nothing to try, and plans no further reconciliation.
    */
-  #takeOn(box: DeadLetterBox, course: Course): void {
-    this.#send(box, course);
+  #takeOn(box: DeadLetterBox, progress: Progress): void {
+    this.#send(box, progress);
     if (box.aside.size > 0 && !this.#held.has(box.queue)) this.#held.set(box.queue, 0);
   }
 
@@ -235,20 +235,20 @@ export class DeadLetterSender {
     return this.#isDeleted(box) ? this.#deps.settings.ofDeleted(box.config) : box.config;
   }
 
-  #course(box: DeadLetterBox): Course {
+  #progressOf(box: DeadLetterBox): Progress {
     const { queue } = box;
     const known = this.#courses.get(queue);
     if (known !== undefined) return known;
     const { machine, bodies } = this.#deps;
-    const course: Course = {
+    const progress: Progress = {
       tried: box.firstNumber - 1,
       bodies: new DeadLetterBodies(box, {
         machine,
         bodies,
-        isCurrent: () => this.#courses.get(queue) === course,
-        read: () => this.#goOn(box, course),
+        isCurrent: () => this.#courses.get(queue) === progress,
+        read: () => this.#goOn(box, progress),
       }),
-      done: (number, result, homes, noRoute) => this.#ended(box, course, { number, result, homes, noRoute }),
+      done: (number, result, homes, noRoute) => this.#ended(box, progress, { number, result, homes, noRoute }),
       inFlight: new Map(),
       again: new Map(),
       failed: new Map(),
@@ -260,35 +260,35 @@ export class DeadLetterSender {
       homes: new Set(),
       toldThrough: 0,
     };
-    this.#courses.set(queue, course);
-    return course;
+    this.#courses.set(queue, progress);
+    return progress;
   }
 
-  #send(box: DeadLetterBox, course: Course): void {
+  #send(box: DeadLetterBox, progress: Progress): void {
     // The loop is bounded by `left`, because dead letters that finish at once never count as in transit.
-    for (let left = IN_FLIGHT_MAX; course.inFlight.size < IN_FLIGHT_MAX; left--) {
-      const deadLetter = box.inRoomFrom(course.tried + 1);
+    for (let left = IN_FLIGHT_MAX; progress.inFlight.size < IN_FLIGHT_MAX; left--) {
+      const deadLetter = box.inRoomFrom(progress.tried + 1);
       if (deadLetter === undefined) return;
       if (left === 0) {
         this.#held.set(box.queue, 0);
         return;
       }
-      if (!this.#post(box, course, deadLetter, undefined)) return;
-      course.tried = deadLetter.number;
+      if (!this.#post(box, progress, deadLetter, undefined)) return;
+      progress.tried = deadLetter.number;
     }
   }
 
   /** Retries the first undeliverable dead letters of each refusal, when their pause is over. */
-  #retry(box: DeadLetterBox, course: Course): void {
+  #retry(box: DeadLetterBox, progress: Progress): void {
     const nowMs = this.#deps.monotonicMs();
-    if (course.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, course, nowMs));
-    else if (course.inFlight.size === 0) this.#noteProblem(box, course, undefined);
-    if (box.isCrowded) this.#setAside(box, course);
-    for (const probe of course.aside.due(box, nowMs, RETRY_MS)) {
-      for (const number of probe.numbers) course.retried.push({ number, probe, isPostponed: false });
+    if (progress.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, progress, nowMs));
+    else if (progress.inFlight.size === 0) this.#noteProblem(box, progress, undefined);
+    if (box.isCrowded) this.#setAside(box, progress);
+    for (const probe of progress.aside.due(box, nowMs, RETRY_MS)) {
+      for (const number of probe.numbers) progress.retried.push({ number, probe, isPostponed: false });
     }
-    for (const [refusal, probe] of course.failed) {
-      if (course.retried.length >= IN_FLIGHT_MAX) break;
+    for (const [refusal, probe] of progress.failed) {
+      if (progress.retried.length >= IN_FLIGHT_MAX) break;
       if (nowMs < probe.retryMs) continue;
       probe.retryMs = nowMs + RETRY_MS;
       const isPostponed = box.config.delays === true && (probe.numbers.size > CROWD || box.size > box.sizeMax / 2);
@@ -298,21 +298,21 @@ export class DeadLetterSender {
       let left = isPostponed ? IN_FLIGHT_MAX : RETRIED_MAX;
       for (const number of numbers) {
         if (left-- === 0) break;
-        course.retried.push({ number, probe, isPostponed });
+        progress.retried.push({ number, probe, isPostponed });
       }
     }
-    this.#goOn(box, course);
+    this.#goOn(box, progress);
   }
 
   /** Returns the time of the next attempt. */
-  #nextMs(box: DeadLetterBox, course: Course, nowMs: number): number {
+  #nextMs(box: DeadLetterBox, progress: Progress, nowMs: number): number {
     if (!this.#isDeleted(box)) return 0;
-    course.pauseMs = Math.min(2 * Math.max(course.pauseMs, RETRY_MS), PAUSE_MS_MAX);
-    return nowMs + course.pauseMs;
+    progress.pauseMs = Math.min(2 * Math.max(progress.pauseMs, RETRY_MS), PAUSE_MS_MAX);
+    return nowMs + progress.pauseMs;
   }
 
   /** Sets undeliverable dead letters aside, so that others have room. */
-  #setAside({ queue, config, aside }: DeadLetterBox, { failed }: Course): void {
+  #setAside({ queue, config, aside }: DeadLetterBox, { failed }: Progress): void {
     const { machine, setAside } = this.#deps;
     if (machine.version < VERSIONS.lettersAside || config.delays === true) return;
     const ways = new Map<number, Probe[]>();
@@ -331,35 +331,35 @@ export class DeadLetterSender {
   }
 
   /** Sends dead letters: first those that are tried again, then new ones. */
-  #goOn(box: DeadLetterBox, course: Course): void {
+  #goOn(box: DeadLetterBox, progress: Progress): void {
     let done = 0;
-    for (const retry of course.retried) {
+    for (const retry of progress.retried) {
       const { number, probe } = retry;
       const deadLetter = probe.numbers.delete(number) ? box.get(number) : undefined;
-      if (deadLetter !== undefined && !this.#post(box, course, deadLetter, retry)) {
+      if (deadLetter !== undefined && !this.#post(box, progress, deadLetter, retry)) {
         probe.numbers.add(number);
         break;
       }
       done++;
     }
-    if (done > 0) course.retried.splice(0, done);
-    for (const [to, { numbers }] of course.failed) if (numbers.size === 0) course.failed.delete(to);
-    this.#send(box, course);
+    if (done > 0) progress.retried.splice(0, done);
+    for (const [to, { numbers }] of progress.failed) if (numbers.size === 0) progress.failed.delete(to);
+    this.#send(box, progress);
   }
 
   /** Sends one dead letter. Returns false if that is impossible now; then it continues when the body was read, or with the next reconciliation. */
-  #post(box: DeadLetterBox, course: Course, deadLetter: PendingDeadLetter, retry: Retry | undefined): boolean {
-    if (course.bodies.isReading) return false;
+  #post(box: DeadLetterBox, progress: Progress, deadLetter: PendingDeadLetter, retry: Retry | undefined): boolean {
+    if (progress.bodies.isReading) return false;
     const router = this.#deps.router();
-    const pieces = router && course.bodies.find(deadLetter);
+    const pieces = router && progress.bodies.find(deadLetter);
     if (router === undefined || pieces === undefined) {
-      if (!course.bodies.isReading) this.#held.set(box.queue, 0);
+      if (!progress.bodies.isReading) this.#held.set(box.queue, 0);
       return false;
     }
     const { number, reason, timeMs, failure } = deadLetter;
     const [content, ...more] = pieces;
-    course.inFlight.set(number, undefined);
-    if (retry !== undefined) course.again.set(number, retry.probe);
+    progress.inFlight.set(number, undefined);
+    if (retry !== undefined) progress.again.set(number, retry.probe);
     const outgoing = {
       source: box.queue,
       number,
@@ -372,83 +372,83 @@ export class DeadLetterSender {
       more,
     };
     const { state, to } = retry?.isPostponed
-      ? router.postpone(outgoing, POSTPONED_MS, course.done)
-      : router.send(outgoing, course.done);
-    if (state === 'full' && this.#isAside(course, to)) {
-      this.#failed(box, course, number, to);
+      ? router.postpone(outgoing, POSTPONED_MS, progress.done)
+      : router.send(outgoing, progress.done);
+    if (state === 'full' && this.#isAside(progress, to)) {
+      this.#failed(box, progress, number, to);
       return true;
     }
     if (state === 'closed' || state === 'full') {
-      course.inFlight.delete(number);
-      course.again.delete(number);
+      progress.inFlight.delete(number);
+      progress.again.delete(number);
       this.#held.set(box.queue, 0);
       return false;
     }
-    if (course.inFlight.has(number)) course.inFlight.set(number, to);
-    if (course.fullSinceMs.size > 0) course.fullSinceMs.delete(to);
-    course.bodies.sent(number);
+    if (progress.inFlight.has(number)) progress.inFlight.set(number, to);
+    if (progress.fullSinceMs.size > 0) progress.fullSinceMs.delete(to);
+    progress.bodies.sent(number);
     return true;
   }
 
   /** Whether the target has accepted nothing for a time after which dead letters for other targets may pass. */
-  #isAside(course: Course, to: QueueId | undefined): boolean {
+  #isAside(progress: Progress, to: QueueId | undefined): boolean {
     const nowMs = this.#deps.monotonicMs();
-    return nowMs - getOrCreate(course.fullSinceMs, to, () => nowMs) >= ASIDE_AFTER_MS;
+    return nowMs - getOrCreate(progress.fullSinceMs, to, () => nowMs) >= ASIDE_AFTER_MS;
   }
 
-  #failed(box: DeadLetterBox, course: Course, number: number, refusal: Refusal): void {
-    const tried = course.again.get(number);
-    course.again.delete(number);
-    course.inFlight.delete(number);
+  #failed(box: DeadLetterBox, progress: Progress, number: number, refusal: Refusal): void {
+    const tried = progress.again.get(number);
+    progress.again.delete(number);
+    progress.inFlight.delete(number);
     if (!this.#held.has(box.queue)) this.#held.set(box.queue, 0);
-    if (course.aside.has(tried)) return;
-    const failed = getOrCreate(course.failed, refusal, () => ({ numbers: new Set(), retryMs: 0 }));
+    if (progress.aside.has(tried)) return;
+    const failed = getOrCreate(progress.failed, refusal, () => ({ numbers: new Set(), retryMs: 0 }));
     failed.numbers.add(number);
     if (tried !== undefined) failed.retryMs = this.#deps.monotonicMs() + RETRY_MS;
   }
 
-  #ended(box: DeadLetterBox, course: Course, { number, result, homes, noRoute }: Ended): void {
-    if (this.#courses.get(box.queue) !== course) return;
+  #ended(box: DeadLetterBox, progress: Progress, { number, result, homes, noRoute }: Ended): void {
+    if (this.#courses.get(box.queue) !== progress) return;
     const end = this.#endOf(box, result, noRoute);
     if (end === undefined) {
       this.#failed(
         box,
-        course,
+        progress,
         number,
-        result === 'no-exchange' ? NO_EXCHANGE : (noRoute ?? course.inFlight.get(number)),
+        result === 'no-exchange' ? NO_EXCHANGE : (noRoute ?? progress.inFlight.get(number)),
       );
     } else {
       // A retried dead letter was delivered, so those after it are tried at once.
-      const tried = course.again.get(number);
+      const tried = progress.again.get(number);
       if (tried !== undefined) {
         tried.retryMs = 0;
-        course.pauseMs = 0;
+        progress.pauseMs = 0;
         if (this.#held.has(box.queue)) this.#held.set(box.queue, 0);
       }
-      course.again.delete(number);
-      course.inFlight.delete(number);
+      progress.again.delete(number);
+      progress.inFlight.delete(number);
       this.#ends.note(box.queue, end, number);
-      for (const home of homes) course.homes.add(home);
+      for (const home of homes) progress.homes.add(home);
     }
     const isEnd = result === 'delivered' || result === 'dropped' || result === 'cycle';
     const isStuck = end === undefined && !isEnd && result !== 'interrupted';
-    const isAnyLeft = course.failed.size + box.aside.size > 0;
-    this.#noteProblem(box, course, isStuck ? result : isAnyLeft ? course.problem : undefined);
+    const isAnyLeft = progress.failed.size + box.aside.size > 0;
+    this.#noteProblem(box, progress, isStuck ? result : isAnyLeft ? progress.problem : undefined);
   }
 
-  #noteProblem(box: DeadLetterBox, course: Course, problem: DeadLetterProblem | undefined): void {
-    if (problem === course.problem) return;
-    course.problem = problem;
+  #noteProblem(box: DeadLetterBox, progress: Progress, problem: DeadLetterProblem | undefined): void {
+    if (problem === progress.problem) return;
+    progress.problem = problem;
     this.#deps.onProblem(box, problem);
   }
 
   /** Tells the homes which dead letters will not be sent again, so that they can forget them. */
-  #tellHomes(box: DeadLetterBox, course: Course): void {
+  #tellHomes(box: DeadLetterBox, progress: Progress): void {
     const through = box.firstNumber - 1;
-    if (through < course.toldThrough + REPORT_EVERY) return;
-    course.toldThrough = through;
+    if (through < progress.toldThrough + REPORT_EVERY) return;
+    progress.toldThrough = through;
     const moves = this.#deps.machine.movesOf(box.queue);
-    if (moves !== undefined) this.#deps.router()?.over({ source: box.queue, moves, through }, course.homes);
+    if (moves !== undefined) this.#deps.router()?.over({ source: box.queue, moves, through }, progress.homes);
   }
 
   /** Returns how the dead letter ended; undefined if it must be sent again. `noRoute`: the routing key, if no queue matches it. */

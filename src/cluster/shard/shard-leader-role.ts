@@ -163,7 +163,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.#isServing = true;
     this.#raisedTo = 0;
     this.#fencing.clear();
-    this.#leaderRole();
+    this.#proposePendingChanges();
     for (const { request, link } of this.#early.values()) this.attach(request, link);
     this.#early.clear();
     if (this.#deps.machine.continuationWanted) this.#propose(writeContinue);
@@ -190,7 +190,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   reconcile(): void {
     if (!this.#isServing) return;
     for (const { pipeline } of this.#attached.values()) pipeline.reconcile();
-    this.#leaderRole();
+    this.#proposePendingChanges();
     this.deadLetters.reconcile();
     this.#limits.reconcile();
     this.queueEnds.reconcile();
@@ -319,7 +319,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     return { held, unknown };
   }
 
-  #leaderRole(): void {
+  #proposePendingChanges(): void {
     const version = this.#deps.version();
     if (version > Math.max(this.#deps.machine.version, this.#raisedTo)) {
       if (this.#propose(out => writeCommand(out, { kind: 'set-version', version }))) this.#raisedTo = version;

@@ -93,7 +93,7 @@ export class MqttSession {
         clientId,
         packetBytesMax: options.packetBytesMax,
         topicAliasMax: options.topicAliasMax,
-        isLasting: options.expirySeconds > 0,
+        isPersistent: options.expirySeconds > 0,
       },
       { ...deps, subscriptions: this.#subscriptions, targets: this.#targets },
     );

@@ -324,7 +324,7 @@ export class Refusals {
 }
 
 /** Covers a handshake and the opening of the lanes. */
-const STRANGE_MS = 2 * HANDSHAKE_TIMEOUT_MS;
+const LINK_SETUP_TIMEOUT_MS = 2 * HANDSHAKE_TIMEOUT_MS;
 
 interface Stranger {
   readonly socket: Socket;
@@ -347,7 +347,7 @@ class Strangers {
   }
 
   came(caller: string, socket: Socket): void {
-    const cancel = this.#clock.after(STRANGE_MS, () => socket.destroy());
+    const cancel = this.#clock.after(LINK_SETUP_TIMEOUT_MS, () => socket.destroy());
     this.#callers.set(caller, { socket, cancel });
     socket.once('close', () => this.known(caller));
     if (this.#callers.size > this.#max) this.#callers.values().next().value?.socket.destroy();

@@ -21,8 +21,8 @@ export function ownQueueOf(
   { vhost, name }: NameInVhost,
   { source, destination }: ShovelDefinition,
 ): string | undefined {
-  const isLasting = source.deleteAfter === 'never' && source.deleteAfterMs === undefined;
-  if (source.table !== undefined || source.queue !== undefined || !isLasting) return undefined;
+  const isPermanent = source.deleteAfter === 'never' && source.deleteAfterMs === undefined;
+  if (source.table !== undefined || source.queue !== undefined || !isPermanent) return undefined;
   // Shovels of different virtual hosts can have the same name and the same source.
   const digest = createHash('sha256')
     .update(JSON.stringify([vhost, name]))

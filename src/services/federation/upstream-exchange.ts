@@ -28,7 +28,7 @@ export interface UpstreamExchange extends PumpSource {
   waiting(): Promise<number | undefined>;
 }
 
-const LASTING = { passive: false, durable: true, noWait: false } as const;
+const DURABLE = { passive: false, durable: true, noWait: false } as const;
 
 export async function openUpstreamExchange(
   reach: Reach,
@@ -133,9 +133,9 @@ class Upstream {
   async prepare(exchange: ExchangeRecord, { upstream }: FederationLink): Promise<string | undefined> {
     const { type, autoDelete, arguments: table } = exchange;
     const wanted = { name: 'exchange.declare', exchange: this.#source, type, autoDelete, internal: false } as const;
-    const isMissing = await this.#isRefused({ ...wanted, ...LASTING, passive: true, arguments: table }, 'not-found');
+    const isMissing = await this.#isRefused({ ...wanted, ...DURABLE, passive: true, arguments: table }, 'not-found');
     if (typeof isMissing === 'string') return isMissing;
-    const made = isMissing ? await this.#ask({ ...wanted, ...LASTING, arguments: table }) : undefined;
+    const made = isMissing ? await this.#ask({ ...wanted, ...DURABLE, arguments: table }) : undefined;
     return (
       made ??
       this.#ask({
@@ -143,7 +143,7 @@ class Upstream {
         queue: this.#queue,
         exclusive: false,
         autoDelete: false,
-        ...LASTING,
+        ...DURABLE,
         arguments: queueArguments(upstream),
       })
     );
@@ -165,7 +165,7 @@ class Upstream {
     } as const;
     const wrong =
       (isInUse ? await this.#ask(deleted(next, false)) : undefined) ??
-      (await this.#ask({ ...inner, ...LASTING, arguments: EMPTY_TABLE })) ??
+      (await this.#ask({ ...inner, ...DURABLE, arguments: EMPTY_TABLE })) ??
       (await this.bind(bindings, true));
     if (wrong !== undefined) return wrong;
     return (await this.#leadOn()) ?? this.#ask(deleted(last, false));
@@ -196,7 +196,7 @@ class Upstream {
   }
 
   async waiting(): Promise<number | undefined> {
-    const passive = { ...LASTING, passive: true, exclusive: false, autoDelete: false, arguments: EMPTY_TABLE };
+    const passive = { ...DURABLE, passive: true, exclusive: false, autoDelete: false, arguments: EMPTY_TABLE };
     const answer = await this.#channel.ask({ name: 'queue.declare', queue: this.#queue, ...passive });
     return answer.name === 'queue.declare-ok' ? answer.messageCount : undefined;
   }

@@ -1,6 +1,6 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { isLasting } from '../../broker/operators/lasting-queues.ts';
 import { seeker } from '../../broker/operators/message-search.ts';
+import { isPermanent } from '../../broker/operators/permanent-queues.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { withPastDeaths } from '../../message/death-headers.ts';
 import {
@@ -72,7 +72,7 @@ export class RedriveSelection {
   wayOf(message: PumpedMessage, past: MessagePast): RedriveTarget | undefined {
     const { to, asTheyAre, withoutExpiration } = this.#request;
     const known = decodeProperties(message.properties)!;
-    const lasts = (queue: string): boolean => isLasting(this.#gateway, this.#task.vhost, queue);
+    const lasts = (queue: string): boolean => isPermanent(this.#gateway, this.#task.vhost, queue);
     const first = asTheyAre ? undefined : firstLifeOf(known, message.exchange, message.routingKey, lasts);
     if (withoutExpiration && lastDeathReason(known.headers) === 'expired') delete first?.properties.expiration;
     const name = to ?? first?.queue;

@@ -34,7 +34,7 @@ async function publishedAt({ management, path }: Call, queue: QueueRecord): Prom
   const block = decodeMessageBlock(row.block);
   const known = decodeProperties(block.properties)!;
   const [exchange, routingKey] = [utf8Decode(block.exchange), utf8Decode(block.routingKey)];
-  const first = firstLifeOf(known, exchange, routingKey, name => management.messages.isLasting(queue.vhost, name));
+  const first = firstLifeOf(known, exchange, routingKey, name => management.messages.isPermanent(queue.vhost, name));
   return { row, known, ...(first ?? { exchange, routingKey, properties: known }) };
 }
 

@@ -28,7 +28,7 @@ export interface DeliveriesOptions {
   /** The maximum number of topic aliases; 0: the client wants none. */
   readonly topicAliasMax: number;
   /** Whether the session outlives this connection, so that the next one continues its exchanges. */
-  readonly isLasting: boolean;
+  readonly isPersistent: boolean;
 }
 
 export interface DeliveriesDependencies {
@@ -209,14 +209,14 @@ export class Deliveries {
   }
 
   #newInflight({ consumer, number, content }: Delivery, qos: 1 | 2): InflightMessage {
-    const isMarked = this.#options.isLasting && consumer === OWN_CONSUMER;
+    const isMarked = this.#options.isPersistent && consumer === OWN_CONSUMER;
     const mark = isMarked ? fingerprintOf(content, qos) : undefined;
     return { consumer, number, qos, mark, ofGroup: undefined, isReceived: false };
   }
 
   #begin(message: InflightMessage, delivery: Delivery, { name, shared }: Target): number | undefined {
     this.#inflight ??= new InflightMessages([]);
-    if (message.qos === 2 && shared !== undefined && this.#options.isLasting) {
+    if (message.qos === 2 && shared !== undefined && this.#options.isPersistent) {
       message.ofGroup = new GroupMessage(this.#deps.groupMemory, delivery, name, shared.filter);
     }
     return this.#inflight.begin(message);

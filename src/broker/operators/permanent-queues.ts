@@ -1,7 +1,7 @@
 import type { ClusterGateway } from '../gateway/gateway.ts';
 
 /** Whether a queue exists and stays. One with `x-expires` is deleted with its messages, also right after a publish. */
-export function isLasting(
+export function isPermanent(
   { topology, settings }: Pick<ClusterGateway, 'topology' | 'settings'>,
   vhost: string,
   name: string,

@@ -6,7 +6,7 @@ import { type MovingQueue, movingQueues } from './progress.ts';
 const CHECK_MS = 1_000;
 
 /** Checks the queues of a move until none has a fault. After a time limit, resolves with the first remaining fault. */
-export async function lastingFault(
+export async function persistentFault(
   client: AdminClient,
   move: Move,
   { clock, waitMs }: { readonly clock: Clock; readonly waitMs: number },
