@@ -6,18 +6,19 @@ import { promisify } from 'node:util';
 import { installPackages } from '../../clients/programs.ts';
 
 const PACKAGES = ['mmdebstrap', 'systemd-container'];
+const PROGRAMS = ['mmdebstrap', 'systemd-nspawn'];
 
 /** A fresh Debian with systemd and nothing else, in which scripts run one after the other. None sees what another one did. */
 export class CleanSystem {
   readonly #directory = mkdtempSync(join(tmpdir(), 'warren-clean-system-'));
-  readonly #root = join(this.#directory, 'root');
+  readonly root = join(this.#directory, 'root');
 
   /** Most of the work is done in other processes. */
   static async make(): Promise<CleanSystem> {
-    if (!PACKAGES.every(name => spawnSync('dpkg', ['-s', name]).status === 0)) installPackages(PACKAGES);
+    if (!PROGRAMS.every(name => spawnSync(name, ['--version']).status === 0)) installPackages(PACKAGES);
     const options = ['--variant=apt', '--include=systemd,systemd-sysv'];
     const system = new CleanSystem();
-    await promisify(execFile)('mmdebstrap', [...options, 'bookworm', system.#root], { maxBuffer: 2 ** 26 });
+    await promisify(execFile)('mmdebstrap', [...options, 'bookworm', system.root], { maxBuffer: 2 ** 26 });
     return system;
   }
 
@@ -34,7 +35,7 @@ export class CleanSystem {
     // systemd reads the last words as it would read the kernel's command line.
     const command =
       'systemd.run="/bin/bash -c \'bash -e /shared/script >/shared/output 2>&1; echo $? >/shared/status\'"';
-    const words = [...options, ...binds, '-D', this.#root, '--boot', '--', command];
+    const words = [...options, ...binds, '-D', this.root, '--boot', '--', command];
     const { stdout } = spawnSync('systemd-nspawn', words, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'pipe'] });
     const read = (name: string): string => readFileSync(join(shared, name), 'utf8');
     try {
