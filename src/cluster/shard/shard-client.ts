@@ -6,6 +6,7 @@ import type {
   PublishOrigin,
   QueueCount,
 } from '../../broker/gateway/gateway.ts';
+import { asserted } from '../../lib/assert.ts';
 import type { ByteWriter } from '../../lib/bytes.ts';
 import type { ConsumerId, Incarnation, QueueId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
@@ -400,7 +401,7 @@ export class ShardClient implements ShardLink, Home {
     // A deposed leader, for example after a pause, lacks commands that its successor has answered, and their consumers.
     if (lastSequence < this.sendBuffer.firstUnanswered - 1) return;
     this.#state = 'attached';
-    this.#epoch ??= this.#leader!.epoch;
+    this.#epoch ??= asserted(this.#leader, 'a client attaches to a known leader').epoch;
     this.#attachTimeoutMs = this.#options.attachTimeoutMs;
     this.sendBuffer.resendAfter(lastSequence);
     for (const consumer of unknown) {

@@ -11,7 +11,7 @@
  * message, the client gets a rejection, although other homes may have stored it.
  */
 
-import { assert } from '../../../lib/assert.ts';
+import { assert, asserted } from '../../../lib/assert.ts';
 import type { ConsumerId, QueueId } from '../../../lib/ids.ts';
 import type { MessageFields, MessageGroup } from '../../../message/message-block.ts';
 import { NOTES_BYTES_MAX, RESULT_BYTES_MAX } from '../../../queue/commands/limits.ts';
@@ -218,7 +218,7 @@ export class SessionPublisher implements PublishOrigin {
   publishResult(publish: Publish, holder: Holder | undefined, ended: Ended): PublishResult {
     if (holder === undefined) return 'unroutable';
     const { body, bodyBytes, sequence } = publish;
-    const { note, percent } = publish.resultOf!;
+    const { note, percent } = asserted(publish.resultOf, 'a result names its message');
     // Progress is only its body, and annotations are only headers.
     const properties = note === 'progress' ? NO_PROPERTIES : publish.properties;
     const bytesMax = note === undefined ? RESULT_BYTES_MAX : NOTES_BYTES_MAX;
