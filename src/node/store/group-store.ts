@@ -325,8 +325,11 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
   }
 
   hasRecord(group: GroupId, index: LogIndex): boolean {
-    const location = this.#journal.locate(group, index);
-    return location !== undefined && location.length > 0;
+    return this.recordBytes(group, index) > 0;
+  }
+
+  recordBytes(group: GroupId, index: LogIndex): number {
+    return this.#journal.locate(group, index)?.length ?? 0;
   }
 
   heldRecords(group: GroupId, through: LogIndex): TermRun[] {

@@ -81,6 +81,8 @@ export interface SnapshotStore {
   pin(group: GroupId): SnapshotPin;
   /** Whether the entry has a record, in the log or below its base. */
   hasRecord(group: GroupId, index: LogIndex): boolean;
+  /** The size of the payload in the entry's record; 0 without a record. */
+  recordBytes(group: GroupId, index: LogIndex): number;
   /** Returns the records at or below `through`. */
   heldRecords(group: GroupId, through: LogIndex): TermRun[];
   /** Reads records; undefined for missing and damaged ones. The caller releases the payloads: see `Arena`. */

@@ -32,7 +32,7 @@ export interface SnapshotSourceDependencies {
   readonly isStandby: (follower: NodeId) => boolean;
   /** A group without messages returns none. */
   readonly liveReferences: LivingBodiesSource['liveReferences'];
-  readonly store: Pick<NodeStore, 'pin' | 'hasRecord' | 'readRecords' | 'readStragglers' | 'lost'>;
+  readonly store: Pick<NodeStore, 'pin' | 'hasRecord' | 'recordBytes' | 'readRecords' | 'readStragglers' | 'lost'>;
   /** Sends a chunk to a follower. Without pieces, it tells that the transfer has ended. */
   readonly send: (to: NodeId, chunk: Omit<SnapshotChunk, 'bytes'>, pieces: ChunkPieces | undefined) => void;
   readonly wake: () => void;
@@ -51,8 +51,9 @@ export interface Offered {
 }
 
 const NUMBER_MAX = 0xffff_ffff;
-/** The number of records that are read together. */
-const READ_AHEAD = 8;
+/** The number of entries that are read together. It is above the minimum only while they fit into one chunk. */
+const READ_AHEAD_MIN = 8;
+const READ_AHEAD_MAX = 256;
 /** The number of chunks that are prepared before they are requested, so that disk and network work at the same time. */
 const CHUNKS_READY = 8;
 
@@ -297,8 +298,9 @@ class OutgoingSnapshot {
     this.#cut.completed();
     this.#isCutOpen = false;
     for await (const bodies of living) {
-      for (let at = 0; at < bodies.length && !this.#isClosed; at += READ_AHEAD) {
-        const problem = await this.#addBodies(writer, bodies.slice(at, at + READ_AHEAD), held);
+      for (let at = 0, end = 0; at < bodies.length && !this.#isClosed; at = end) {
+        end = this.#endOfRead(bodies, at);
+        const problem = await this.#addBodies(writer, bodies.slice(at, end), held);
         if (this.#isClosed) return;
         if (problem !== undefined) {
           this.#failed(problem);
@@ -311,6 +313,18 @@ class OutgoingSnapshot {
     }
     writer.end();
     yield writer.takeChunks(true);
+  }
+
+  /** Returns the end of the bodies from `at` on that are read together. */
+  #endOfRead(bodies: readonly LivingBody[], at: number): number {
+    const { group, chunkBytes } = this.#options;
+    let end = at;
+    for (let bytes = 0; end < Math.min(bodies.length, at + READ_AHEAD_MAX); end++) {
+      const { entry, stragglers } = bodies[end]!;
+      bytes += stragglers?.reduce((sum, { length }) => sum + length, 0) ?? this.#deps.store.recordBytes(group, entry);
+      if (bytes > chunkBytes && end - at >= READ_AHEAD_MIN) break;
+    }
+    return end;
   }
 
   /** Returns a sentence if a living body cannot be read: this node's own disk is damaged. */

@@ -50,8 +50,12 @@ export class TransferStore
     this.losses.push(what);
   }
 
-  hasRecord(_: GroupId, index: LogIndex): boolean {
-    return (this.records.get(index)?.payload.length ?? 0) > 0;
+  hasRecord(group: GroupId, index: LogIndex): boolean {
+    return this.recordBytes(group, index) > 0;
+  }
+
+  recordBytes(_: GroupId, index: LogIndex): number {
+    return this.records.get(index)?.payload.length ?? 0;
   }
 
   heldRecords(_: GroupId, through: LogIndex): TermRun[] {
