@@ -147,7 +147,7 @@ const COMMANDS = new Variants({
   /** Written by an operator's command to the log of the only node that is left: it continues the cluster without the others. */
   'take-over': [24, { node }],
   /**
-   * A step of a switchover by the standby `node` (R35). `seal`: all clients have their answers. `decline`: the standby has said no.
+   * A step of a switchover to the standby `node` (R35). `seal`: all clients have their answers. `decline`: the standby has said no.
    * `revoke`: an operator has cancelled it without an answer of the standby.
    */
   'hand-over': [25, { step: oneOf(['begin', 'seal', 'decline', 'revoke'] as const), node, clusterId: text() }],

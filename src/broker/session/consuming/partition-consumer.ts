@@ -337,7 +337,7 @@ class RefusedNumbers {
     return taken;
   }
 
-  /** The partitions of a range of sent deliveries without those that the client never got. */
+  /** The pieces of a range of sent deliveries without those that the client never got. */
   *sentIn(first: number, last: number): Iterable<readonly [first: number, last: number]> {
     let next = first;
     while (this.#passedOver.length > 0 && this.#passedOver[0]! <= last) {
