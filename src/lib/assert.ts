@@ -11,7 +11,7 @@ export function assert(condition: unknown, message: string | (() => string)): as
   if (!condition) throw new InvariantError(typeof message === 'string' ? message : message());
 }
 
-/** Returns a value that exists by the invariant in `message`. Code that a confirm depends on uses `!` only for an index that it has bounded. */
+/** Returns a value that exists by the invariant in `message`. Unlike `!`, it checks that. */
 export function asserted<T>(value: T | undefined, message: string): T {
   if (value === undefined) throw new InvariantError(message);
   return value;

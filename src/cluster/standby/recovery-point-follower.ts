@@ -40,6 +40,11 @@ export class RecoveryPointFollower implements FollowedGroups {
   #awaited: RecoveryPoint[] = [];
   /** Recovery points to which this node can return, ascending. All entries up to the first one may be applied. */
   #kept: RecoveryPoint[] = [];
+  /**
+   * Recovery points that were awaited while a snapshot was being received. They are never kept: the snapshot may lack the bodies of
+   * messages that were removed while it was sent, and such a message may still be in its queue at one of these points.
+   */
+  readonly #unusable = new WeakSet<RecoveryPoint>();
   #isSaving = false;
   #isShortOfRoom = false;
   #takesSnapshots = true;
@@ -95,15 +100,20 @@ export class RecoveryPointFollower implements FollowedGroups {
    * the logs that the recovery point needs, and a primary that has ended sends no further recovery point.
    */
   pinRecoveryPointFrom(index: LogIndex): boolean {
-    const isInstalling = (group: GroupId): boolean =>
-      this.#deps.replicas().driver(group)?.raft.installing !== undefined;
-    if (!this.hasRecoveryPointFrom(index) || [...this.groups()].some(isInstalling)) return false;
+    if (!this.hasRecoveryPointFrom(index) || this.#isInstalling) return false;
     this.#takesSnapshots = false;
     return true;
   }
 
+  get #isInstalling(): boolean {
+    return [...this.groups()].some(group => this.#deps.replicas().driver(group)?.raft.installing !== undefined);
+  }
+
   tick(): void {
-    const at = this.#isSaving ? -1 : this.#awaited.findLastIndex(({ ends }) => ends.every(end => this.#has(end)));
+    if (this.#awaited.length > 0 && this.#isInstalling) for (const point of this.#awaited) this.#unusable.add(point);
+    const isWhole = (point: RecoveryPoint): boolean =>
+      !this.#unusable.has(point) && point.ends.every(end => this.#has(end));
+    const at = this.#isSaving ? -1 : this.#awaited.findLastIndex(isWhole);
     if (at === -1) return;
     const recoveryPoint = this.#awaited[at]!;
     this.#awaited = this.#awaited.slice(at + 1);

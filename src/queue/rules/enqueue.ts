@@ -59,7 +59,8 @@ import { reserve } from './waiting.ts';
  * records its address (entry, position, length). The journal is told how many of the entry's bytes now live, and keeps them.
  *
  * The outcome becomes the publisher's confirm, so the default outcome means that each queue that still exists has the
- * message. A queue that may be in another shard makes the outcome `moving`, which is not a confirm.
+ * message, or has recognised it as a duplicate. A queue that may be in another shard makes the outcome `moving`, which is
+ * not a confirm.
  *
  * `enqueue` has the common case, one queue with room. Messages in pieces, dead letters, results, and publishes that may be
  * sent again go through `enqueueRare`.

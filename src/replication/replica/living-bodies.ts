@@ -43,7 +43,7 @@ const firstOfBlock = (entry: LogIndex): LogIndex => entry - (entry % BLOCK_ENTRI
 /**
  * Finds the bodies that a snapshot needs. The result lists them by ascending entry, one block at a time, because a list of all would be
  * several times as large as the machine. A message that is removed in the meantime may be missing, although the snapshot's pages refer to
- * it. That is harmless: the removal is committed, and every replica applies it before it leads.
+ * it. The removal is committed, so a replica applies it before it leads, and a standby uses no recovery point from that time (R35).
  */
 export async function gatherLivingBodies(
   through: LogIndex,
