@@ -36,7 +36,7 @@ import { RecordMender } from '../../storage/journal/record-mender.ts';
  * sync serves them all, and one key-value store for their checkpoints and stragglers.
  *
  * A write is reported only after its sync, and only while no record of its group is damaged. A damaged record is fetched
- * from another replica. If data that is still needed cannot be read, the group is reported as lost; it is never skipped.
+ * from another replica. If data that is still needed cannot be read or fetched, the node stops; it is never skipped.
  */
 
 export interface GroupStoreDependencies {
