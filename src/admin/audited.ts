@@ -1,5 +1,5 @@
 import type { Actor } from '../broker/audit/audit-trail.ts';
-import { accessNotes, bindingNotes, changeNotes } from '../broker/audit/change-notes.ts';
+import { accessNotes, auditBindings, auditChanges } from '../broker/audit/change-notes.ts';
 import { type Asked, type AskLeader, LEADER_QUESTIONS } from '../broker/operators/leader-questions.ts';
 import { VHOST_SETTINGS } from '../broker/policies/vhost-settings.ts';
 import { keeperName } from '../broker/topology/history-queues.ts';
@@ -65,8 +65,8 @@ const auditedGateway = (gateway: Gateway, by: Actor): Gateway => ({
   mayRoute: () => gateway.mayRoute(),
   whenRouting: work => gateway.whenRouting(work),
   aheadMs: home => gateway.aheadMs(home),
-  changeParameter: command => gateway.changeParameter(command, isOwn(command.component) ? undefined : changeNotes(by)),
-  declareExchange: request => gateway.declareExchange(request, changeNotes(by)),
-  declareQueue: request => gateway.declareQueue(request, changeNotes(by)),
-  bind: request => gateway.bind(request, bindingNotes(by, request, gateway.topology)),
+  changeParameter: command => gateway.changeParameter(command, isOwn(command.component) ? undefined : auditChanges(by)),
+  declareExchange: request => gateway.declareExchange(request, auditChanges(by)),
+  declareQueue: request => gateway.declareQueue(request, auditChanges(by)),
+  bind: request => gateway.bind(request, auditBindings(by, request, gateway.topology)),
 });

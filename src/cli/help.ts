@@ -1,6 +1,6 @@
 import { fileURLToPath } from 'node:url';
 import { INSTALLATION } from '../lib/installation.ts';
-import { isNear } from '../lib/near-names.ts';
+import { isOneEditApart } from '../lib/near-names.ts';
 import { OPTIONS } from '../node/config/config.ts';
 import { environmentName } from '../node/config/environment.ts';
 import { VERSION } from '../node/config/version.ts';
@@ -51,7 +51,7 @@ export async function unknownCommand([first = '', second]: readonly string[]): P
   const equivalent = equivalentOf(first);
   if (equivalent !== undefined) return `unknown command "${first}"; the equivalent is "warren ${equivalent}"`;
   const names = [...COMMAND_WORDS, 'help', 'version'];
-  const near = names.find(name => isNear(name, first));
+  const near = names.find(name => isOneEditApart(name, first));
   return `unknown command "${first}"; ${near === undefined ? `known commands: ${names.join(', ')}` : `did you mean "${near}"?`}`;
 }
 

@@ -23,7 +23,8 @@ const REASONS: Readonly<Record<DropReason, string>> = {
 };
 
 /** Whether the loss is intended: the owner has set a limit, or deleted the queue. All other drops are failed work that is lost. */
-const isWanted = (reason: DropReason): boolean => reason === 'expired' || reason === 'maxlen' || reason === 'deleted';
+const isIntendedLoss = (reason: DropReason): boolean =>
+  reason === 'expired' || reason === 'maxlen' || reason === 'deleted';
 
 /** One node's information about a queue that drops messages. */
 interface Seen extends DroppingQueue {
@@ -62,7 +63,7 @@ export class DroppingQueues {
       const missing =
         deadLetter === undefined ? 'there is no dead-letter exchange' : 'there was no room for dead letters';
       const text = isDeadLetter ? REASONS[reason] : `${REASONS[reason]}, and ${missing}`;
-      const about = { id, why: reason, vhost, queue, reason: text, isFailure: !isWanted(reason) };
+      const about = { id, why: reason, vhost, queue, reason: text, isFailure: !isIntendedLoss(reason) };
       drops = { ...about, dropped: 0, namedMs: Number.NEGATIVE_INFINITY, lastMs: nowMs };
       this.#drops.set(key, drops);
     }

@@ -1,5 +1,5 @@
 /** Remembers values for a limited time, and a limited number of them. Beyond it, the oldest are forgotten. */
-export class BriefMemory<Value, Key = string> {
+export class ExpiringCache<Value, Key = string> {
   readonly #lifeMs: number;
   readonly #countMax: number;
   /** The oldest first. */

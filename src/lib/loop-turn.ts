@@ -7,16 +7,16 @@ let isPlanned = false;
 /** Runs the task after all available input, and before the output of this turn of the event loop. */
 export function inTurn(task: Task): void {
   work.push(task);
-  plan();
+  scheduleTurn();
 }
 
 /** Runs the task after the work of this turn, so that each connection has one write for all of it. */
 export function atEndOfTurn(task: Task): void {
   output.push(task);
-  plan();
+  scheduleTurn();
 }
 
-function plan(): void {
+function scheduleTurn(): void {
   if (isPlanned) return;
   isPlanned = true;
   setImmediate(turn);
@@ -29,7 +29,7 @@ function turn(): void {
     runAll(output.splice(0));
   } finally {
     isPlanned = false;
-    if (work.length > 0 || output.length > 0) plan();
+    if (work.length > 0 || output.length > 0) scheduleTurn();
   }
 }
 

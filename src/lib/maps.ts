@@ -9,7 +9,7 @@ export function getOrCreate<Key, Value>(map: Map<Key, Value>, key: Key, create: 
 }
 
 /** Combines the elements with the same key, in the order in which the keys come first. */
-export function combined<Value>(
+export function mergeByKey<Value>(
   all: Iterable<Value>,
   keyOf: (one: Value) => string,
   combine: (known: Value, next: Value) => Value,

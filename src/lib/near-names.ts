@@ -1,5 +1,5 @@
 /** Whether the texts differ by one missing, additional, changed or swapped letter. */
-export function isNear(a: string, b: string): boolean {
+export function isOneEditApart(a: string, b: string): boolean {
   let start = 0;
   while (start < a.length && a[start] === b[start]) start++;
   const rest = (text: string, skip: number): string => text.slice(start + skip);

@@ -1,5 +1,5 @@
 /** Takes the steps, and calls `pause` after each. Resolves with the result. */
-export async function taken<Result>(steps: Iterator<void, Result>, pause: Pause): Promise<Result> {
+export async function runSteps<Result>(steps: Iterator<void, Result>, pause: Pause): Promise<Result> {
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;

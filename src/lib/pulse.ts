@@ -70,7 +70,7 @@ export class Pulse implements Clock {
     if (this.#timers.size === 0) this.#passedMs = this.monotonicMs();
     this.#timers.add(timer);
     this.#quietSteps = 0;
-    if (!this.#isBeating) this.#plan();
+    if (!this.#isBeating) this.#scheduleBeat();
     return () => {
       this.#timers.delete(timer);
       if (this.#timers.size === 0) this.#cancel();
@@ -81,7 +81,7 @@ export class Pulse implements Clock {
   hurry(): void {
     const wasIdle = this.isIdle;
     this.#quietSteps = 0;
-    if (wasIdle && !this.#isBeating) this.#plan();
+    if (wasIdle && !this.#isBeating) this.#scheduleBeat();
   }
 
   /** Called when another event has woken the process: takes the due steps. */
@@ -94,7 +94,7 @@ export class Pulse implements Clock {
     return this.#quietSteps >= this.#options.quietSteps;
   }
 
-  #plan(): void {
+  #scheduleBeat(): void {
     this.#cancel();
     if (this.#timers.size === 0) return;
     const { stepMs, idleSteps } = this.#options;
@@ -118,7 +118,7 @@ export class Pulse implements Clock {
     this.#isBeating = true;
     for (const timer of this.#timers) if (timer.dueAt <= this.#steps) this.#run(timer);
     this.#isBeating = false;
-    this.#plan();
+    this.#scheduleBeat();
   }
 
   #run(timer: Timer): void {

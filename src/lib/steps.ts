@@ -1,5 +1,5 @@
 /** Takes all steps at once, and returns the result. */
-export function lastOf<Result>(steps: Iterator<void, Result>): Result {
+export function runToEnd<Result>(steps: Iterator<void, Result>): Result {
   for (;;) {
     const step = steps.next();
     if (step.done) return step.value;

@@ -78,7 +78,7 @@ export function deadLetterOf(bytes: Uint8Array, death: Death): DeadLetter {
   };
   const last = newEntry(death, [death.routingKey, ...copies], expiration);
   const hasRoom = bytes.length < PROPERTIES_BYTES_MAX;
-  let deadLetter = deadLetterWith(hasRoom ? withEarlier(last, death, published.get(DEATHS)) : []);
+  let deadLetter = deadLetterWith(hasRoom ? withEarlierDeaths(last, death, published.get(DEATHS)) : []);
   if (hasRoom && deadLetter.length > PROPERTIES_BYTES_MAX) deadLetter = deadLetterWith([last]);
   if (hasRoom && deadLetter.length > PROPERTIES_BYTES_MAX) deadLetter = deadLetterWith([]);
   return {
@@ -150,7 +150,7 @@ function withCount(entry: FieldTable, place: CountPosition, count = entry.get(CO
 }
 
 /** Puts the last death first, as RabbitMQ 4.x does. RabbitMQ 3.10 reverses the others each time, which breaks its search for cycles. */
-function withEarlier(last: FieldTable, death: Death, earlier: FieldValue | undefined): readonly FieldTable[] {
+function withEarlierDeaths(last: FieldTable, death: Death, earlier: FieldValue | undefined): readonly FieldTable[] {
   if (earlier?.type !== 'array') return [last];
   const known = new Map<string, FieldTable>();
   for (const item of earlier.value.slice(0, DEATHS_MAX)) {
@@ -158,19 +158,19 @@ function withEarlier(last: FieldTable, death: Death, earlier: FieldValue | undef
     const queue = textOf(item.value.get('queue'));
     const reason = textOf(item.value.get('reason'));
     if (queue === undefined || reason === undefined) continue;
-    const pair = pairOf(queue, reason);
+    const pair = deathKey(queue, reason);
     const before = known.get(pair);
     // Old versions of RabbitMQ write a table without a count for each death.
     if (before === undefined) known.set(pair, item.value);
-    else if (!item.value.has(COUNT)) known.set(pair, counted(before.has(COUNT) ? before : counted(before)));
+    else if (!item.value.has(COUNT)) known.set(pair, incremented(before.has(COUNT) ? before : incremented(before)));
   }
-  const own = pairOf(death.queue, death.reason);
+  const own = deathKey(death.queue, death.reason);
   const same = known.get(own);
   known.delete(own);
-  return [same === undefined ? sorted(last) : counted(same, 'first'), ...known.values()].slice(0, DEATHS_MAX);
+  return [same === undefined ? sorted(last) : incremented(same, 'first'), ...known.values()].slice(0, DEATHS_MAX);
 }
 
-const pairOf = (queue: string, reason: string): string => `${queue.length} ${queue} ${reason}`;
+const deathKey = (queue: string, reason: string): string => `${queue.length} ${queue} ${reason}`;
 
 function setDeaths(headers: Map<string, FieldValue>, death: Death, deaths: readonly FieldTable[]): void {
   const isFirst = !headers.has(DEATHS);
@@ -214,7 +214,7 @@ function newEntry(death: Death, routingKeys: readonly string[], expiration: stri
 }
 
 /** The entry of a queue in which the message has died again: only the count changes. */
-function counted(entry: FieldTable, place: CountPosition = isPast(entry) ? 'last' : 'first'): FieldTable {
+function incremented(entry: FieldTable, place: CountPosition = isPast(entry) ? 'last' : 'first'): FieldTable {
   const field = entry.get(COUNT);
   const count =
     field !== undefined && INTEGERS.has(field.type) && 'value' in field ? BigInt(field.value as number | bigint) : 0n;

@@ -1,7 +1,7 @@
 import { VERSIONS } from '../lib/versions.ts';
 import { DELAY_MAX_MS, numberIn } from './delay-header.ts';
 import type { FieldTable } from './field-table.ts';
-import { encodedName, seemsToHave } from './header-scan.ts';
+import { encodedName, mayHaveHeader } from './header-scan.ts';
 import type { MessageFields } from './message-block.ts';
 import { decodeProperties } from './properties.ts';
 
@@ -55,7 +55,7 @@ export function ownTimeIn(headers: FieldTable | undefined, version: number, nowM
 
 /** The same for valid properties. Called for each publish, so it decodes them only if they seem to have such a header. */
 export const ownTimeOf = (properties: Uint8Array, version: number, nowMs: () => number): OwnTime | string =>
-  seemsToHave(properties, NAME_START) ? ownTimeIn(decodeProperties(properties)?.headers, version, nowMs) : AT_ONCE;
+  mayHaveHeader(properties, NAME_START) ? ownTimeIn(decodeProperties(properties)?.headers, version, nowMs) : AT_ONCE;
 
 /** For a message that cannot be refused: an invalid header has no effect. */
 export const validTime = (time: OwnTime | string): OwnTime => (typeof time === 'string' ? AT_ONCE : time);

@@ -24,7 +24,7 @@ export const withoutNumbers = (reason: string): string =>
   shortened(reason.replace(WORD, word => (DIGIT.test(word) ? '#' : word)).replace(PARTS, '#'), ALIKE_BYTES_MAX);
 
 /** Like `withoutNumbers`, but keeps the HTTP status at the beginning of a reason such as `404 Not Found`. */
-export function alikeReason(reason: string): string {
+export function normalizeReason(reason: string): string {
   const [status = ''] = STATUS.exec(reason) ?? [];
   return shortened(status + withoutNumbers(reason.slice(status.length)), ALIKE_BYTES_MAX);
 }

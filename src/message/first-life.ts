@@ -49,11 +49,11 @@ export function firstLifeOf(
   };
 }
 
-export const isMadeByDeaths = (header: string): boolean => header === DEATHS || MADE_BY_DEATHS.test(header);
+export const isDeathHeader = (header: string): boolean => header === DEATHS || MADE_BY_DEATHS.test(header);
 
 /** The headers that a message had before its first death. */
 export const withoutDeaths = (headers: FieldTable | undefined): FieldTable & Map<string, FieldValue> =>
-  new Map([...(headers ?? [])].filter(([name]) => !isMadeByDeaths(name)));
+  new Map([...(headers ?? [])].filter(([name]) => !isDeathHeader(name)));
 
 function firstDeathIn(headers: FieldTable | undefined): FieldTable | undefined {
   const deaths = deathsIn(headers);

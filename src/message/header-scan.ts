@@ -1,6 +1,6 @@
 import { PropertyFlag } from './properties.ts';
 
-/** The encoded name of a header, for `seemsToHave`. */
+/** The encoded name of a header, for `mayHaveHeader`. */
 export const encodedName = (header: string): readonly number[] => [
   header.length,
   ...Array.from(header, letter => letter.charCodeAt(0)),
@@ -9,7 +9,7 @@ export const encodedName = (header: string): readonly number[] => [
 export const hasHeaders = (properties: Uint8Array): boolean => (properties[0]! & (PropertyFlag.headers >> 8)) !== 0;
 
 /** Whether encoded properties seem to have a header. This is much faster than decoding them, so each publish can ask. */
-export function seemsToHave(properties: Uint8Array, name: readonly number[]): boolean {
+export function mayHaveHeader(properties: Uint8Array, name: readonly number[]): boolean {
   if (!hasHeaders(properties)) return false;
   const last = properties.length - name.length;
   for (let at = 2; at <= last; at++) {

@@ -1,7 +1,7 @@
 import { assert } from '../lib/assert.ts';
 import { ByteReader } from '../lib/bytes.ts';
 import { reached } from '../lib/reached.ts';
-import { lastOf } from '../lib/steps.ts';
+import { runToEnd } from '../lib/steps.ts';
 import { VERSIONS } from '../lib/versions.ts';
 import type { Checkpointable, CheckpointCut, CheckpointScope, Page } from '../raft/checkpoint.ts';
 import { epochOf, firstTermOf } from '../raft/epochs.ts';
@@ -13,7 +13,7 @@ import { ShardEffects } from './commands/effects.ts';
 import { type BatchHeader, readBatchHeader, readPayloadHeader } from './commands/entry-codec.ts';
 import { STEP_SHARES, type StepShares } from './commands/limits.ts';
 import type { Outcome } from './commands/outcomes.ts';
-import { handOut } from './rules/checkout.ts';
+import { serveThenExpire } from './rules/checkout.ts';
 import { pruneTombstones } from './rules/deletion.ts';
 import { continueDrops } from './rules/drop-reference.ts';
 import { addPiece, enqueue } from './rules/enqueue.ts';
@@ -70,7 +70,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
   static restore(pages: Iterable<Page>, at: EntryId, shares = STEP_SHARES): ShardMachine {
     const restoring = ShardMachine.restoring(shares);
     for (const page of pages) restoring.take(page);
-    return lastOf(restoring.finish(at));
+    return runToEnd(restoring.finish(at));
   }
 
   /** Restores a machine from pages that arrive one by one. */
@@ -131,9 +131,9 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
     while (reader.remaining > 0) {
       const end = reader.u32() + reader.position;
       this.#applyBatch(reader, end);
-      handOut(this.state);
+      serveThenExpire(this.state);
     }
-    handOut(this.state);
+    serveThenExpire(this.state);
   }
 
   /** Left-over work has limits of its own, so the entry's own work always begins. */

@@ -19,7 +19,7 @@ import type { HashMark } from './pages/running-hash.ts';
 import { fullWindow, halfOpenConsumers } from './rules/circuit-breaker.ts';
 import { type ShortWindow, shortWindows } from './rules/deduplication.ts';
 import { isExpiryDue } from './rules/expiry.ts';
-import { contentOf, type Division, divisionOf } from './rules/moving.ts';
+import { type Division, divisionOf, remainingContent } from './rules/moving.ts';
 import { notesOf } from './rules/notes.ts';
 import type { MessageCounts, QueueCounts } from './rules/queue-counts.ts';
 import { queueCounts } from './rules/queue-counts.ts';
@@ -37,8 +37,8 @@ import { PartitionView } from './views/partition-view.ts';
 import {
   type ConsumerView,
   consumersOf,
-  lastConsumers,
   liveReferences,
+  lowPriorityConsumers,
   messageCounts,
   overview,
   type QueueEndings,
@@ -154,7 +154,7 @@ export class ShardReader {
   /** Queues that have moved and left messages here. `left`: whether some of these, or at least their dead letters, are still here. */
   *leftPartitions(): IterableIterator<LeftPartition> {
     const { queues, departures } = this.state;
-    for (const [queue, move] of departures.sealed) yield { queue, move, left: contentOf(queues.get(queue)!) };
+    for (const [queue, move] of departures.sealed) yield { queue, move, left: remainingContent(queues.get(queue)!) };
   }
 
   /** The number of times that the queue had moved when it came here. Undefined: it is not here. */
@@ -249,7 +249,7 @@ export class ShardReader {
 
   lastConsumers(id: QueueId): number {
     const queue = this.state.stored(id);
-    return queue === undefined ? 0 : lastConsumers(queue);
+    return queue === undefined ? 0 : lowPriorityConsumers(queue);
   }
 
   /** Undefined: the queue was never used, or is gone. */

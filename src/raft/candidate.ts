@@ -2,7 +2,7 @@ import { assert } from '../lib/assert.ts';
 import type { NodeId, Term } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { Core } from './core.ts';
-import { lead } from './leader.ts';
+import { becomeLeader } from './leader.ts';
 import { membersOf } from './membership.ts';
 import type { VoteRequest, VoteResponse } from './messages.ts';
 import { voteResult } from './quorum.ts';
@@ -109,7 +109,7 @@ function ticksUntilTurn(core: Core, gone: NodeId | undefined): number {
  * Called when a campaigner with a shorter log has asked for a vote. It may lose, so this replica campaigns at once if the leader is known
  * to be gone. Logs differ because a commit waits for a majority only.
  */
-export function logIsNeeded(core: Core): void {
+export function onStaleCandidate(core: Core): void {
   if (core.role !== 'follower' || core.hintedAttempts === 0 || !core.hasVote) return;
   reached('raft.campaigns-with-longer-log');
   campaign(core, 'leader-gone');
@@ -124,7 +124,7 @@ function retrySoon(core: Core): void {
 }
 
 /** One tick of a follower, pre-candidate or candidate: it campaigns when no leader was heard for the election timeout (Raft 5.2). */
-export function tickWithoutLead(core: Core): void {
+export function tickElection(core: Core): void {
   core.electionElapsed += 1;
   if (core.campaignIn !== undefined) {
     core.campaignIn -= 1;
@@ -172,7 +172,7 @@ function countVote(core: Core, voter: NodeId, granted: boolean): void {
   const result = voteResult(core.memberships.current, core.votes);
   if (result === 'pending') return;
   if (result === 'lost') {
-    lose(core);
+    loseElection(core);
     return;
   }
   if (core.role === 'pre-candidate') {
@@ -180,10 +180,10 @@ function countVote(core: Core, voter: NodeId, granted: boolean): void {
     return;
   }
   assert(core.role === 'candidate', () => `a ${core.role} won an election`);
-  lead(core);
+  becomeLeader(core);
 }
 
-function lose(core: Core): void {
+function loseElection(core: Core): void {
   reached('raft.campaign-lost');
   core.becomeFollower(core.term, undefined);
   retrySoon(core);

@@ -36,7 +36,7 @@ import { replicate, sendHeartbeats } from './replication.ts';
 const NOTHING = new Uint8Array(0);
 
 /** Leads after an election. The first entry of the term is empty; its commit also commits the entries of earlier terms (Raft 5.4.2, 8). */
-export function lead(core: Core): void {
+export function becomeLeader(core: Core): void {
   const leadership: Leadership = {
     peers: new Map(),
     firstIndex: core.log.last + 1,

@@ -9,7 +9,7 @@ import {
   ownVoteIsDurable,
   silenceEnded,
   stepVoteResponse,
-  tickWithoutLead,
+  tickElection,
 } from './candidate.ts';
 import { Core, type RaftOptions, type Role } from './core.ts';
 import { beginEpoch, fence, isOfOwnEpoch } from './epochs.ts';
@@ -209,7 +209,7 @@ export class Raft {
   /** Called at each tick of the driver's clock. */
   tick(): void {
     if (this.#core.role === 'leader') tickLeader(this.#core);
-    else tickWithoutLead(this.#core);
+    else tickElection(this.#core);
   }
 
   /** Whether `propose` accepts a payload now: this replica leads, and no leadership transfer is in progress. */

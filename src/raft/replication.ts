@@ -28,7 +28,7 @@ const SPARE_BYTES_MAX = 64 * 1024;
 export function replicate(core: Core, commitsRide = core.options.commitsRide === true): void {
   const leadership = core.leading;
   for (const [peer, progress] of leadership.peers) {
-    if (commitsRide && mayWait(core, peer, progress)) continue;
+    if (commitsRide && isSparePeer(core, peer, progress)) continue;
     replicateTo(core, peer, progress, commitsRide);
     if (progress.next > core.log.last) progress.bytesOffered = leadership.appendedBytes;
   }
@@ -39,7 +39,7 @@ export function replicate(core: Core, commitsRide = core.options.commitsRide ===
  * Whether the peer is spare: the leader and the peers ahead of it are a majority, so no commit waits for it. It gets new entries at the next
  * tick, when they reach `SPARE_BYTES_MAX`, or when the others are late.
  */
-function mayWait(core: Core, peer: NodeId, progress: Progress): boolean {
+function isSparePeer(core: Core, peer: NodeId, progress: Progress): boolean {
   const leadership = core.leading;
   if (leadership.sparesDue || progress.state !== 'replicate' || progress.repeatAnswer) return false;
   if (leadership.appendedBytes - progress.bytesOffered >= SPARE_BYTES_MAX) return false;
@@ -142,11 +142,11 @@ export function sendFetched(core: Core, peer: NodeId, entries: readonly Entry[])
     return;
   }
   if (!entries.every((entry, at) => entry.index === first.index + at && log.holds(entry))) return;
-  sendAppend(core, peer, progress, fitting(entries, core.options.appendBytesMax));
+  sendAppend(core, peer, progress, entriesThatFit(entries, core.options.appendBytesMax));
 }
 
 /** The first entries that fit into one append, at least one. The driver may have read more than it was asked for. */
-function fitting(entries: readonly Entry[], bytesMax: number): readonly Entry[] {
+function entriesThatFit(entries: readonly Entry[], bytesMax: number): readonly Entry[] {
   let bytes = 0;
   for (let count = 0; count < entries.length; count++) {
     bytes += entries[count]!.payload.length + ENTRY_HEAD_BYTES;

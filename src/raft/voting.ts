@@ -1,6 +1,6 @@
 import type { NodeId } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
-import { logIsNeeded } from './candidate.ts';
+import { onStaleCandidate } from './candidate.ts';
 import type { Core } from './core.ts';
 import type { VoteRequest, VoteResponse } from './messages.ts';
 
@@ -22,7 +22,7 @@ export function stepVoteRequest(core: Core, request: VoteRequest): void {
   if (isBehind) core.isLogNeeded = true;
   if (request.type === 'pre-vote-request') {
     answerPreVote(core, request);
-    if (isBehind) logIsNeeded(core);
+    if (isBehind) onStaleCandidate(core);
     return;
   }
   if (request.term > core.term) core.becomeFollower(request.term, undefined);

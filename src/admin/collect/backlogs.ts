@@ -1,5 +1,5 @@
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { combined } from '../../lib/maps.ts';
+import { mergeByKey } from '../../lib/maps.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import type { ConsumerAddress, Holders } from './holders.ts';
 
@@ -34,7 +34,7 @@ interface LedBacklog extends Omit<Backlog, 'holder'> {
 
 /** Adds up the backlogs of the partitions of each queue (R34), and adds the names of clients, which only their own nodes know. */
 export async function withHolders(reports: readonly LedBacklog[], holders: Pick<Holders, 'of'>): Promise<Backlog[]> {
-  const found = combined(
+  const found = mergeByKey(
     reports,
     ({ vhost, queue }) => JSON.stringify([vhost, queue]),
     (known, next) => ({

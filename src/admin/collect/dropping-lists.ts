@@ -2,7 +2,7 @@ import type { DroppingQueue } from '../../broker/operators/cluster-state.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { DropReason } from '../../cluster/dropping-queues.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { combined } from '../../lib/maps.ts';
+import { mergeByKey } from '../../lib/maps.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import type { QueueEndings } from '../../queue/views/shard-view.ts';
 
@@ -40,7 +40,7 @@ export function totalOf(
 
 /** Combines the reports of all nodes that have led a queue, with one row for each queue and reason. */
 export function togetherDropped(reports: readonly DropReport[]): DroppingQueue[] {
-  const byId = combined(
+  const byId = mergeByKey(
     reports,
     ({ id, reason }) => `${id} ${reason}`,
     (known, next) => ({
@@ -50,7 +50,7 @@ export function togetherDropped(reports: readonly DropReport[]): DroppingQueue[]
     }),
   );
   // The partitions of a queue have different ids (R34).
-  return combined<DroppingQueue>(
+  return mergeByKey<DroppingQueue>(
     byId.map(({ id: _, total, dropped, ...about }) => ({ ...about, dropped: total || dropped })),
     ({ vhost, queue, reason }) => JSON.stringify([vhost, queue, reason]),
     (known, next) => ({ ...next, dropped: known.dropped + next.dropped }),

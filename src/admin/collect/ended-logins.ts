@@ -1,5 +1,5 @@
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 import type { Clock } from '../../lib/clock.ts';
 
 /** The maximum number of ended sessions. Beyond it, the oldest are forgotten, and can be used until they expire. */
@@ -11,7 +11,7 @@ type Ended = readonly [id: string, endMs: number];
 export class EndedLogins {
   readonly #node: ClusterNode;
   readonly #clock: Pick<Clock, 'wallMs'>;
-  readonly #ended = new BriefMemory<true>(0, ENDED_MAX);
+  readonly #ended = new ExpiringCache<true>(0, ENDED_MAX);
 
   constructor(node: ClusterNode, clock: Pick<Clock, 'wallMs'>) {
     this.#node = node;

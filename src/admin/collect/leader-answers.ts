@@ -8,7 +8,7 @@ import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
-import { shifted } from '../../queue/rules/remembered-ids.ts';
+import { withShiftedTimes } from '../../queue/rules/remembered-ids.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { LeaderAnswers, Received } from './ask-leader.ts';
 import { AFTER_ALL } from './ask-partitions.ts';
@@ -32,7 +32,7 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
     'known-ids': ({ machine, timeMs }, { queue, from }) => {
       const { ids, next } = machine.browser.knownIds(queue, from);
       // Shards can have different times (R28), so a backup has times of day.
-      return { ids: shifted(ids, node.members.wallMs() - timeMs), next };
+      return { ids: withShiftedTimes(ids, node.members.wallMs() - timeMs), next };
     },
     'job-states': (leader, request) => jobStatePage(leader, request, node.members.wallMs() - leader.timeMs),
     'message-result': (leader, request) => messages.result(leader, request),

@@ -2,7 +2,7 @@ import { commandIn, messagesText, type Problem } from '../../broker/operators/pr
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import { RECENT_MINUTES, type RecentLosses } from '../../broker/topology/lost-messages.ts';
 import type { TopologyView } from '../../broker/topology/topology.ts';
-import { combined } from '../../lib/maps.ts';
+import { mergeByKey } from '../../lib/maps.ts';
 
 /** An exchange whose messages have reached no queue, as one node has seen it. */
 export interface LosingExchange extends RecentLosses {
@@ -32,7 +32,7 @@ export function losingExchanges(topology: TopologyView, nowMs: number, max: numb
 
 /** Adds up what all nodes have seen. */
 export const togetherLost = (found: readonly LosingExchange[]): LosingExchange[] =>
-  combined(
+  mergeByKey(
     found,
     ({ vhost, exchange }) => JSON.stringify([vhost, exchange]),
     (known, { count }) => ({ ...known, count: known.count + count }),

@@ -1,6 +1,6 @@
 import { isStream } from '../../broker/arguments/queue-type.ts';
 import { FailureGroups, type FailurePage } from '../../broker/operators/failure-groups.ts';
-import { needsBody, SEARCHED_BODY_BYTES, seeker, soughtIn } from '../../broker/operators/message-search.ts';
+import { messageMatcher, needsBody, SEARCHED_BODY_BYTES, soughtIn } from '../../broker/operators/message-search.ts';
 import type { MessageResult } from '../../broker/operators/message-status.ts';
 import type { FoundPage, QueuedMessageRow, QueuedPage, SearchRequest } from '../../broker/operators/queued-message.ts';
 import type { StreamPage } from '../../broker/operators/stream-search.ts';
@@ -42,7 +42,7 @@ export class MessageReader {
     leader: ShardLeaderRole,
     { search, countMax, bytesMax, end = Number.POSITIVE_INFINITY, ...request }: Received<'found-messages'>,
   ): Promise<FoundPage | undefined> {
-    const isWanted = seeker(search);
+    const isWanted = messageMatcher(search);
     const { doneBy } = search;
     const states = search.states ?? (search.notDone ? LOST : doneBy === undefined ? undefined : DONE);
     const readMax = needsBody(search) ? Math.max(bytesMax, SEARCHED_BODY_BYTES) : bytesMax;

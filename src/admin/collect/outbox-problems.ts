@@ -1,4 +1,4 @@
-import { type FoundProblem, grouped, timeText } from '../../broker/operators/problem.ts';
+import { type FoundProblem, formatCount, timeText } from '../../broker/operators/problem.ts';
 import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 
 /** Rows that wait for a shorter time are no problem: tables are counted every 30 seconds. */
@@ -37,7 +37,7 @@ export function outboxProblem({ vhost, name, table, kind, count, reason, sinceMs
     const next = 'define the shovel again with the right parameters; it continues meanwhile';
     return { level: 'warning', text: `shovel ${name}${because}`, next, about };
   }
-  const rows = count === 1 ? '1 row' : `${grouped(count)} rows`;
+  const rows = count === 1 ? '1 row' : `${formatCount(count)} rows`;
   if (kind === 'aside') {
     const text = `shovel ${name}: ${rows} of table ${table} cannot be published`;
     const next = "their column 'error' has the reasons; correct the rows and set it to null, or delete them";

@@ -1,10 +1,10 @@
 import {
   commandIn,
+  durationText,
   FAILING_CLIENT,
   type FoundProblem,
   failureIn,
-  grouped,
-  lengthText,
+  formatCount,
   messagesText,
   type Problem,
   timeText,
@@ -86,7 +86,8 @@ const withoutUnstarted = <Found extends { readonly kind: string }>(found: readon
 
 const queueOf = (vhost: string, name: string) => ({ kind: 'queue', vhost, name }) as const;
 const clientText = (name: string | undefined): string => (name === undefined ? 'a client' : `client ${name}`);
-const deadLettersText = (count: number): string => (count === 1 ? 'a dead letter' : `${grouped(count)} dead letters`);
+const deadLettersText = (count: number): string =>
+  count === 1 ? 'a dead letter' : `${formatCount(count)} dead letters`;
 
 /**
  * The problems that nodes find in their queues and clients, causes before their effects. The names are fields of the report between nodes.
@@ -108,7 +109,7 @@ const PROBLEMS = {
     join: found => [...new Map(found.map(one => [one.name, one])).values()],
     tell: ({ name, aheadMs }) => ({
       level: 'warning',
-      text: `the clock of node ${name} is ${lengthText(Math.round(Math.abs(aheadMs) / 1_000) * 1_000)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the other nodes`,
+      text: `the clock of node ${name} is ${durationText(Math.round(Math.abs(aheadMs) / 1_000) * 1_000)} ${aheadMs > 0 ? 'ahead of' : 'behind'} the other nodes`,
       next: 'set the clocks by NTP; a node with a wrong clock refuses valid tokens and certificates, or accepts expired ones',
       about: { kind: 'node', name },
       kind: 'wrong-clock',
@@ -136,7 +137,7 @@ const PROBLEMS = {
     join: found => [...new Map(found.map(one => [keyOfWorker(one), one])).values()],
     tell: ({ vhost, worker, user, host, leftMs }) => ({
       level: 'note',
-      text: `client ${worker}${user === undefined ? '' : ` of user ${user} at ${host}`} is suspended: it gets no messages in virtual host ${vhost} for another ${lengthText(leftMs)}`,
+      text: `client ${worker}${user === undefined ? '' : ` of user ${user} at ${host}`} is suspended: it gets no messages in virtual host ${vhost} for another ${durationText(leftMs)}`,
       next: 'to end this earlier, close its connection with warren connections close ID --rest 0',
       kind: 'suspended',
       about: { kind: 'user', vhost, name: user ?? worker },
@@ -183,7 +184,7 @@ const PROBLEMS = {
     join: oncePerQueue,
     tell: ({ vhost, queue, forMs, isMoving }) => ({
       level: 'error',
-      text: `publishes to queue ${queue} have been waiting for ${lengthText(forMs)}, because ${isMoving ? 'it is moving to another shard' : 'its number of partitions is changing'}`,
+      text: `publishes to queue ${queue} have been waiting for ${durationText(forMs)}, because ${isMoving ? 'it is moving to another shard' : 'its number of partitions is changing'}`,
       next: isMoving
         ? 'start the nodes that are down; this command returns when the queue has moved, or says why it cannot'
         : 'start the nodes that are down; the publishes continue when each partition has a leader',
@@ -236,7 +237,7 @@ const PROBLEMS = {
     join: oncePerRelease,
     tell: ({ vhost, queue, release, done, failed }) => ({
       level: 'warning',
-      text: `release ${release} of the workers of queue ${queue} has failed ${messagesText(failed)} of ${grouped(done + failed)}, more than the other releases; this canary is halted, and gets only messages that no other worker can take`,
+      text: `release ${release} of the workers of queue ${queue} has failed ${messagesText(failed)} of ${formatCount(done + failed)}, more than the other releases; this canary is halted, and gets only messages that no other worker can take`,
       next: 'deploy another release; if the failures had another cause, let this one have all messages again',
       command: commandIn(vhost, 'queues releases --all', queue, release),
       about: queueOf(vhost, queue),
@@ -248,7 +249,7 @@ const PROBLEMS = {
     join: oncePerRelease,
     tell: ({ vhost, queue, workers, worker }) => ({
       level: 'warning',
-      text: `${workers === 1 ? '1 worker' : `${grouped(workers)} workers`} of queue ${queue}${worker === undefined ? '' : `, such as ${worker},`} ${workers === 1 ? 'has' : 'have'} no release, so release-start does not limit ${workers === 1 ? 'it' : 'them'}`,
+      text: `${workers === 1 ? '1 worker' : `${formatCount(workers)} workers`} of queue ${queue}${worker === undefined ? '' : `, such as ${worker},`} ${workers === 1 ? 'has' : 'have'} no release, so release-start does not limit ${workers === 1 ? 'it' : 'them'}`,
       next: 'end the name of the connection with the release, as in shop@1.43, or set the consumer argument x-release',
       command: commandIn(vhost, 'queues releases', queue),
       about: queueOf(vhost, queue),
@@ -307,7 +308,7 @@ const PROBLEMS = {
     join: oncePerQueue,
     tell: ({ vhost, queue, knownMs, wantedMs, isSizeOwn }) => ({
       level: 'warning',
-      text: `queue ${queue} remembers message ids for ${lengthText(knownMs)} instead of ${lengthText(wantedMs)}`,
+      text: `queue ${queue} remembers message ids for ${durationText(knownMs)} instead of ${durationText(wantedMs)}`,
       next: `${isSizeOwn ? 'its argument x-cache-size takes precedence over policies: declare the queue again with a higher value' : 'set a higher cache-size in a policy'}; until then, later duplicates are stored`,
       about: queueOf(vhost, queue),
     }),
@@ -317,7 +318,7 @@ const PROBLEMS = {
     join: oncePerQueue,
     tell: ({ vhost, queue, knownMs, wantedMs, isSizeOwn }) => ({
       level: 'warning',
-      text: `queue ${queue} keeps job states or results for ${lengthText(knownMs)} instead of ${lengthText(wantedMs)}, because it has reached x-track-max`,
+      text: `queue ${queue} keeps job states or results for ${durationText(knownMs)} instead of ${durationText(wantedMs)}, because it has reached x-track-max`,
       next: `${isSizeOwn ? 'its argument x-track-max takes precedence over policies: declare the queue again with a higher value' : 'set a higher track-max in a policy'}, or shorten x-track; until then, the oldest are deleted early`,
       about: queueOf(vhost, queue),
     }),
@@ -341,7 +342,7 @@ const PROBLEMS = {
     join: found => (found.length === 0 ? [] : [{ aheadMs: Math.max(...found.map(({ aheadMs }) => aheadMs)) }]),
     tell: ({ aheadMs }) => ({
       level: 'warning',
-      text: `the clock of the shards is ${lengthText(aheadMs)} ahead, because system clocks were wrong: delays and TTLs run 10 % slow until it is back in step`,
+      text: `the clock of the shards is ${durationText(aheadMs)} ahead, because system clocks were wrong: delays and TTLs run 10 % slow until it is back in step`,
       next: 'check that NTP sets the clocks of all nodes, also before Warren starts',
     }),
   }),
@@ -350,7 +351,7 @@ const PROBLEMS = {
     join: oncePerQueue,
     tell: ({ vhost, queue }) => ({
       level: 'warning',
-      text: `new messages of queue ${queue} wait, because more than ${grouped(HELD_GROUPS_MAX)} groups have earlier messages in a former shard or partition`,
+      text: `new messages of queue ${queue} wait, because more than ${formatCount(HELD_GROUPS_MAX)} groups have earlier messages in a former shard or partition`,
       next: 'if the earlier messages are delayed, publish to another queue until they are due, or remove them; see docs/operate/scaling.md',
       about: queueOf(vhost, queue),
       kind: 'held-groups',
@@ -446,7 +447,7 @@ function backlogProblem(backlog: Backlog): FoundProblem {
       },
     };
   }
-  const growth = `${messagesText(ready)}, ${grouped(grownBy)} more than ${overMs / 60_000} minutes ago`;
+  const growth = `${messagesText(ready)}, ${formatCount(grownBy)} more than ${overMs / 60_000} minutes ago`;
   const who = consumers === 1 ? 'its consumer empties' : `its ${consumers} consumers empty`;
   const text =
     holder === undefined

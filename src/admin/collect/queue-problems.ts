@@ -1,7 +1,7 @@
 import type { StuckQueue } from '../../broker/operators/cluster-state.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { problemText } from '../../cluster/dead-letter-problem.ts';
-import { combined } from '../../lib/maps.ts';
+import { mergeByKey } from '../../lib/maps.ts';
 
 /** Dead letters of deleted queues that cannot be sent to one exchange. */
 export type LeftDeadLetters = Omit<StuckQueue, 'queue'>;
@@ -26,7 +26,7 @@ function* stuckOnNode(node: ClusterNode, areDeleted: boolean): Generator<StuckQu
 
 /** Adds up the dead letters of each queue, or of deleted queues, with the same exchange and reason. */
 export const togetherLeft = <DeadLetters extends LeftDeadLetters>(all: readonly DeadLetters[]): DeadLetters[] =>
-  combined(
+  mergeByKey(
     all,
     deadLetters => JSON.stringify({ ...deadLetters, deadLetters: 0 }),
     (known, { deadLetters }) => ({ ...known, deadLetters: known.deadLetters + deadLetters }),

@@ -1,5 +1,5 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
-import { lengthText, messagesText } from '../../broker/operators/problem.ts';
+import { durationText, messagesText } from '../../broker/operators/problem.ts';
 import {
   type CancelledSwitchover,
   type SwitchoverRequest,
@@ -12,7 +12,7 @@ import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
 import { CLOCK_OFFSET_REPORTED_MS } from '../../cluster/peers/node-gossip.ts';
-import type { Preparing } from '../../cluster/standby/handed-clients.ts';
+import type { PreparationStep } from '../../cluster/standby/handed-clients.ts';
 import { queuesAtRisk } from '../../cluster/standby/promotion.ts';
 import type { StandbyState } from '../../cluster/standby/recovery-point-maker.ts';
 import type { Offer, OfferAnswer } from '../../cluster/standby/succession.ts';
@@ -138,7 +138,7 @@ export class SwitchoverCoordinator {
     const { clock } = this.#deps;
     const reason = await this.#refusal(standby, name);
     if (reason !== undefined) return refusal(reason);
-    const isIdle = async (step: Preparing['step']): Promise<boolean> =>
+    const isIdle = async (step: PreparationStep['step']): Promise<boolean> =>
       hasGone() || ((await this.#tellAll({ token, step, standby: name })) && (await this.#unacked()) === 0);
     // Messages that nodes have fetched ahead of their clients need a moment to return.
     const wasIdle = await until(clock, () => isIdle('rest'), {
@@ -170,7 +170,7 @@ export class SwitchoverCoordinator {
     // The promoted standby is the only voter, so the time of the shards jumps to its clock (R28).
     const { aheadMs = 0 } = members.clockOffsets().find(one => one.name === name) ?? {};
     if (aheadMs > CLOCK_OFFSET_REPORTED_MS)
-      return `the clock of standby ${name} is ${lengthText(Math.round(aheadMs / 1_000) * 1_000)} ahead, so messages would expire early: set the clocks of both sites by NTP`;
+      return `the clock of standby ${name} is ${durationText(Math.round(aheadMs / 1_000) * 1_000)} ahead, so messages would expire early: set the clocks of both sites by NTP`;
     return state.upToMs === undefined ? `standby ${name} is catching up` : undefined;
   }
 
@@ -184,7 +184,7 @@ export class SwitchoverCoordinator {
     return (await this.#deps.state()).awaitedMessages;
   }
 
-  async #tellAll(preparing: Preparing): Promise<boolean> {
+  async #tellAll(preparing: PreparationStep): Promise<boolean> {
     return (await this.#node.calls.all('prepare-hand-over', preparing)).every(({ answer }) => answer === true);
   }
 

@@ -1,4 +1,4 @@
-import { type FoundProblem, grouped } from '../../broker/operators/problem.ts';
+import { type FoundProblem, formatCount } from '../../broker/operators/problem.ts';
 import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 import { UNROUTABLE_FIELD } from '../../service-definitions/shovel/definition.ts';
 
@@ -10,7 +10,7 @@ export const unroutableShovels = (shovels: readonly ShovelRow[]): UnroutableShov
 
 /** It is a warning, because other messages may still pass. When none do, the shovel is also reported as stalled work. */
 export function unroutableProblem({ vhost, name, keys, keyCount }: UnroutableShovel): FoundProblem {
-  const more = keyCount > keys.length ? ` and ${grouped(keyCount - keys.length)} more` : '';
+  const more = keyCount > keys.length ? ` and ${formatCount(keyCount - keys.length)} more` : '';
   const named = `routing ${keyCount === 1 ? 'key' : 'keys'} '${keys.join("', '")}'${more}`;
   return {
     level: 'warning',

@@ -1,6 +1,6 @@
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { combined } from '../../lib/maps.ts';
+import { mergeByKey } from '../../lib/maps.ts';
 import type { ReleaseCounts } from '../../queue/rules/needed-releases.ts';
 
 /** Messages that need a release which no worker has. */
@@ -47,7 +47,7 @@ export const oncePerRelease = <
 >(
   found: readonly Found[],
 ): Found[] =>
-  combined(
+  mergeByKey(
     found,
     ({ vhost, queue, release }) => JSON.stringify([vhost, queue, release]),
     known => known,
@@ -68,7 +68,7 @@ export function queuesWithoutReleaseOf(node: ClusterNode, max: number): Waiting[
 
 /** Adds up the partitions of each queue (R33, R34). */
 export const togetherWithoutRelease = (found: readonly Waiting[]): Waiting[] =>
-  combined(
+  mergeByKey(
     found,
     ({ vhost, queue }) => JSON.stringify([vhost, queue]),
     (known, next) => ({ ...next, messages: known.messages + next.messages }),
@@ -80,7 +80,7 @@ export const releasesHere = (node: ClusterNode, queue: QueueRecord): readonly Re
 
 /** Combines the answers of all partitions, in each of which a worker has a consumer. */
 export const wholeReleases = (partitions: readonly (readonly ReleaseCounts[])[]): ReleaseCounts[] =>
-  combined(
+  mergeByKey(
     partitions.flat(),
     ({ release }) => release,
     (known, next) => ({

@@ -21,7 +21,7 @@ import {
 } from '../../broker/policies/vhost-settings.ts';
 import type { BrokerError } from '../../broker/port/broker-error.ts';
 import { checkNameLength, DEFAULT_EXCHANGE, GENERATED_PREFIX, RESERVED_PREFIX } from '../../broker/port/names.ts';
-import { isObject, tableFromJson, UnfitArgument } from '../../broker/records/json-arguments.ts';
+import { InvalidArgument, isObject, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { checkNewExchange, checkNewQueue, offeredElsewhere } from '../../broker/topology/declarations.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { splitNames } from '../../lib/typed-values.ts';
@@ -96,7 +96,7 @@ export function parseDefinitions(document: unknown, options: ParseOptions): Pars
       try {
         definitions.push(...parseEntry(section, new DefinitionFields(entry), context));
       } catch (error) {
-        if (!(error instanceof WrongDefinition) && !(error instanceof UnfitArgument)) throw error;
+        if (!(error instanceof WrongDefinition) && !(error instanceof InvalidArgument)) throw error;
         problems.push(`${section}[${at}]${nameIn(entry)}: ${error.message}`);
       }
     });

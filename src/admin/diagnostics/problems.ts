@@ -2,9 +2,9 @@ import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { alarmsIn } from '../../broker/operators/node-facts.ts';
 import {
   commandIn,
+  durationText,
   failureIn,
-  grouped,
-  lengthText,
+  formatCount,
   messagesText,
   type Problem,
   timeText,
@@ -168,7 +168,7 @@ function* ofStandbys({ standbys, awaitedMessages }: Facts): Generator<Problem> {
     if (standby.hasLostPast) {
       yield {
         level: 'warning',
-        text: `standby ${name} can only return to ${timeText(sinceMs!)} and later, although it should keep ${lengthText(delayMs)}`,
+        text: `standby ${name} can only return to ${timeText(sinceMs!)} and later, although it should keep ${durationText(delayMs)}`,
         next: 'check the free disk space in both sites, and the link; the standby collects new recovery points by itself',
         command: 'warren cluster standby',
       };
@@ -200,12 +200,12 @@ function ofFailedJobs({ failedJobs = [] }: Facts): Problem[] {
     const least = sorted.some(({ isMore }) => isMore) ? 'more than ' : '';
     const named = sorted
       .slice(0, FAILED_QUEUES_LISTED_MAX)
-      .map(({ queue, count: each }) => `${queue} ${grouped(each)}`);
+      .map(({ queue, count: each }) => `${queue} ${formatCount(each)}`);
     const more = sorted.length > named.length ? [`${sorted.length - named.length} more queues`] : [];
     const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
     return {
       level: 'warning',
-      text: `${least}${count === 1 ? '1 job is' : `${grouped(count)} jobs are`} dead-lettered${place} (${[...named, ...more].join(', ')})`,
+      text: `${least}${count === 1 ? '1 job is' : `${formatCount(count)} jobs are`} dead-lettered${place} (${[...named, ...more].join(', ')})`,
       ...failureIn({ vhost, queues: sorted[0]!.heldBy }, 'most frequent', sorted[0]!.reason),
       next: 'find out why they failed, then send them back to their queues, or delete them',
       command: commandIn(vhost, 'messages failures'),
@@ -265,7 +265,7 @@ function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Genera
     const vhosts = new Map<string, string[]>();
     for (const { vhost, name } of queues) getOrCreate(vhosts, vhost, () => []).push(name);
     for (const [vhost, names] of [...vhosts].slice(0, LOST_LISTED_MAX)) {
-      const more = names.length > LOST_LISTED_MAX ? ` and ${grouped(names.length - LOST_LISTED_MAX)} more` : '';
+      const more = names.length > LOST_LISTED_MAX ? ` and ${formatCount(names.length - LOST_LISTED_MAX)} more` : '';
       const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
       const text = `queues of shard ${shard}${place} are not available: ${names.slice(0, LOST_LISTED_MAX).join(', ')}${more}`;
       yield { level: 'error', text, ...remedy, about: { kind: 'queue', vhost, name: names[0]! } };
@@ -286,7 +286,7 @@ function* ofShards({ shards, nodes, lostShards = [], lostMajority }: Facts): Gen
         : 'start the nodes that hold it; a majority of them is needed';
       yield { level: 'error', text, next, about, kind: 'no-leader' };
     } else if (lag !== undefined && lag > LAG_MAX) {
-      const text = `a replica of shard ${id} is ${grouped(lag)} entries behind ${leader}`;
+      const text = `a replica of shard ${id} is ${formatCount(lag)} entries behind ${leader}`;
       const next = 'if it does not catch up, check the disk and the load of its node';
       yield { level: 'warning', text, next, about, kind: 'lag' };
     }
@@ -304,7 +304,7 @@ function* ofTrends({ nodes, fillingDisks }: Facts): Generator<Problem> {
     // The warning about histories is more precise.
     const isTold = diskAlarm || fillingDisks.some(({ node }) => node === name);
     if (disk < FULL_REPORTED_MS && !isTold) {
-      const text = `at the present rate, the disk of node ${name} is full in ${lengthText(disk)}, and publishers are blocked`;
+      const text = `at the present rate, the disk of node ${name} is full in ${durationText(disk)}, and publishers are blocked`;
       yield {
         level: 'warning',
         text,
@@ -313,7 +313,7 @@ function* ofTrends({ nodes, fillingDisks }: Facts): Generator<Problem> {
       };
     }
     if (memory < FULL_REPORTED_MS && !memoryAlarm) {
-      const text = `at the present rate, the memory of node ${name} is full in ${lengthText(memory)}, and publishers are blocked`;
+      const text = `at the present rate, the memory of node ${name} is full in ${durationText(memory)}, and publishers are blocked`;
       yield {
         level: 'warning',
         text,
@@ -328,7 +328,7 @@ function* ofHistories({ shortHistories, fillingDisks }: Facts): Generator<Proble
   for (const { node, inMs } of fillingDisks) {
     yield {
       level: 'warning',
-      text: `at the present rate, the histories of queues fill the disk of node ${node} in ${lengthText(inMs)}`,
+      text: `at the present rate, the histories of queues fill the disk of node ${node} in ${durationText(inMs)}`,
       next: 'add disk space, or set a lower history-max-age in a policy; on a full disk, the oldest messages are deleted first',
       about: { kind: 'node', name: node },
     };
@@ -336,7 +336,7 @@ function* ofHistories({ shortHistories, fillingDisks }: Facts): Generator<Proble
   for (const { vhost, queue, reachMs, wantedMs } of shortHistories) {
     yield {
       level: 'warning',
-      text: `the history of queue ${queue} covers ${lengthText(reachMs)} instead of ${lengthText(wantedMs)}`,
+      text: `the history of queue ${queue} covers ${durationText(reachMs)} instead of ${durationText(wantedMs)}`,
       next: 'set a higher history-max-length or history-max-length-bytes in a policy, if the disks have room',
       about: { kind: 'queue', vhost, name: queue },
     };

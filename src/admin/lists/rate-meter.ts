@@ -1,4 +1,4 @@
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Counters } from './counters.ts';
 
@@ -18,7 +18,7 @@ interface Sample {
 /** Measures the rates of counters that are only read on request, from their difference to the previous request. */
 export class RateMeter {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  readonly #samples = new BriefMemory<Sample>(FORGET_MS, SAMPLES_MAX);
+  readonly #samples = new ExpiringCache<Sample>(FORGET_MS, SAMPLES_MAX);
 
   constructor(clock: Pick<Clock, 'monotonicMs'>) {
     this.#clock = clock;

@@ -1,6 +1,6 @@
-import { whyIdle } from '../../broker/arguments/idle-arguments.ts';
+import { whyIneffective } from '../../broker/arguments/idle-arguments.ts';
 import { whyIgnored } from '../../broker/arguments/ignored-arguments.ts';
-import { askedPartitions, PARTITIONS, refusalOfPartitions } from '../../broker/arguments/partition-arguments.ts';
+import { declaredPartitions, PARTITIONS, refusalOfPartitions } from '../../broker/arguments/partition-arguments.ts';
 import { QUORUM_PRIORITIES } from '../../broker/arguments/quorum-priorities.ts';
 import type { QueueSettings } from '../../broker/gateway/queue-settings.ts';
 import { allSettings, effectiveDefinition, type SettingSource } from '../../broker/policies/effective-settings.ts';
@@ -61,7 +61,7 @@ export function explainSettings(settings: QueueSettings, queue: QueueRecord): Ma
   for (const [name, value] of effective) {
     const source = sources.get(name) ?? 'argument';
     const winner = winners.get(name);
-    const refusal = refusalIn(settings, queue, name, source) ?? whyIdle(effective, name);
+    const refusal = refusalIn(settings, queue, name, source) ?? whyIneffective(effective, name);
     add(name, winner?.source === source ? winner : { value, source }, refusal);
   }
   for (const [name, winner] of winners) {
@@ -91,6 +91,6 @@ function refusalIn(settings: QueueSettings, queue: QueueRecord, name: string, so
     return refusal && `the queue can have no history: ${refusal}`;
   }
   if (name !== PARTITIONS) return undefined;
-  if (askedPartitions(queue.arguments) > 1) return onePartitionRefusal(queue, settings.of(queue));
+  if (declaredPartitions(queue.arguments) > 1) return onePartitionRefusal(queue, settings.of(queue));
   return source === 'argument' ? undefined : partitionsRefusal(queue, settings);
 }

@@ -1,11 +1,11 @@
-import { askedSettings } from '../../broker/arguments/asked-settings.ts';
+import { argumentSettings } from '../../broker/arguments/asked-settings.ts';
 import { lengthOfPartition } from '../../broker/gateway/queue-settings.ts';
 import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import { isSame } from '../../lib/same.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 
-type Settings = ReturnType<typeof askedSettings>;
+type Settings = ReturnType<typeof argumentSettings>;
 type LengthLimit = NonNullable<Settings['length']>;
 type IdWindow = NonNullable<Settings['track']>;
 type Retention = NonNullable<Settings['history']>;
@@ -60,7 +60,7 @@ export function lossesBy(
   counts: Counts,
   partitions: readonly Counts[] = [counts],
 ): Loss[] {
-  const [old, next] = [askedSettings(before), askedSettings(after)];
+  const [old, next] = [argumentSettings(before), argumentSettings(after)];
   const { ready = 0, unacked = 0, resting = 0, consumers = 0 } = counts ?? {};
   const messages = ready + unacked + resting;
   const losses: Loss[] = [];
@@ -93,7 +93,7 @@ const isLess = (next: number | undefined, old: number | undefined): boolean =>
 
 /** Whether the losses depend on the length of the queue. */
 export function isLimitLowered(before: FieldTable, after: FieldTable): boolean {
-  const [old, next] = [askedSettings(before), askedSettings(after)];
+  const [old, next] = [argumentSettings(before), argumentSettings(after)];
   const [was, is] = [old.stream ?? old.length, next.stream ?? next.length];
   const isOtherOverflow = next.length !== undefined && next.length.overflow !== old.length?.overflow;
   return isLess(is?.maxMessages, was?.maxMessages) || isLess(is?.maxBytes, was?.maxBytes) || isOtherOverflow;
@@ -101,7 +101,7 @@ export function isLimitLowered(before: FieldTable, after: FieldTable): boolean {
 
 /** Whether the queue deletes messages if it is long enough. */
 export function mayDrop(before: FieldTable, after: FieldTable): boolean {
-  const { stream, length, deadLetter } = askedSettings(after);
+  const { stream, length, deadLetter } = argumentSettings(after);
   return (
     isLimitLowered(before, after) &&
     (stream !== undefined || (length?.overflow === 'drop-head' && deadLetter === undefined))
@@ -110,9 +110,9 @@ export function mayDrop(before: FieldTable, after: FieldTable): boolean {
 
 /** The losses that settings can cause if they last only a moment, however many messages the queue has. */
 export function risksOf(before: FieldTable, after: FieldTable): Loss['kind'][] {
-  const { stream, length, deadLetter, messageTtlMs } = askedSettings(after);
+  const { stream, length, deadLetter, messageTtlMs } = argumentSettings(after);
   const kinds = lossesBy(before, after, undefined).map(({ kind }) => kind);
-  const isRedirected = !isSame(askedSettings(before).deadLetter, deadLetter);
+  const isRedirected = !isSame(argumentSettings(before).deadLetter, deadLetter);
   const removesHeads = stream !== undefined || length?.overflow === 'drop-head';
   if (removesHeads && (isRedirected || isLimitLowered(before, after))) {
     kinds.push(deadLetter === undefined ? 'dropped' : 'dead-lettered');

@@ -1,4 +1,4 @@
-import { grouped, lengthText, messagesText } from '../../broker/operators/problem.ts';
+import { durationText, formatCount, messagesText } from '../../broker/operators/problem.ts';
 import {
   DEAD_LETTER_EXCHANGE,
   effectiveDefinition,
@@ -74,7 +74,7 @@ const listText = (words: readonly string[]): string =>
 
 function namesText(kind: string, names: readonly string[]): string {
   const named = names.slice(0, NAMED_MAX).map(name => `'${name}'`);
-  const more = names.length > NAMED_MAX ? [`${grouped(names.length - NAMED_MAX)} more`] : [];
+  const more = names.length > NAMED_MAX ? [`${formatCount(names.length - NAMED_MAX)} more`] : [];
   return `${kind}${names.length === 1 ? '' : 's'} ${listText([...named, ...more])}`;
 }
 
@@ -111,12 +111,12 @@ const LOSS_NOTES: { readonly [Kind in Loss['kind']]: ((loss: Loss) => Note) | un
   deleted: ({ ms }) =>
     deletion(
       of =>
-        `${of.names} with ${messagesText(of.messages)} ${are(of.isOne)} deleted after ${lengthText(ms!)} without use`,
+        `${of.names} with ${messagesText(of.messages)} ${are(of.isOne)} deleted after ${durationText(ms!)} without use`,
     ),
   'deleted-after-use': ({ ms }) =>
     deletion(
       of =>
-        `${of.names} ${are(of.isOne)} deleted, with all messages, ${lengthText(ms!)} after the last consumer has gone`,
+        `${of.names} ${are(of.isOne)} deleted, with all messages, ${durationText(ms!)} after the last consumer has gone`,
     ),
   dropped: () =>
     deletion(
@@ -128,7 +128,7 @@ const LOSS_NOTES: { readonly [Kind in Loss['kind']]: ((loss: Loss) => Note) | un
     loss(
       of => `${messagesText(of.messages)} above the new limit ${are(of.messages === 1)} dead-lettered from ${of.names}`,
     ),
-  'too-old': ({ ms }) => deletion(({ names }) => `messages older than ${lengthText(ms!)} are deleted from ${names}`),
+  'too-old': ({ ms }) => deletion(({ names }) => `messages older than ${durationText(ms!)} are deleted from ${names}`),
   history: ({ isWhole }) =>
     deletion(({ names }) => `the history of ${names} is deleted${isWhole ? '' : ' beyond its new limit'}`),
   'job-states': ({ isWhole }) =>

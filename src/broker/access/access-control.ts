@@ -42,7 +42,7 @@ export type AccessView = Omit<
 type ChangingCommand = Exclude<AccessCommand, { readonly kind: 'continue-vhost-removal' }>;
 
 type RecordCommand = Extract<AccessCommand, { readonly kind: `${'put' | 'set'}-${string}` }>;
-const leavesRecord = (command: AccessCommand): command is RecordCommand => /^(put|set)-/.test(command.kind);
+const isRecordCommand = (command: AccessCommand): command is RecordCommand => /^(put|set)-/.test(command.kind);
 
 const DONE: Result<void> = { ok: true, value: undefined };
 
@@ -123,14 +123,14 @@ export class AccessControl {
 
   /** Whether the command would change nothing. */
   has(command: AccessCommand): boolean {
-    const asked = leavesRecord(command) ? this.#asked(command) : undefined;
+    const asked = isRecordCommand(command) ? this.#requestedRecord(command) : undefined;
     return asked?.ok === true && isSame(this.#get(keyOf(asked.value)), asked.value);
   }
 
-  #asked(command: RecordCommand): Result<AccessRecord> {
+  #requestedRecord(command: RecordCommand): Result<AccessRecord> {
     switch (command.kind) {
       case 'put-vhost':
-        return this.#askedVhost(command);
+        return this.#requestedVhost(command);
       case 'put-user':
         return this.#askedUser(command);
       case 'set-permissions': {
@@ -168,8 +168,8 @@ export class AccessControl {
   // ---- Changing ----
 
   apply(command: ChangingCommand): Result<void> {
-    if (leavesRecord(command)) {
-      const asked = this.#asked(command);
+    if (isRecordCommand(command)) {
+      const asked = this.#requestedRecord(command);
       return asked.ok ? this.put(asked.value) : asked;
     }
     switch (command.kind) {
@@ -233,14 +233,14 @@ export class AccessControl {
   restore(record: AccessRecord): void {
     const key = keyOf(record);
     this.#buckets[bucketOf(key)]!.set(key, record);
-    this.#added(key, record);
+    this.#indexRecord(key, record);
     if (record.kind === 'vhost' && record.isLeaving) this.#leaving.add(record.vhost);
     this.#version++;
   }
 
   // ---- Inside ----
 
-  #askedVhost({ vhost, description, tags }: AccessCommandOf<'put-vhost'>): Result<AccessRecord> {
+  #requestedVhost({ vhost, description, tags }: AccessCommandOf<'put-vhost'>): Result<AccessRecord> {
     const existing = this.vhost(vhost);
     if (existing?.isLeaving) return refused({ code: 'unavailable', text: `vhost '${vhost}' is being deleted` });
     const limits = existing?.limits ?? NO_VHOST_LIMITS;
@@ -300,7 +300,7 @@ export class AccessControl {
           text: `there are ${countMax} records of kind '${record.kind}'; no more can be added`,
         });
       }
-      this.#added(key, record);
+      this.#indexRecord(key, record);
     }
     this.#observer.beforeAccessChange(bucket, existing, record);
     records.set(key, record);
@@ -323,7 +323,7 @@ export class AccessControl {
     this.#version++;
   }
 
-  #added(key: string, record: AccessRecord): void {
+  #indexRecord(key: string, record: AccessRecord): void {
     this.#counts[record.kind]++;
     for (const dependency of dependenciesOf(record))
       getOrCreate(this.#dependents, dependency, () => new Set()).add(key);

@@ -30,7 +30,7 @@ type Check<Name extends keyof BrokerSession> = (
 /** The operation needs no permission. */
 export const FREE = 'free';
 
-const inTime = (error: BrokerError | undefined): Promise<Result<never>> | undefined =>
+const asyncFailure = (error: BrokerError | undefined): Promise<Result<never>> | undefined =>
   error && Promise.resolve(failed(error));
 
 /** The permission that each operation of a session needs. An operation that is not in this table does not compile. */
@@ -39,24 +39,24 @@ export const SESSION_PERMISSIONS = {
   checkPublish: (access, { exchange, routingKey, moreRoutingKeys }) =>
     access.publish(exchange, routingKey, moreRoutingKeys),
 
-  declareExchange: (access, request) => inTime(access.declareExchange(request)),
-  deleteExchange: (access, { name }) => inTime(access.deleteExchange(name)),
-  declareQueue: (access, request) => inTime(access.declareQueue(request)),
-  deleteQueue: (access, { name }) => inTime(access.queue('configure', name)),
-  purgeQueue: (access, name) => inTime(access.queue('read', name)),
-  orderQueue: (access, name) => inTime(access.queue('configure', name)),
-  bindQueue: (access, request) => inTime(access.bindQueue(request)),
-  unbindQueue: (access, request) => inTime(access.bindQueue(request)),
-  bindExchange: (access, request) => inTime(access.bindExchange(request)),
-  unbindExchange: (access, request) => inTime(access.bindExchange(request)),
+  declareExchange: (access, request) => asyncFailure(access.declareExchange(request)),
+  deleteExchange: (access, { name }) => asyncFailure(access.deleteExchange(name)),
+  declareQueue: (access, request) => asyncFailure(access.declareQueue(request)),
+  deleteQueue: (access, { name }) => asyncFailure(access.queue('configure', name)),
+  purgeQueue: (access, name) => asyncFailure(access.queue('read', name)),
+  orderQueue: (access, name) => asyncFailure(access.queue('configure', name)),
+  bindQueue: (access, request) => asyncFailure(access.bindQueue(request)),
+  unbindQueue: (access, request) => asyncFailure(access.bindQueue(request)),
+  bindExchange: (access, request) => asyncFailure(access.bindExchange(request)),
+  unbindExchange: (access, request) => asyncFailure(access.bindExchange(request)),
   queuesNamed: FREE,
   bindings: (access, queue) => {
     const error = access.queue('read', queue);
     return error && failed(error);
   },
 
-  consume: (access, { queue }) => inTime(access.queue('read', queue)),
-  get: (access, { queue }) => inTime(access.queue('read', queue)),
+  consume: (access, { queue }) => asyncFailure(access.queue('read', queue)),
+  get: (access, { queue }) => asyncFailure(access.queue('read', queue)),
   /** As in RabbitMQ, every user may receive replies. */
   consumeReplies: FREE,
 

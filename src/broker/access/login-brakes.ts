@@ -1,4 +1,4 @@
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 import { NAME_BYTES_MAX } from '../port/names.ts';
 
 /** The number of failed logins in a minute, by user and address, that are not delayed. */
@@ -13,7 +13,7 @@ const REMEMBERED_MAX = 10_000;
 /** The maximum number of users that operators see. */
 const NAMED_MAX = 20;
 
-interface Wrong {
+interface FailedLogins {
   readonly user: string;
   readonly address: string;
   readonly count: number;
@@ -22,7 +22,7 @@ interface Wrong {
 
 /** Delays the replies to repeated failed logins. Logins with the right password are never delayed. */
 export class LoginBrakes {
-  readonly #wrong = new BriefMemory<Wrong>(MINUTE_MS, REMEMBERED_MAX);
+  readonly #wrong = new ExpiringCache<FailedLogins>(MINUTE_MS, REMEMBERED_MAX);
   #waiting = 0;
   refused = 0;
   delayed = 0;

@@ -5,7 +5,7 @@ import { REPLY_QUEUE_PREFIX, withoutLineBreaks } from '../port/names.ts';
 import type { TopologyView } from '../topology/topology.ts';
 import type { AccessView } from './access-control.ts';
 
-interface Counted {
+interface QueueLimitState {
   readonly access: Pick<AccessView, 'vhost'>;
   readonly topology: Pick<TopologyView, 'queue' | 'queueCountIn' | 'exemptQueueCountIn'>;
 }
@@ -15,7 +15,7 @@ interface Counted {
  * Neither do claims, because no shovel, schedule or task could start in a full virtual host.
  */
 export function checkQueueLimit(
-  { access, topology }: Counted,
+  { access, topology }: QueueLimitState,
   { vhost, name, exclusive }: { readonly vhost: string; readonly name: string; readonly exclusive: boolean },
   version: number,
 ): BrokerError | undefined {

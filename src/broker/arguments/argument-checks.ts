@@ -35,12 +35,12 @@ export function checkKind(
   const name = [...received.keys()].find(one => ofOthers.has(one));
   if (name === undefined) return undefined;
   const type = `rabbit_${queueType(queueArguments)}_queue`;
-  return { code: 'invalid', text: `invalid arg '${name}' for ${wordsOf(declared)} of queue type ${type}` };
+  return { code: 'invalid', text: `invalid arg '${name}' for ${describeObject(declared)} of queue type ${type}` };
 }
 
 export const invalidArgument = (declared: Declared, name: string, fault: string): BrokerError => ({
   code: 'invalid',
-  text: `invalid arg '${name}' for ${wordsOf(declared)}: ${fault}`,
+  text: `invalid arg '${name}' for ${describeObject(declared)}: ${fault}`,
 });
 
-export const wordsOf = ({ kind, vhost, name }: Declared): string => described(kind, vhost, name);
+export const describeObject = ({ kind, vhost, name }: Declared): string => described(kind, vhost, name);

@@ -24,10 +24,10 @@ const ID_HEADER = 'x-deduplication-header';
 const IDS_KNOWN = 100_000;
 
 /** Fields of `QueueConfig` that do not follow from the arguments. */
-type Unasked = 'vhost' | 'name' | 'autoDelete' | 'exclusive' | 'revision' | 'delays';
+type NonArgumentField = 'vhost' | 'name' | 'autoDelete' | 'exclusive' | 'revision' | 'delays';
 
 /** The settings that result from the arguments of a queue. They were checked when the queue was declared or the policy was set. */
-export function askedSettings(queueArguments: FieldTable): Omit<QueueConfig, Unasked> {
+export function argumentSettings(queueArguments: FieldTable): Omit<QueueConfig, NonArgumentField> {
   const singleActive = isSingleActive(queueArguments);
   if (isStream(queueArguments)) return { singleActive, stream: retentionOf(queueArguments) };
   return {

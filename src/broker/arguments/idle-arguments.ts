@@ -1,11 +1,11 @@
 import type { FieldTable } from '../../message/field-table.ts';
 import { keepsLast } from '../../queue/commands/queue-config.ts';
 import { hasEffect } from './argument.ts';
-import { askedSettings } from './asked-settings.ts';
+import { argumentSettings } from './asked-settings.ts';
 import { QUEUE_ARGUMENTS } from './queue-arguments.ts';
 import { isStream } from './queue-type.ts';
 
-type Asked = ReturnType<typeof askedSettings>;
+type Asked = ReturnType<typeof argumentSettings>;
 /** Returns why an argument has no effect on a queue with these settings. */
 type Rule = (asked: Asked) => string | undefined;
 
@@ -66,11 +66,11 @@ const RULES: ReadonlyMap<string, Rule> = new Map(
 const ARGUMENTS = new Map(QUEUE_ARGUMENTS.map(argument => [argument.name as string, argument]));
 
 /** Returns why one of a queue's arguments has no effect. Undefined: it has one. `all` includes those of policies. */
-export function whyIdle(all: FieldTable, name: string): string | undefined {
+export function whyIneffective(all: FieldTable, name: string): string | undefined {
   const argument = ARGUMENTS.get(name);
   if (argument === undefined) return 'queues have no such argument';
   const outcome = isStream(all) ? argument.streams : argument.queues;
   if (outcome === 'ignored') return argument.meaning.replace(/^./, first => first.toLowerCase()).replace(/\.$/, '');
   if (!hasEffect(outcome)) return `this type of queue has no ${argument.label}`;
-  return RULES.get(name)?.(askedSettings(all));
+  return RULES.get(name)?.(argumentSettings(all));
 }

@@ -1,4 +1,4 @@
-import { isNear } from '../../lib/near-names.ts';
+import { isOneEditApart } from '../../lib/near-names.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import type { QueueArguments } from '../records/topology-records.ts';
@@ -31,7 +31,7 @@ export function whyIgnored(queue: QueueArguments, name: string): string {
   const argument = known(name);
   if (argument === undefined) {
     const plain = name.toLowerCase().replaceAll('_', '-').trim();
-    const near = QUEUE_ARGUMENTS.find(one => isEffective(one) && isNear(one.name, plain));
+    const near = QUEUE_ARGUMENTS.find(one => isEffective(one) && isOneEditApart(one.name, plain));
     return `queues have no such argument${near === undefined ? '' : `; did you mean '${near.name}'?`}`;
   }
   const fault = argument.value.check(queue.ignoredArguments!.get(name)!, queue.arguments);

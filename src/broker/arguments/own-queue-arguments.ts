@@ -36,7 +36,7 @@ const isConcurrency = (value: unknown): boolean =>
   Number.isInteger(value) && Number(value) >= 1 && Number(value) <= GROUP_CONCURRENCY_MAX;
 
 /** Refuses a setting for groups in a queue without groups, because its missing effect would be noticed too late. */
-const ofGroups = (value: ArgumentValue): ArgumentValue => ({
+const requiresGroups = (value: ArgumentValue): ArgumentValue => ({
   ...value,
   check: (field, all) => {
     const isKept = all.has('x-group-header');
@@ -187,7 +187,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     label: 'group concurrency',
     meaning: 'The maximum number of messages of one group that consumers have at a time, up to 10,000. Default: 1.',
     more: 'use/groups.md#round-robin-between-groups',
-    value: ofGroups(integer(1, GROUP_CONCURRENCY_MAX)),
+    value: requiresGroups(integer(1, GROUP_CONCURRENCY_MAX)),
     queues: 'group',
     streams: 'of-others',
     since: VERSIONS.groupTurns,
@@ -199,7 +199,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     meaning:
       'With `fair`, groups are served in round robin; with `oldest`, the group with the oldest message is next. Default: `oldest`.',
     more: 'use/groups.md#round-robin-between-groups',
-    value: ofGroups(oneOf(TURNS, 'invalid_group_turns')),
+    value: requiresGroups(oneOf(TURNS, 'invalid_group_turns')),
     queues: 'group',
     streams: 'of-others',
     since: VERSIONS.groupTurns,
@@ -246,7 +246,7 @@ export const OWN_QUEUE_ARGUMENTS: readonly QueueArgument[] = [
     label: 'group rate limit',
     meaning: 'The maximum number of messages delivered per second for each group, 0.01 to 1,000,000.',
     more: 'use/queues.md#rate-limits',
-    value: ofGroups(RATE),
+    value: requiresGroups(RATE),
     queues: 'group',
     streams: 'of-others',
     since: VERSIONS.groups,

@@ -9,7 +9,7 @@ const SCOPES = new Map(QUEUE_ARGUMENTS.map(({ name, queues }) => [name as string
 
 /** The scopes of the arguments that a queue has. Policies can add settings for groups to a queue without groups, where they have no effect. */
 export function scopesOf(all: FieldTable): ReadonlySet<Scope> {
-  const names = [...all.keys()].filter(name => isAsked(all, name));
+  const names = [...all.keys()].filter(name => isEnabled(all, name));
   const scopes = new Set(names.flatMap(name => (SCOPES.get(name) as Scope) ?? []));
   if (!all.has('x-group-header')) scopes.delete('group');
   return scopes;
@@ -23,16 +23,16 @@ const OF_WHOLE_QUEUES: ReadonlyMap<string, string> = new Map(
 );
 
 /** Why a queue with these arguments cannot have partitions. */
-export const undividable = (all: FieldTable): string | undefined =>
-  [...OF_WHOLE_QUEUES].find(([name]) => isAsked(all, name))?.[1];
+export const whyNoPartitions = (all: FieldTable): string | undefined =>
+  [...OF_WHOLE_QUEUES].find(([name]) => isEnabled(all, name))?.[1];
 
 /**
  * Whether a new queue with these arguments gets one partition, however many it asks for. The declaration is not refused, because programs of 40a97abc
  * make it. Their queues keep their partitions, in which each circuit breaker only sees the failures of its own partition.
  */
-export const getsOnePartition = (all: FieldTable): boolean => isAsked(all, BREAKER);
+export const getsOnePartition = (all: FieldTable): boolean => isEnabled(all, BREAKER);
 
-function isAsked(all: FieldTable, name: string): boolean {
+function isEnabled(all: FieldTable, name: string): boolean {
   const field = all.get(name);
   return field !== undefined && !('value' in field && (field.value === false || Number(field.value) === 0));
 }
@@ -46,7 +46,7 @@ export const withoutPartitions = (queueArguments: FieldTable): FieldTable =>
   new Map([...queueArguments].filter(([name]) => name !== PARTITIONS));
 
 /** The partitions that the declaration of a queue asks for. */
-export function askedPartitions(queueArguments: FieldTable): number {
+export function declaredPartitions(queueArguments: FieldTable): number {
   const field = queueArguments.get(PARTITIONS);
   return field !== undefined && 'value' in field ? Number(field.value) : 1;
 }

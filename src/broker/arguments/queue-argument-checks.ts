@@ -4,10 +4,10 @@ import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { type BrokerError, notBeforeUpgrade } from '../port/broker-error.ts';
 import { checkArgument, type Declared } from '../records/argument-equivalence.ts';
 import type { QueueArgument } from './argument.ts';
-import { checkKind, checkValues, invalidArgument, kindOf, wordsOf } from './argument-checks.ts';
+import { checkKind, checkValues, describeObject, invalidArgument, kindOf } from './argument-checks.ts';
 import { isName } from './argument-values.ts';
 import { splitArguments } from './ignored-arguments.ts';
-import { PARTITIONS, undividable } from './partition-arguments.ts';
+import { PARTITIONS, whyNoPartitions } from './partition-arguments.ts';
 import { QUEUE_ARGUMENTS } from './queue-arguments.ts';
 import { QUEUE_TYPE, type QueueType, queueType } from './queue-type.ts';
 
@@ -40,13 +40,13 @@ export function checkQueueArguments(
 function checkDeadLetterExchange(declared: Declared, received: FieldTable): BrokerError | undefined {
   const exchange = received.get(DEAD_LETTER_EXCHANGE);
   if (exchange === undefined || exchange.type === 'string') return undefined;
-  const text = `invalid type '${typeWord(exchange)}' for arg '${DEAD_LETTER_EXCHANGE}' in ${wordsOf(declared)}`;
+  const text = `invalid type '${typeWord(exchange)}' for arg '${DEAD_LETTER_EXCHANGE}' in ${describeObject(declared)}`;
   return { code: 'invalid', text };
 }
 
 /** Refuses partitions for a queue with an argument that concerns all of its messages together. */
 function checkPartitions(declared: Declared, received: FieldTable): BrokerError | undefined {
-  const reason = received.has(PARTITIONS) ? undividable(received) : undefined;
+  const reason = received.has(PARTITIONS) ? whyNoPartitions(received) : undefined;
   return reason === undefined ? undefined : invalidArgument(declared, PARTITIONS, `"${reason}"`);
 }
 
@@ -64,9 +64,9 @@ function checkOutcomes(declared: Declared, received: FieldTable, version: number
   const kind = kindOf(received);
   for (const name of [...received.keys()].filter(one => one.startsWith('x-')).sort()) {
     const argument = QUEUE_ARGUMENTS.find(known => known.name === name);
-    const isTaken = argument !== undefined && isTakenIn(version, argument, received.get(name)!, kind);
+    const isTaken = argument !== undefined && isAcceptedIn(version, argument, received.get(name)!, kind);
     if (isTaken && argument[kind] !== 'refused') continue;
-    const what = `argument '${name}' for ${wordsOf(declared)} is`;
+    const what = `argument '${name}' for ${describeObject(declared)} is`;
     const isLater = argument !== undefined && !isTaken;
     return isLater ? notBeforeUpgrade(what) : { code: 'not-implemented', text: `${what} not supported` };
   }
@@ -80,7 +80,7 @@ export function checkQueueArgumentsEquivalent(
   current: FieldTable,
   version = NEWEST_VERSION,
 ): BrokerError | undefined {
-  if (!isQueueOfBothTypes(received) || !isQueueOfBothTypes(current)) {
+  if (!isClassicOrQuorum(received) || !isClassicOrQuorum(current)) {
     const difference = checkArgument(declared, QUEUE_TYPE, received, current);
     if (difference) return difference;
   }
@@ -118,7 +118,7 @@ const isCompared = (argument: QueueArgument, current: FieldTable, version: numbe
   (isComparedOnAll(version) || argument.comparedOn === undefined || argument.comparedOn.includes(queueType(current)));
 
 /** Whether the queue is not a stream. Classic, quorum and no type count as one type here. */
-function isQueueOfBothTypes(queueArguments: FieldTable): boolean {
+function isClassicOrQuorum(queueArguments: FieldTable): boolean {
   const type = queueArguments.get(QUEUE_TYPE);
   return type === undefined || (type.type === 'string' && (type.value === 'quorum' || type.value === 'classic'));
 }
@@ -163,7 +163,7 @@ const isKnownIn = (version: number, { name, since }: QueueArgument): boolean =>
   version >= since || CHECKED.has(name) || name === NAMED;
 
 /** Whether queues accept the argument in a cluster of this version, if their kind has it. */
-function isTakenIn(
+function isAcceptedIn(
   version: number,
   { name, since }: QueueArgument,
   field: FieldValue,

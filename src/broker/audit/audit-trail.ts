@@ -52,7 +52,7 @@ export class AuditTrail {
   readonly #deps: AuditTrailDependencies;
   readonly #waiting: WrittenEvent[] = [];
   #waitingLength = 0;
-  readonly #gathered: GatheredEvents;
+  readonly #gathered: EventMerger;
   #lost = 0;
   /** Called when there are events to store. */
   onEvent: () => void = () => {};
@@ -60,7 +60,7 @@ export class AuditTrail {
   constructor(options: AuditTrailOptions, deps: AuditTrailDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.#gathered = new GatheredEvents(deps.clock, event => this.#write(event));
+    this.#gathered = new EventMerger(deps.clock, event => this.#write(event));
   }
 
   get isStored(): boolean {
@@ -150,21 +150,21 @@ const GATHERED_MS = 1_000;
 const REPEATED_MAX = 1_000;
 const REPEATED_MS = 60_000;
 
-type Gathered = { -readonly [Field in keyof AuditEvent]: AuditEvent[Field] };
+type MergedEvent = { -readonly [Field in keyof AuditEvent]: AuditEvent[Field] };
 
-interface Repeated {
+interface RepeatedRefusal {
   readonly untilMs: number;
   /** Undefined: the refusal has not been repeated yet. */
-  event: Gathered | undefined;
+  event: MergedEvent | undefined;
 }
 
 /** Combines equal events within a second into one with a count. After a refusal, it combines the repetitions within a minute. */
-class GatheredEvents {
+class EventMerger {
   readonly #clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly #write: (event: AuditEvent) => void;
-  readonly #gathered = new Map<string, Gathered>();
+  readonly #gathered = new Map<string, MergedEvent>();
   /** Refusals that were written in the last minute, the oldest first. */
-  readonly #repeated = new Map<string, Repeated>();
+  readonly #repeated = new Map<string, RepeatedRefusal>();
   #isPlanned = false;
 
   constructor(clock: Pick<Clock, 'monotonicMs' | 'after'>, write: (event: AuditEvent) => void) {
@@ -177,7 +177,7 @@ class GatheredEvents {
     const own = JSON.stringify(same);
     const repeated = this.#repeated.get(own);
     if (repeated !== undefined) {
-      repeated.event = together(repeated.event, event);
+      repeated.event = mergeEvents(repeated.event, event);
       return;
     }
     const isCrowded = this.#gathered.size >= GATHERED_MAX && !this.#gathered.has(own);
@@ -185,9 +185,9 @@ class GatheredEvents {
     const key = isCrowded ? `${name} ${protocol}` : own;
     this.#gathered.set(
       key,
-      together(this.#gathered.get(key), isCrowded ? { time, event: name, node, protocol } : event),
+      mergeEvents(this.#gathered.get(key), isCrowded ? { time, event: name, node, protocol } : event),
     );
-    this.#plan();
+    this.#scheduleFlush();
   }
 
   /** Writes all events that are still gathered. */
@@ -199,14 +199,14 @@ class GatheredEvents {
     }
   }
 
-  #plan(): void {
+  #scheduleFlush(): void {
     if (this.#isPlanned || this.#gathered.size + this.#repeated.size === 0) return;
     this.#isPlanned = true;
     this.#clock.after(GATHERED_MS, () => {
       this.#isPlanned = false;
       this.#endSecond();
       this.#endMinutes();
-      this.#plan();
+      this.#scheduleFlush();
     });
   }
 
@@ -242,7 +242,7 @@ class GatheredEvents {
   }
 }
 
-function together(before: Gathered | undefined, event: AuditEvent): Gathered {
+function mergeEvents(before: MergedEvent | undefined, event: AuditEvent): MergedEvent {
   if (before === undefined) return { ...event };
   before.count = (before.count ?? 1) + 1;
   if (event.messages !== undefined) before.messages = Number(before.messages ?? 0) + Number(event.messages);

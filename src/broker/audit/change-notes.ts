@@ -11,25 +11,25 @@ import type { BindRequest, TopologyView } from '../topology/topology.ts';
 import type { Actor } from './audit-trail.ts';
 import type { AuditEntry } from './events.ts';
 
-/** Writes the events of `bind` and `unbind`, except for queues that are `isPassing`. */
-export function bindingNotes(
+/** Writes the events of `bind` and `unbind`, except for queues that are `isTemporary`. */
+export function auditBindings(
   by: Actor | undefined,
   request: BindRequest,
   topology: Pick<TopologyView, 'queue'>,
 ): OnChange | undefined {
   const { vhost, destination } = request;
   const queue = by && destination.kind === 'queue' ? topology.queue(vhost, destination.name) : undefined;
-  return queue !== undefined && isPassing(queue) ? undefined : changeNotes(by, request);
+  return queue !== undefined && isTemporary(queue) ? undefined : auditChanges(by, request);
 }
 
 /** For changes of users, virtual hosts and permissions. A new virtual host comes with exchanges of its own, which leave no events. */
 export const accessNotes =
   (by: Actor): OnChange =>
   changes =>
-    changeNotes(by)!(changes.filter(({ kind }) => kind === 'access-changed'));
+    auditChanges(by)!(changes.filter(({ kind }) => kind === 'access-changed'));
 
 /** Writes an event for each object that a request to group 0 has changed. Undefined without an actor. */
-export const changeNotes = (by: Actor | undefined, binding?: BindRequest): OnChange | undefined =>
+export const auditChanges = (by: Actor | undefined, binding?: BindRequest): OnChange | undefined =>
   by &&
   (changes => {
     for (const change of changes) {
@@ -45,7 +45,7 @@ function entryOf(change: StateChange, binding: BindRequest | undefined): AuditEn
     case 'parameter-changed':
       return parameterEntry(change);
     case 'queue-declared':
-      return isPassing(change.queue) ? undefined : queueEntry('queue.created', change.queue);
+      return isTemporary(change.queue) ? undefined : queueEntry('queue.created', change.queue);
     case 'exchange-declared':
       return exchangeEntry('exchange.created', change.exchange);
     case 'exchange-removed':
@@ -67,7 +67,7 @@ function entryOf(change: StateChange, binding: BindRequest | undefined): AuditEn
 }
 
 /** Queues that end with their connection or their last consumer leave no events. */
-export const isPassing = ({ exclusiveOwner, autoDelete }: QueueRecord): boolean =>
+export const isTemporary = ({ exclusiveOwner, autoDelete }: QueueRecord): boolean =>
   exclusiveOwner !== undefined || autoDelete;
 
 /** With the settings of the queue before or after the change. */
@@ -146,15 +146,15 @@ function settingsOf(record: AccessRecord, earlier?: AccessRecord): object {
 
 function parameterEntry({ before, after }: ParameterChange): AuditEntry {
   const { vhost, component, name: object } = (after ?? before)!;
-  const settings = { before: before && toldOf(before), after: after && toldOf(after) };
+  const settings = { before: before && auditedValueOf(before), after: after && auditedValueOf(after) };
   return { event: `parameter.${changeOf(before, after)}`, vhost, component, object, ...settings };
 }
 
 /** Components whose values hold no passwords and no messages. Of the others, only the names of the fields are told. */
-const isHarmless = (parameter: Parameter): boolean => isPolicy(parameter) || parameter.component === VHOST_SETTINGS;
+const hasNoSecrets = (parameter: Parameter): boolean => isPolicy(parameter) || parameter.component === VHOST_SETTINGS;
 
-function toldOf(parameter: Parameter): object | string {
+function auditedValueOf(parameter: Parameter): object | string {
   const value = parseJson(parameter.value);
-  if (isHarmless(parameter)) return (value ?? {}) as object | string;
+  if (hasNoSecrets(parameter)) return (value ?? {}) as object | string;
   return isJsonObject(value) ? { fields: Object.keys(value) } : 'not shown';
 }

@@ -1,4 +1,4 @@
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Result } from '../port/broker.ts';
 import type { Credentials, Identity, NoCredentials } from '../port/identity.ts';
@@ -15,11 +15,11 @@ const TOKEN = /\bey[\w-]{8,}(\.[\w-]*)+/g;
 const withoutTokens = (text: string): string => text.replace(TOKEN, '(token)');
 
 /** Writes an event for each login, for all protocols and sources of users. */
-export class LoginNotes {
+export class LoginAudit {
   readonly #trail: AuditTrail;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   /** The clients without a connection that have sent a request. */
-  readonly #heard = new BriefMemory<true>(SILENT_MS, REMEMBERED_MAX);
+  readonly #heard = new ExpiringCache<true>(SILENT_MS, REMEMBERED_MAX);
 
   constructor(trail: AuditTrail, clock: Pick<Clock, 'monotonicMs'>) {
     this.#trail = trail;

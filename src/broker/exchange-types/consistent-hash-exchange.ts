@@ -91,7 +91,7 @@ class ConsistentHashBindings implements ExchangeBindings {
 
   route(message: Routable, into: RouteCollector): void {
     if (this.#bindings.length === 0) return;
-    const destinations = this.#destinations ?? this.#arrange();
+    const destinations = this.#destinations ?? this.#buildBuckets();
     const ends = this.#bucketEnds;
     const bucket = jumpHash(hashOf(this.#textOf(message)), ends.at(-1)!);
     let low = 0;
@@ -104,7 +104,7 @@ class ConsistentHashBindings implements ExchangeBindings {
     into.add(destinations[low]!);
   }
 
-  #arrange(): Destination[] {
+  #buildBuckets(): Destination[] {
     const weights = new Map<Destination, number>();
     for (const { destination, routingKey } of this.#bindings) {
       if (!weights.has(destination)) weights.set(destination, Number(routingKey));

@@ -10,7 +10,7 @@ export function hashOf(text: string): number {
     hash = Math.imul(hash ^ (unit & 0xff), FNV_PRIME);
     hash = Math.imul(hash ^ (unit >>> 8), FNV_PRIME);
   }
-  return mixed(hash);
+  return finalMix(hash);
 }
 
 /**
@@ -24,7 +24,7 @@ export function jumpHash(hash: number, buckets: number): number {
   while (next < buckets) {
     bucket = next;
     state = (state + 0x9e3779b9) | 0;
-    next = Math.floor((bucket + 1) / ((mixed(state) + 1) / TWO_32));
+    next = Math.floor((bucket + 1) / ((finalMix(state) + 1) / TWO_32));
   }
   return bucket;
 }
@@ -32,7 +32,7 @@ export function jumpHash(hash: number, buckets: number): number {
 /** A hash of 32 bits of safe integers. */
 export function hashOfNumbers(...numbers: readonly number[]): number {
   let hash = FNV_OFFSET;
-  for (const number of numbers) hash = mixed(mixed(hash ^ (number | 0)) ^ Math.floor(number / TWO_32));
+  for (const number of numbers) hash = finalMix(finalMix(hash ^ (number | 0)) ^ Math.floor(number / TWO_32));
   return hash;
 }
 
@@ -44,7 +44,7 @@ export function rendezvousHash(hash: number, count: number, idAt: (place: number
   let found = 0;
   let most = -1;
   for (let i = 0; i < count; i++) {
-    const weight = mixed(hash ^ mixed(idAt(i) + 1));
+    const weight = finalMix(hash ^ finalMix(idAt(i) + 1));
     if (weight <= most) continue;
     found = i;
     most = weight;
@@ -52,7 +52,7 @@ export function rendezvousHash(hash: number, count: number, idAt: (place: number
   return found;
 }
 
-function mixed(value: number): number {
+function finalMix(value: number): number {
   let hash = value;
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2ae35);

@@ -51,15 +51,15 @@ export class TopicTrie {
   match(routingKey: string, into: RouteCollector): void {
     this.#step++;
     let nodes: TopicNode[] = [];
-    this.#take(this.#root, nodes);
+    this.#visit(this.#root, nodes);
     for (const word of wordsOf(routingKey)) {
       this.#step++;
       const next: TopicNode[] = [];
       for (const node of nodes) {
-        if (node.isHash) this.#take(node, next);
+        if (node.isHash) this.#visit(node, next);
         // In a routing key, `*` and `#` are ordinary words, but the trie has wildcards under these names.
-        if (word !== '*' && word !== '#') this.#take(node.words.get(word), next);
-        this.#take(node.words.get('*'), next);
+        if (word !== '*' && word !== '#') this.#visit(node.words.get(word), next);
+        this.#visit(node.words.get('*'), next);
       }
       nodes = next;
     }
@@ -67,7 +67,7 @@ export class TopicTrie {
   }
 
   /** `#` also matches no word, so the `#` below a node is visited together with it. */
-  #take(node: TopicNode | undefined, into: TopicNode[]): void {
+  #visit(node: TopicNode | undefined, into: TopicNode[]): void {
     for (let at = node; at !== undefined && at.seenInStep !== this.#step; at = at.words.get('#')) {
       at.seenInStep = this.#step;
       into.push(at);

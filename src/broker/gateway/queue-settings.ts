@@ -1,7 +1,7 @@
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import type { DeadLetterTarget, LengthLimit, QueueConfig } from '../../queue/commands/queue-config.ts';
 import type { Scope } from '../arguments/argument.ts';
-import { askedSettings, consumerTimeoutMs, deliveryTimeHeader, expiresMs } from '../arguments/asked-settings.ts';
+import { argumentSettings, consumerTimeoutMs, deliveryTimeHeader, expiresMs } from '../arguments/asked-settings.ts';
 import { deadLetterArgumentsOf, declaredDeadLetterArguments } from '../arguments/dead-letter-arguments.ts';
 import { scopesOf } from '../arguments/partition-arguments.ts';
 import { isQuorumQueue, isStream } from '../arguments/queue-type.ts';
@@ -12,7 +12,7 @@ import type { QueueRecord } from '../records/topology-records.ts';
 import { delayQueueConfig, isDelayQueue } from '../topology/delay-queues.ts';
 import { historyQueue, historyRefusal } from '../topology/history-queues.ts';
 
-interface Known {
+interface CachedSettings {
   readonly config: QueueConfig;
   readonly scopes: ReadonlySet<Scope>;
   readonly consumerTimeoutMs?: number | undefined;
@@ -25,7 +25,7 @@ type SettingParameters = PolicyParameters & Pick<ParametersView, 'revisionOf'>;
 export class QueueSettings {
   readonly policies: Policies;
   readonly #parameters: SettingParameters;
-  #known = new WeakMap<QueueRecord, Known>();
+  #known = new WeakMap<QueueRecord, CachedSettings>();
   #knownVersion = 0;
   readonly #clusterVersion: () => number;
 
@@ -68,7 +68,7 @@ export class QueueSettings {
   ofDeleted(config: QueueConfig): QueueConfig {
     const { vhost, name, revision = 0, deadLetter } = config;
     if (deadLetter?.declared === undefined || this.revisionOf(vhost) === revision) return config;
-    const asked = askedSettings(
+    const asked = argumentSettings(
       this.policies.argumentsOf({ vhost, name, arguments: deadLetterArgumentsOf(deadLetter) }),
     );
     // Without a new target, dead letters still go to the last one: see `DeadLetterBox.config`.
@@ -106,20 +106,20 @@ export class QueueSettings {
     return expiresMs(this.policies.argumentsOf(queue)) !== undefined;
   }
 
-  #find(queue: QueueRecord): Known {
+  #find(queue: QueueRecord): CachedSettings {
     if (this.#knownVersion !== this.version) {
       this.#known = new WeakMap();
       this.#knownVersion = this.version;
     }
     let known = this.#known.get(queue);
     if (known === undefined) {
-      known = this.#knownOf(queue);
+      known = this.#computeSettings(queue);
       this.#known.set(queue, known);
     }
     return known;
   }
 
-  #knownOf(queue: QueueRecord): Known {
+  #computeSettings(queue: QueueRecord): CachedSettings {
     if (isDelayQueue(queue.id)) return { config: delayQueueConfig(queue), scopes: new Set() };
     const effective = this.policies.argumentsOf(queue);
     // Streams need no timeout: each consumer gets all messages.
@@ -141,7 +141,7 @@ export class QueueSettings {
   #configOf(queue: QueueRecord, effective: QueueRecord['arguments']): QueueConfig {
     const { vhost, name, autoDelete, exclusiveOwner } = queue;
     const revision = this.revisionOf(vhost);
-    const { history, deadLetter, length, ...asked } = askedSettings(effective);
+    const { history, deadLetter, length, ...asked } = argumentSettings(effective);
     // Shards of earlier versions do not know this field.
     const rateMax = this.#clusterVersion() >= VERSIONS.failureReasons ? this.rateMaxOf(queue) : undefined;
     return {

@@ -6,7 +6,7 @@ import type { Decision, PublishOrigin } from './gateway.ts';
  */
 
 /** How much a result says about the whole publish: a refusal most, because the publisher must learn of it. */
-function weightOf(outcome: Decision | undefined): number {
+function severityOf(outcome: Decision | undefined): number {
   if (outcome === undefined) return 2;
   return outcome.kind === 'no-such-queue' ? 0 : outcome.kind === 'outdated' ? 1 : 3;
 }
@@ -25,7 +25,7 @@ class SplitPublish implements PublishOrigin {
 
   /** All commands have the number of the publish. */
   published(number: number, _last: number, outcome: Decision | undefined): void {
-    if (weightOf(outcome) > weightOf(this.#outcome)) this.#outcome = outcome;
+    if (severityOf(outcome) > severityOf(this.#outcome)) this.#outcome = outcome;
     if (--this.#missing === 0) this.#origin.published(number, number, this.#outcome);
   }
 }

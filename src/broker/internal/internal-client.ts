@@ -39,7 +39,7 @@ export type InternalMessage = Pick<Publish, 'exchange' | 'routingKey' | 'propert
     >
   >;
 
-interface Taker {
+interface ConsumerCallbacks {
   readonly take: (delivery: Delivery) => void;
   readonly cancelled: () => void;
 }
@@ -55,7 +55,7 @@ export class InternalClient implements ConnectionListener, SessionListener {
   #connection!: BrokerConnection;
   readonly #ended: (successor?: Successor) => void;
   readonly #holdChanged: (reason: HoldReason | undefined) => void;
-  readonly #takers = new Map<ConsumerHandle, Taker>();
+  readonly #takers = new Map<ConsumerHandle, ConsumerCallbacks>();
   readonly #unconfirmed = new Map<number, (published: Published) => void>();
   /** Messages that wait until publishing is permitted, in their order. */
   readonly #waiting: (() => void)[] = [];
@@ -138,7 +138,7 @@ export class InternalClient implements ConnectionListener, SessionListener {
     }
     const sequence = ++this.#lastSequence;
     this.#unconfirmed.set(sequence, resolve);
-    const decided = (published: Published): void => this.#decided(sequence, published);
+    const decided = (published: Published): void => this.#resolvePublish(sequence, published);
     // The fields are copied by name, because spreading an object of this size takes microseconds.
     const result = this.session.publish({
       exchange: message.exchange,
@@ -195,7 +195,7 @@ export class InternalClient implements ConnectionListener, SessionListener {
   }
 
   confirmed(first: number, last: number): void {
-    for (let sequence = first; sequence <= last; sequence++) this.#decided(sequence, 'safe');
+    for (let sequence = first; sequence <= last; sequence++) this.#resolvePublish(sequence, 'safe');
   }
 
   queuesGone(first: number, last: number): void {
@@ -203,7 +203,7 @@ export class InternalClient implements ConnectionListener, SessionListener {
   }
 
   rejected(first: number, last: number): void {
-    for (let sequence = first; sequence <= last; sequence++) this.#decided(sequence, REFUSED);
+    for (let sequence = first; sequence <= last; sequence++) this.#resolvePublish(sequence, REFUSED);
   }
 
   deliver(delivery: Delivery): void {
@@ -241,13 +241,13 @@ export class InternalClient implements ConnectionListener, SessionListener {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#publishWaiting();
-    for (const sequence of [...this.#unconfirmed.keys()]) this.#decided(sequence, OVER);
+    for (const sequence of [...this.#unconfirmed.keys()]) this.#resolvePublish(sequence, OVER);
     // Messages that the node returns have not failed.
     void this.#connection.close('dismissed');
     this.#ended(successor);
   }
 
-  #decided(sequence: number, published: Published): void {
+  #resolvePublish(sequence: number, published: Published): void {
     const resolve = this.#unconfirmed.get(sequence);
     this.#unconfirmed.delete(sequence);
     resolve?.(published);

@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../lib/maps.ts';
-import { alikeReason } from '../../message/failure-reason.ts';
+import { normalizeReason } from '../../message/failure-reason.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { failureReasonIn, lastDeathOf } from '../../message/first-life.ts';
 import type { QueuePosition } from '../../queue/views/browse.ts';
@@ -37,15 +37,15 @@ export function failureKindOf(headers: FieldTable | undefined): FailureKind | un
   const death = lastDeathOf(headers, undefined);
   if (death === undefined) return undefined;
   const reason = failureReasonIn(headers);
-  return { queue: death.queue, reason: reason === undefined ? death.reason : alikeReason(reason) };
+  return { queue: death.queue, reason: reason === undefined ? death.reason : normalizeReason(reason) };
 }
 
-type Counted = { -readonly [Field in keyof FailureGroup]: FailureGroup[Field] };
-type Failed = FailureKind & { readonly atMs: number | undefined; readonly isRetried: boolean };
+type MutableFailureGroup = { -readonly [Field in keyof FailureGroup]: FailureGroup[Field] };
+type FailedMessage = FailureKind & { readonly atMs: number | undefined; readonly isRetried: boolean };
 
 /** Counts failed messages with the same queue and reason. */
 export class FailureGroups {
-  readonly #groups = new Map<string, Counted>();
+  readonly #groups = new Map<string, MutableFailureGroup>();
   /** The simplified reason for each reason from consumers, because most of them are equal. */
   readonly #alike = new Map<string, string>();
 
@@ -57,11 +57,11 @@ export class FailureGroups {
     const death = lastDeathOf(headers, cameMs);
     if (death === undefined) return;
     const said = failureReasonIn(headers);
-    const reason = said === undefined ? death.reason : this.#alikeOf(said);
+    const reason = said === undefined ? death.reason : this.#normalizedReason(said);
     this.add({ queue: death.queue, reason, atMs: death.atMs, isRetried: false });
   }
 
-  add({ atMs, ...kind }: Failed): void {
+  add({ atMs, ...kind }: FailedMessage): void {
     const group = this.#groupOf(kind);
     group.messages++;
     if (atMs === undefined) return;
@@ -69,7 +69,7 @@ export class FailureGroups {
     group.lastMs = Math.max(group.lastMs ?? atMs, atMs);
   }
 
-  #groupOf(kind: Omit<Failed, 'atMs'>): Counted {
+  #groupOf(kind: Omit<FailedMessage, 'atMs'>): MutableFailureGroup {
     const own = JSON.stringify([kind.queue, kind.reason, kind.isRetried]);
     const isOther = this.#groups.size >= GROUPS_MAX && !this.#groups.has(own);
     const known = isOther ? { ...kind, queue: '', reason: '' } : kind;
@@ -77,10 +77,10 @@ export class FailureGroups {
     return getOrCreate(this.#groups, isOther ? '' : own, create);
   }
 
-  #alikeOf(said: string): string {
+  #normalizedReason(said: string): string {
     let alike = this.#alike.get(said);
     if (alike === undefined) {
-      alike = alikeReason(said);
+      alike = normalizeReason(said);
       if (this.#alike.size === REASONS_KNOWN) this.#alike.clear();
       this.#alike.set(said, alike);
     }

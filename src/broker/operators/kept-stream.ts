@@ -6,7 +6,7 @@ import type { QueueRecord } from '../records/topology-records.ts';
 import { keeperName } from '../topology/history-queues.ts';
 
 /** The stream that keeps the messages of a queue: the queue itself if it is a stream, or its history. */
-export function keptStream(
+export function streamOrHistoryOf(
   { topology, settings }: Pick<ClusterGateway, 'topology' | 'settings'>,
   vhost: string,
   named: string,

@@ -1,6 +1,6 @@
 import { utf8Decode } from '../../lib/bytes.ts';
 import { queueId } from '../../lib/ids.ts';
-import { alikeReason } from '../../message/failure-reason.ts';
+import { normalizeReason } from '../../message/failure-reason.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { failureReasonIn, firstKeyOf, lastDeathMs, lastDeathReason, withoutDeaths } from '../../message/first-life.ts';
 import { jobNameOf } from '../../message/job-name.ts';
@@ -14,7 +14,7 @@ import { queueDestination } from '../records/topology-records.ts';
 import { type FailureKind, failureKindOf } from './failure-groups.ts';
 import { textPart } from './text-part.ts';
 
-type SoughtFailure = { readonly [Field in keyof FailureKind]?: FailureKind[Field] | undefined };
+type FailureCriteria = { readonly [Field in keyof FailureKind]?: FailureKind[Field] | undefined };
 
 /** Criteria for messages of a queue. An absent field matches every message. */
 export interface MessageSearch {
@@ -34,7 +34,7 @@ export interface MessageSearch {
   /** A part of the body, with the same case. */
   readonly text?: string | undefined;
   /** The queue or the reason of the last failure; see `FailureKind`. */
-  readonly failure?: SoughtFailure | undefined;
+  readonly failure?: FailureCriteria | undefined;
   /**
    * Messages that were purged, dropped or expired. Only for the history of a queue with `x-track`, which must remember them: others may have
    * been done.
@@ -99,7 +99,7 @@ export const needsBody = ({ where = {}, text, match }: MessageSearch): boolean =
   text !== undefined || (match === 'part' && where[''] !== undefined);
 
 /** Returns the function that tests messages. */
-export function seeker(search: MessageSearch): (message: SoughtMessage) => boolean {
+export function messageMatcher(search: MessageSearch): (message: SoughtMessage) => boolean {
   const { where = {}, key, beforeMs = Number.POSITIVE_INFINITY, afterMs = 0, reason, text, match, failure } = search;
   const wanted = Object.entries(where).map(([name, value]) => (match === 'part' ? hasPart : hasValue)(name, value));
   const isInText = text === undefined ? undefined : match === 'part' ? textPart(text).isInBody : isIn(text);
@@ -117,12 +117,12 @@ export function seeker(search: MessageSearch): (message: SoughtMessage) => boole
       const atMs = lastDeathMs(headers, cameMs) ?? publishedMs(properties) ?? cameMs;
       if (atMs === undefined || atMs >= beforeMs || atMs < afterMs) return false;
     }
-    return isInText === undefined || isInText(searched(body));
+    return isInText === undefined || isInText(searchedBodyPart(body));
   };
 }
 
-function isOfKind({ queue, reason }: SoughtFailure): (headers: FieldTable | undefined) => boolean {
-  const alike = reason === undefined ? undefined : alikeReason(reason);
+function isOfKind({ queue, reason }: FailureCriteria): (headers: FieldTable | undefined) => boolean {
+  const alike = reason === undefined ? undefined : normalizeReason(reason);
   return headers => {
     const kind = failureKindOf(headers);
     if (kind === undefined || (queue !== undefined && kind.queue !== queue)) return false;
@@ -149,8 +149,8 @@ const hasPart = (name: string, value: string): Condition => {
       [messageId, correlationId, routingKey, type, failureReasonIn(headers) ?? ''].some(isInText) ||
       // Headers such as `x-death` contain names of queues and times, which are not part of the message.
       isAmong(headers && withoutDeaths(headers), isInText) ||
-      isInBody(searched(body)) ||
-      (mayBeEscaped && isInText(jobNameOf(properties, searched(body))?.name ?? ''))
+      isInBody(searchedBodyPart(body)) ||
+      (mayBeEscaped && isInText(jobNameOf(properties, searchedBodyPart(body))?.name ?? ''))
     );
   };
 };
@@ -181,7 +181,7 @@ const isIn =
     body.includes(text);
 
 /** The part of a body that is searched. */
-function searched([first, ...others]: readonly Uint8Array[]): Buffer {
+function searchedBodyPart([first, ...others]: readonly Uint8Array[]): Buffer {
   if (first === undefined) return Buffer.alloc(0);
   const { buffer, byteOffset, byteLength } = first;
   const whole = others.length > 0 ? Buffer.concat([first, ...others]) : Buffer.from(buffer, byteOffset, byteLength);

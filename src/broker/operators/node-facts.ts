@@ -1,7 +1,7 @@
 import type { LoginCounts } from '../service/login-attempts.ts';
 import type { ClientCounts } from '../session/listing/client-listing.ts';
 import type { Numbers } from './samples.ts';
-import { goneInMs } from './trend.ts';
+import { msUntilExhausted } from './trend.ts';
 
 /** An address at which a node listens for clients or other nodes. */
 export interface ListenerFacts {
@@ -109,7 +109,7 @@ export function alarmsIn({
 }: NodeFacts): { readonly disk: number | undefined; readonly memory: number | undefined } {
   const { diskFreePerHour, memoryPerHour = 0 } = trends;
   return {
-    disk: goneInMs(diskFreeBytes - diskFreeBytesMin, diskFreePerHour),
-    memory: goneInMs(memoryBytesMax - heapBytes - bufferBytes, -memoryPerHour),
+    disk: msUntilExhausted(diskFreeBytes - diskFreeBytesMin, diskFreePerHour),
+    memory: msUntilExhausted(memoryBytesMax - heapBytes - bufferBytes, -memoryPerHour),
   };
 }

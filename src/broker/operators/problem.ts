@@ -67,7 +67,7 @@ export interface FoundProblem extends Problem {
 }
 
 /** Returns the next step and its command as text. */
-export const nextText = ({ next, command }: Pick<Problem, 'next' | 'command'>): string =>
+export const nextStepText = ({ next, command }: Pick<Problem, 'next' | 'command'>): string =>
   command === undefined ? next : `${next}: ${command}`;
 
 /** Whether all users may read the problem. Names of queues and clients require the tag `monitoring`. */
@@ -81,14 +81,16 @@ export const isOfCluster = ({ about }: Problem): boolean =>
 export function commandIn(vhost: string, command: string, ...names: readonly string[]): string {
   const options = vhost === '/' ? [] : ['--vhost', vhost];
   const end = names.some(name => name.startsWith('-')) ? ['--'] : [];
-  return ['warren', command, ...[...options, ...end, ...names].map(inShell)].join(' ');
+  return ['warren', command, ...[...options, ...end, ...names].map(shellQuote)].join(' ');
 }
 
-const inShell = (word: string): string => (/^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
+const shellQuote = (word: string): string =>
+  /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
-export const grouped = (number: number): string => number.toLocaleString('en');
+export const formatCount = (number: number): string => number.toLocaleString('en');
 
-export const messagesText = (number: number): string => (number === 1 ? '1 message' : `${grouped(number)} messages`);
+export const messagesText = (number: number): string =>
+  number === 1 ? '1 message' : `${formatCount(number)} messages`;
 
 /** Returns a time in the form that the page finds in the text. */
 export const timeText = (ms: number): string => new Date(ms).toISOString().replace(/\.\d+Z/, 'Z');
@@ -103,7 +105,7 @@ const UNITS = [
 ] as const;
 
 /** Returns a duration in the largest unit of which there are at least two. */
-export function lengthText(ms: number): string {
+export function durationText(ms: number): string {
   const [unit, unitMs] = UNITS.find(([, each]) => ms >= 2 * each) ?? ['ms', 1];
   return `${Math.floor(ms / unitMs)} ${unit}`;
 }

@@ -1,11 +1,11 @@
 /** Finds a text within longer ones, ignoring case. */
-export interface TextPart {
+export interface SubstringMatcher {
   readonly isInText: (text: string) => boolean;
   /** Bodies are UTF-8, or JSON with escapes such as `\u00fc` for other characters than ASCII. */
   readonly isInBody: (body: Buffer) => boolean;
 }
 
-export function textPart(part: string): TextPart {
+export function textPart(part: string): SubstringMatcher {
   const small = part.toLowerCase();
   const isInText = (text: string): boolean => text.toLowerCase().includes(small);
   // Digits and punctuation have no case, so their bytes can be compared, which is much faster.

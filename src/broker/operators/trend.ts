@@ -24,5 +24,5 @@ export function trendOf({ timesMs, numbers }: Samples, name: string): number | u
 }
 
 /** Returns the time until nothing of `left` remains. Undefined if it does not shrink. */
-export const goneInMs = (left: number, perHour: number | undefined): number | undefined =>
+export const msUntilExhausted = (left: number, perHour: number | undefined): number | undefined =>
   perHour === undefined || perHour >= 0 ? undefined : Math.round((Math.max(0, left) / -perHour) * HOUR_MS);

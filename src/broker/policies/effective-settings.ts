@@ -38,7 +38,7 @@ const settingsIn = (component: PolicyComponent, policy: Policy | undefined): Set
   }));
 
 /** The settings of each policy except the operator policy: by priority, and at equal priority those of the ordinary policy first. */
-function ranked({ policy, additive = [] }: Matched): Setting[][] {
+function rankedSettings({ policy, additive = [] }: Matched): Setting[][] {
   const all = additive.map(one => settingsIn(ADDITIVE_POLICY, one));
   if (policy === undefined) return all;
   return all.toSpliced(additive.filter(one => one.priority > policy.priority).length, 0, settingsIn(POLICY, policy));
@@ -46,7 +46,7 @@ function ranked({ policy, additive = [] }: Matched): Setting[][] {
 
 /** The settings in all policies, including those that other policies override. */
 export const allSettings = (matched: Matched): Setting[] => [
-  ...ranked(matched).flat(),
+  ...rankedSettings(matched).flat(),
   ...settingsIn(OPERATOR_POLICY, matched.operatorPolicy),
 ];
 
@@ -63,7 +63,7 @@ const isForOtherExchange = ({ key }: Setting, ofPolicy: readonly Setting[], appl
 export function effectiveDefinition(matched: Matched): ReadonlyMap<string, Setting> {
   const settings = new Map<string, Setting>();
   const taken = new Set<string>();
-  for (const ofPolicy of ranked(matched)) {
+  for (const ofPolicy of rankedSettings(matched)) {
     const usable = ofPolicy.filter(
       setting => !isForOtherExchange(setting, ofPolicy, settings.get(DEAD_LETTER_EXCHANGE)),
     );

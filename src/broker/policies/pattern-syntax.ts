@@ -164,44 +164,44 @@ class Parser {
 
   /** Undefined for a group that only sets flags. */
   #group(): PatternNode | undefined {
-    if (!this.#take('?')) return this.#closed(this.#choice());
-    if (this.#take(':')) return this.#closed(this.#choice());
+    if (!this.#take('?')) return this.#closeGroup(this.#choice());
+    if (this.#take(':')) return this.#closeGroup(this.#choice());
     const rest = this.#text.slice(this.#at);
     const look = /^(<?)([=!])/.exec(rest);
     if (look !== null) {
       this.#at += look[0].length;
-      const item = this.#closed(this.#choice());
+      const item = this.#closeGroup(this.#choice());
       return {
         kind: 'look',
-        views: look[1] === '<' ? this.#behind(item) : [{ item, back: 0 }],
+        views: look[1] === '<' ? this.#lookBehind(item) : [{ item, back: 0 }],
         negated: look[2] === '!',
       };
     }
     const named = /^P?<([A-Za-z_]\w*)>/.exec(rest);
     if (named !== null) {
       this.#at += named[0].length;
-      return this.#closed(this.#choice());
+      return this.#closeGroup(this.#choice());
     }
     const flags = /^([ims]*)(-[ims]*)?([:)])/.exec(rest);
     if (flags === null) return this.#fail('this kind of group is not supported');
     this.#at += flags[0].length;
     const before = this.#flags;
-    this.#flags = changed(before, flags[1]!, flags[2] ?? '');
+    this.#flags = applyFlags(before, flags[1]!, flags[2] ?? '');
     if (flags[3] === ')') return undefined;
-    const inner = this.#closed(this.#choice());
+    const inner = this.#closeGroup(this.#choice());
     this.#flags = before;
     return inner;
   }
 
   /** As in PCRE, the length of a look-behind must be known, because it begins that many characters earlier. */
-  #behind(node: PatternNode): readonly View[] {
+  #lookBehind(node: PatternNode): readonly View[] {
     return (node.kind === 'choice' ? node.items : [node]).map(item => ({
       item,
       back: lengthOf(item) ?? this.#fail('lookbehind assertion is not fixed length'),
     }));
   }
 
-  #closed(node: PatternNode): PatternNode {
+  #closeGroup(node: PatternNode): PatternNode {
     if (!this.#take(')')) this.#fail('missing )');
     return node;
   }
@@ -249,7 +249,7 @@ class Parser {
       this.#classItem(ranges);
     }
     this.#at++;
-    return units(this.#flags.ignoreCase ? bothCases(ranges) : ranges, negated);
+    return units(this.#flags.ignoreCase ? withBothCases(ranges) : ranges, negated);
   }
 
   #classItem(ranges: number[]): void {
@@ -288,7 +288,7 @@ class Parser {
   }
 
   #unit(unit: number): PatternNode {
-    return units(this.#flags.ignoreCase ? bothCases([unit, unit]) : [unit, unit], false);
+    return units(this.#flags.ignoreCase ? withBothCases([unit, unit]) : [unit, unit], false);
   }
 
   #peek(): string | undefined {
@@ -319,7 +319,7 @@ function lengthOf(node: PatternNode): number | undefined {
     case 'look':
       return 0;
     case 'sequence':
-      return node.items.reduce<number | undefined>((sum, item) => added(sum, lengthOf(item)), 0);
+      return node.items.reduce<number | undefined>((sum, item) => addLengths(sum, lengthOf(item)), 0);
     case 'choice': {
       const [first, ...others] = node.items.map(lengthOf);
       return others.every(length => length === first) ? first : undefined;
@@ -333,7 +333,7 @@ function lengthOf(node: PatternNode): number | undefined {
   }
 }
 
-const added = (a: number | undefined, b: number | undefined): number | undefined =>
+const addLengths = (a: number | undefined, b: number | undefined): number | undefined =>
   a === undefined || b === undefined ? undefined : a + b;
 
 const units = (ranges: UnitRanges, negated: boolean): PatternNode => ({ kind: 'units', ranges, negated });
@@ -343,7 +343,7 @@ function classOf(letter: string): { readonly ranges: UnitRanges; readonly negate
   return ranges === undefined ? undefined : { ranges, negated: letter !== letter.toLowerCase() };
 }
 
-function changed(flags: Flags, on: string, off: string): Flags {
+function applyFlags(flags: Flags, on: string, off: string): Flags {
   const value = (letter: string, before: boolean): boolean =>
     off.includes(letter) ? false : on.includes(letter) || before;
   return {
@@ -366,7 +366,7 @@ function complement(ranges: UnitRanges): number[] {
 }
 
 /** Adds the other case of each ASCII letter, as PCRE does without Unicode. */
-function bothCases(ranges: UnitRanges): number[] {
+function withBothCases(ranges: UnitRanges): number[] {
   const all = [...ranges];
   for (let i = 0; i < ranges.length; i += 2) {
     addShifted(all, Math.max(ranges[i]!, 65), Math.min(ranges[i + 1]!, 90), 32);

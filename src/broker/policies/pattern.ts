@@ -54,7 +54,7 @@ export class Pattern {
   matches(name: string): boolean {
     if (this.#matchesAll) return true;
     const found: Uint8Array[] = [];
-    for (const program of this.#programs) found.push(foundAt(program, name, found));
+    for (const program of this.#programs) found.push(matchPositions(program, name, found));
     return found.at(-1)!.includes(1);
   }
 }
@@ -73,7 +73,7 @@ class Compiler {
     const steps = this.#steps;
     this.#steps = outer;
     if (start === undefined) return false;
-    this.programs.push({ steps, start, before: linksBack(steps) });
+    this.programs.push({ steps, start, before: predecessors(steps) });
     return true;
   }
 
@@ -94,13 +94,13 @@ class Compiler {
       case 'repeat':
         return this.#repeat(node, next);
       case 'look':
-        return this.#look(node, next);
+        return this.#lookAround(node, next);
       default:
         return unreachable(node);
     }
   }
 
-  #look({ views, negated }: PatternNode & { readonly kind: 'look' }, next: number): number | undefined {
+  #lookAround({ views, negated }: PatternNode & { readonly kind: 'look' }, next: number): number | undefined {
     const compiled: ProgramView[] = [];
     for (const { item, back } of views) {
       if (!this.compile(item)) return undefined;
@@ -145,7 +145,7 @@ class Compiler {
   }
 }
 
-function linksBack(steps: readonly Step[]): number[][] {
+function predecessors(steps: readonly Step[]): number[][] {
   const before: number[][] = steps.map(() => []);
   steps.forEach((step, i) => {
     if (step.kind === 'found' || step.kind === 'units') return;
@@ -159,7 +159,7 @@ function linksBack(steps: readonly Step[]): number[][] {
  * Returns for each position of the name whether the program matches from there. It proceeds from the last position to the first, because a
  * step matches if the following step matches one character later. `inner` contains the results of the earlier programs.
  */
-function foundAt(program: Program, name: string, inner: readonly Uint8Array[]): Uint8Array {
+function matchPositions(program: Program, name: string, inner: readonly Uint8Array[]): Uint8Array {
   const { steps, start, before } = program;
   const found = new Uint8Array(name.length + 1);
   let leads = new Uint8Array(steps.length);
@@ -195,12 +195,12 @@ function foundAt(program: Program, name: string, inner: readonly Uint8Array[]): 
 }
 
 function mayPass(step: Step, name: string, at: number, inner: readonly Uint8Array[]): boolean {
-  if (step.kind === 'assertion') return holds(step.what, name, at);
+  if (step.kind === 'assertion') return assertionHolds(step.what, name, at);
   if (step.kind === 'look') return step.views.some(view => inner[view.program]![at - view.back] === 1) !== step.negated;
   return true;
 }
 
-function holds(what: Assertion, name: string, at: number): boolean {
+function assertionHolds(what: Assertion, name: string, at: number): boolean {
   const isEnd = at === name.length;
   switch (what) {
     case 'start':

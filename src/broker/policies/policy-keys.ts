@@ -72,7 +72,7 @@ export const settingName = (key: string): string =>
   POLICY_KEYS.get(key)?.argument?.name ?? (FEDERATION_KEYS.some(one => one === key) ? FEDERATION_SETTING : key);
 
 /** Returns a key that needs a later version of the cluster, because some nodes do not understand it yet. */
-export const laterKey = (definition: JsonObject, version: number): string | undefined =>
+export const unsupportedKey = (definition: JsonObject, version: number): string | undefined =>
   Object.keys(definition).find(key => {
     const { precedence, argument } = POLICY_KEYS.get(key) ?? {};
     return precedence !== undefined && argument !== undefined && (argument.policy?.since ?? argument.since) > version;

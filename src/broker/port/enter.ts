@@ -2,7 +2,7 @@ import type { Broker, BrokerConnection, ConnectionListener, ConnectRequest, Resu
 import type { Credentials, NoCredentials } from './identity.ts';
 
 /** Logs a client in and connects it to a virtual host. For protocols with one session on each connection. */
-export async function enter(
+export async function logInAndConnect(
   broker: Broker,
   credentials: Credentials | NoCredentials,
   request: Omit<ConnectRequest, 'identity' | 'hasOneSession'>,

@@ -18,7 +18,7 @@ export const LOGIN_DEFAULTS: LoginDefaults = {
 };
 
 /** The credentials of a client that sends none. */
-export const namelessLogin = (
+export const anonymousLogin = (
   { anonymous, hasCertificateLogin }: LoginDefaults,
   certificate: CertificateLogin,
 ): Credentials | NoCredentials =>

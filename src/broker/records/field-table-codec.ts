@@ -55,19 +55,19 @@ const TYPES = Object.keys(VALUES) as FieldValue['type'][];
 export function checkTable(table: FieldTable): BrokerError | undefined {
   const error = checkFields(table, TABLE_DEPTH_MAX);
   if (error) return error;
-  if (mostBytes(table) <= TABLE_BYTES_MAX) return undefined;
+  if (maxEncodedBytes(table) <= TABLE_BYTES_MAX) return undefined;
   const bytes = encodedTable(table).length;
   if (bytes <= TABLE_BYTES_MAX) return undefined;
   return { code: 'invalid', text: `arguments of ${bytes} bytes; at most ${TABLE_BYTES_MAX}` };
 }
 
 /** An upper bound of the encoded size, which costs far less than the encoding. A UTF-16 unit has at most three bytes in UTF-8. */
-function mostBytes(fields: FieldTable | readonly FieldValue[]): number {
+function maxEncodedBytes(fields: FieldTable | readonly FieldValue[]): number {
   let bytes = FIELD_BYTES_MAX;
   for (const [key, field] of fields.entries()) {
     bytes += FIELD_BYTES_MAX + (typeof key === 'string' ? 3 * key.length : 0);
     if (field.type === 'string' || field.type === 'bytes') bytes += 3 * field.value.length;
-    else if (field.type === 'array' || field.type === 'table') bytes += mostBytes(field.value);
+    else if (field.type === 'array' || field.type === 'table') bytes += maxEncodedBytes(field.value);
   }
   return bytes;
 }

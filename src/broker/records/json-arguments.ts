@@ -3,19 +3,19 @@ import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { checkTable, TABLE_DEPTH_MAX } from './field-table-codec.ts';
 
 /** A value that cannot be an argument. */
-export class UnfitArgument extends Error {}
+export class InvalidArgument extends Error {}
 
 /**
  * Reads arguments from RabbitMQ's JSON, which has fewer types than AMQP: integers become 64-bit integers, other numbers doubles, and null
- * becomes void. Integers may also be given as `bigint`. In old documents an empty list means no arguments. Throws `UnfitArgument`.
+ * becomes void. Integers may also be given as `bigint`. In old documents an empty list means no arguments. Throws `InvalidArgument`.
  * If `isExported`, numbers with more than 64 bits are doubles, because an export must be importable.
  */
 export function tableFromJson(json: unknown, isExported = false): FieldTable {
   if (json === undefined || (Array.isArray(json) && json.length === 0)) return new Map();
-  if (!isObject(json)) throw new UnfitArgument('arguments must be an object');
+  if (!isObject(json)) throw new InvalidArgument('arguments must be an object');
   const table = toTable(json, TABLE_DEPTH_MAX, isExported);
   const error = checkTable(table);
-  if (error !== undefined) throw new UnfitArgument('text' in error ? error.text : error.code);
+  if (error !== undefined) throw new InvalidArgument('text' in error ? error.text : error.code);
   return table;
 }
 
@@ -23,12 +23,12 @@ export const isObject = (value: unknown): value is Readonly<Record<string, unkno
   typeof value === 'object' && value !== null && !Array.isArray(value);
 
 function toTable(json: Readonly<Record<string, unknown>>, depthLeft: number, isExported: boolean): FieldTable {
-  if (depthLeft === 0) throw new UnfitArgument(`arguments nested more than ${TABLE_DEPTH_MAX} levels deep`);
+  if (depthLeft === 0) throw new InvalidArgument(`arguments nested more than ${TABLE_DEPTH_MAX} levels deep`);
   return new Map(Object.entries(json).map(([name, value]) => [name, toValue(name, value, depthLeft - 1, isExported)]));
 }
 
 function toValue(name: string, json: unknown, depthLeft: number, isExported: boolean): FieldValue {
-  if (depthLeft === 0) throw new UnfitArgument(`arguments nested more than ${TABLE_DEPTH_MAX} levels deep`);
+  if (depthLeft === 0) throw new InvalidArgument(`arguments nested more than ${TABLE_DEPTH_MAX} levels deep`);
   if (json === null) return { type: 'void' };
   switch (typeof json) {
     case 'boolean':
@@ -38,11 +38,11 @@ function toValue(name: string, json: unknown, depthLeft: number, isExported: boo
     case 'number':
       if (!Number.isInteger(json) || (isExported && Math.abs(json) >= 2 ** 63)) return { type: 'double', value: json };
       if (Number.isSafeInteger(json)) return { type: 'int64', value: BigInt(json) };
-      throw new UnfitArgument(`argument '${name}' is a number that JSON cannot represent exactly`);
+      throw new InvalidArgument(`argument '${name}' is a number that JSON cannot represent exactly`);
     case 'bigint':
       if (BigInt.asIntN(64, json) === json) return { type: 'int64', value: json };
       if (isExported) return { type: 'double', value: Number(json) };
-      throw new UnfitArgument(`argument '${name}' is an integer with more than 64 bits`);
+      throw new InvalidArgument(`argument '${name}' is an integer with more than 64 bits`);
     default:
       if (!Array.isArray(json))
         return { type: 'table', value: toTable(json as Record<string, unknown>, depthLeft, isExported) };

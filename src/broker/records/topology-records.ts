@@ -137,7 +137,7 @@ export function withSiblings(
   partCount = places.length + 1,
   partsChange?: PartitionChange,
 ): QueueRecord {
-  const own = alone(queue);
+  const own = withoutSiblings(queue);
   const siblings = places.map(({ id, group }, i): QueueRecord => {
     const isOpen = i + 1 < partCount;
     return {
@@ -156,7 +156,8 @@ export function withSiblings(
 }
 
 /** The record without further partitions. */
-export const alone = ({ siblings: _, partCount: __, partsChange: ___, ...own }: QueueRecord): QueueRecord => own;
+export const withoutSiblings = ({ siblings: _, partCount: __, partsChange: ___, ...own }: QueueRecord): QueueRecord =>
+  own;
 
 const queue = number<QueueId>('u48');
 const group = number<GroupId>('u32');

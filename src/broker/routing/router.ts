@@ -84,8 +84,8 @@ export class Router {
     if (remembered !== undefined) return remembered;
     const mayRemember = this.#collect(exchange, message);
     if (this.#delayMs === undefined) return FAULTY_DELAY;
-    const route = this.#collected();
-    if (mayRemember && isSimple) this.#remember(exchange, key, route);
+    const route = this.#collectedRoute();
+    if (mayRemember && isSimple) this.#cacheRoute(exchange, key, route);
     return route;
   }
 
@@ -128,7 +128,7 @@ export class Router {
       const exchange = this.#topology.linkedExchange(id);
       if (exchange.delays) {
         mayRemember = false;
-        if (this.#holdsBack(exchange, message)) continue;
+        if (this.#delaysMessage(exchange, message)) continue;
       }
       collector.beginExchange(id);
       exchange.route(message, collector, this.#choice);
@@ -142,7 +142,7 @@ export class Router {
   }
 
   /** Returns whether the exchange delays the message in a delay queue, and routes it later. */
-  #holdsBack(exchange: Exchange, message: Routable): boolean {
+  #delaysMessage(exchange: Exchange, message: Routable): boolean {
     this.#delayMs = delayMsOf(message.headers());
     if (this.#delayMs === undefined || this.#delayMs <= 0) return false;
     const route = this.#delayRoute(exchange, message);
@@ -160,7 +160,7 @@ export class Router {
     return getOrCreate(delayRoutes, shard, create);
   }
 
-  #collected(): Route {
+  #collectedRoute(): Route {
     const { queues } = this.#collector;
     if (queues.size === 0) return this.#delayQueues;
     if (this.#delayQueues !== NO_ROUTE) return [...this.#queuesOf(queues), ...this.#delayQueues];
@@ -172,7 +172,7 @@ export class Router {
     return [...ids].sort((a, b) => a - b).map(id => this.#topology.queueById(id)!);
   }
 
-  #remember(exchange: Exchange, key: string, route: Route): void {
+  #cacheRoute(exchange: Exchange, key: string, route: Route): void {
     if (this.#cachedSize >= CACHED_ROUTES_SIZE_MAX) {
       for (const remembered of this.#exchanges) remembered.routes = undefined;
       this.#exchanges = [];

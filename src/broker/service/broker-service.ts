@@ -139,7 +139,7 @@ export class BrokerService implements InternalBroker {
   }
   /** The number of clients' connections, without those of the broker itself. */
   get connectionCount(): number {
-    return [...this.#listed()].length;
+    return [...this.#clientConnections()].length;
   }
 
   authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
@@ -327,14 +327,15 @@ export class BrokerService implements InternalBroker {
     if (nowMs < this.#checkedMs + TIMEOUTS_CHECK_MS) return;
     this.#checkedMs = nowMs;
     const wallMs = this.#deps.wallMs();
-    this.logins.recheck([...this.#listed()].map(({ request }) => request.identity));
-    for (const connection of this.#listed()) {
+    this.logins.recheck([...this.#clientConnections()].map(({ request }) => request.identity));
+    for (const connection of this.#clientConnections()) {
       connection.recheckLogin(wallMs, nowMs);
       for (const session of connection.sessions()) session.checkTimeouts(nowMs, this.#options.consumerTimeoutMs);
     }
     if (nowMs < this.#listenedMs + SILENCE_CHECK_MS) return;
     this.#listenedMs = nowMs;
-    for (const connection of this.#listed()) for (const session of connection.sessions()) session.checkSilence(nowMs);
+    for (const connection of this.#clientConnections())
+      for (const session of connection.sessions()) session.checkSilence(nowMs);
   }
 
   /** Resolves when the queue has back all messages that wait on this node for room in a client. */
@@ -349,10 +350,10 @@ export class BrokerService implements InternalBroker {
 
   /** A page of this node's connections, channels or consumers. */
   list<List extends ClientList>(list: List, after: ListPosition): ClientPage<List> {
-    return clientPage(list, this.#listed(), after, this.#options.consumerTimeoutMs);
+    return clientPage(list, this.#clientConnections(), after, this.#options.consumerTimeoutMs);
   }
 
-  *#listed(): Iterable<Connection> {
+  *#clientConnections(): Iterable<Connection> {
     for (const connection of this.#connections) if (!connection.isInternal) yield connection;
   }
 
@@ -371,7 +372,7 @@ export class BrokerService implements InternalBroker {
   /** The number of channels that have published, and of consumers, by protocol. */
   clientsByProtocol(): ReadonlyMap<string, { readonly publishers: number; readonly consumers: number }> {
     const all = new Map<string, { publishers: number; consumers: number }>();
-    for (const connection of this.#listed()) {
+    for (const connection of this.#clientConnections()) {
       const clients = getOrCreate(all, connection.request.protocol, () => ({ publishers: 0, consumers: 0 }));
       for (const session of connection.sessions()) {
         if (session.traffic.published > 0) clients.publishers++;
@@ -385,7 +386,7 @@ export class BrokerService implements InternalBroker {
   silentClients(max: number): SilentClient[] {
     const [nowMs, wallMs] = [this.#deps.monotonicMs(), this.#deps.wallMs()];
     const found: SilentClient[] = [];
-    for (const connection of this.#listed()) {
+    for (const connection of this.#clientConnections()) {
       const silent = [...connection.sessions()].filter(
         ({ silence }) => silence.held > 0 && nowMs - silence.sinceMs >= SILENT_MS,
       );
@@ -402,14 +403,14 @@ export class BrokerService implements InternalBroker {
 
   /** Users whose AMQP clients publish to durable queues without confirms. */
   unconfirmedPublishers(max: number): UnconfirmedPublisher[] {
-    for (const connection of this.#listed()) {
+    for (const connection of this.#clientConnections()) {
       for (const session of connection.sessions()) this.#checkForConfirms(connection, session);
     }
     return this.#unconfirmed.list(max, this.#deps.monotonicMs());
   }
 
   autoAckClients(max: number): AutoAckClient[] {
-    return autoAckClients(this.#listed(), max);
+    return autoAckClients(this.#clientConnections(), max);
   }
 
   #checkForConfirms({ request: { protocol, vhost, clientName }, user }: Connection, session: Session): void {
@@ -418,7 +419,7 @@ export class BrokerService implements InternalBroker {
   }
 
   *#takers(isWanted: (taker: Taker) => boolean): Iterable<readonly [Taker, ConnectionRow]> {
-    for (const connection of this.#listed()) {
+    for (const connection of this.#clientConnections()) {
       for (const session of connection.sessions()) {
         for (const taker of session.takers()) if (isWanted(taker)) yield [taker, connection.row()];
       }
@@ -450,7 +451,7 @@ export class BrokerService implements InternalBroker {
   }
 
   counts(): ClientCounts {
-    return clientCounts(this.#listed());
+    return clientCounts(this.#clientConnections());
   }
 
   /** Resolves when the connection is closed, or after a timeout. Returns false if it does not exist. */

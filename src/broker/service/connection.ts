@@ -265,7 +265,7 @@ export class Connection implements BrokerConnection, ListedConnection {
   recheck(): void {
     if (this.#isClosed) return;
     for (const home of this.#full) if (home.hasRoom) this.#full.delete(home);
-    const hold = this.#deps.nodeHold() ?? this.#streamsHold();
+    const hold = this.#deps.nodeHold() ?? this.#backpressureReason();
     const before = this.#hold;
     this.#hold = hold;
     if (hold === undefined) this.#isPublishing = false;
@@ -393,12 +393,12 @@ export class Connection implements BrokerConnection, ListedConnection {
     this.#full.add(home);
     this.#deps.waiting(this);
     if (this.#hold !== undefined) return;
-    const hold = this.#streamsHold()!;
+    const hold = this.#backpressureReason()!;
     this.#hold = hold;
     this.#deps.listener.held(hold);
   }
 
-  #streamsHold(): HoldReason | undefined {
+  #backpressureReason(): HoldReason | undefined {
     if (this.#full.size === 0) return undefined;
     return [...this.#full].some(home => home.isShortOfMemory)
       ? { kind: 'alarm', text: 'low on memory' }

@@ -1,5 +1,5 @@
 import { getOrCreate } from '../../lib/maps.ts';
-import type { LoginNotes } from '../audit/login-notes.ts';
+import type { LoginAudit } from '../audit/login-notes.ts';
 import type { InternalBroker } from '../port/broker.ts';
 
 /** The numbers of successful and failed logins, by RabbitMQ's name of the protocol. */
@@ -18,9 +18,9 @@ const NAMES = {
 /** Counts successful and failed logins by protocol. */
 export class LoginAttempts {
   readonly #counts = new Map<string, { succeeded: number; failed: number }>();
-  readonly #notes: LoginNotes | undefined;
+  readonly #notes: LoginAudit | undefined;
 
-  constructor(notes?: LoginNotes) {
+  constructor(notes?: LoginAudit) {
     this.#notes = notes;
   }
 

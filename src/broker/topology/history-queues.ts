@@ -1,7 +1,7 @@
 import { utf8Encode } from '../../lib/bytes.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { HISTORY_PREFIX, historyId } from '../../queue/commands/histories.ts';
-import { askedSettings } from '../arguments/asked-settings.ts';
+import { argumentSettings } from '../arguments/asked-settings.ts';
 import { QUEUE_TYPE } from '../arguments/queue-type.ts';
 import type { BrokerError } from '../port/broker-error.ts';
 import { described, NAME_BYTES_MAX } from '../port/names.ts';
@@ -21,7 +21,7 @@ export function historyRefusal({ name, durable }: Pick<QueueRecord, 'name' | 'du
 
 /** Refuses arguments for a history that the queue cannot have. */
 export function checkHistory(declared: Declared, queue: QueueProperties): BrokerError | undefined {
-  if (askedSettings(queue.arguments).history === undefined) return undefined;
+  if (argumentSettings(queue.arguments).history === undefined) return undefined;
   const durable = queue.durable && !queue.exclusive;
   const refusal = historyRefusal({ name: declared.name, durable });
   if (refusal === undefined) return undefined;

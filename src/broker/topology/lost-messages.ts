@@ -19,7 +19,7 @@ export class LostMessages {
   #keys: string[] = [];
 
   add(key: string, atMs: number): void {
-    this.#turnTo(atMs);
+    this.#advanceToMinute(atMs);
     this.#counts[this.#minute % RECENT_MINUTES]!++;
     if (this.#keys[0] !== key) this.#keys = [key, ...this.#keys.filter(other => other !== key)].slice(0, KEYS_MAX);
   }
@@ -31,13 +31,13 @@ export class LostMessages {
 
   /** Undefined if there were none in the last minutes. */
   recent(nowMs: number): RecentLosses | undefined {
-    this.#turnTo(nowMs);
+    this.#advanceToMinute(nowMs);
     const count = this.#counts.reduce((sum, each) => sum + each, 0);
     return count === 0 ? undefined : { count, keys: this.#keys };
   }
 
   /** Moves on to the minute of this time. Starts again if the clock was set back. */
-  #turnTo(atMs: number): void {
+  #advanceToMinute(atMs: number): void {
     const minute = Math.floor(atMs / MINUTE_MS);
     const passed = minute - this.#minute;
     if (passed === 0) return;

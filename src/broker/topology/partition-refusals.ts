@@ -1,5 +1,5 @@
 import type { QueueConfig } from '../../queue/commands/queue-config.ts';
-import { undividable, withPartitions } from '../arguments/partition-arguments.ts';
+import { whyNoPartitions, withPartitions } from '../arguments/partition-arguments.ts';
 import { type BrokerError, brokerErrorText } from '../port/broker-error.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { checkNewQueue } from './declarations.ts';
@@ -32,7 +32,7 @@ function fixedPartitions({
 }
 
 /** Refuses partitions for the reason for which the declaration of such a queue with partitions would be refused. */
-export function checkDividable(record: QueueRecord, count: number, version?: number): BrokerError | undefined {
+export function checkPartitionable(record: QueueRecord, count: number, version?: number): BrokerError | undefined {
   const { vhost, name, arguments: declared, exclusiveOwner } = record;
   const asked = { ...record, exclusive: exclusiveOwner !== undefined, arguments: withPartitions(declared, count) };
   return checkNewQueue({ kind: 'queue', vhost, name }, asked, version);
@@ -48,9 +48,9 @@ interface SettingsOfQueue {
 export function partitionsRefusal(queue: QueueRecord, settings: SettingsOfQueue, wanted?: number): string | undefined {
   if (wanted === 1 && queue.siblings === undefined) return undefined;
   // Policies count, too: with its first partitions, the queue would lose the history that one of them keeps.
-  const reason = undividable(settings.policies.argumentsOf(queue));
+  const reason = whyNoPartitions(settings.policies.argumentsOf(queue));
   if (reason !== undefined) return reason;
-  const refused = checkDividable(queue, 2);
+  const refused = checkPartitionable(queue, 2);
   if (refused !== undefined) return brokerErrorText(refused);
   const config = settings.of(queue);
   return onePartitionRefusal(queue, config) ?? fixedPartitions(config);

@@ -4,15 +4,15 @@ import { withoutPartitions, withPartitions } from '../arguments/partition-argume
 import type { Result } from '../port/broker.ts';
 import { failed } from '../port/broker-error.ts';
 import {
-  alone,
   isInFormerShard,
   type PartitionEnded,
   type PartitionStep,
   type QueueMoved,
   type QueueRecord,
+  withoutSiblings,
   withSiblings,
 } from '../records/topology-records.ts';
-import { checkDividable } from './partition-refusals.ts';
+import { checkPartitionable } from './partition-refusals.ts';
 
 /** The record of a queue after a move to the shard `to` (R33). Undefined: the move is known already, and the queue may have moved again. */
 export function movedQueue(
@@ -22,7 +22,7 @@ export function movedQueue(
   const { home, moves = 0 } = record ?? {};
   if (home?.kind !== 'shard' || home.group !== from || (number ?? 1) !== moves + 1) return undefined;
   // The queue may have been asked to get further partitions since it left its shard. They stay where they are.
-  const previous = leavesMessages === true ? ({ ...alone(record!), state: 'closing' } as const) : undefined;
+  const previous = leavesMessages === true ? ({ ...withoutSiblings(record!), state: 'closing' } as const) : undefined;
   return { ...record!, home: { kind: 'shard', group: to }, ...(number && { moves: number }), previous };
 }
 
@@ -43,7 +43,7 @@ export function withoutPartition(
  * `entry`: the index of the step in the log of group 0, which is its number. A queue can become an ordinary one and get partitions again; if the
  * numbers began again, a late step of the first change would fit the second one.
  */
-export function steppedPartitions(
+export function afterPartitionStep(
   record: QueueRecord | undefined,
   { after, wanted, partCount, isHeld, groups }: PartitionStep,
   nextQueue: QueueId,
@@ -54,7 +54,7 @@ export function steppedPartitions(
     return { ok: true, value: undefined };
   const { name, siblings = [], partsChange } = record;
   const queue = { ...record, arguments: withPartitions(record.arguments, wanted) };
-  const error = checkDividable(record, wanted, version);
+  const error = checkPartitionable(record, wanted, version);
   if (error) return failed(error);
   const isGivenUp = partsChange?.isHeld === true && !isHeld && partCount === record.partCount;
   if (isInFormerShard(record) && !(isGivenUp && version >= VERSIONS.releasedParts)) {
@@ -63,7 +63,7 @@ export function steppedPartitions(
   }
   const isOver = wanted === 1 && partCount === 1 && !isHeld && siblings.length === 0;
   if (isOver && version >= VERSIONS.wholeAgain) {
-    const now = { ...alone(record), arguments: withoutPartitions(record.arguments) };
+    const now = { ...withoutSiblings(record), arguments: withoutPartitions(record.arguments) };
     return { ok: true, value: { now, nextQueue } };
   }
   const kept = siblings.slice(0, groups.length).map((partition, i) => ({ id: partition.id, group: groups[i]! }));

@@ -1,6 +1,6 @@
 import type { GroupId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { askedPartitions, getsOnePartition, PARTITIONS } from '../arguments/partition-arguments.ts';
+import { declaredPartitions, getsOnePartition, PARTITIONS } from '../arguments/partition-arguments.ts';
 import type { BrokerError } from '../port/broker-error.ts';
 import { described } from '../port/names.ts';
 import type { Declared } from '../records/argument-equivalence.ts';
@@ -60,7 +60,7 @@ export function furtherShards(first: QueueRecord, shards: readonly GroupId[], ve
   const { home } = first;
   const isWhole = version >= VERSIONS.wholeBreakers && getsOnePartition(first.arguments);
   if (home.kind !== 'shard' || isWhole) return [];
-  return shardsAfter(home.group, shards).slice(0, askedPartitions(first.arguments) - 1);
+  return shardsAfter(home.group, shards).slice(0, declaredPartitions(first.arguments) - 1);
 }
 
 /** `what` is an operation that needs the whole queue in one shard. */

@@ -43,7 +43,7 @@ import {
 } from './declarations.ts';
 import { Exchange } from './exchange.ts';
 import { ExchangeDirectory } from './exchange-directory.ts';
-import { movedQueue, steppedPartitions, withoutPartition } from './queue-changes.ts';
+import { afterPartitionStep, movedQueue, withoutPartition } from './queue-changes.ts';
 import { QueueDirectory } from './queue-directory.ts';
 import { furtherShards } from './queue-partitions.ts';
 import { TopologyBindings } from './topology-bindings.ts';
@@ -205,9 +205,9 @@ export class Topology extends TopologyView {
     this.#replaceQueue(withoutPartition(this.queueById(ended.queue), ended));
   }
 
-  /** Takes a step of a change of partitions (R34): see `steppedPartitions`. */
+  /** Takes a step of a change of partitions (R34): see `afterPartitionStep`. */
   changePartitions(step: PartitionStep, version = NEWEST_VERSION, entry?: number): Result<void> {
-    const stepped = steppedPartitions(this.queueById(step.queue), step, this.state.counters.nextQueue, version, entry);
+    const stepped = afterPartitionStep(this.queueById(step.queue), step, this.state.counters.nextQueue, version, entry);
     if (!stepped.ok || stepped.value === undefined) return stepped.ok ? DONE : stepped;
     const { now, nextQueue } = stepped.value;
     this.#replaceQueue(now);

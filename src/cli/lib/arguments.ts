@@ -1,4 +1,4 @@
-import { isNear } from '../../lib/near-names.ts';
+import { isOneEditApart } from '../../lib/near-names.ts';
 
 /** Options of a command line: `--name value`, `--name=value`, `--switch`. */
 export interface FlagSpec {
@@ -84,7 +84,7 @@ export const usageOf = (specs: readonly Positional[]): string =>
 
 function unknownFlag(flag: string, flags: readonly FlagSpec[]): string {
   const known = flags.map(({ name }) => `--${name}`);
-  const near = known.find(name => name.startsWith(flag) || flag.startsWith(name) || isNear(name, flag));
+  const near = known.find(name => name.startsWith(flag) || flag.startsWith(name) || isOneEditApart(name, flag));
   return ` does not know ${flag}; ${near === undefined ? `it knows ${known.join(', ')}` : `did you mean ${near}?`}`;
 }
 

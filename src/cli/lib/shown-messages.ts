@@ -1,6 +1,6 @@
 import { parseSize } from '../../lib/typed-values.ts';
 import { FAILURE_REASON } from '../../message/death-headers.ts';
-import { isMadeByDeaths } from '../../message/first-life.ts';
+import { isDeathHeader } from '../../message/first-life.ts';
 import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
 import { AdminError } from './admin-error.ts';
 import type { FlagSpec } from './arguments.ts';
@@ -109,7 +109,7 @@ export const timeCell = (ms: number | undefined): string | undefined =>
 
 /** The table has a column with the reason of a dead letter, so it leaves out the long headers about it. JSON has them. */
 function headersCell({ properties: { headers = {} } }: ShownMessage): Cell {
-  const others = Object.entries(headers).filter(([name]) => !isMadeByDeaths(name));
+  const others = Object.entries(headers).filter(([name]) => !isDeathHeader(name));
   return { json: toJsonText(headers), shown: toJsonText(Object.fromEntries(others)) };
 }
 

@@ -34,7 +34,7 @@ export class LeaderWait {
     const { replicas, monotonicMs, logger } = this.#deps;
     const { driver, machine } = replicas.metadata;
     if (driver.leader === undefined) {
-      this.#tellNoLeader();
+      this.#logNoLeader();
       return false;
     }
     const { shards } = machine;
@@ -59,7 +59,7 @@ export class LeaderWait {
   }
 
   /** Says once why this node does not serve clients. */
-  #tellNoLeader(): void {
+  #logNoLeader(): void {
     const { replicas, monotonicMs, logger } = this.#deps;
     const isFirst = this.#aloneSinceMs === undefined;
     this.#aloneSinceMs ??= monotonicMs();

@@ -35,11 +35,11 @@ export function metadataVoters(current: readonly NodeId[], members: readonly Nod
   const candidates = new Set([...present, ...others.filter(isReady), ...staying, ...others]);
   const there = members.filter(node => !isGone(node)).length;
   const voters = [...candidates].slice(0, metadataVoterCount(Math.min(members.length, there + 1)));
-  return ascending(spread(voters, others.filter(isReady), state));
+  return ascending(spreadOverZones(voters, others.filter(isReady), state));
 }
 
 /** Repeats the exchange that improves the spread over zones the most. */
-function spread(voters: readonly NodeId[], ready: readonly NodeId[], state: MemberState): readonly NodeId[] {
+function spreadOverZones(voters: readonly NodeId[], ready: readonly NodeId[], state: MemberState): readonly NodeId[] {
   const { isGone, zones = NO_ZONES, leader } = state;
   let best: { readonly gained: number; readonly voters: readonly NodeId[] } | undefined;
   for (const giver of voters) {
@@ -51,7 +51,7 @@ function spread(voters: readonly NodeId[], ready: readonly NodeId[], state: Memb
       if (gained > (best?.gained ?? 0)) best = { gained, voters: [...rest, taker] };
     }
   }
-  return best === undefined ? voters : spread(best.voters, ready, state);
+  return best === undefined ? voters : spreadOverZones(best.voters, ready, state);
 }
 
 /** The members that vote in a group, and those that only learn; ascending lists. */

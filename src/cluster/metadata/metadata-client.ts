@@ -71,7 +71,7 @@ export class MetadataClient {
       const givenUpMs = untilAnswered ? Number.POSITIVE_INFINITY : askedMs + this.#options.timeoutMs;
       const pending = { command, changed, resolve, givenUpMs, sentMs: Number.NEGATIVE_INFINITY };
       this.#queue.push(pending);
-      this.#fill();
+      this.#sendQueued();
     });
   }
 
@@ -80,7 +80,7 @@ export class MetadataClient {
     if (pending === undefined) return;
     this.#pending.delete(number);
     pending.resolve(reply);
-    this.#fill();
+    this.#sendQueued();
   }
 
   /** Called when this node has applied requests, also those of other nodes. */
@@ -123,16 +123,16 @@ export class MetadataClient {
     for (const { resolve } of waiting) resolve({ kind: 'fenced' });
   }
 
-  #fill(): void {
+  #sendQueued(): void {
     while (this.#queue.length > 0 && this.#lastNumber - this.#seenThrough < REQUEST_WINDOW) {
       const pending = this.#queue.shift()!;
       this.#pending.set(++this.#lastNumber, pending);
-      if (pending.changed !== undefined) this.#report(pending.changed);
+      if (pending.changed !== undefined) this.#watchChanges(pending.changed);
       this.#send(this.#lastNumber, pending);
     }
   }
 
-  #report(changed: OnChange): void {
+  #watchChanges(changed: OnChange): void {
     this.#reported.set(this.#lastNumber, changed);
     const [oldest] = this.#reported.keys();
     if (this.#reported.size > REPORTED_MAX) this.#reported.delete(oldest!);

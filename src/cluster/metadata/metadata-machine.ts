@@ -108,7 +108,7 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
       this.#pages.begin();
       return;
     }
-    this.#fill(restored);
+    this.#restore(restored);
   }
 
   /**
@@ -125,7 +125,7 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     this.#state = emptyState(topology, access, parameters);
     this.#pages = new MetadataPages(this.#state);
     this.#queuesInShard.clear();
-    this.#fill(restored);
+    this.#restore(restored);
     const fenced = this.#state.members
       .all()
       .map(({ id, fencedThrough }) => ({ node: id, through: incarnation(fencedThrough) }))
@@ -212,7 +212,7 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
     return effects;
   }
 
-  #fill(restored: RestoredMetadata): void {
+  #restore(restored: RestoredMetadata): void {
     this.#pages.restore(restored.pages);
     for (const queue of this.#state.topology.queues()) this.#countQueue(queue, 1);
     this.#applied = restored.at;

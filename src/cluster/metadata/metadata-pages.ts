@@ -130,7 +130,7 @@ export class MetadataPages {
   }
 
   cut(scope: CheckpointScope, at: EntryId): CheckpointCut {
-    return this.#tracker.open(scope, at, () => this.#all());
+    return this.#tracker.open(scope, at, () => this.#allPages());
   }
 
   /** Called before the cluster's id, the members or the shard map change. */
@@ -242,7 +242,7 @@ export class MetadataPages {
     return counters;
   }
 
-  *#all(): Iterable<StatePage> {
+  *#allPages(): Iterable<StatePage> {
     yield* this.#single.values();
     yield* this.#requests.values();
     yield* this.#access.values();
@@ -279,11 +279,11 @@ export class MetadataPages {
   #encodeRecords(kind: RecordKind, number: number, out: ByteWriter): void {
     const { topology } = this.#state;
     for (let id = number * RECORDS_PER_PAGE; id < (number + 1) * RECORDS_PER_PAGE; id++) {
-      if (kind === 'exchanges') writeIfThere(out, topology.exchangeById(id), exchangeLayout.write);
+      if (kind === 'exchanges') writeIfPresent(out, topology.exchangeById(id), exchangeLayout.write);
       else if (kind === 'queues') {
         const queue = topology.queueById(queueId(id));
-        if (queue?.partOf === undefined) writeIfThere(out, queue, writeQueue);
-      } else writeIfThere(out, topology.bindingById(id), writeBinding);
+        if (queue?.partOf === undefined) writeIfPresent(out, queue, writeQueue);
+      } else writeIfPresent(out, topology.bindingById(id), writeBinding);
     }
   }
 
@@ -352,6 +352,6 @@ function encodeVhosts(out: ByteWriter, { topology, parameters }: MetadataState):
   }
 }
 
-function writeIfThere<T>(out: ByteWriter, record: T | undefined, write: (out: ByteWriter, record: T) => void): void {
+function writeIfPresent<T>(out: ByteWriter, record: T | undefined, write: (out: ByteWriter, record: T) => void): void {
   if (record !== undefined) write(out, record);
 }

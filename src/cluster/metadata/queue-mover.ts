@@ -122,7 +122,7 @@ export class QueueMover {
     const isEarly = left === 'messages' && told !== undefined && told.checksLeft-- > 0;
     const text = isEarly ? told.text : JSON.stringify({ ...numbers, entry: 0 });
     if (left === undefined || told?.text !== text) {
-      await this.#tell(gateway, record, numbers);
+      await this.#sendNumbers(gateway, record, numbers);
       this.#lastReports.set(queue, {
         text,
         checksLeft: Math.floor((numbers.heldGroups?.length ?? 0) / GROUPS_PER_CHECK),
@@ -138,7 +138,7 @@ export class QueueMover {
     return end();
   }
 
-  async #tell(
+  async #sendNumbers(
     gateway: MoverGateway,
     { id: queue, home, moves }: QueueRecord,
     numbers: PartitionNumbers,

@@ -1,5 +1,5 @@
 import type { GroupId } from '../../lib/ids.ts';
-import { lastOf } from '../../lib/steps.ts';
+import { runToEnd } from '../../lib/steps.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import { type Entry, EntryKind } from '../../raft/messages.ts';
 import { lacksBodies } from '../../replication/replica/missing-bodies.ts';
@@ -20,7 +20,7 @@ export async function lacksMessages(
   const restoring = ShardMachine.restoring();
   const loaded = await store.loadCheckpoint(group, store.generationOf(group), restoring.take);
   if (loaded === 'none' || loaded === 'damaged') return true;
-  const later = lastOf(restoring.finish(loaded));
+  const later = runToEnd(restoring.finish(loaded));
   const { log, hardState } = store.recovered.get(group)!;
   for (const { term, first, last } of log) {
     for (let index = Math.max(first, loaded.index + 1); index <= Math.min(last, hardState.commit); index++) {

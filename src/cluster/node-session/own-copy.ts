@@ -54,37 +54,37 @@ export class OwnCopy {
   }
 
   queue(request: QueueDeclaration): QueueRecord | undefined {
-    const everywhere = this.#usable(request.vhost);
+    const everywhere = this.#usableExtent(request.vhost);
     const found = everywhere && this.#deps.topology.declaredQueue(request, this.#deps.version());
     return found?.ok && found.value.id < everywhere!.nextQueue ? found.value : undefined;
   }
 
   hasExchange(request: ExchangeDeclaration): boolean {
-    const everywhere = this.#usable(request.vhost);
+    const everywhere = this.#usableExtent(request.vhost);
     const found = everywhere && this.#deps.topology.declaredExchange(request, this.#deps.version());
     return found?.ok === true && found.value.id < everywhere!.nextExchange;
   }
 
   hasBinding(request: BindRequest): boolean {
-    const everywhere = this.#usable(request.vhost);
+    const everywhere = this.#usableExtent(request.vhost);
     const found = everywhere && this.#deps.topology.declaredBinding(request);
     return found?.ok === true && found.value.id < everywhere!.nextBinding;
   }
 
   hasAccess(command: AccessCommand): boolean {
     const { access } = this.#deps;
-    return this.#usable(undefined)?.access === access.version && access.has(command);
+    return this.#usableExtent(undefined)?.access === access.version && access.has(command);
   }
 
   hasParameter(command: ParameterCommand): boolean {
     const { parameters } = this.#deps;
     if (command.kind !== 'set-parameter') return false;
-    if (this.#usable(command.vhost)?.parameters !== parameters.changes) return false;
+    if (this.#usableExtent(command.vhost)?.parameters !== parameters.changes) return false;
     return parameters.get(command)?.value === command.value;
   }
 
   /** Returns undefined while group 0 must be asked. */
-  #usable(vhost: string | undefined): Extent | undefined {
+  #usableExtent(vhost: string | undefined): Extent | undefined {
     const isLeaving = vhost !== undefined && this.#deps.access.vhost(vhost)?.isLeaving !== false;
     return isLeaving || !this.#deps.mayRoute() ? undefined : this.#everywhere;
   }

@@ -1,5 +1,5 @@
 import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type QueueId } from '../../lib/ids.ts';
-import { lastOf } from '../../lib/steps.ts';
+import { runToEnd } from '../../lib/steps.ts';
 import type { ShardEffects } from '../../queue/commands/effects.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import type { Page } from '../../raft/checkpoint.ts';
@@ -324,7 +324,7 @@ export class Replicas {
   async #recoverShard(group: GroupId): Promise<RecoveredShard> {
     const { take, finish } = ShardMachine.restoring();
     const start = await recoverReplica(group, { isOnlyReplica: this.#isOnlyReplica(group), take }, this.#deps);
-    if (start.from === 'checkpoint') return { start, machine: lastOf(finish(start.at)) };
+    if (start.from === 'checkpoint') return { start, machine: runToEnd(finish(start.at)) };
     return start.from === 'nowhere' && !this.#isOnlyReplica(group) ? this.#recoverShard(group) : { start };
   }
 

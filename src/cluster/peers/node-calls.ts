@@ -111,11 +111,11 @@ export class NodeCalls {
     const number = reader.u32();
     const isLast = reader.u8() === 1;
     const part = reader.bytes(reader.remaining);
-    if (kind === FrameKind.call) this.#called(from, number, part);
-    else this.#answered(from, number, isLast, part);
+    if (kind === FrameKind.call) this.#onCall(from, number, part);
+    else this.#onAnswer(from, number, isLast, part);
   }
 
-  #called(from: NodeId, number: number, text: Uint8Array): void {
+  #onCall(from: NodeId, number: number, text: Uint8Array): void {
     const [name, argument] = splitOnce(utf8Decode(text), '\n');
     const handle = this.#handlers.get(name)?.handle;
     const parsed = parseJson(argument);
@@ -137,7 +137,7 @@ export class NodeCalls {
     this.#send(to, FrameKind.callAnswer, number, answer === undefined ? EMPTY : utf8Encode(JSON.stringify(answer)));
   }
 
-  #answered(from: NodeId, number: number, isLast: boolean, part: Uint8Array): void {
+  #onAnswer(from: NodeId, number: number, isLast: boolean, part: Uint8Array): void {
     const pending = this.#pending.get(number);
     if (pending?.node !== from) return;
     pending.parts.push(part.slice());

@@ -52,7 +52,7 @@ export class ShardClocks {
   converted(message: MessageFields, home: QueueHome): MessageFields {
     const { notBeforeMs, notBeforeEachMs } = message;
     if (notBeforeMs === undefined && notBeforeEachMs === undefined) return message;
-    const aheadMs = this.#ahead(home);
+    const aheadMs = this.#clockLeadMs(home);
     if (aheadMs < AHEAD_MIN_MS) return message;
     const nowMs = this.#deps.wallMs();
     const convert = (dayMs: number): number => timeOfShard(dayMs, nowMs, aheadMs);
@@ -65,11 +65,11 @@ export class ShardClocks {
 
   /** Returns how far a home is ahead; 0 if it is not. */
   aheadMs(home: QueueHome): number {
-    const aheadMs = this.#ahead(home);
+    const aheadMs = this.#clockLeadMs(home);
     return aheadMs < AHEAD_MIN_MS ? 0 : aheadMs;
   }
 
-  #ahead(home: QueueHome): number {
+  #clockLeadMs(home: QueueHome): number {
     const known = this.#aheadMs.get(home.kind === 'shard' ? home.group : -home.node);
     if (known !== undefined) return known;
     // The replica on this node knows at least the time of the last entry.

@@ -37,14 +37,14 @@ export class Leftovers {
   tick(nowMs: number): void {
     if (nowMs - this.#checkedMs < CHECK_MS || this.#isChecking) return;
     this.#checkedMs = nowMs;
-    if (this.#leftOver().length > 0) void this.#check();
+    if (this.#leftoverShards().length > 0) void this.#check();
   }
 
   async #check(): Promise<void> {
     const { self, replicas, overview, calls } = this.#deps;
     this.#isChecking = true;
     const reports = await overview.reports();
-    for (const group of this.#leftOver()) {
+    for (const group of this.#leftoverShards()) {
       const report = reports.get(group);
       const term = replicas.driver(group)?.raft.term ?? Number.POSITIVE_INFINITY;
       if (report === undefined || !report.isSettled || report.term < term) continue;
@@ -54,12 +54,12 @@ export class Leftovers {
       if (history === undefined) continue;
       replicas.driver(group)?.raft.compareWith(history);
       // The shard map may have assigned the shard to this node again in the meantime.
-      if (this.#leftOver().includes(group)) await replicas.giveUp(group);
+      if (this.#leftoverShards().includes(group)) await replicas.giveUp(group);
     }
     this.#isChecking = false;
   }
 
-  #leftOver(): GroupId[] {
+  #leftoverShards(): GroupId[] {
     const { self, replicas } = this.#deps;
     const { shards } = replicas.metadata.machine;
     return [...replicas.shards()]

@@ -1,7 +1,7 @@
 import { SHARDS_MAX } from '../../broker/topology/delay-queues.ts';
 import { groupId } from '../../lib/ids.ts';
 import type { ShardRecord } from '../metadata/shard-map.ts';
-import { countOf, loads, moved, type PlacedShard, type Placement, rightReplicas } from './next-move.ts';
+import { countOf, loads, type PlacedShard, type Placement, wantedReplicas, withReplicas } from './next-move.ts';
 
 /**
  * Returns the next shard that the cluster needs for `shardsPerNode` shards per running node. Undefined if there are enough shards, or too
@@ -23,5 +23,5 @@ export function newShard(placement: Placement, shardsPerNode: number): ShardReco
     isSettled: true,
     weight: 1,
   };
-  return moved(alone, rightReplicas(alone, placement), placement);
+  return withReplicas(alone, wantedReplicas(alone, placement), placement);
 }

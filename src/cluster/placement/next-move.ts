@@ -58,8 +58,8 @@ export function nextMove(placement: Placement): ShardRecord | undefined {
   if (isMoving) return undefined;
   const movable = shards.filter(({ voters }) => voters !== undefined);
   for (const shard of movable) {
-    const replicas = rightReplicas(shard, placement);
-    if (replicas.join() !== shard.replicas.join()) return moved(shard, replicas, placement);
+    const replicas = wantedReplicas(shard, placement);
+    if (replicas.join() !== shard.replicas.join()) return withReplicas(shard, replicas, placement);
   }
   const settled = movable.filter(({ isSettled }) => isSettled);
   return spreadReplicas(settled, placement) ?? evenReplicas(settled, placement) ?? evenLeaders(settled, placement);
@@ -95,7 +95,7 @@ function lowest<Item>(items: Iterable<Item>, ranksOf: (item: Item) => readonly n
 }
 
 /** Returns the right replicas of a shard. A leaving node keeps its replica until another node can take it. */
-export function rightReplicas({ replicas, voters }: PlacedShard, placement: Placement): readonly NodeId[] {
+export function wantedReplicas({ replicas, voters }: PlacedShard, placement: Placement): readonly NodeId[] {
   const { nodes, zones = NO_ZONES } = placement;
   const count = countOf(placement);
   const isStaying = (node: NodeId): boolean => nodes.get(node) === 'up' || nodes.get(node) === 'away';
@@ -122,7 +122,7 @@ export function rightReplicas({ replicas, voters }: PlacedShard, placement: Plac
 
 const without = (nodes: readonly NodeId[], left: NodeId): NodeId[] => nodes.filter(node => node !== left);
 
-export function moved(
+export function withReplicas(
   { group, preferredLeader }: ShardRecord,
   replicas: readonly NodeId[],
   placement: Placement,
@@ -155,7 +155,7 @@ function spreadReplicas(shards: readonly PlacedShard[], placement: Placement): S
       giver === preferredLeader ? 1 : 0,
       held.get(taker)! - held.get(giver)!,
     ]);
-    if (best !== undefined) return moved(shard, ascending([...best.rest, best.taker]), placement);
+    if (best !== undefined) return withReplicas(shard, ascending([...best.rest, best.taker]), placement);
   }
   return undefined;
 }
@@ -183,7 +183,7 @@ function evenReplicas(shards: readonly PlacedShard[], placement: Placement): Sha
       const shard = candidates.find(({ preferredLeader }) => preferredLeader !== giver) ?? candidates[0];
       if (shard === undefined) continue;
       const replicas = ascending(shard.replicas.map(node => (node === giver ? taker : node)));
-      return moved(shard, replicas, placement);
+      return withReplicas(shard, replicas, placement);
     }
   }
   return undefined;

@@ -24,7 +24,7 @@ import { changePartitions } from '../metadata/metadata-commands.ts';
 import type { NodeSession } from '../node-session/node-session.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
-import { giversOf, PartitionHandover } from './partition-handover.ts';
+import { PartitionHandover, sourcePartitions } from './partition-handover.ts';
 import { isSource } from './queue-moves.ts';
 import { REQUEST_TIMEOUT_MS, type Replacement, type Replacer } from './replacement.ts';
 
@@ -178,7 +178,7 @@ export class PartitionChanges {
         ? 'moved'
         : wanted === queue.partCount
           ? await this.#remove(queue)
-          : await replacer.replace(this.#deal(queue));
+          : await replacer.replace(this.#redistribute(queue));
     if (refusal !== undefined) {
       this.#refusals.set(id, refusal);
       replacer.backOff(id, BACKOFF_MS);
@@ -243,7 +243,7 @@ export class PartitionChanges {
   }
 
   /** The partitions take over messages from each other while all nodes hold their publishes. */
-  #deal(queue: QueueRecord): Replacement<NodeMarks> {
+  #redistribute(queue: QueueRecord): Replacement<NodeMarks> {
     const { replacer, calls, clock } = this.#deps;
     const given = new Set<QueueId>();
     let held = queue;
@@ -260,7 +260,7 @@ export class PartitionChanges {
         const { step, wanted } = held.partsChange!;
         const partitions = partitionsOf(held);
         const refusals = await Promise.all(
-          giversOf(held, wanted).map(async partition => {
+          sourcePartitions(held, wanted).map(async partition => {
             if (given.has(partition.id)) return undefined;
             const senders = marks.map(mark => ({ ...mark, through: mark.through[partitions.indexOf(partition)]! }));
             const handOver = { part: partition.id, shard: shardOf(partition), step, senders };
@@ -331,14 +331,14 @@ export class PartitionChanges {
     // The positions of the client sessions are those of another shard.
     if (asked.shard !== shard.group) return { obstacle: 'moved' };
     // A leader that was replaced may not know that the queue has left.
-    if (!(await shard.isCurrent()) || !this.#hasAll(shard.machine, senders)) return { obstacle: 'publishes' };
+    if (!(await shard.isCurrent()) || !this.#hasAllCommands(shard.machine, senders)) return { obstacle: 'publishes' };
     if (shard.departures.isLeaving(part)) return { obstacle: 'moved' };
     const obstacle = await this.#handover.give(record!, queue);
     return obstacle === undefined ? {} : { obstacle };
   }
 
   /** Whether the shard has all these commands, and takes no more from nodes that have lost their incarnations. */
-  #hasAll(shard: ShardMachine, senders: readonly SessionPosition[]): boolean {
+  #hasAllCommands(shard: ShardMachine, senders: readonly SessionPosition[]): boolean {
     const members = this.#deps.replicas.metadata.machine.members.all();
     const areFenced = members.every(
       ({ id, fencedThrough }) => fencedThrough === 0 || shard.isFenced(id, incarnation(fencedThrough)),

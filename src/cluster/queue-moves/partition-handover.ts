@@ -59,8 +59,8 @@ export class PartitionHandover {
     const { calls, replicas } = this.#deps;
     // Nodes of earlier releases do not answer.
     if (replicas.metadata.machine.version < VERSIONS.v0_5_0) return false;
-    const places = takersOf(queue, wanted);
-    const answers = giversOf(queue, wanted).map(({ id, home }) =>
+    const places = targetPartitions(queue, wanted);
+    const answers = sourcePartitions(queue, wanted).map(({ id, home }) =>
       calls.leader(home, DELAYED, { part: id, places, wanted }),
     );
     return (await Promise.all(answers)).includes(true);
@@ -87,7 +87,7 @@ export class PartitionHandover {
     const { deduplication } = settings;
     if (deduplication !== undefined && deduplication.window === undefined && left === 'messages') return 'ids';
     const { wanted, step } = queue.partsChange!;
-    const places = takersOf(queue, wanted);
+    const places = targetPartitions(queue, wanted);
     if (this.#hasManyDelayed({ part: partition.id, places, wanted })) return 'delayed';
     const ids = view.ids(partition.id, IDS_MAX);
     const repeats = view.repeats(partition.id);
@@ -196,7 +196,7 @@ export class PartitionHandover {
 }
 
 /** The partitions that lose message groups and ids when the queue gets `wanted` partitions. */
-export function giversOf(queue: QueueRecord, wanted: number): readonly QueueRecord[] {
+export function sourcePartitions(queue: QueueRecord, wanted: number): readonly QueueRecord[] {
   const { partCount = 1 } = queue;
   // The old partition of a queue that has moved gives nothing: the change waits until it has ended.
   return (queue.siblings === undefined ? [queue] : partitionsOf(queue)).slice(
@@ -206,7 +206,7 @@ export function giversOf(queue: QueueRecord, wanted: number): readonly QueueReco
 }
 
 /** The places of the partitions that get them. */
-const takersOf = ({ partCount = 1 }: QueueRecord, wanted: number): number[] =>
+const targetPartitions = ({ partCount = 1 }: QueueRecord, wanted: number): number[] =>
   range(wanted > partCount ? partCount : 0, wanted);
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, i) => from + i);

@@ -52,7 +52,7 @@ export class PolicyRounds {
       const queue = topology.queueById(id);
       if (isInFormerShard(queue)) continue;
       this.#moved.delete(id);
-      if (queue !== undefined) this.#divide(gateway, queue);
+      if (queue !== undefined) this.#applyPartitionPolicy(gateway, queue);
     }
     const untilMs = this.#deps.monotonicMs() + TICK_MS_MAX;
     for (let i = 0; i < QUEUES_PER_TICK && this.#deps.monotonicMs() < untilMs; i++) {
@@ -60,11 +60,11 @@ export class PolicyRounds {
       if (queue === undefined) return;
       // The node that declares a queue does this for a new one.
       if (queue.id < this.#firstNew) beginUnusedTime(gateway, queue);
-      this.#divide(gateway, queue);
+      this.#applyPartitionPolicy(gateway, queue);
     }
   }
 
-  #divide({ settings, parameters }: Gateway, queue: QueueRecord): void {
+  #applyPartitionPolicy({ settings, parameters }: Gateway, queue: QueueRecord): void {
     if (!parameters.hasPolicies(queue.vhost)) return;
     const wanted = policyPartitions(settings.policies.ofQueue(queue));
     if (wanted === undefined || (wanted === 1 && !queue.arguments.has(PARTITIONS))) return;

@@ -1,5 +1,5 @@
 import { shardOf } from '../../broker/records/topology-records.ts';
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import type { MoveRefusal } from '../membership/refusals.ts';
@@ -43,7 +43,7 @@ export interface ReplacerDependencies {
 export class Replacer {
   readonly #deps: ReplacerDependencies;
   /** The times from which publishes to queues may be held again. */
-  readonly #backoffUntilMs = new BriefMemory<number, QueueId>(0, BACKING_OFF_MAX);
+  readonly #backoffUntilMs = new ExpiringCache<number, QueueId>(0, BACKING_OFF_MAX);
 
   constructor(deps: ReplacerDependencies) {
     this.#deps = deps;

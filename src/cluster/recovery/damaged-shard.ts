@@ -1,6 +1,6 @@
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type Incarnation, incarnation, type LogIndex, type NodeId, nodeId, queueId } from '../../lib/ids.ts';
-import { lastOf } from '../../lib/steps.ts';
+import { runToEnd } from '../../lib/steps.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import {
   type BatchHeader,
@@ -27,7 +27,7 @@ const REMOVER = nodeId(0xffff_ffff);
 const NO_QUEUE = queueId(2 ** 48 - 1);
 
 /** How a damaged shard continues without the data that cannot be read. */
-export interface ShardRest {
+export interface SalvagedShard {
   /** The entries that replace the log, from the index of the first entry on. */
   readonly entries: readonly Entry[];
   /** Entries that cannot be read. Each contains messages or acknowledgements of one moment. */
@@ -40,18 +40,18 @@ export interface ShardRest {
  * Reads a damaged shard whose only copy is on this disk. `sessions`: the last incarnation of each node. Undefined: its checkpoint is lost, and the
  * shard with it. Messages of streams and dead letters on their way are not removed: the shard is damaged again when one is needed.
  */
-export async function restOf(
+export async function salvageShard(
   found: RecoveredGroup,
   sessions: readonly (readonly [NodeId, Incarnation])[],
   store: NodeStore,
-): Promise<ShardRest | undefined> {
+): Promise<SalvagedShard | undefined> {
   const { take, finish } = ShardMachine.restoring();
   const loaded = await store.loadCheckpoint(found.group, found.base.generation, take);
   const at = typeof loaded === 'string' ? NOTHING : loaded;
   if (at.index < found.base.last.index) return undefined;
   const shard = new DamagedShard(
     found,
-    typeof loaded === 'string' ? new ShardMachine() : lastOf(finish(at)),
+    typeof loaded === 'string' ? new ShardMachine() : runToEnd(finish(at)),
     at,
     store,
   );
@@ -68,7 +68,7 @@ export async function readEntry(name: EntryName, store: NodeStore): Promise<Entr
   return typeof found === 'string' ? undefined : found;
 }
 
-class DamagedShard implements ShardRest {
+class DamagedShard implements SalvagedShard {
   readonly entries: Entry[] = [];
   lostEntries = 0;
   lostMessages = 0;
@@ -117,7 +117,7 @@ class DamagedShard implements ShardRest {
     if (lost.size === 0) return;
     const machine = this.#machine;
     // Messages return to their queues from consumers, which are gone.
-    this.#lead(out => {
+    this.#appendAsLeader(out => {
       for (const [node, last] of sessions) writeCommand(out, { kind: 'fence', node, incarnation: last });
     }, sessions.length);
     // Each earlier removal of lost messages has fenced its incarnation.
@@ -142,11 +142,11 @@ class DamagedShard implements ShardRest {
         if (next === undefined) break;
       }
     }
-    this.#lead(out => writeCommand(out, { kind: 'fence', node: REMOVER, incarnation: remover }), 1);
+    this.#appendAsLeader(out => writeCommand(out, { kind: 'fence', node: REMOVER, incarnation: remover }), 1);
   }
 
   /** Appends commands of the shard's leader, and everything that they leave for later. */
-  #lead(write: (out: ByteWriter) => void, count: number): void {
+  #appendAsLeader(write: (out: ByteWriter) => void, count: number): void {
     const commands = new ByteWriter();
     write(commands);
     this.#append(out => writeLeaderBatch(out, count, commands.finish()));

@@ -143,13 +143,13 @@ export class LostShards {
     const { shards } = replicas.metadata.machine;
     for (const [group, { epoch }] of shards.recoveries) {
       const driver = replicas.shard(group)?.driver;
-      if (driver && this.#mustBegin(group, { node: self, term: driver.raft.term, last: driver.raft.lastId }))
+      if (driver && this.#mustBeginEpoch(group, { node: self, term: driver.raft.term, last: driver.raft.lastId }))
         driver.beginEpoch(epoch);
     }
   }
 
   /** Whether this replica is the survivor of the shard's last recovery, and has yet to begin the epoch. */
-  #mustBegin(group: GroupId, { node, term, last }: Pick<ReplicaFacts, 'node' | 'term' | 'last'>): boolean {
+  #mustBeginEpoch(group: GroupId, { node, term, last }: Pick<ReplicaFacts, 'node' | 'term' | 'last'>): boolean {
     const { shards } = this.#deps.replicas.metadata.machine;
     const recovery = shards.recoveries.get(group);
     if (recovery?.survivor !== node || shards.get(group)!.replicas.join() !== `${node}`) return false;
@@ -172,7 +172,7 @@ export class LostShards {
     if (hasMajority(found, machine.shards.epochOf(group)))
       return refused(`shard ${group} has a majority of its replicas, and needs no recovery`);
     // Another choice now would lose what the survivor confirms until it hears of that.
-    const next = found.find(one => isUsable(one) && this.#mustBegin(group, one));
+    const next = found.find(one => isUsable(one) && this.#mustBeginEpoch(group, one));
     if (next !== undefined)
       return refused(
         `${machine.members.get(next.node)!.name} is about to lead shard ${group}, after an earlier recovery`,

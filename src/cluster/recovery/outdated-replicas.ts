@@ -28,7 +28,7 @@ export function ledAlone(self: NodeId, replicas: Replicas, store: NodeStore): Gr
 }
 
 /** Whether the replica has gone on with a leader since the start. A mark would gain nothing then, and might stop the group. */
-export function goesOn({ group, raft, hearsLeader }: Driver, store: NodeStore): boolean {
+export function hasRejoined({ group, raft, hearsLeader }: Driver, store: NodeStore): boolean {
   const committedTerm = raft.termAt(raft.commit)!;
   return (
     committedTerm > (store.recovered.get(group)?.hardState.term ?? 0) || (hearsLeader && committedTerm === raft.term)

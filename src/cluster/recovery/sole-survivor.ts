@@ -23,7 +23,7 @@ import {
   setShardReplicas,
 } from '../metadata/metadata-commands.ts';
 import { MetadataMachine } from '../metadata/metadata-machine.ts';
-import { readEntry, restOf, type ShardRest } from './damaged-shard.ts';
+import { readEntry, type SalvagedShard, salvageShard } from './damaged-shard.ts';
 import { lastIdOf } from './last-entries.ts';
 
 /** The data that one disk has of a cluster whose other disks are lost. */
@@ -38,7 +38,7 @@ export interface Survivor {
   /** Some of the `whole` groups, and perhaps group 0, that are marked as damaged: they may lack their last entries. */
   readonly doubtful: readonly GroupId[];
   /** How damaged shards continue without the data that cannot be read. */
-  readonly rests: ReadonlyMap<GroupId, ShardRest>;
+  readonly rests: ReadonlyMap<GroupId, SalvagedShard>;
   /** The last entries whose effects the checkpoints of the groups contain. */
   readonly checkpoints: ReadonlyMap<GroupId, EntryId>;
   /** Groups that cannot continue from this disk, either: their data is kept, but they are not served. */
@@ -49,7 +49,7 @@ export interface Survivor {
 
 /**
  * Reads the disk without changing it. Returns a sentence if the cluster cannot continue from it. A standby continues with its groups as they
- * were at a moment: see `cutAt`.
+ * were at a moment: see `truncatedAt`.
  */
 export async function inspectSurvivor(
   store: NodeStore,
@@ -62,7 +62,7 @@ export async function inspectSurvivor(
   if (!isMember) return 'it has no data of the cluster';
   const pages: Page[] = [];
   const loaded = await store.loadCheckpoint(METADATA_GROUP, found.base.generation, page => pages.push(page));
-  const start = assessReplica(unmarked(found), loaded);
+  const start = assessReplica(withoutDamageMark(found), loaded);
   if (start.from === 'a-leader') return `its record of users, queues and bindings is damaged: ${start.reason}`;
   const restored = start.from === 'checkpoint' ? start.at : undefined;
   const metadata = new MetadataMachine(restored && { pages, at: restored.index });
@@ -77,7 +77,7 @@ export async function inspectSurvivor(
   const groups = metadata.shards.groups;
   const absent = groups.filter(group => !isInUse(recovered.get(group)));
   const damaged: GroupId[] = [];
-  const rests = new Map<GroupId, ShardRest>();
+  const rests = new Map<GroupId, SalvagedShard>();
   const checkpoints = new Map(restored && [[METADATA_GROUP, restored]]);
   const sessions = metadata.members.all().map(({ id, lastIncarnation }) => [id, incarnation(lastIncarnation)] as const);
   const incomplete = new Set(store.missingEntries().map(({ group }) => group));
@@ -86,7 +86,7 @@ export async function inspectSurvivor(
     const checkpoint = await store.loadCheckpoint(group, shard.base.generation, () => {});
     if (typeof checkpoint !== 'string') checkpoints.set(group, checkpoint);
     if (assessReplica(shard, checkpoint).from !== 'a-leader' && !incomplete.has(group)) continue;
-    const rest = await restOf(shard, sessions, store);
+    const rest = await salvageShard(shard, sessions, store);
     if (rest === undefined) damaged.push(group);
     else rests.set(group, rest);
   }
@@ -96,7 +96,7 @@ export async function inspectSurvivor(
 }
 
 /** Returns the group as it was when this entry was its last one; undefined if its log does not contain the entry. */
-export function cutAt(found: RecoveredGroup, { index, term }: EntryId): RecoveredGroup | undefined {
+export function truncatedAt(found: RecoveredGroup, { index, term }: EntryId): RecoveredGroup | undefined {
   const { base, log, hardState, configurations } = found;
   const isInLog = log.some(run => run.first <= index && index <= run.last && run.term === term);
   if (!isInLog && (base.last.index !== index || base.last.term !== term)) return undefined;
@@ -109,7 +109,7 @@ export function cutAt(found: RecoveredGroup, { index, term }: EntryId): Recovere
 }
 
 /** The operator accepts that entries may be missing at the end of a damaged group. */
-const unmarked = (found: RecoveredGroup): RecoveredGroup => ({ ...found, damaged: false });
+const withoutDamageMark = (found: RecoveredGroup): RecoveredGroup => ({ ...found, damaged: false });
 
 /**
  * Makes this node the only voter of every group. All entries in its logs count as committed, because no other node can tell whether they
@@ -118,7 +118,7 @@ const unmarked = (found: RecoveredGroup): RecoveredGroup => ({ ...found, damaged
  * are paused, because they would repeat what they have done since then. `asCopy`: the former cluster continues, too, so the same work is
  * paused, and the formation names neither that cluster nor its nodes.
  */
-export async function goOnAlone(
+export async function becomeSoleVoter(
   { clusterId, ...recovery }: { readonly clusterId: string } & Omit<Recovery, 'of'>,
   { self, formation, metadata, whole, absent, rests, checkpoints, recovered }: Survivor,
   store: NodeStore,
@@ -138,7 +138,7 @@ export async function goOnAlone(
   for (const group of [...store.recovered.keys()]) if (!named.includes(group)) await discard(group, store);
   // A replica from before a recovery of its shard would be fenced.
   const firstTerm = (group: GroupId): Term => firstTermOf(metadata.shards.epochOf(group));
-  for (const group of absent) await beginAnew(group, self, store, firstTerm(group));
+  for (const group of absent) await startEmptyGroup(group, self, store, firstTerm(group));
   for (const group of whole) {
     const beginning = { rest: rests.get(group), at: checkpoints.get(group), firstTerm: firstTerm(group) };
     await continueAlone(recovered.get(group)!, self, store, beginning);
@@ -148,14 +148,14 @@ export async function goOnAlone(
     .map(({ group }) => setShardReplicas({ group, replicas: [self], preferredLeader: self }));
   // Group 0 comes last: while it has its former members, the whole procedure can be repeated.
   const commands = isStandby ? [promoteStandby({ node: self })] : [raiseVersion(NEWEST_VERSION), ...map];
-  const command = payloadOf([...commands, ...(isEarlier || asCopy ? pauses(metadata) : [])]);
+  const command = payloadOf([...commands, ...(isEarlier || asCopy ? pauseCommands(metadata) : [])]);
   await continueAlone(recovered.get(METADATA_GROUP)!, self, store, { command, at: checkpoints.get(METADATA_GROUP) });
   // A later promotion must not return to them.
   await store.recoveryPoints.clear();
 }
 
 /** Work without the consent of an operator is paused, as after `warren restore`. */
-const pauses = ({ parameters }: MetadataMachine): MetadataCommand[] =>
+const pauseCommands = ({ parameters }: MetadataMachine): MetadataCommand[] =>
   parameters
     .list()
     .filter(({ component }) => CONSENTS.some(consent => consent.component === component))
@@ -172,8 +172,8 @@ function payloadOf(commands: readonly MetadataCommand[]): Uint8Array {
   return payload;
 }
 
-interface Beginning {
-  readonly rest?: ShardRest | undefined;
+interface StartOptions {
+  readonly rest?: SalvagedShard | undefined;
   readonly command?: Uint8Array;
   readonly firstTerm?: Term;
   /** The last entry whose effects the checkpoint contains. */
@@ -184,7 +184,7 @@ async function continueAlone(
   found: RecoveredGroup,
   self: NodeId,
   store: NodeStore,
-  { rest, command, at = NOTHING, firstTerm = 0 }: Beginning,
+  { rest, command, at = NOTHING, firstTerm = 0 }: StartOptions,
 ): Promise<void> {
   const { group, hardState } = found;
   const term = Math.max(hardState.term, firstTerm) + 1;
@@ -200,7 +200,7 @@ async function continueAlone(
     store.resetLive(group);
     writes.push({ group, hardState: undefined, entries: [], base: { ...found.base, last: at, membership } });
   }
-  await written(store, ...writes);
+  await writeAndFlush(store, ...writes);
   if (found.damaged) await store.setDamaged(group, false);
 }
 
@@ -210,16 +210,16 @@ async function discard(group: GroupId, store: NodeStore): Promise<void> {
   await store.setDamaged(group, false);
 }
 
-async function beginAnew(group: GroupId, self: NodeId, store: NodeStore, firstTerm: Term): Promise<void> {
+async function startEmptyGroup(group: GroupId, self: NodeId, store: NodeStore, firstTerm: Term): Promise<void> {
   const isBehind = (store.writtenState(group)?.hardState.term ?? 0) < firstTerm;
   const hardState = isBehind ? { term: firstTerm + 1, vote: undefined, commit: 0 } : undefined;
   const membership = { ...NO_MEMBERS, voters: [self] };
   const base = { last: NOTHING, membership, generation: store.lastGenerationOf(group) + 1 };
-  await written(store, { group, hardState, entries: [], base });
+  await writeAndFlush(store, { group, hardState, entries: [], base });
   await store.setDamaged(group, false);
 }
 
-const written = async (store: NodeStore, ...writes: readonly GroupWrite[]): Promise<void> => {
+const writeAndFlush = async (store: NodeStore, ...writes: readonly GroupWrite[]): Promise<void> => {
   const all = writes.map(write => new Promise<void>(resolve => store.journal.append(write, resolve)));
   store.flush();
   await Promise.all(all);

@@ -11,7 +11,7 @@ import type { PeerLink } from '../../replication/transport/transport.ts';
 import type { Formation } from '../metadata/formation.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { Peers } from '../peers/peers.ts';
-import { driversOf, goesOn, ledAlone, markOutdated, storedMembership } from './outdated-replicas.ts';
+import { driversOf, hasRejoined, ledAlone, markOutdated, storedMembership } from './outdated-replicas.ts';
 import { type Stamp, StampBook, stampLayout } from './stamp-book.ts';
 import { StartSilence } from './start-silence.ts';
 import { StoredHistories } from './stored-histories.ts';
@@ -144,7 +144,7 @@ export class Stamps {
 
   /** Called with the regular gossip. Stamps of others are written at once, but synced only here, because syncs delay those of the journal. */
   renew(): void {
-    this.#tellAll();
+    this.#sendToAll();
     if (this.#areUsed) this.histories.save(this.#deps.replicas);
     if (this.#isUnsynced && this.#writes < WRITES_MAX) this.#save({ sync: true });
   }
@@ -166,7 +166,7 @@ export class Stamps {
     const isFirst = !this.#told.has(link);
     this.#told.set(link, state);
     if (seen !== undefined && this.#book.lacks(seen, this.#deps.store.syncedBatch))
-      this.#outdated(node, link, seen, voters);
+      this.#onOutdatedDisk(node, link, seen, voters);
     if (own !== undefined && this.#areUsed && this.#book.see(link.peer.directoryId, own)) {
       this.#isUnsynced = true;
       if (this.#writes < WRITES_MAX) this.#save({ sync: false });
@@ -183,11 +183,11 @@ export class Stamps {
     return !isStandby && (this.#wereUsed || known >= VERSIONS.v0_5_0);
   }
 
-  #tellAll(): void {
+  #sendToAll(): void {
     for (const node of this.#deps.peers.nodes()) this.tell(node);
   }
 
-  #outdated(witness: NodeId, { peer }: PeerLink, seen: Stamp, voters: number): void {
+  #onOutdatedDisk(witness: NodeId, { peer }: PeerLink, seen: Stamp, voters: number): void {
     const { store, replicas, logger, superseded } = this.#deps;
     const { membership } = replicas.metadata.driver.raft;
     const hasGrown = voters > 1 || !membersOf(membership).includes(witness);
@@ -204,7 +204,7 @@ export class Stamps {
     }
     // Only a machine that was reverted with its memory lacks a stamp of its present start. What it knows of leaders is old, too.
     const isLate = this.#silence === undefined && seen.start !== this.#book.own(0).start;
-    const spared = isLate ? driversOf(replicas).filter(driver => goesOn(driver, store)) : [];
+    const spared = isLate ? driversOf(replicas).filter(driver => hasRejoined(driver, store)) : [];
     const effect =
       spared.length > 0
         ? 'this node has already continued with it, so confirmed messages may be lost'
@@ -238,7 +238,7 @@ export class Stamps {
       logger.info({ nodes }, 'not all members have answered since the start: this node votes without them');
     }
     this.#silence = undefined;
-    this.#tellAll();
+    this.#sendToAll();
     for (const answer of silence.answers()) peers.sendRaft(...answer);
     for (const { raft } of driversOf(replicas)) raft.silenceEnded({ isUnchecked });
   }

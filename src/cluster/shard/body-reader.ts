@@ -79,7 +79,7 @@ export class BodyReader {
    */
   load(piece: BodyPiece, done: (isThere: boolean) => void): void {
     if (!this.#sources.isInJournal(piece.entry)) this.#loadMoved({ piece, done });
-    else if (this.#waits(piece.entry, { piece, done })) this.#loadEntry(piece.entry);
+    else if (this.#addWaiter(piece.entry, { piece, done })) this.#loadEntry(piece.entry);
   }
 
   /** Loads the first of these messages, which are wanted soon, so that a backlog is read without pauses. */
@@ -178,7 +178,7 @@ export class BodyReader {
   }
 
   /** Returns whether the caller is the first who waits for `key`. */
-  #waits(key: string | LogIndex, caller: Waiting): boolean {
+  #addWaiter(key: string | LogIndex, caller: Waiting): boolean {
     const waiting = this.#loading.get(key);
     if (waiting === undefined) this.#loading.set(key, [caller]);
     else waiting.push(caller);
@@ -188,7 +188,7 @@ export class BodyReader {
   #loadEntry(entry: LogIndex): void {
     this.#sources.fromJournal(entry, payload => {
       if (payload !== undefined) {
-        this.#loaded([[entry, { payload, offset: 0 }]]);
+        this.#notifyWaiters([[entry, { payload, offset: 0 }]]);
         return;
       }
       // The segment of the entry was cleaned in the meantime.
@@ -202,7 +202,7 @@ export class BodyReader {
   #loadMoved(caller: Waiting): void {
     const { piece } = caller;
     reached('leader.body-among-stragglers');
-    if (!this.#waits(stragglerKey(piece.entry, piece.position), caller)) return;
+    if (!this.#addWaiter(stragglerKey(piece.entry, piece.position), caller)) return;
     this.#moved.push(piece);
     if (this.#moved.length === 1) queueMicrotask(() => void this.#readMoved());
   }
@@ -211,7 +211,7 @@ export class BodyReader {
     const pieces = this.#moved;
     this.#moved = [];
     const found = await this.#sources.fromStragglers(pieces);
-    this.#loaded(
+    this.#notifyWaiters(
       pieces.map(({ entry, position }, i) => {
         const payload = found[i];
         return [stragglerKey(entry, position), payload && { payload, offset: position }];
@@ -220,7 +220,7 @@ export class BodyReader {
   }
 
   /** Tells those who wait that the payloads are in memory, or do not exist. */
-  #loaded(payloads: readonly (readonly [key: string | LogIndex, CachedPayload | undefined])[]): void {
+  #notifyWaiters(payloads: readonly (readonly [key: string | LogIndex, CachedPayload | undefined])[]): void {
     for (const [key, found] of payloads) {
       if (found === undefined) continue;
       this.#cache.set(key, found);

@@ -52,7 +52,7 @@ export class DeadLetterBodies {
     const blocks = this.#copied.get(deadLetter.number) ?? this.#inMemory(pieces);
     if (blocks === undefined) {
       this.#isReading = true;
-      if (this.#delays && deadLetter.shares !== LARGE) this.#readTogether(deadLetter);
+      if (this.#delays && deadLetter.shares !== LARGE) this.#readAhead(deadLetter);
       else void this.#read(deadLetter.number, pieces);
       return undefined;
     }
@@ -99,7 +99,7 @@ export class DeadLetterBodies {
   }
 
   /** Reads the body of a dead letter and of the dead letters after it: delayed messages are scattered over the journal. */
-  #readTogether(first: PendingDeadLetter): void {
+  #readAhead(first: PendingDeadLetter): void {
     const { machine, bodies, isCurrent, read } = this.#deps;
     const deadLetters: PendingDeadLetter[] = [];
     const pieces = this.#piecesOf(first);

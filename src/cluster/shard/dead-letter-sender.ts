@@ -92,7 +92,7 @@ interface Retry {
 }
 
 /** The arguments of `OnDeadLetterResult`. */
-interface Ended {
+interface SendResult {
   readonly number: number;
   readonly result: DeadLetterResult;
   readonly homes: readonly Home[];
@@ -156,7 +156,7 @@ export class DeadLetterSender {
     if (!this.#isServing) return;
     this.#ends.report();
     const { machine, monotonicMs, settings } = this.#deps;
-    if (settings.version !== this.#settingsVersion) this.#hurry();
+    if (settings.version !== this.#settingsVersion) this.#retryAfterPolicyChange();
     this.#settingsVersion = settings.version;
     const nowMs = monotonicMs();
     const due: QueueId[] = [];
@@ -170,7 +170,7 @@ export class DeadLetterSender {
   }
 
   /** Called when policies changed, which may give dead letters another target. */
-  #hurry(): void {
+  #retryAfterPolicyChange(): void {
     for (const queue of this.#held.keys()) {
       this.#held.set(queue, 0);
       const progress = this.#courses.get(queue);
@@ -189,7 +189,7 @@ export class DeadLetterSender {
       else {
         const progress = this.#progressOf(box);
         this.#takeOn(box, progress);
-        this.#tellHomes(box, progress);
+        this.#notifyHomes(box, progress);
       }
     }
   }
@@ -246,9 +246,9 @@ export class DeadLetterSender {
         machine,
         bodies,
         isCurrent: () => this.#courses.get(queue) === progress,
-        read: () => this.#goOn(box, progress),
+        read: () => this.#sendPending(box, progress),
       }),
-      done: (number, result, homes, noRoute) => this.#ended(box, progress, { number, result, homes, noRoute }),
+      done: (number, result, homes, noRoute) => this.#onResult(box, progress, { number, result, homes, noRoute }),
       inFlight: new Map(),
       again: new Map(),
       failed: new Map(),
@@ -273,7 +273,7 @@ export class DeadLetterSender {
         this.#held.set(box.queue, 0);
         return;
       }
-      if (!this.#post(box, progress, deadLetter, undefined)) return;
+      if (!this.#sendOne(box, progress, deadLetter, undefined)) return;
       progress.tried = deadLetter.number;
     }
   }
@@ -301,7 +301,7 @@ export class DeadLetterSender {
         progress.retried.push({ number, probe, isPostponed });
       }
     }
-    this.#goOn(box, progress);
+    this.#sendPending(box, progress);
   }
 
   /** Returns the time of the next attempt. */
@@ -331,12 +331,12 @@ export class DeadLetterSender {
   }
 
   /** Sends dead letters: first those that are tried again, then new ones. */
-  #goOn(box: DeadLetterBox, progress: Progress): void {
+  #sendPending(box: DeadLetterBox, progress: Progress): void {
     let done = 0;
     for (const retry of progress.retried) {
       const { number, probe } = retry;
       const deadLetter = probe.numbers.delete(number) ? box.get(number) : undefined;
-      if (deadLetter !== undefined && !this.#post(box, progress, deadLetter, retry)) {
+      if (deadLetter !== undefined && !this.#sendOne(box, progress, deadLetter, retry)) {
         probe.numbers.add(number);
         break;
       }
@@ -348,7 +348,7 @@ export class DeadLetterSender {
   }
 
   /** Sends one dead letter. Returns false if that is impossible now; then it continues when the body was read, or with the next reconciliation. */
-  #post(box: DeadLetterBox, progress: Progress, deadLetter: PendingDeadLetter, retry: Retry | undefined): boolean {
+  #sendOne(box: DeadLetterBox, progress: Progress, deadLetter: PendingDeadLetter, retry: Retry | undefined): boolean {
     if (progress.bodies.isReading) return false;
     const router = this.#deps.router();
     const pieces = router && progress.bodies.find(deadLetter);
@@ -375,7 +375,7 @@ export class DeadLetterSender {
       ? router.postpone(outgoing, POSTPONED_MS, progress.done)
       : router.send(outgoing, progress.done);
     if (state === 'full' && this.#isAside(progress, to)) {
-      this.#failed(box, progress, number, to);
+      this.#onFailure(box, progress, number, to);
       return true;
     }
     if (state === 'closed' || state === 'full') {
@@ -396,7 +396,7 @@ export class DeadLetterSender {
     return nowMs - getOrCreate(progress.fullSinceMs, to, () => nowMs) >= ASIDE_AFTER_MS;
   }
 
-  #failed(box: DeadLetterBox, progress: Progress, number: number, refusal: Refusal): void {
+  #onFailure(box: DeadLetterBox, progress: Progress, number: number, refusal: Refusal): void {
     const tried = progress.again.get(number);
     progress.again.delete(number);
     progress.inFlight.delete(number);
@@ -407,11 +407,11 @@ export class DeadLetterSender {
     if (tried !== undefined) failed.retryMs = this.#deps.monotonicMs() + RETRY_MS;
   }
 
-  #ended(box: DeadLetterBox, progress: Progress, { number, result, homes, noRoute }: Ended): void {
+  #onResult(box: DeadLetterBox, progress: Progress, { number, result, homes, noRoute }: SendResult): void {
     if (this.#courses.get(box.queue) !== progress) return;
     const end = this.#endOf(box, result, noRoute);
     if (end === undefined) {
-      this.#failed(
+      this.#onFailure(
         box,
         progress,
         number,
@@ -443,7 +443,7 @@ export class DeadLetterSender {
   }
 
   /** Tells the homes which dead letters will not be sent again, so that they can forget them. */
-  #tellHomes(box: DeadLetterBox, progress: Progress): void {
+  #notifyHomes(box: DeadLetterBox, progress: Progress): void {
     const through = box.firstNumber - 1;
     if (through < progress.toldThrough + REPORT_EVERY) return;
     progress.toldThrough = through;

@@ -172,7 +172,7 @@ export class DeliveryPipeline {
       if (block === undefined) {
         this.#bodies.load(piece, isThere => (isThere ? this.#pump() : this.#withdraw(item, piece)));
         reached('leader.delivery-waits-for-body');
-        this.#bodies.loadAhead(this.#next());
+        this.#bodies.loadAhead(this.#nextAwaitingBodies());
         return false;
       }
       // Copied, because a view is valid only until the next call, and further pieces may have to be read.
@@ -199,7 +199,7 @@ export class DeliveryPipeline {
   }
 
   /** The messages after the first one that wait for their bodies. */
-  *#next(): Iterable<BodyPiece> {
+  *#nextAwaitingBodies(): Iterable<BodyPiece> {
     for (let i = this.#head + 1; i < this.#items.length; i++) {
       const item = this.#items[i]!;
       if (item.kind === 'delivery' && item.body.pieces === undefined) yield item.body;

@@ -42,7 +42,7 @@ export class QueueSamples {
   add(queue: QueueId, sample: QueueSample, isCatchingUp = false): void {
     const samples = this.#samples.get(queue);
     if (samples === undefined) this.#samples.set(queue, [{ ...sample, untilMs: sample.atMs }]);
-    else if (!goesOn(samples, sample, isCatchingUp)) return;
+    else if (!addsToHistory(samples, sample, isCatchingUp)) return;
     else if (samples.length > SAMPLES_OF_QUEUE_MAX) samples.shift();
     this.#order.push(queue);
     if (this.#order.length - this.#first <= SAMPLES_MAX) return;
@@ -89,7 +89,7 @@ export class QueueSamples {
       const first = samples[0];
       if (first === undefined || (own.length > 0 && own[0]!.atMs <= first.atMs)) continue;
       for (const sample of own) {
-        for (const atMs of [sample.atMs, sample.untilMs]) goesOn(samples, { ...sample, atMs }, true);
+        for (const atMs of [sample.atMs, sample.untilMs]) addsToHistory(samples, { ...sample, atMs }, true);
       }
       learned.set(queue, samples);
     }
@@ -119,7 +119,7 @@ export class QueueSamples {
 }
 
 /** Returns false if the sample adds nothing to the history. */
-function goesOn(samples: SteadySample[], sample: QueueSample, isCatchingUp: boolean): boolean {
+function addsToHistory(samples: SteadySample[], sample: QueueSample, isCatchingUp: boolean): boolean {
   const last = samples.at(-1)!;
   if (sample.atMs <= last.atMs || (isCatchingUp && GROWING.some(field => sample[field] < last[field]))) return false;
   if (FIELDS.every(field => sample[field] === last[field])) {

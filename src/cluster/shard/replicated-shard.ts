@@ -2,7 +2,7 @@ import type { QueueCount } from '../../broker/gateway/gateway.ts';
 import { assert } from '../../lib/assert.ts';
 import { ByteWriter } from '../../lib/bytes.ts';
 import type { GroupId, LogIndex, NodeId, QueueId } from '../../lib/ids.ts';
-import { type Pause, taken } from '../../lib/pause.ts';
+import { type Pause, runSteps } from '../../lib/pause.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import type { Divergence, ShardEffects } from '../../queue/commands/effects.ts';
@@ -268,8 +268,8 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   async #prepare(restoring: RestoringShard, at: EntryId, pause: Pause): Promise<() => void> {
     const { group } = this.#options;
     const { machine, store, monotonicMs } = this.#deps;
-    const other = await taken(restoring.finish(at), pause);
-    const live = await taken(liveByEntry(other), pause);
+    const other = await runSteps(restoring.finish(at), pause);
+    const live = await runSteps(liveByEntry(other), pause);
     return () => {
       machine.become(other);
       this.#time.follow(machine.timeMs, monotonicMs());

@@ -59,11 +59,11 @@ export class SettingsUpdates {
       this.#updates = new Map();
       this.#left = queues()[Symbol.iterator]();
     }
-    if (this.#left !== undefined) this.#gather(this.#left);
+    if (this.#left !== undefined) this.#collectUpdates(this.#left);
     if (this.#updates.size > 0 && this.#deps.propose(this.#updates)) this.#updates = new Map();
   }
 
-  #gather(left: Iterator<QueueId>): void {
+  #collectUpdates(left: Iterator<QueueId>): void {
     const { monotonicMs } = this.#deps;
     const deadlineMs = monotonicMs() + STEP_MS_MAX;
     while (this.#updates.size < STEP_QUEUES_MAX && monotonicMs() < deadlineMs) {

@@ -302,7 +302,7 @@ export class ShardClient implements ShardLink, Home {
       this.#nextAttachMs = Number.NEGATIVE_INFINITY;
       this.#attachTimeoutMs = this.#options.attachTimeoutMs;
     }
-    if (leader === undefined || !this.#isInEpoch(leader.epoch) || !this.#hasBusiness) return;
+    if (leader === undefined || !this.#isInEpoch(leader.epoch) || !this.#hasWork) return;
     if (this.#state !== 'attached' && this.#deps.monotonicMs() >= this.#nextAttachMs) this.#sendAttach(leader);
     if (this.#state !== 'attached') return;
     this.sendBuffer.flush(leader);
@@ -321,7 +321,7 @@ export class ShardClient implements ShardLink, Home {
     return true;
   }
 
-  get #hasBusiness(): boolean {
+  get #hasWork(): boolean {
     return (
       this.#ended === undefined && (!this.sendBuffer.isIdle || this.#consumers.size > 0 || this.sendBuffer.hasReport)
     );

@@ -69,9 +69,10 @@ export class ShardDepartures {
   reconcile(): void {
     this.#isLeading = true;
     const { machine } = this.#deps;
-    for (const departure of machine.departures()) this.#tell(departure.queue, () => this.#bring(departure));
+    for (const departure of machine.departures()) this.#askAndPropose(departure.queue, () => this.#bring(departure));
     for (const partition of machine.leftPartitions()) {
-      if (!machine.isDeparting(partition.queue)) this.#tell(partition.queue, () => this.#endPartition(partition));
+      if (!machine.isDeparting(partition.queue))
+        this.#askAndPropose(partition.queue, () => this.#endPartition(partition));
     }
   }
 
@@ -88,7 +89,7 @@ export class ShardDepartures {
     return { kind: isDropped ? 'drop-part' : 'end-part', topologyIndex: end.topologyIndex };
   }
 
-  #tell(queue: QueueId, ask: () => Promise<Step | undefined>): void {
+  #askAndPropose(queue: QueueId, ask: () => Promise<Step | undefined>): void {
     if (this.#bringing.has(queue)) return;
     const asked = ask();
     this.#bringing.set(queue, asked);

@@ -304,7 +304,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.#deadlines.check();
     this.#settings.check(effects.queuesCreated);
     this.#settings.step();
-    this.#check();
+    this.#compareHashes();
   }
 
   /** Returns deliveries that the node has not received, and consumers that the shard does not have. */
@@ -371,7 +371,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   }
 
   /** Makes the replicas compare their hashes (R22). */
-  #check(): void {
+  #compareHashes(): void {
     const mark = this.#deps.machine.latestMark;
     if (mark === undefined || mark.index <= this.#lastMark) return;
     if (this.#propose(out => writeCommand(out, { kind: 'check', index: mark.index, hash: mark.hash })))

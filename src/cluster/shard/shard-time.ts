@@ -95,11 +95,11 @@ export class ShardTime {
   #compare(reachedMs: number, elapsed: number, isFree: boolean): void {
     const behind = reachedMs - this.#timeMs;
     if (behind < -TOLERANCE_MS) this.#timeMs -= Math.min(elapsed * SLOWING, -TOLERANCE_MS - behind);
-    else if (isFree || behind > JUMP_MS) this.#jump(reachedMs - TOLERANCE_MS);
-    else if (this.#begins && !this.#isTold) this.#jump(reachedMs - UNTOLD_MS);
+    else if (isFree || behind > JUMP_MS) this.#jumpForward(reachedMs - TOLERANCE_MS);
+    else if (this.#begins && !this.#isTold) this.#jumpForward(reachedMs - UNTOLD_MS);
   }
 
-  #jump(toMs: number): void {
+  #jumpForward(toMs: number): void {
     if (toMs <= this.#timeMs) return;
     this.#timeMs = toMs;
     this.#jumpedToMs = toMs;

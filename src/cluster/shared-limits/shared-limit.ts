@@ -24,7 +24,7 @@ interface Member {
 }
 
 /** Permits that the queue may still use. */
-const openOf = ({ use: { given, left }, sent }: Member): number => sent - given + left;
+const unusedPermits = ({ use: { given, left }, sent }: Member): number => sent - given + left;
 
 /**
  * The queues that share one limit, for the node that gives their permits (R36). A permit counts as used until the shard has told what became of
@@ -73,12 +73,12 @@ export class SharedLimit {
     this.#members.set(name, member);
     this.#count(member, 1);
     if (isSame) this.#settle(known.use, member, nowMs);
-    this.#lineUp(name, member);
+    this.#updateWaiting(name, member);
   }
 
   /** Without a leader, the shard of the queue could not use permits now. */
   setLed(name: string, isLed: boolean): void {
-    if (isLed) this.#lineUp(name, this.#members.get(name)!);
+    if (isLed) this.#updateWaiting(name, this.#members.get(name)!);
     else this.#waiting.delete(name);
   }
 
@@ -95,7 +95,7 @@ export class SharedLimit {
   next(nowMs: number): Permit | undefined {
     const waiting = this.#waiting.size;
     if (waiting === 0) return undefined;
-    const free = Math.min(this.#freeAtOnce(), this.#freeNow(nowMs));
+    const free = Math.min(this.#freeConcurrency(), this.#freeNow(nowMs));
     if (free < 1) return undefined;
     const [to] = this.#waiting;
     const member = this.#members.get(to!)!;
@@ -113,14 +113,14 @@ export class SharedLimit {
   /** When the rate may allow further permits, if queues wait for them. */
   waitsUntilMs(nowMs: number): number | undefined {
     const { perSecond } = this.#values ?? {};
-    if (this.#waiting.size === 0 || perSecond === undefined || this.#freeAtOnce() < 1) return undefined;
+    if (this.#waiting.size === 0 || perSecond === undefined || this.#freeConcurrency() < 1) return undefined;
     const goMs = this.#pace.goMs({ perSecond, burst: 1 });
     if (goMs > nowMs) return goMs;
     for (const atMs of this.#told.keys()) return atMs + SECOND_MS;
     return undefined;
   }
 
-  #freeAtOnce(): number {
+  #freeConcurrency(): number {
     if (this.#values === undefined) return 0;
     return (this.#values.atOnce ?? Number.POSITIVE_INFINITY) - this.inUse;
   }
@@ -140,7 +140,7 @@ export class SharedLimit {
 
   #count(member: Member, sign: 1 | -1): void {
     this.#running += sign * member.use.running;
-    this.#open += sign * openOf(member);
+    this.#open += sign * unusedPermits(member);
   }
 
   /** Unused and returned permits do not count for the rate. */
@@ -170,8 +170,8 @@ export class SharedLimit {
   }
 
   /** A queue gets no further permits before it has told what became of the last ones. */
-  #lineUp(name: string, member: Member): void {
-    if (member.use.wish === Wish.none || openOf(member) > 0) this.#waiting.delete(name);
+  #updateWaiting(name: string, member: Member): void {
+    if (member.use.wish === Wish.none || unusedPermits(member) > 0) this.#waiting.delete(name);
     else this.#waiting.add(name);
   }
 }

@@ -17,7 +17,7 @@ export interface HeldLeadersDependencies {
 }
 
 /** The request to begin a recovery point. */
-export interface Beginning {
+export interface BeginRequest {
   /** The number of the recovery point. */
   readonly moment: number;
   /** The number of the newest recovery point that all standbys have; 0 if there is none. */
@@ -43,12 +43,12 @@ export class HeldLeaders {
 
   constructor(deps: HeldLeadersDependencies) {
     this.#deps = deps;
-    deps.calls.answer('hold', (beginning: Beginning) => this.hold(beginning));
+    deps.calls.answer('hold', (beginning: BeginRequest) => this.hold(beginning));
     deps.calls.answer('go-on', (recoveryPoint: number) => this.goOn(recoveryPoint));
   }
 
   /** Returns the last entries of all groups that this node leads. It applies no later ones until `goOn`. */
-  hold({ moment, followed, holdMs }: Beginning): RecoveryPointEnd[] {
+  hold({ moment, followed, holdMs }: BeginRequest): RecoveryPointEnd[] {
     this.#release();
     const { replicas, clock, answers } = this.#deps;
     answers.began(moment, followed);

@@ -5,7 +5,7 @@ import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { decodeFormation, isCopy } from '../metadata/formation.ts';
 import type { MetadataMachine } from '../metadata/metadata-machine.ts';
 import { lastEntries, newestMs } from '../recovery/last-entries.ts';
-import { cutAt, goOnAlone, inspectSurvivor, type Survivor } from '../recovery/sole-survivor.ts';
+import { becomeSoleVoter, inspectSurvivor, type Survivor, truncatedAt } from '../recovery/sole-survivor.ts';
 import { type BegunPromotion, loadDecision, saveDecision } from './decision.ts';
 import { decodeRecoveryPoint, type RecoveryPoint } from './recovery-point.ts';
 
@@ -44,7 +44,7 @@ export async function promoteStore(
   await saveDecision(store, { takeOver: { clusterId, atMs, untilMs, asCopy } });
   const by = survivor.formation.members.find(({ id }) => id === survivor.self)!.name;
   const recovery = { clusterId, atMs, newestMs: newestMs(await lastEntries(store)), by };
-  await goOnAlone(recovery, survivor, store, { isEarlier: untilMs !== undefined, asCopy });
+  await becomeSoleVoter(recovery, survivor, store, { isEarlier: untilMs !== undefined, asCopy });
   return found;
 }
 
@@ -101,7 +101,7 @@ function groupsAt({ ends }: RecoveryPoint, { recovered }: NodeStore): Map<GroupI
   const groups = new Map<GroupId, RecoveredGroup>();
   for (const [group, index, term] of ends) {
     const found = recovered.get(group);
-    const cut = found && cutAt(found, { index, term });
+    const cut = found && truncatedAt(found, { index, term });
     if (cut === undefined) return undefined;
     groups.set(group, cut);
   }

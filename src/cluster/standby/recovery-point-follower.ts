@@ -84,7 +84,7 @@ export class RecoveryPointFollower implements FollowedGroups {
     const state = { behindMs: this.#behindMs, positions, alarm };
     const last = this.#kept.at(-1);
     if (last?.ends.every(end => this.#canReturnTo(end)) !== true) return state;
-    const sinceMs = this.#returnable()[0]!.atMs;
+    const sinceMs = this.#usablePoints()[0]!.atMs;
     const hasLostPast = sinceMs > Math.max(last.firstMs ?? sinceMs, last.atMs - this.#behindMs);
     return { ...state, sinceMs, upToMs: last.atMs, moment: last.number, hasLostPast };
   }
@@ -118,7 +118,7 @@ export class RecoveryPointFollower implements FollowedGroups {
     const recoveryPoint = this.#awaited[at]!;
     this.#awaited = this.#awaited.slice(at + 1);
     const [first = recoveryPoint] = this.#kept;
-    void this.#keep({ ...recoveryPoint, firstMs: first.firstMs ?? first.atMs });
+    void this.#saveRecoveryPoint({ ...recoveryPoint, firstMs: first.firstMs ?? first.atMs });
   }
 
   async #received(recoveryPoint: RecoveryPoint): Promise<StandbyState> {
@@ -135,11 +135,11 @@ export class RecoveryPointFollower implements FollowedGroups {
   }
 
   /** Entries are applied up to a recovery point only when it is durable. */
-  async #keep(recoveryPoint: RecoveryPoint): Promise<void> {
+  async #saveRecoveryPoint(recoveryPoint: RecoveryPoint): Promise<void> {
     const { store, replicas, logger } = this.#deps;
     this.#isSaving = true;
     // If clocks were set back, the recovery points that seem to be later are given up.
-    const earlier = this.#returnable().filter(({ atMs }) => atMs < recoveryPoint.atMs);
+    const earlier = this.#usablePoints().filter(({ atMs }) => atMs < recoveryPoint.atMs);
     // The newest recovery point is always kept. It replaces the previous one until that is far enough from the one before.
     const isClose = earlier.length > 1 && earlier.at(-1)!.atMs - earlier.at(-2)!.atMs < this.#behindMs / KEPT_MAX;
     const kept = [...(isClose ? earlier.slice(0, -1) : earlier), recoveryPoint];
@@ -165,7 +165,7 @@ export class RecoveryPointFollower implements FollowedGroups {
   }
 
   /** Returns the kept recovery points without those whose entries a snapshot has replaced. */
-  #returnable(): RecoveryPoint[] {
+  #usablePoints(): RecoveryPoint[] {
     const first = this.#kept.findIndex(({ ends }) => ends.every(end => this.#canReturnTo(end)));
     return first === -1 ? [] : this.#kept.slice(first);
   }

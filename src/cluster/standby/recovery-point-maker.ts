@@ -5,7 +5,7 @@ import type { Shortages } from '../metadata/lease-frames.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import type { Peers } from '../peers/peers.ts';
-import { type Beginning, HOLD_MS } from './held-leaders.ts';
+import { type BeginRequest, HOLD_MS } from './held-leaders.ts';
 import type { RecoveryPoint, RecoveryPointEnd } from './recovery-point.ts';
 
 /**
@@ -169,7 +169,7 @@ export class RecoveryPointMaker {
     const number = driver.raft.term * RECOVERY_POINTS_PER_TERM + ++this.#count;
     const followed = Math.min(...machine.members.standbys().map(id => this.#states.get(id)?.moment ?? 0));
     const holdMs = this.#holdMs;
-    const beginning: Beginning = { moment: number, followed, holdMs };
+    const beginning: BeginRequest = { moment: number, followed, holdMs };
     const atMs = wallMs();
     const named = await calls.all<RecoveryPointEnd[]>('hold', beginning, undefined, holdMs + ANSWER_MS);
     // The nodes that have named their entries must have held them, even if one has no link any more.

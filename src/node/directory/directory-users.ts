@@ -1,14 +1,14 @@
 import { createHmac, randomBytes } from 'node:crypto';
 import type { AccessView } from '../../broker/access/access-control.ts';
-import { type DirectoryEntry, isLockedByFailures, lockOf } from '../../broker/access/directory/entry.ts';
+import { type DirectoryEntry, isLockedByFailures, lockReasonOf } from '../../broker/access/directory/entry.ts';
 import { GROUPS_MAX, rightsOf } from '../../broker/access/directory/group-search.ts';
-import { overdue } from '../../broker/access/directory/overdue.ts';
+import { overdueUsers } from '../../broker/access/directory/overdue.ts';
 import type { IdentitySource, LoginExplanation, LoginStep } from '../../broker/access/identity-source.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { type BrokerError, failed } from '../../broker/port/broker-error.ts';
 import { CERTIFIED, type Credentials, type Identity } from '../../broker/port/identity.ts';
 import { NAME_BYTES_MAX } from '../../broker/port/names.ts';
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Directory } from './directory.ts';
@@ -41,11 +41,11 @@ export class DirectoryUsers implements IdentitySource {
   readonly #deps: DirectoryUsersDependencies;
   /** The key for digests of passwords, which exist only in memory. */
   readonly #key = randomBytes(32);
-  readonly #answers = new BriefMemory<Promise<Result<Identity>>>(ANSWER_LIFE_MS, ANSWERS_MAX);
+  readonly #answers = new ExpiringCache<Promise<Result<Identity>>>(ANSWER_LIFE_MS, ANSWERS_MAX);
   /** Logins that are accepted again if the directory does not answer, because gRPC and HTTP clients log in for each request. */
-  readonly #accepted = new BriefMemory<DirectoryIdentity>(ACCEPTED_LIFE_MS, ANSWERS_MAX);
+  readonly #accepted = new ExpiringCache<DirectoryIdentity>(ACCEPTED_LIFE_MS, ANSWERS_MAX);
   /** Users that the directory has accepted. */
-  readonly #users = new BriefMemory<DirectoryUser>(ACCEPTED_LIFE_MS, ANSWERS_MAX);
+  readonly #users = new ExpiringCache<DirectoryUser>(ACCEPTED_LIFE_MS, ANSWERS_MAX);
   /** Connected users whose entries must be read again. */
   #overdue: DirectoryUser[] = [];
   #readers = 0;
@@ -87,7 +87,7 @@ export class DirectoryUsers implements IdentitySource {
     if (this.#overdue.length > 0 || this.#readers > 0) return;
     const users = new Set<DirectoryUser>();
     for (const identity of connected) if (identity instanceof DirectoryIdentity) users.add(identity.user);
-    this.#overdue = overdue(users, { intervalMs: directory.config.checkIntervalMs - LEAD_MS, nowMs });
+    this.#overdue = overdueUsers(users, { intervalMs: directory.config.checkIntervalMs - LEAD_MS, nowMs });
     while (this.#readers < READERS && this.#overdue.length > 0) void this.#readOverdue();
   }
 
@@ -157,7 +157,7 @@ export class DirectoryUsers implements IdentitySource {
           const fault = password === '' ? 'it is empty' : await directory.checkPassword(entry.name, password);
           step('password', fault ?? 'right', fault === undefined);
         }
-        const lock = lockOf(entry, clock.wallMs());
+        const lock = lockReasonOf(entry, clock.wallMs());
         const state = isLockedByFailures(entry) ? 'locked after wrong passwords; new logins may be refused' : 'in use';
         step('account', lock ?? state, lock === undefined);
         const { groups, users } = await this.#findRights(user, entry);
@@ -225,7 +225,7 @@ export class DirectoryUsers implements IdentitySource {
   }
 
   #lockOf(name: string, entry: DirectoryEntry): string | undefined {
-    const lock = lockOf(entry, this.#deps.clock.wallMs());
+    const lock = lockReasonOf(entry, this.#deps.clock.wallMs());
     return lock && `user '${name}': ${lock}`;
   }
 

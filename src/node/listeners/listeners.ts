@@ -4,7 +4,7 @@ import { TLSSocket } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import type { Management } from '../../admin/management.ts';
 import type { AuditTrail } from '../../broker/audit/audit-trail.ts';
-import { LoginNotes } from '../../broker/audit/login-notes.ts';
+import { LoginAudit } from '../../broker/audit/login-notes.ts';
 import type { ListenerFacts } from '../../broker/operators/node-facts.ts';
 import { NOT_SERVING } from '../../broker/port/broker-error.ts';
 import type { CertificateLogin } from '../../broker/port/identity.ts';
@@ -104,7 +104,7 @@ export class Listeners {
     this.#config = config;
     this.#deps = deps;
     const { audit, broker, clock, logger } = deps;
-    this.#attempts = new LoginAttempts(new LoginNotes(audit, clock));
+    this.#attempts = new LoginAttempts(new LoginAudit(audit, clock));
     const memoryBytes = config.memoryBytesMax || usableBytes();
     const garbage = new LargeGarbage(memoryBytes, clock);
     const fitting = uploadLimits(memoryBytes, config.isMessageBytesMaxGiven ? config.messageBytesMax : 0);

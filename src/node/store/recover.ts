@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
 import { type LastEntry, lastEntries, newestMs } from '../../cluster/recovery/last-entries.ts';
-import { goOnAlone, inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
+import { becomeSoleVoter, inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
 import { type Clock, SystemClock } from '../../lib/clock.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { journalOf } from '../../storage/files/data-directory.ts';
-import { readThrough } from '../../storage/files/read-bytes.ts';
+import { checkReadable } from '../../storage/files/read-bytes.ts';
 import { directoryFiles } from '../../storage/journal/disk-journal.ts';
 import { parseFileName } from '../../storage/journal/journal-work.ts';
 import type { Config } from '../config/config.ts';
@@ -97,7 +97,7 @@ export async function recoverCluster(
     const survivor = await inspectSurvivor(store);
     if (typeof survivor === 'string') return `${survivor}; use the data directory of another node`;
     const ends = await lastEntries(store);
-    if (mode.isForReal) await goOnAlone(newCluster(ends, clock), survivor, store);
+    if (mode.isForReal) await becomeSoleVoter(newCluster(ends, clock), survivor, store);
     return { node: config.nodeName, ...described(survivor, ends) };
   });
   if (!done.ok) return done;
@@ -109,7 +109,7 @@ function unreadableSegment(path: string): Refusal | undefined {
   try {
     const journal = journalOf(path);
     for (const { name } of directoryFiles(journal).list()) {
-      if (parseFileName(name)?.isSpare === false) readThrough(join(journal, name));
+      if (parseFileName(name)?.isSpare === false) checkReadable(join(journal, name));
     }
     return undefined;
   } catch (error) {

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { Duplex, PassThrough } from 'node:stream';
 import { connect, createServer, type SecureContextOptions, type TLSSocket } from 'node:tls';
-import { findMisnomer } from '../../replication/transport/link-security.ts';
+import { findHostMismatch } from '../../replication/transport/link-security.ts';
 import { parseAddress } from '../../replication/transport/peer-address.ts';
 import type { Config } from '../config/config.ts';
 import { tlsReason } from './error-reasons.ts';
@@ -43,6 +43,6 @@ async function handshakeFault(options: SecureContextOptions, host: string): Prom
   const [called] = await Promise.all([accepted, once(client, 'secureConnect')]);
   const refusing = [client, called].find(side => !side.authorized);
   if (refusing !== undefined) return tlsReason({ code: String(refusing.authorizationError), message: 'not valid' });
-  const misnomer = findMisnomer(client.getPeerCertificate(), host);
+  const misnomer = findHostMismatch(client.getPeerCertificate(), host);
   return misnomer && `its ${misnomer}`;
 }

@@ -1,6 +1,6 @@
 import { type Agent, get } from 'node:http';
 import { isRecord, textOf } from '../../broker/access/tokens/claims.ts';
-import { isSameIssuer, shown } from '../../broker/access/tokens/token.ts';
+import { displayText, isSameIssuer } from '../../broker/access/tokens/token.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { agentFor } from '../../services/dial/dial.ts';
@@ -97,7 +97,7 @@ export class Issuer {
     const { issuer, jwksUrl } = this.#options;
     const about = isRecord(answer) ? answer : {};
     if (!isSameIssuer(about.issuer, issuer)) {
-      throw new Error(`the issuer at ${issuer} calls itself ${shown(about.issuer)}`);
+      throw new Error(`the issuer at ${issuer} calls itself ${displayText(about.issuer)}`);
     }
     const authorizationUrl = textOf(about, 'authorization_endpoint');
     const tokenUrl = textOf(about, 'token_endpoint');

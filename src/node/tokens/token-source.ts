@@ -2,7 +2,7 @@ import { compactVerify, decodeJwt, decodeProtectedHeader } from 'jose';
 import type { IdentitySource } from '../../broker/access/identity-source.ts';
 import { type Claims, isRecord } from '../../broker/access/tokens/claims.ts';
 import { explain, type TokenExplanation } from '../../broker/access/tokens/explanation.ts';
-import { findFault, readToken, shown, type Token } from '../../broker/access/tokens/token.ts';
+import { displayText, findRefusal, readToken, type Token } from '../../broker/access/tokens/token.ts';
 import { TokenIdentity } from '../../broker/access/tokens/token-identity.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed } from '../../broker/port/broker-error.ts';
@@ -82,13 +82,13 @@ export class TokenSource implements IdentitySource {
     const claims = await this.#verified(text);
     const said = typeof claims === 'string' ? claimsOf(text) : claims;
     if (said === undefined) return undefined;
-    const fault = typeof claims === 'string' ? claims : findFault(claims, this.#config, this.#clock.wallMs());
+    const fault = typeof claims === 'string' ? claims : findRefusal(claims, this.#config, this.#clock.wallMs());
     return explain(said, this.#config, fault);
   }
 
   async #check(text: string): Promise<Result<Token>> {
     const claims = await this.#verified(text);
-    const fault = typeof claims === 'string' ? claims : findFault(claims, this.#config, this.#clock.wallMs());
+    const fault = typeof claims === 'string' ? claims : findRefusal(claims, this.#config, this.#clock.wallMs());
     if (fault !== undefined) return failed({ code: 'login-refused', text: `the token is not valid: ${fault}` });
     return { ok: true, value: readToken(claims as Claims, this.#config) };
   }
@@ -101,7 +101,7 @@ export class TokenSource implements IdentitySource {
     const { alg, kid } = header;
     const { algorithms } = this.#config;
     if (!algorithms.includes(String(alg))) {
-      return `its signature is of the kind ${shown(alg)}; it must be one of ${algorithms.join(', ')}`;
+      return `its signature is of the kind ${displayText(alg)}; it must be one of ${algorithms.join(', ')}`;
     }
     const claims = await this.#tryKeys(text, kid);
     if (claims !== undefined) return claims;
@@ -111,7 +111,7 @@ export class TokenSource implements IdentitySource {
     const isUnknown = this.#keys.find(kid).length === 0;
     return (
       (await this.#tryKeys(text, kid)) ??
-      (isUnknown ? `unknown key ${shown(kid)} in its signature` : 'its signature is wrong')
+      (isUnknown ? `unknown key ${displayText(kid)} in its signature` : 'its signature is wrong')
     );
   }
 

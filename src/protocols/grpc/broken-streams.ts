@@ -1,4 +1,4 @@
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 
 /** The default limit of gRPC clients. */
 export const USUAL_RESPONSE_BYTES_MAX = 4 * 1024 * 1024;
@@ -18,7 +18,7 @@ const CLIENTS_MAX = 1_000;
 export class BrokenStreams {
   readonly #monotonicMs: () => number;
   /** The number of breaks by client. */
-  readonly #breaks = new BriefMemory<number>(REMEMBERED_MS, CLIENTS_MAX);
+  readonly #breaks = new ExpiringCache<number>(REMEMBERED_MS, CLIENTS_MAX);
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;

@@ -1,6 +1,6 @@
 import type { Metadata, ServerUnaryCall } from '@grpc/grpc-js';
 import type { Broker, BrokerConnection, ConnectionListener } from '../../broker/port/broker.ts';
-import { enter } from '../../broker/port/enter.ts';
+import { logInAndConnect } from '../../broker/port/enter.ts';
 import type { CertificateLogin, Credentials, Identity, NoCredentials } from '../../broker/port/identity.ts';
 import { clientNameOf, hasAuthorization, readCredentials, vhostOf } from './credentials.ts';
 import { type CallError, fromBrokerError, isCallError } from './status.ts';
@@ -39,7 +39,7 @@ export class CallerLogin {
     if (isCallError(credentials)) return credentials;
     const clientName = clientNameOf(metadata);
     const request = { vhost: vhostOf(metadata), protocol: 'gRPC', peerAddress: call.getPeer(), clientName };
-    const entered = await enter(this.#deps.broker, credentials, { ...request, sharesSocket: true }, listener);
+    const entered = await logInAndConnect(this.#deps.broker, credentials, { ...request, sharesSocket: true }, listener);
     return entered.ok ? entered.value : fromBrokerError(entered.error);
   }
 

@@ -12,7 +12,7 @@ import {
   type Successor,
 } from '../../broker/port/broker.ts';
 import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/port/identity.ts';
-import { type LoginDefaults, namelessLogin } from '../../broker/port/login-defaults.ts';
+import { anonymousLogin, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { pause } from '../../lib/clock.ts';
 import type { PublishNumbers } from '../../message/publish-numbers.ts';
@@ -349,7 +349,7 @@ interface Login {
  */
 function readLogin({ userName, password }: Connect, certificate: CertificateLogin, defaults: LoginDefaults): Login {
   if (userName === undefined && password === undefined) {
-    return { vhost: defaults.vhost, credentials: namelessLogin(defaults, certificate) };
+    return { vhost: defaults.vhost, credentials: anonymousLogin(defaults, certificate) };
   }
   const colon = userName?.lastIndexOf(':') ?? -1;
   const proof = utf8Decode(password ?? new Uint8Array(0));

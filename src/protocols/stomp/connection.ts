@@ -8,9 +8,9 @@ import type {
   Delivery,
   SessionListener,
 } from '../../broker/port/broker.ts';
-import { enter } from '../../broker/port/enter.ts';
+import { logInAndConnect } from '../../broker/port/enter.ts';
 import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/port/identity.ts';
-import { type LoginDefaults, namelessLogin } from '../../broker/port/login-defaults.ts';
+import { anonymousLogin, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import type { Peer } from '../socket/client-connections.ts';
 import { ClientShell, type ShellDeps } from '../socket/client-shell.ts';
@@ -392,7 +392,7 @@ function readCredentials(
 ): Credentials | NoCredentials {
   const [user, proof] = [headers.get('login'), headers.get('passcode')];
   if (user !== undefined) return { user, proof: proof ?? defaults.anonymous?.proof ?? '' };
-  const nameless = namelessLogin(defaults, certificate);
+  const nameless = anonymousLogin(defaults, certificate);
   return proof !== undefined && nameless === defaults.anonymous ? { ...nameless, proof } : nameless;
 }
 
@@ -413,7 +413,7 @@ async function logIn(
     clientName: undefined,
     details,
   };
-  const entered = await enter(broker, credentials, request, listener);
+  const entered = await logInAndConnect(broker, credentials, request, listener);
   if (entered.ok) return entered.value;
   const { error } = entered;
   // A client with the right password gets the exact reason.

@@ -141,7 +141,7 @@ const knownRepeats: Shared<KnownRepeats> = shared(
 /** Only the shard's leader (node 0) proposes commands with this number and above. */
 export const LEADER_KIND_MIN = 64;
 
-/** `isQueueConfigSound` checks the settings of this command before they are read. */
+/** `isQueueConfigValid` checks the settings of this command before they are read. */
 export const ENSURE_QUEUE = 1;
 
 /**
@@ -352,6 +352,6 @@ export function readCommand(from: ByteReader, kind: number): Command {
   };
 }
 /** Whether the fields of a command from another node are valid. */
-export const isCommandSound = (command: Command): boolean => COMMANDS.isSound(command);
+export const isCommandValid = (command: Command): boolean => COMMANDS.isSound(command);
 export const isKnownKind = (kind: number): boolean => COMMANDS.has(kind) || IN_PLACE.has(kind);
 const IN_PLACE: ReadonlySet<number> = new Set(Object.values(InPlaceKind));

@@ -98,7 +98,7 @@ export function writeEnqueueFields(out: ByteWriter, message: MessageFields, uplo
     (isBarrier && messageGroups !== undefined ? MoreEnqueueFlag.barrier : 0) |
     (notBeforeEachMs === undefined ? 0 : MoreEnqueueFlag.delayedEach) |
     (resultOf === undefined ? 0 : MoreEnqueueFlag.result);
-  const terms = termsOf(message);
+  const terms = termFlagsOf(message);
   out.u8(
     (upload === undefined ? 0 : EnqueueFlag.assembled) |
       (ttlMs === undefined ? 0 : EnqueueFlag.expires) |
@@ -147,7 +147,7 @@ function writeStoredAgain(out: ByteWriter, { deliveryCount, replaces }: StoredAg
   out.u48(replaces.entry);
 }
 
-function termsOf({ isWhole, again, needs, publishedMs, isDeferred }: MessageFields): number {
+function termFlagsOf({ isWhole, again, needs, publishedMs, isDeferred }: MessageFields): number {
   const known =
     (needs === undefined ? 0 : EnqueueTerm.needs) |
     (publishedMs === undefined ? 0 : EnqueueTerm.published) |
@@ -185,7 +185,7 @@ function writeMessageGroups(out: ByteWriter, messageGroups: readonly MessageGrou
   }
 }
 
-export function isEnqueueSound(reader: ByteReader, bytes: Uint8Array, end: number): boolean {
+export function isEnqueueValid(reader: ByteReader, bytes: Uint8Array, end: number): boolean {
   const flags = reader.u8();
   if ((flags & ~ENQUEUE_FLAGS_KNOWN) !== 0) return false;
   const more = readMoreFlags(reader, flags);

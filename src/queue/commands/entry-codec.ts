@@ -1,12 +1,12 @@
 import { assert } from '../../lib/assert.ts';
 import { ByteReader, type ByteWriter, TruncatedError, UINT48_MAX } from '../../lib/bytes.ts';
 import { type Incarnation, incarnation, type NodeId, nodeId } from '../../lib/ids.ts';
-import { ENSURE_QUEUE, isCommandSound, isKnownKind, LEADER_KIND_MIN, readCommand } from './command-table.ts';
+import { ENSURE_QUEUE, isCommandValid, isKnownKind, LEADER_KIND_MIN, readCommand } from './command-table.ts';
 import { InPlaceKind, Settlement } from './commands.ts';
-import { isEnqueueSound } from './enqueue-fields.ts';
+import { isEnqueueValid } from './enqueue-fields.ts';
 import { PIECE_BYTES_MAX } from './limits.ts';
-import { isQueueConfigSound } from './queue-config-codec.ts';
-import { areTermsSound, settlementOf } from './settle-terms.ts';
+import { isQueueConfigValid } from './queue-config-codec.ts';
+import { areTermsValid, settlementOf } from './settle-terms.ts';
 
 /**
  * The payload of a shard's entry: u8 format version, with `BEHIND_LATE` if earlier entries were late when this one was written, f64 shard
@@ -112,20 +112,20 @@ function checkBatchBytes(bytes: Uint8Array): BatchCheck {
   const reader = new ByteReader(bytes);
   if (reader.u32() !== bytes.length - 4) return refused('wrong-length');
   const header = readBatchHeader(reader);
-  if (!isHeaderSound(header)) return refused('bad-header');
+  if (!isHeaderValid(header)) return refused('bad-header');
   for (let i = 0; i < header.commandCount; i++) {
     const end = reader.u32() + reader.position;
     if (end > bytes.length || end === reader.position) return refused('truncated');
     const kind = reader.u8();
     if (kind >= LEADER_KIND_MIN) return refused('leader-command');
     if (!isKnownKind(kind)) return refused('unknown-command');
-    if (!isSound(reader, bytes, kind, end) || reader.position !== end) return refused('bad-command');
+    if (!isWellFormed(reader, bytes, kind, end) || reader.position !== end) return refused('bad-command');
   }
   if (reader.remaining > 0) return refused('wrong-length');
   return { ok: true, header };
 }
 
-function isHeaderSound(header: BatchHeader): boolean {
+function isHeaderValid(header: BatchHeader): boolean {
   return (
     header.node >= 1 &&
     header.incarnation >= 1 &&
@@ -136,10 +136,10 @@ function isHeaderSound(header: BatchHeader): boolean {
 }
 
 /** Whether a node's command is well-formed. Reads the command to its end. */
-function isSound(reader: ByteReader, bytes: Uint8Array, kind: number, end: number): boolean {
+function isWellFormed(reader: ByteReader, bytes: Uint8Array, kind: number, end: number): boolean {
   switch (kind) {
     case InPlaceKind.enqueue:
-      return isEnqueueSound(reader, bytes, end);
+      return isEnqueueValid(reader, bytes, end);
     case InPlaceKind.piece: {
       reader.u32();
       const length = end - reader.position;
@@ -148,19 +148,19 @@ function isSound(reader: ByteReader, bytes: Uint8Array, kind: number, end: numbe
       return true;
     }
     case InPlaceKind.settle:
-      return isSettleSound(reader, end);
+      return isSettleValid(reader, end);
     case ENSURE_QUEUE:
-      return reader.u48() >= 1 && isQueueConfigSound(reader);
+      return reader.u48() >= 1 && isQueueConfigValid(reader);
     default:
-      return isCommandSound(readCommand(reader, kind));
+      return isCommandValid(readCommand(reader, kind));
   }
 }
 
-function isSettleSound(reader: ByteReader, end: number): boolean {
+function isSettleValid(reader: ByteReader, end: number): boolean {
   const flagged = reader.u8();
   const how = settlementOf(flagged);
   if (how === Settlement.lost || how > Settlement.neutral || reader.u32() === 0) return false;
-  if (!areTermsSound(reader, flagged)) return false;
+  if (!areTermsValid(reader, flagged)) return false;
   while (reader.position < end) {
     const first = reader.u48();
     if (first < 1 || reader.u48() < first) return false;

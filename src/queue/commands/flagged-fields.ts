@@ -97,7 +97,7 @@ export class FlaggedFields<Name extends string> {
       const bits = reader[flags]();
       if (bits >= 2 ** fields.filter(({ since }) => since <= version).length) return false;
       const set = fields.filter((_, at) => (bits & (1 << at)) !== 0);
-      if (!set.every(field => isValueSound(reader, field))) return false;
+      if (!set.every(field => isValueValid(reader, field))) return false;
       found.push(...set);
     }
     const kind = has('stream') ? 'streams' : 'queues';
@@ -108,14 +108,14 @@ export class FlaggedFields<Name extends string> {
 
 const isSet = (value: Value): boolean => value !== undefined && value !== false;
 
-function isValueSound(reader: ByteReader, { as, range: [min, max] = ANY }: Field<string>): boolean {
+function isValueValid(reader: ByteReader, { as, range: [min, max] = ANY }: Field<string>): boolean {
   if (as === 'nothing') return true;
-  if (as === 'text') return isNameSound(reader);
+  if (as === 'text') return isNameValid(reader);
   const value = reader[as]();
   return value >= min && value <= max;
 }
 
-export function isNameSound(reader: ByteReader): boolean {
+export function isNameValid(reader: ByteReader): boolean {
   const length = reader.u16();
   if (length > NAME_BYTES_MAX) return false;
   reader.skip(length);

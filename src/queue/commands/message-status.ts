@@ -70,12 +70,12 @@ const knownEnd = record({
 export type KnownEnd = ValueOf<typeof knownEnd>;
 
 /** The length of the texts of an end. */
-export const charsOf = (end: KnownEnd): number => DETAILS.reduce((sum, name) => sum + (end[name]?.length ?? 0), 0);
+export const textLengthOf = (end: KnownEnd): number => DETAILS.reduce((sum, name) => sum + (end[name]?.length ?? 0), 0);
 
 /** A page of ends. It is closed after the end with which its texts reach `END_TEXT_CHARS_MAX`. */
 export const storedEnds = checked(
   list('u16', knownEnd, REMEMBERED_MAX),
-  ends => ends.slice(0, -1).reduce((sum, end) => sum + charsOf(end), 0) < END_TEXT_CHARS_MAX,
+  ends => ends.slice(0, -1).reduce((sum, end) => sum + textLengthOf(end), 0) < END_TEXT_CHARS_MAX,
 );
 
 /** An attempt at a message that stayed in its queue. */

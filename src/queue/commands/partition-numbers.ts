@@ -50,11 +50,11 @@ export interface PartitionNumbers extends Numbers {
 type Some = { readonly [Name in keyof Numbers]?: number | undefined };
 
 export const partitionNumbers = (numbers: Some, heldGroups: PartitionNumbers['heldGroups']): PartitionNumbers => ({
-  ...(Object.fromEntries(NAMES.map(name => [name, toldOf(numbers[name] ?? 0)])) as Numbers),
+  ...(Object.fromEntries(NAMES.map(name => [name, toInteger(numbers[name] ?? 0)])) as Numbers),
   heldGroups,
 });
 
-const toldOf = (value: number): number => (Number.isFinite(value) ? Math.round(value) : 0);
+const toInteger = (value: number): number => (Number.isFinite(value) ? Math.round(value) : 0);
 
 const TOO_MANY = 0xffff_ffff;
 

@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
-import { FlaggedFields, isNameSound } from './flagged-fields.ts';
+import { FlaggedFields, isNameValid } from './flagged-fields.ts';
 import {
   BURST_MAX,
   CIRCUIT_BREAKER_MAX,
@@ -285,9 +285,9 @@ function retriesOf({ retryType, retryMinMs, retryMaxMs, retryMultiplier, retryJi
 const isKnownVersion = (version: number): boolean => version >= 1 && version <= QUEUE_CONFIG_VERSION;
 
 /** Whether a configuration from another node is well-formed. Reads the configuration to its end. */
-export function isQueueConfigSound(reader: ByteReader): boolean {
+export function isQueueConfigValid(reader: ByteReader): boolean {
   const version = reader.u8();
   if (!isKnownVersion(version)) return false;
   const end = reader.u32() + reader.position;
-  return isNameSound(reader) && isNameSound(reader) && FIELDS.isSound(reader, version) && reader.position === end;
+  return isNameValid(reader) && isNameValid(reader) && FIELDS.isSound(reader, version) && reader.position === end;
 }

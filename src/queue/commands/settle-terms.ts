@@ -39,7 +39,7 @@ export function readTerms(from: ByteReader, flagged: number): SettleTerms {
 }
 
 /** Whether the terms of a command from another node are well-formed. */
-export function areTermsSound(from: ByteReader, flagged: number): boolean {
+export function areTermsValid(from: ByteReader, flagged: number): boolean {
   if (hasPause(settlementOf(flagged))) from.u48();
   if ((flagged & ATTEMPT_FOLLOWS) === 0) return true;
   return [WORKER_BYTES_MAX, REASON_BYTES_MAX].every(bytesMax => {

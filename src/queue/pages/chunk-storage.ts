@@ -26,7 +26,7 @@ export const ReferenceState = {
 export const isAside = (state: number): boolean => state >= ReferenceState.delayed;
 
 /** Whether a message waits aside until a certain time. */
-export const isDated = (state: number): boolean =>
+export const hasDueTime = (state: number): boolean =>
   isAside(state) && state !== ReferenceState.behind && state !== ReferenceState.reserved;
 
 /** In `ChunkStorage.deferrals`: the deferred message has no group. */
@@ -299,7 +299,7 @@ export class ChunkStorage {
 
   /** When a message that waits aside must be checked. */
   waitEndMs(slot: number): number {
-    const dueMs = isDated(this.states[slot]!) ? this.dues![slot]! : NEVER;
+    const dueMs = hasDueTime(this.states[slot]!) ? this.dues![slot]! : NEVER;
     return Math.min(dueMs, this.times?.[slot] ?? NEVER);
   }
 

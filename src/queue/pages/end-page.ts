@@ -56,7 +56,7 @@ export class EndPage extends IdPage {
   endAt(slot: number): Ended {
     const runtime = this.#runtimes[slot]!;
     return {
-      how: this.#howAt(slot),
+      how: this.#endAt(slot),
       attempts: this.#attempts[slot]!,
       worker: this.#textOf(slot, 0),
       reason: this.#textOf(slot, 1),
@@ -95,7 +95,7 @@ export class EndPage extends IdPage {
     this.#offsets[this.count - 1] = offset + OFFSET_BASE;
   }
 
-  #howAt(slot: number): MessageEnd {
+  #endAt(slot: number): MessageEnd {
     return MESSAGE_STATES[this.#ends[slot]!] as MessageEnd;
   }
 

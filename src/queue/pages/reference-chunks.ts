@@ -8,7 +8,7 @@ import { CHUNK_REFERENCES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { ArrivingMessage } from './arriving-message.ts';
 import { PageKind, StatePage } from './checkpoint-pages.ts';
-import { CAPACITIES, type ChunkPool, ChunkStorage, isDated, ReferenceState } from './chunk-storage.ts';
+import { CAPACITIES, type ChunkPool, ChunkStorage, hasDueTime, ReferenceState } from './chunk-storage.ts';
 import { readNotes, writeNotes } from './notes.ts';
 
 /**
@@ -25,7 +25,7 @@ import { readNotes, writeNotes } from './notes.ts';
 
 /** Whether `dues` contains a time of the message. */
 const hasDue = (state: number, messageGroup: number): boolean =>
-  isDated(state) || (state === ReferenceState.checkedOut && messageGroup !== 0);
+  hasDueTime(state) || (state === ReferenceState.checkedOut && messageGroup !== 0);
 
 /** Flag in the state byte of a reference on its page: a time follows. */
 const TIMED = 0x80;

@@ -11,7 +11,7 @@ import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { isHalfOpen } from './circuit-breaker.ts';
-import { noteReleaseBefore, verdictBefore } from './earlier-canaries.ts';
+import { legacyNoteRelease, legacyVerdict } from './earlier-canaries.ts';
 
 /**
  * Canary deployments. In a queue with `x-release-start`, a new release of the workers gets a small share of the messages, which grows while the
@@ -22,7 +22,7 @@ import { noteReleaseBefore, verdictBefore } from './earlier-canaries.ts';
 export function noteRelease(state: ShardState, queue: QueueState, taker: QueueConsumer, start?: number): void {
   const { canary, config } = queue;
   if (canary === undefined || canary.of(taker) !== undefined) return;
-  if (state.version < VERSIONS.v0_4_0) noteReleaseBefore(canary, taker, start ?? config.releaseStart!, state.timeMs);
+  if (state.version < VERSIONS.v0_4_0) legacyNoteRelease(canary, taker, start ?? config.releaseStart!, state.timeMs);
   else if (taker.isWorker) {
     const isFirst = taker.releaseName === '' || [...canary.known.values()].every(({ share }) => share === 0);
     canary.add(taker.releaseName, start ?? (isFirst ? WHOLE : config.releaseStart!), state.timeMs);
@@ -34,7 +34,7 @@ export const isStopped = ({ canary }: QueueState, taker: QueueConsumer): boolean
   canary !== undefined && canary.of(taker)?.isStopped === true;
 
 /** Whether a worker of an earlier release is connected, is not suspended, and could take a message that needs this release. */
-function hasEarlier(queue: QueueState, own: CanaryRelease, need: ReleaseNumber): boolean {
+function hasEarlierWorker(queue: QueueState, own: CanaryRelease, need: ReleaseNumber): boolean {
   // Outside an outage, workers that get only probes are broken, and a release that works replaces them.
   const areAllAble = own.share === 0 || queue.circuit?.isOpen !== false;
   for (const other of queue.consumers?.values() ?? []) {
@@ -51,9 +51,9 @@ export function isAboveCanaryShare(queue: QueueState, taker: QueueConsumer, need
   const own = canary.of(taker);
   if (own === undefined || own.share === WHOLE || !taker.isWorker || canary.hasRoom(own)) return false;
   if (own.share > 0 && canary.waitsUntilMs === WAITED) return false;
-  if (canary.earlierFound === undefined) return hasEarlier(queue, own, need);
+  if (canary.earlierFound === undefined) return hasEarlierWorker(queue, own, need);
   const byNeed = getOrCreate(canary.earlierFound, own, () => new Map<ReleaseNumber, boolean>());
-  return getOrCreate(byNeed, need, () => hasEarlier(queue, own, need));
+  return getOrCreate(byNeed, need, () => hasEarlierWorker(queue, own, need));
 }
 
 /** Like `find`, but looks for earlier workers once for each release instead of once for each consumer (R21). `mayTake` must change nothing. */
@@ -70,7 +70,7 @@ export function findTaker(
 }
 
 /** Called for each delivery. A release need not make up later for deliveries beyond its share. */
-export function noteGiven(canary: CanaryDeployment, taker: QueueConsumer): void {
+export function countCanaryDelivery(canary: CanaryDeployment, taker: QueueConsumer): void {
   const own = canary.of(taker);
   canary.waitsUntilMs = NEVER;
   if (own !== undefined) own[canary.hasRoom(own) ? 'given' : 'before']++;
@@ -92,9 +92,9 @@ export function noteWork(state: ShardState, queue: QueueState, taker: QueueConsu
   own.ended++;
   if (isNew) canary.compare(own, isFailure);
   if (own.share === 0 || own.share === WHOLE) return;
-  const verdict = isNew ? canary.verdictOf(own) : verdictBefore(canary, own);
+  const verdict = isNew ? canary.verdictOf(own) : legacyVerdict(canary, own);
   // Without earlier workers beside it, the failures of a release may have any cause.
-  if (verdict === 'faulty' && (!isNew || hasEarlier(queue, own, NO_RELEASE))) {
+  if (verdict === 'faulty' && (!isNew || hasEarlierWorker(queue, own, NO_RELEASE))) {
     reached('shard.release-stopped');
     canary.set(own, 0, state.timeMs);
   } else if (verdict === 'sound' && own.ended >= CANARY_ENDS_MIN && state.timeMs >= own.sinceMs + CANARY_MS_MIN) {

@@ -11,7 +11,7 @@ import { changeDeduplication } from './deduplication.ts';
 import { endIsolation, endPauses } from './delayed-messages.ts';
 import { restoreExpiries } from './expiry-tracking.ts';
 import { changeHistory } from './history.ts';
-import { lineUpAll } from './message-group-turns.ts';
+import { updateAllOffers } from './message-group-turns.ts';
 import { noteDeadline, noteUse } from './next-deadline.ts';
 import { useOwnRepeats } from './partition-changes.ts';
 import { changeLimit } from './permits.ts';
@@ -52,7 +52,7 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
   changeTracking(state, queue, config.track);
   changeRate(state, queue, config.rate);
   if (config.groupRate !== undefined && config.groupRate !== settings.groupRate) endPauses(state, queue);
-  if (config.groupRate !== settings.groupRate) lineUpAll(state, queue);
+  if (config.groupRate !== settings.groupRate) updateAllOffers(state, queue);
   // Half-open consumers may have left the service order.
   if (config.circuitBreaker !== settings.circuitBreaker) {
     for (const consumer of queue.consumers?.values() ?? []) joinRing(queue, consumer);

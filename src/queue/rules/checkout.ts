@@ -8,19 +8,19 @@ import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { findTaker, isStopped } from './canary.ts';
-import { FAILED_PROBES, isHalfOpen, standLastForProbes } from './circuit-breaker.ts';
-import { noteCanaryWaitBefore } from './earlier-canaries.ts';
+import { FAILED_PROBES, isHalfOpen, moveToBackForProbes } from './circuit-breaker.ts';
+import { legacyNoteCanaryWait } from './earlier-canaries.ts';
 import { expireDue, hasReady } from './expiry.ts';
-import { admit, give, isLeftToOthers, KINDS, kindFor, standstillOf, takerWait } from './gate.ts';
+import { admit, blockedReasonOf, deliverAdmitted, isLeftToOthers, KINDS, kindFor, takerWait } from './gate.ts';
 import { hasSuspectOut } from './isolation.ts';
 import { dropSurplus } from './length-limit.ts';
 import { mayExpire, noteDeadline } from './next-deadline.ts';
-import { isLeftOver, noteWish } from './permits.ts';
+import { isLeftOver, notePermitDemand } from './permits.ts';
 import { serveReaders } from './stream-readers.ts';
 
 /**
  * Checkout gives messages to consumers. A command that may allow a delivery only notes its queue as touched, and
- * `handOut` serves the touched queues after each batch. The first ready message goes to the next consumer that may take
+ * `serveThenExpire` serves the touched queues after each batch. The first ready message goes to the next consumer that may take
  * it.
  *
  * - Consumers with credit stand in a ring for each priority (`queue/state/consumer-rings.ts`). Higher priorities
@@ -82,10 +82,10 @@ function checkoutTouched(state: ShardState): void {
 
 /** Returns false if this `apply` reaches its limit before the queue has run out of messages or credit. */
 const serve = (state: ShardState, queue: QueueState): boolean =>
-  queue.permits === undefined ? checkout(state, queue) : noteWish(state, queue, () => checkout(state, queue));
+  queue.permits === undefined ? checkout(state, queue) : notePermitDemand(state, queue, () => checkout(state, queue));
 
 function checkout(state: ShardState, queue: QueueState): boolean {
-  const standstill = standstillOf(state, queue);
+  const standstill = blockedReasonOf(state, queue);
   if (standstill === 'moving') return true;
   const { circuit } = queue;
   const isPaused = standstill === 'paused';
@@ -101,9 +101,9 @@ function checkout(state: ShardState, queue: QueueState): boolean {
     const kind = queue.messages.reserved === 0 ? 'ready' : kindFor(state, queue, consumer, isReady);
     const wait = admit(state, queue, consumer, kind);
     if (wait === undefined) {
-      give(state, queue, consumer, kind, state.effects.deliveries);
+      deliverAdmitted(state, queue, consumer, kind, state.effects.deliveries);
       if (consumer === queue.ringFront) queue.ringFront = consumer.ringNext;
-      else standLast(queue, consumer);
+      else moveToBack(queue, consumer);
     } else if (wait === 'trials' || !consumer.canTake) leaveRing(queue, consumer);
     else {
       if (wait === 'left-over') reached('shard.deliveries-left-over');
@@ -134,7 +134,7 @@ const firstInOrder = (queue: QueueState, mayTake: (one: QueueConsumer) => boolea
     ? queue.ringFront
     : findTaker(queue, consumersInOrder(queue), mayTake);
 
-function standLast(queue: QueueState, consumer: QueueConsumer): void {
+function moveToBack(queue: QueueState, consumer: QueueConsumer): void {
   leaveRing(queue, consumer);
   appendToRing(queue, consumer);
 }
@@ -146,8 +146,8 @@ function serveSuspects(state: ShardState, queue: QueueState): boolean {
     if (consumer === undefined) return true;
     if (isLeftOver(state, queue)) return false;
     if (admit(state, queue, consumer, 'suspects') !== undefined) return true;
-    give(state, queue, consumer, 'suspects', state.effects.deliveries);
-    standLast(queue, consumer);
+    deliverAdmitted(state, queue, consumer, 'suspects', state.effects.deliveries);
+    moveToBack(queue, consumer);
   }
   return true;
 }
@@ -164,8 +164,8 @@ function serveProbe(state: ShardState, queue: QueueState, isReady: boolean): boo
   if (consumer === undefined) return true;
   const wait = admit(state, queue, consumer, kindOf(consumer), true);
   if (wait === undefined) {
-    give(state, queue, consumer, kindOf(consumer), state.effects.deliveries, true);
-    if (state.version === VERSIONS.v0_4_0) standLastForProbes(queue, consumer);
+    deliverAdmitted(state, queue, consumer, kindOf(consumer), state.effects.deliveries, true);
+    if (state.version === VERSIONS.v0_4_0) moveToBackForProbes(queue, consumer);
   } else if (wait === 'outage' || wait === 'recovering') circuit.heldUntilMs = circuit.nextProbeMs;
   return wait !== 'left-over';
 }
@@ -191,7 +191,7 @@ function takerOfProbe(state: ShardState, queue: QueueState, mayTake: (one: Queue
 /** Called when the consumers of a queue with a canary deployment have taken what they can, or a getter has got nothing. */
 export function noteCanaryWait(state: ShardState, queue: QueueState, getter?: QueueConsumer): void {
   const { canary, messages } = queue;
-  if (state.version < VERSIONS.v0_4_0) noteCanaryWaitBefore(state, queue);
+  if (state.version < VERSIONS.v0_4_0) legacyNoteCanaryWait(state, queue);
   else if (canary!.waitsUntilMs === NEVER && messages.waiting > 0) {
     const isHeld = (one: QueueConsumer): boolean =>
       canary!.of(one)?.share !== 0 &&
@@ -203,7 +203,7 @@ export function noteCanaryWait(state: ShardState, queue: QueueState, getter?: Qu
 }
 
 /** Consumers are served before messages expire, so a waiting consumer gets a message that expires at once. */
-export function handOut(state: ShardState): void {
+export function serveThenExpire(state: ShardState): void {
   checkoutTouched(state);
   expireDue(state);
 }

@@ -59,7 +59,7 @@ export const fullWindow = (queue: QueueState): number | undefined =>
   queue.circuit?.isOpen === false && isHeldBack(queue) && queue.messages.ready > 0 ? queue.circuit.window : undefined;
 
 /** Notes the end of a delivery, and returns how it counts for the message. `isLast`: the queue would give the message up. */
-export function judge(
+export function classifyOutcome(
   state: ShardState,
   consumer: QueueConsumer,
   chunk: ReferenceChunk,
@@ -69,7 +69,7 @@ export function judge(
 ): Settlement {
   const queue = consumer.queue!;
   const circuit = queue.circuit!;
-  if (how === Settlement.settle) succeeded(state, queue, consumer);
+  if (how === Settlement.settle) noteSuccess(state, queue, consumer);
   // A probe without a result tells nothing, so the next one follows at once.
   if (how === Settlement.neutral && chunk.positionAt(i) === circuit.lastTried) circuit.nextProbeMs = 0;
   if (!hasFailed(how)) {
@@ -96,14 +96,14 @@ export function judge(
     row.set(position, messageGroup);
     const count = (failures.get(consumer.serial) ?? 0) + 1;
     failures.set(consumer.serial, count);
-    if (count === most) beginPauses(circuit, state.timeMs + CIRCUIT_PAUSE_MS);
+    if (count === most) resetProbes(circuit, state.timeMs + CIRCUIT_PAUSE_MS);
   }
   // In a queue with few messages, they would be given up before enough of them have failed.
   const isTooEarly = isLast && row.has(position) && row.size > Math.max(1, countOf(row, limitedGroup));
   if (!circuit.isOpen && (isTooEarly || row.size >= most)) {
     reached('shard.circuit-opened');
     circuit.openSinceMs = state.timeMs;
-    beginPauses(circuit, state.timeMs);
+    resetProbes(circuit, state.timeMs);
   }
   if (circuit.isOpen && state.version >= VERSIONS.v0_5_0)
     changeRow(state, queue, (storage, slot) => storage.noteOpenedCircuit(slot));
@@ -143,12 +143,12 @@ export function noteArrival({ version }: ShardState, { circuit, grouped }: Queue
 const countOf = (row: Circuit['row'], messageGroup: number): number =>
   messageGroup === 0 ? 0 : [...row.values()].filter(other => other === messageGroup).length;
 
-function beginPauses(circuit: Circuit, nextProbeMs: number): void {
+function resetProbes(circuit: Circuit, nextProbeMs: number): void {
   circuit.probes = 0;
   circuit.nextProbeMs = nextProbeMs;
 }
 
-function succeeded({ version, timeMs }: ShardState, queue: QueueState, { serial }: QueueConsumer): void {
+function noteSuccess({ version, timeMs }: ShardState, queue: QueueState, { serial }: QueueConsumer): void {
   const circuit = queue.circuit!;
   const wasOutage = circuit.isOpen && circuit.row.size === 0;
   circuit.failures.delete(serial);
@@ -161,7 +161,7 @@ function succeeded({ version, timeMs }: ShardState, queue: QueueState, { serial 
   else if (wasOutage && version >= VERSIONS.longJobs) circuit.window = queue.messages.unacked + 1;
   else if (wasOutage || (circuit.window > 0 && circuit.steadyUntilMs <= timeMs)) circuit.window++;
   circuit.openSinceMs = 0;
-  beginPauses(circuit, timeMs + CIRCUIT_PAUSE_MS);
+  resetProbes(circuit, timeMs + CIRCUIT_PAUSE_MS);
 }
 
 /** Called when probes have failed as well, so the failures before them do not count either. */
@@ -201,7 +201,7 @@ export function noteProbe({ timeMs }: ShardState, queue: QueueState, position: n
  * Called in logs of version `v0_4_0` when the consumer has got a probe. All others come before its next one. A busy consumer keeps its place,
  * and one that connects again joins at the end.
  */
-export function standLastForProbes(queue: QueueState, taker: QueueConsumer): void {
+export function moveToBackForProbes(queue: QueueState, taker: QueueConsumer): void {
   const { failures, isOpen } = queue.circuit!;
   if (isOpen) for (const { serial } of consumersInOrder(queue)) if (!failures.has(serial)) failures.set(serial, 0);
   const count = failures.get(taker.serial);
@@ -214,7 +214,7 @@ export function standLastForProbes(queue: QueueState, taker: QueueConsumer): voi
  * If there is none: the next one after the last probe, or else the first one. A deferred message is not new here: it may be a retry that
  * a worker has published, and probes would use up the attempts of its job.
  */
-export function nextToTry({ timeMs, version }: ShardState, queue: QueueState): number {
+export function nextProbeMessage({ timeMs, version }: ShardState, queue: QueueState): number {
   const { messages, circuit, grouped } = queue;
   const { isOpen, probes, lastTried } = circuit!;
   // The list of a queue with groups does not tell where its new messages begin.

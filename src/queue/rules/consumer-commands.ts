@@ -16,12 +16,12 @@ import { wake } from './delayed-messages.ts';
 import { stopConsumer } from './deletion.ts';
 import { deliverChosen } from './delivery.ts';
 import { hasReady } from './expiry.ts';
-import { admit, give, isExempt, kindFor, standstillOf, waitFor } from './gate.ts';
+import { admit, blockedReasonOf, deliverAdmitted, isExempt, kindFor, waitFor } from './gate.ts';
 import { noteDeadline, noteUse } from './next-deadline.ts';
-import { isOnlyLate, mayGo } from './pace.ts';
+import { isOnlyLate, rateAllows } from './pace.ts';
 import { takePermitForGet } from './permits.ts';
-import { closeConsumer, takeBack } from './settlement.ts';
-import { handOverFrom, joinLine, passOver } from './single-active.ts';
+import { closeConsumer, withdrawRange } from './settlement.ts';
+import { handOverFrom, joinSingleActive, skipSuspended } from './single-active.ts';
 
 const NO_CREDIT: Credit = { prefetch: 0, deliverThrough: 0, bytesThrough: 0 };
 
@@ -37,7 +37,7 @@ export function consume(state: ShardState, session: ClientSession, command: Comm
     noteRelease(state, queue, known);
     known.setCredit(command);
     offer(state, known);
-    passOver(state, queue);
+    skipSuspended(state, queue);
     return undefined;
   }
   if (known !== undefined) return { kind: 'consumer-exists' };
@@ -60,7 +60,7 @@ export function consume(state: ShardState, session: ClientSession, command: Comm
   });
   noteRelease(state, queue, consumer);
   offer(state, consumer);
-  passOver(state, queue);
+  skipSuspended(state, queue);
   return isReader && state.version >= VERSIONS.streamOffsets ? { kind: 'reading', offset: cursor } : undefined;
 }
 
@@ -78,7 +78,7 @@ function beginConsumer(
   queue.consumerCount++;
   noteUse(state, queue);
   if (added.isExclusive) queue.exclusiveConsumer = consumer;
-  if (singleActive) joinLine(queue, consumer);
+  if (singleActive) joinSingleActive(queue, consumer);
   return consumer;
 }
 
@@ -105,7 +105,7 @@ export function setCredit(
   state.tracker.touch(consumer.queue ?? state.sessions);
   consumer.setCredit(command);
   offer(state, consumer);
-  if (consumer.queue !== undefined) passOver(state, consumer.queue);
+  if (consumer.queue !== undefined) skipSuspended(state, consumer.queue);
 }
 
 /** The outcome of a `grant`, after all consumers were served. Credit that is unused for another reason counts like an empty queue. */
@@ -147,7 +147,7 @@ export function withdraw(
   state.hash.mixWide(consumer.lastDelivery);
   // A new release need not wait for this consumer any more.
   if (consumer.queue?.canary !== undefined) state.pending.touch(consumer.queue);
-  takeBack(state, consumer, first, given);
+  withdrawRange(state, consumer, first, given);
 }
 
 export function cancel(state: ShardState, session: ClientSession, command: CommandOf<'cancel'>): void {
@@ -205,9 +205,9 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
     noteRelease(state, queue, getter);
     state.pending.touch(queue);
   }
-  if (standstillOf(state, queue, getter) !== undefined) return 'empty';
+  if (blockedReasonOf(state, queue, getter) !== undefined) return 'empty';
   if (isOnlyLate(state, queue) && state.version >= VERSIONS.namedMessages) return 'late';
-  const isReady = mayGo(state, queue) && hasReady(state, queue);
+  const isReady = rateAllows(state, queue) && hasReady(state, queue);
   // A getter that must wait gets the probe of the circuit breaker, if one is due.
   const wait = queue.circuit && waitFor(state, queue, getter, kindFor(state, queue, getter, isReady));
   // As for consumers, suspects come first. Otherwise, they would wait behind a backlog until their isolation ends.
@@ -219,11 +219,11 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
   if (refusal !== undefined && hasShare) noteCanaryWait(state, queue, getter);
   if (refusal !== undefined) {
     noteDeadline(state, queue);
-    const isPaced = !mayGo(state, queue) && leftFor(queue, getter) > 0 && state.version >= VERSIONS.v0_4_0;
+    const isPaced = !rateAllows(state, queue) && leftFor(queue, getter) > 0 && state.version >= VERSIONS.v0_4_0;
     return refusal === 'shared-limit' ? 'late' : isPaced ? 'not-empty' : 'empty';
   }
   addConsumer(state, getter);
-  give(state, queue, getter, kind, list, isProbe);
+  deliverAdmitted(state, queue, getter, kind, list, isProbe);
   return undefined;
 }
 

@@ -6,7 +6,7 @@ import { LARGE } from '../pages/reference-chunks.ts';
 import type { DeadLetterBox } from '../state/dead-letters.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { closeBox } from './deletion.ts';
+import { closeDeadLetterBox } from './deletion.ts';
 import { releaseDeadLetter } from './drop-reference.ts';
 import { noteDeadline } from './next-deadline.ts';
 
@@ -35,12 +35,12 @@ export function deadLettersDone(state: ShardState, { queue: id, how, numbers }: 
   if (done > 0) state.effects.deadLettersEnded.push({ id, config: box.config, how, count: done });
   if (queue !== undefined) {
     if (done > 0) countEnds(state, queue, how, done);
-    roomMade(state, queue);
-  } else closeBox(state, box);
+    onDeadLetterRoom(state, queue);
+  } else closeDeadLetterBox(state, box);
 }
 
 /** Called when there is new room for dead letters: expired and surplus messages can leave, and those after them are delivered. */
-function roomMade(state: ShardState, queue: QueueState): void {
+function onDeadLetterRoom(state: ShardState, queue: QueueState): void {
   noteDeadline(state, queue);
   const hasSurplus = state.version >= VERSIONS.liveSettings && queue.config.length !== undefined;
   const mayServe = queue.messages.ready > 0 && queue.ringFront !== undefined;
@@ -48,7 +48,7 @@ function roomMade(state: ShardState, queue: QueueState): void {
 }
 
 /** Sets undeliverable dead letters aside, because others need the room. */
-export function deadLettersAside(state: ShardState, { queue: id, way, numbers }: CommandOf<'letters-aside'>): void {
+export function setDeadLettersAside(state: ShardState, { queue: id, way, numbers }: CommandOf<'letters-aside'>): void {
   const box = state.deadLetterBoxes.get(id);
   if (box === undefined) return;
   state.tracker.touch(box);
@@ -59,7 +59,7 @@ export function deadLettersAside(state: ShardState, { queue: id, way, numbers }:
   reached('shard.letters-aside');
   state.effects.addDeadLetters(id);
   const queue = state.queues.get(id);
-  if (queue !== undefined) roomMade(state, queue);
+  if (queue !== undefined) onDeadLetterRoom(state, queue);
 }
 
 function countEnds(state: ShardState, queue: QueueState, how: DeadLetterEnd, count: number): void {

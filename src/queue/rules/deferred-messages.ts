@@ -6,7 +6,7 @@ import { NO_GROUP, ReferenceState, WAS_DEFERRED } from '../pages/chunk-storage.t
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { freshenTail } from './drop-reference.ts';
+import { dropPurgedAtTail } from './drop-reference.ts';
 import { noteExpiry } from './expiry-tracking.ts';
 import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
 
@@ -61,7 +61,7 @@ function moveToEnd(state: ShardState, queue: QueueState, from: ReferenceChunk, i
   const { messages, queuedIds, tracking } = queue;
   const { priority } = from;
   state.totalsOf(queue).repositioned++;
-  freshenTail(state, queue, priority);
+  dropPurgedAtTail(state, queue, priority);
   const position = messages.append(state.tracker, state.pool, Object.assign(new ArrivingMessage(), { priority }));
   const chunk = messages.chunkOfHeld(position);
   const [storage, slot] = [chunk.storage!, chunk.slotOf(position)];

@@ -9,11 +9,11 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { endDeferral } from './deferred-messages.ts';
 import { noteReturn } from './expiry-tracking.ts';
-import { takeOut } from './give-up.ts';
+import { giveUpReady } from './give-up.ts';
 import { isolate, mayIsolate, releaseHolders } from './isolation.ts';
-import { comeBackToMessageGroup, findTurn, lineUpAgain, rejoin } from './message-group-turns.ts';
+import { comeBackToMessageGroup, findTurn, rejoin, updateOffersAt } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
-import { noteReadiness, reserve, standBehind, turnMs } from './waiting.ts';
+import { noteReadiness, reserve, turnMs, waitBehindGroup } from './waiting.ts';
 
 /** Delays the message at `position`, which no consumer has and which does not count as ready, until `untilMs`. */
 export function delay(state: ShardState, queue: QueueState, position: number, untilMs: number): void {
@@ -28,7 +28,7 @@ export function delay(state: ShardState, queue: QueueState, position: number, un
 }
 
 /** Makes a message a suspect: it may have ended its consumers. No consumer may have it, and it must not count as ready. */
-export function suspect(state: ShardState, queue: QueueState, position: number): void {
+export function markSuspect(state: ShardState, queue: QueueState, position: number): void {
   reached('shard.suspect-waits');
   const chunk = queue.messages.chunkOfHeld(position);
   state.tracker.touch(chunk);
@@ -48,7 +48,7 @@ export function delayNew(
   expiryMs: number,
 ): void {
   reached('shard.message-for-later');
-  if (isOverAtOnce(state, queue, position, expiryMs)) return;
+  if (expireIfDue(state, queue, position, expiryMs)) return;
   const { messages } = queue;
   const chunk = messages.chunkOfHeld(position);
   messages.readyBytes -= chunk.storage!.sizeAt(chunk.slotOf(position));
@@ -64,16 +64,16 @@ export function waitForTurn(state: ShardState, queue: QueueState, position: numb
   const chunk = messages.chunkOfHeld(position);
   const i = chunk.slotOf(position);
   if (turns !== undefined && findTurn(state, queue, chunk, i)) return;
-  if (turnMs(queue, chunk, i) <= state.timeMs || isOverAtOnce(state, queue, position, expiryMs)) return;
+  if (turnMs(queue, chunk, i) <= state.timeMs || expireIfDue(state, queue, position, expiryMs)) return;
   messages.readyBytes -= chunk.storage!.sizeAt(i);
-  standBehind(state, queue, chunk, i);
+  waitBehindGroup(state, queue, chunk, i);
   messages.passOver(position, chunk.priority);
   noteDeadline(state, queue);
 }
 
-function isOverAtOnce(state: ShardState, queue: QueueState, position: number, expiryMs: number): boolean {
+function expireIfDue(state: ShardState, queue: QueueState, position: number, expiryMs: number): boolean {
   if (expiryMs > state.timeMs) return false;
-  if (!takeOut(state, queue, position, 'expired')) state.counters.expired++;
+  if (!giveUpReady(state, queue, position, 'expired')) state.counters.expired++;
   return true;
 }
 
@@ -112,7 +112,7 @@ export function wakeFirst(state: ShardState, queue: QueueState): number {
  * Makes messages ready whose delay is over, and also expired ones, which then leave with the others. False: this `apply` has reached its
  * limit.
  */
-export function wakeDue(state: ShardState, queue: QueueState): boolean {
+export function wakeDueMessages(state: ShardState, queue: QueueState): boolean {
   const { messages } = queue;
   state.pending.touch(queue);
   while (messages.firstDueMs <= state.timeMs) {
@@ -128,7 +128,7 @@ export function wakeDue(state: ShardState, queue: QueueState): boolean {
     }
     if (waitsOn(state, queue)) continue;
     const position = wakeFirst(state, queue);
-    lineUpAgain(state, queue, position);
+    updateOffersAt(state, queue, position);
     reserveAgain(state, queue, position);
   }
   noteDeadline(state, queue);
@@ -144,7 +144,7 @@ export function endIsolation(state: ShardState, queue: QueueState): boolean {
   for (; messages.suspects > 0 && state.expiriesLeft > 0; state.expiriesLeft--) {
     const position = messages.kept!.suspects.firstFor(releaseOf())!;
     wake(state, queue, position);
-    lineUpAgain(state, queue, position);
+    updateOffersAt(state, queue, position);
     reserveAgain(state, queue, position);
   }
   queue.isolation = messages.suspects === 0 ? undefined : { untilMs: state.timeMs, holder: 0 };
@@ -176,7 +176,7 @@ function waitsOn(state: ShardState, queue: QueueState): boolean {
   messages.dueOrder!.pop();
   messages.leaveAside(chunk, slot);
   if (isSuspect) isolate(state, queue, chunk, slot);
-  else standBehind(state, queue, chunk, slot);
+  else waitBehindGroup(state, queue, chunk, slot);
   state.counters.resting--;
   state.counters.ready++;
   if (queue.turns !== undefined) comeBackToMessageGroup(state, queue, chunk, slot, false);

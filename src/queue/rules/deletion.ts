@@ -56,18 +56,18 @@ export function remove(state: ShardState, queue: QueueState, why: Removal): numb
     state.tracker.remove(queue.repeats.publishes);
   }
   if (queue.failures !== undefined) state.tracker.remove(queue.failures);
-  if (queue.consumers) for (const consumer of queue.consumers.values()) loseQueue(state, queue, consumer, why);
+  if (queue.consumers) for (const consumer of queue.consumers.values()) detachConsumer(state, queue, consumer, why);
   queue.consumers = undefined;
   queue.singleActive = undefined;
   queue.waiting = undefined;
   (isHistory(queue.id) ? state.histories : state.queues).delete(queue.id);
-  if (queue.deadLetters !== undefined) closeBox(state, queue.deadLetters);
+  if (queue.deadLetters !== undefined) closeDeadLetterBox(state, queue.deadLetters);
   dropAll(state, queue);
   return messages;
 }
 
 /** Removes the dead-letter box of a removed queue if it is empty. Otherwise, its dead letters are still delivered. */
-export function closeBox(state: ShardState, box: DeadLetterBox): void {
+export function closeDeadLetterBox(state: ShardState, box: DeadLetterBox): void {
   if (box.size > 0) return;
   state.deadLetterBoxes.delete(box.queue);
   state.tracker.remove(box);
@@ -82,8 +82,8 @@ function dropAll(state: ShardState, queue: QueueState): void {
   continueDrops(state);
 }
 
-function loseQueue(state: ShardState, queue: QueueState, consumer: QueueConsumer, why: Removal): void {
-  leaveOrder(queue, consumer);
+function detachConsumer(state: ShardState, queue: QueueState, consumer: QueueConsumer, why: Removal): void {
+  leaveServiceOrder(queue, consumer);
   consumer.unsettled.clear(state);
   // A node that has not requested its consumer yet is told that the queue is gone when it does.
   if (consumer.following === 'expected' && consumer.session.consumers.delete(consumer.address.consumer)) return;
@@ -95,7 +95,7 @@ function loseQueue(state: ShardState, queue: QueueState, consumer: QueueConsumer
   consumer.queue = undefined;
 }
 
-function leaveOrder(queue: QueueState, consumer: QueueConsumer): void {
+function leaveServiceOrder(queue: QueueState, consumer: QueueConsumer): void {
   leaveRing(consumer.state === 'waiting' ? queue.waiting! : queue, consumer);
 }
 
@@ -104,7 +104,7 @@ export function stopConsumer(state: ShardState, consumer: QueueConsumer, mayDele
   const { queue } = consumer;
   if (!consumer.isConsuming || !queue) return;
   state.tracker.touch(queue);
-  leaveOrder(queue, consumer);
+  leaveServiceOrder(queue, consumer);
   consumer.state = 'cancelled';
   queue.consumerCount--;
   // The remaining consumers may get more.

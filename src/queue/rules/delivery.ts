@@ -9,9 +9,9 @@ import { LARGE, type ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { noteAlone } from './isolation.ts';
+import { noteSuspectDelivered } from './isolation.ts';
 import { takeTurn } from './message-group-turns.ts';
-import { noteStep } from './pace.ts';
+import { countForRate } from './pace.ts';
 
 /** Delivers the queue's first ready message to `consumer`, and counts it for the rates. The queue's page must have been touched. */
 export function deliver(state: ShardState, queue: QueueState, consumer: QueueConsumer, list: DeliveryList): void {
@@ -20,7 +20,7 @@ export function deliver(state: ShardState, queue: QueueState, consumer: QueueCon
   const { states } = chunk.storage!;
   const i = chunk.slotOf(position);
   assert(states[i] === ReferenceState.ready, () => `position ${position} of queue ${queue.id} is not ready`);
-  if (queue.pace !== undefined) noteStep(state, queue, chunk, i);
+  if (queue.pace !== undefined) countForRate(state, queue, chunk, i);
   checkOut(state, queue, consumer, chunk, i, list);
 }
 
@@ -58,7 +58,7 @@ export function deliverKept(
   const i = chunk.slotOf(position);
   messages.leaveAside(chunk, i);
   messages.readyBytes += chunk.storage!.sizeAt(i);
-  if (chunk.storage!.states[i] === ReferenceState.suspect) noteAlone(state, queue, consumer);
+  if (chunk.storage!.states[i] === ReferenceState.suspect) noteSuspectDelivered(state, queue, consumer);
   checkOut(state, queue, consumer, chunk, i, list);
 }
 

@@ -60,7 +60,7 @@ export function drop(state: ShardState, queue: QueueState, chunk: ReferenceChunk
 }
 
 /** Called when a reader of a stream has settled the message at `position` in any way. */
-export function letGo(state: ShardState, queue: QueueState, position: number): void {
+export function releaseFromReader(state: ShardState, queue: QueueState, position: number): void {
   const chunk = queue.messages.chunkOfHeld(position);
   state.tracker.touch(chunk);
   const i = chunk.slotOf(position);
@@ -72,7 +72,7 @@ export function letGo(state: ShardState, queue: QueueState, position: number): v
 }
 
 /** Drops the purged references of this chunk. Must be called before one of its references becomes ready again. */
-export function freshen(state: ShardState, queue: QueueState, chunk: ReferenceChunk): void {
+export function dropPurged(state: ShardState, queue: QueueState, chunk: ReferenceChunk): void {
   if (chunk.generation === queue.messages.generation) return;
   state.tracker.touch(chunk);
   reached('shard.purged-chunk-freshened');
@@ -103,7 +103,7 @@ function stepPurge(state: ShardState, queue: QueueState): boolean {
     if (chunk.generation === queue.messages.generation) continue;
     if (state.dropsLeft <= 0) return false;
     state.dropsLeft -= chunk.count;
-    freshen(state, queue, chunk);
+    dropPurged(state, queue, chunk);
     if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
   }
   return true;
@@ -130,11 +130,11 @@ function stepDelete(state: ShardState, queue: QueueState): boolean {
  * Drops purged references from the chunk to which the next message of this priority is added. In queues with priorities, this waits for
  * that message, because there may be hundreds of such chunks.
  */
-export function freshenTail(state: ShardState, queue: QueueState, priority: number): void {
+export function dropPurgedAtTail(state: ShardState, queue: QueueState, priority: number): void {
   const { tailChunk: tail } = queue.messages.listOf(priority);
   if (tail === undefined || tail.generation === queue.messages.generation) return;
   state.dropsLeft -= tail.count;
-  freshen(state, queue, tail);
+  dropPurged(state, queue, tail);
   if (tail.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, tail);
 }
 
@@ -155,7 +155,7 @@ export function purge(state: ShardState, queue: QueueState): number {
   state.counters.resting -= delayed;
   state.counters.purged += messages;
   state.totalsOf(queue).purged += messages;
-  if (!queue.messages.hasPriorities) freshenTail(state, queue, 0);
+  if (!queue.messages.hasPriorities) dropPurgedAtTail(state, queue, 0);
   if (!stepPurge(state, queue) && !state.pending.drops.some(work => work.queue === queue)) {
     state.pending.drops.push({ kind: 'purge', queue });
   }

@@ -10,7 +10,7 @@ import type { ShardState } from '../state/shard-state.ts';
 /** Canary deployments before `VERSIONS.v0_4_0`. Only logs of earlier releases need these rules. */
 
 /** Workers without a release, and consumers without a name, count as older than all others. */
-export function noteReleaseBefore(
+export function legacyNoteRelease(
   canary: CanaryDeployment,
   consumer: QueueConsumer,
   start: number,
@@ -20,7 +20,7 @@ export function noteReleaseBefore(
   canary.add(consumer.releaseName, isFirst ? WHOLE : start, nowMs);
 }
 
-const isAtWork = ({ isConsuming, worker, unsettled, lastDelivery, deliverThrough }: QueueConsumer): boolean =>
+const isActiveWorker = ({ isConsuming, worker, unsettled, lastDelivery, deliverThrough }: QueueConsumer): boolean =>
   isConsuming && worker !== '' && (unsettled.count > 0 || lastDelivery < deliverThrough);
 
 export function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer: QueueConsumer): boolean {
@@ -29,12 +29,12 @@ export function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer:
   if (own.isStopped) return true;
   if (canary!.hasRoom(own) || (own.share > 0 && canary!.waitsUntilMs === WAITED)) return false;
   for (const other of consumers!.values()) {
-    if (isAtWork(other) && (canary!.of(other)?.share ?? WHOLE) === WHOLE) return true;
+    if (isActiveWorker(other) && (canary!.of(other)?.share ?? WHOLE) === WHOLE) return true;
   }
   return false;
 }
 
-export function noteCanaryWaitBefore(state: ShardState, queue: QueueState): void {
+export function legacyNoteCanaryWait(state: ShardState, queue: QueueState): void {
   const { canary, messages } = queue;
   if (canary!.waitsUntilMs === WAITED || state.version < VERSIONS.hangingWorkers) return;
   const takers = consumersInOrder(queue).filter(one => canary!.of(one)?.share !== 0);
@@ -45,14 +45,14 @@ export function noteCanaryWaitBefore(state: ShardState, queue: QueueState): void
   canary!.waitsUntilMs = isHeld ? state.timeMs + CANARY_WAIT_MS : NEVER;
 }
 
-export function noteGivenBefore(canary: CanaryDeployment, consumer: QueueConsumer): void {
+export function legacyCountDelivery(canary: CanaryDeployment, consumer: QueueConsumer): void {
   canary.deliveries++;
   const own = canary.of(consumer);
   if (own !== undefined) own.given++;
   if (own?.share === WHOLE) canary.waitsUntilMs = NEVER;
 }
 
-export function verdictBefore({ known }: CanaryDeployment, own: CanaryRelease): 'faulty' | 'sound' {
+export function legacyVerdict({ known }: CanaryDeployment, own: CanaryRelease): 'faulty' | 'sound' {
   let [failed, ended] = [0, 0];
   for (const other of known.values()) {
     if (other.share !== WHOLE) continue;

@@ -36,19 +36,19 @@ import type { ClientSession, Upload } from '../state/client-sessions.ts';
 import { Deadline } from '../state/deadlines.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { handOut } from './checkout.ts';
+import { serveThenExpire } from './checkout.ts';
 import { countDuplicate, isDuplicate, isKnown, rememberId } from './deduplication.ts';
 import { defer, ttlAfterMs } from './deferred-messages.ts';
 import { delayNew, waitForTurn } from './delayed-messages.ts';
-import { freshenTail } from './drop-reference.ts';
+import { dropPurgedAtTail } from './drop-reference.ts';
 import { noteExpiry } from './expiry-tracking.ts';
-import { isStuffed, takeOut } from './give-up.ts';
+import { giveUpReady, isDeadLetterBlocked } from './give-up.ts';
 import { delayedUntilMs, findReplaced, replace } from './last-messages.ts';
-import { isOver, keepForPermit, shrinkSurplus } from './length-limit.ts';
+import { exceedsLimit, keepForPermit, shrinkSurplus } from './length-limit.ts';
 import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { addNote } from './notes.ts';
-import { type RepeatId, recognise, rememberRepeat, useRepeat } from './repeats.ts';
+import { type RepeatId, recogniseRepeat, rememberRepeat, useRepeat } from './repeats.ts';
 import { forgetEarlierLife, resultsFor } from './results.ts';
 import { continuePast } from './stored-again.ts';
 import { trackArriving } from './tracking.ts';
@@ -63,7 +63,7 @@ import { reserve } from './waiting.ts';
  * not a confirm.
  *
  * `enqueue` has the common case, one queue with room. Messages in pieces, dead letters, results, and publishes that may be
- * sent again go through `enqueueRare`.
+ * sent again go through `enqueueWithOptions`.
  */
 
 const RARE =
@@ -83,7 +83,7 @@ const NO_QUEUES: readonly QueueState[] = [];
 export function enqueue(state: ShardState, session: ClientSession, from: ByteReader, end: number): Outcome | undefined {
   const flags = from.u8();
   const message = state.arriving;
-  if ((flags & RARE) !== 0) return enqueueRare(state, session, from, end, flags);
+  if ((flags & RARE) !== 0) return enqueueWithOptions(state, session, from, end, flags);
   message.entry = state.applied;
   message.shares = 1;
   message.ttlMs = (flags & EnqueueFlag.expires) === 0 ? NEVER : from.u48();
@@ -128,7 +128,7 @@ function readBlock(state: ShardState, from: ByteReader, end: number): BodyPiece 
 }
 
 /** The bytes of the arriving message that the queue does not count. As in RabbitMQ, a limit of bytes counts only bodies. */
-const uncountedIn = ({ version, arriving }: ShardState, { config }: QueueState): number =>
+const uncountedBytes = ({ version, arriving }: ShardState, { config }: QueueState): number =>
   config.length?.maxBytes !== undefined && version >= VERSIONS.v0_5_0 ? arriving.headBytes : 0;
 
 /** Adds the arriving message to the targets that have room. It consists of `head`, and of the pieces that are taken out of `upload`. */
@@ -155,7 +155,7 @@ function store(
   for (const queue of takers) append(state, queue);
   if (givers.length === 0) return outcome;
   message.dropTerms();
-  for (const queue of givers) takeOut(state, queue, append(state, queue), 'maxlen');
+  for (const queue of givers) giveUpReady(state, queue, append(state, queue), 'maxlen');
   return outcome;
 }
 
@@ -169,7 +169,7 @@ function shareBody({ arriving, applied, effects }: ShardState, shares: number): 
 }
 
 /** The fields of an enqueue that say how to store the message. Those of the message itself are in `ShardState.arriving`. */
-interface Rare {
+interface Options {
   readonly session: ClientSession;
   /** See `readTargets`. */
   readonly addressed: readonly QueueState[] | undefined;
@@ -185,14 +185,14 @@ interface Rare {
 }
 
 /** Adds a message that has more than a time to live and a priority: reads the command, checks it, and stores the message. */
-function enqueueRare(
+function enqueueWithOptions(
   state: ShardState,
   session: ClientSession,
   from: ByteReader,
   end: number,
   flags: number,
 ): Outcome | undefined {
-  const command = readRare(state, session, from, end, flags);
+  const command = readOptions(state, session, from, end, flags);
   const { addressed, uploadId, resultOf } = command;
   let outcome: Outcome | undefined;
   if (uploadId !== undefined && !session.uploads.has(uploadId)) outcome = { kind: 'no-such-upload' };
@@ -205,7 +205,7 @@ function enqueueRare(
   return outcome;
 }
 
-function readRare(state: ShardState, session: ClientSession, from: ByteReader, end: number, flags: number): Rare {
+function readOptions(state: ShardState, session: ClientSession, from: ByteReader, end: number, flags: number): Options {
   const more = readMoreFlags(from, flags);
   const terms = readEnqueueTerms(from, flags);
   const uploadId = (flags & EnqueueFlag.assembled) === 0 ? undefined : from.u32();
@@ -247,7 +247,7 @@ function readRare(state: ShardState, session: ClientSession, from: ByteReader, e
 }
 
 /** Stores the result or a note of a message that a consumer of the queue holds. */
-function addResult(state: ShardState, queue: QueueState, resultOf: ResultOf, command: Rare): Outcome | undefined {
+function addResult(state: ShardState, queue: QueueState, resultOf: ResultOf, command: Options): Outcome | undefined {
   const { session, head, uploadId } = command;
   // Results and notes are smaller than messages in pieces.
   if (uploadId !== undefined) return REFUSED;
@@ -257,10 +257,10 @@ function addResult(state: ShardState, queue: QueueState, resultOf: ResultOf, com
 }
 
 /** A message that may be sent again enters each queue only once. Its result is remembered, unless it was refused as a whole. */
-function enqueueOnce(state: ShardState, addressed: readonly QueueState[], command: Rare): Outcome | undefined {
+function enqueueOnce(state: ShardState, addressed: readonly QueueState[], command: Options): Outcome | undefined {
   const { repeatId, lasting, isWhole } = command;
   if (repeatId === undefined) return enqueueNew(state, addressed, command);
-  const { known, newcomers } = recognise(state, addressed, repeatId);
+  const { known, newcomers } = recogniseRepeat(state, addressed, repeatId);
   if (known !== undefined && lasting !== undefined) useRepeat(state, addressed, lasting);
   if (known !== undefined && newcomers.length === 0) return known === 'taken' ? undefined : REFUSED;
   const outcome = enqueueNew(state, newcomers, command);
@@ -271,7 +271,7 @@ function enqueueOnce(state: ShardState, addressed: readonly QueueState[], comman
 }
 
 /** Stores the message in those of the queues that do not know its ids. */
-function enqueueNew(state: ShardState, named: readonly QueueState[], command: Rare): Outcome | undefined {
+function enqueueNew(state: ShardState, named: readonly QueueState[], command: Options): Outcome | undefined {
   const { session, head, uploadId, repeatId, isWhole } = command;
   const targets = state.arriving.ids === undefined ? named : withoutDuplicates(state, named);
   const upload = uploadId === undefined ? undefined : session.uploads.get(uploadId);
@@ -290,7 +290,7 @@ function enqueueNew(state: ShardState, named: readonly QueueState[], command: Ra
 /** The queues for which the arriving message is no duplicate. Expired and surplus messages leave them first, with their ids. */
 function withoutDuplicates(state: ShardState, queues: readonly QueueState[]): readonly QueueState[] {
   if (!queues.some(queue => isKnown(state, queue))) return queues;
-  handOut(state);
+  serveThenExpire(state);
   return queues.filter(queue => !isDuplicate(state, queue));
 }
 
@@ -306,7 +306,7 @@ interface Admission {
 /** Decides which queues store a message of this length. */
 function admit(state: ShardState, targets: readonly QueueState[], length: number): Admission {
   const { again, needs } = state.arriving;
-  if (targets.some(queue => isCrowded(state, queue, length))) handOut(state);
+  if (targets.some(queue => wouldRefuse(state, queue, length))) serveThenExpire(state);
   const mayRefuse = (queue: QueueState): boolean => queue.mayRefuse || again !== undefined || needs !== undefined;
   const full = targets.filter(queue => mayRefuse(queue) && hasNoRoom(state, queue, length));
   if (full.length === 0)
@@ -331,20 +331,20 @@ function historiesOf({ histories, arriving }: ShardState, queues: readonly Queue
 }
 
 /** Whether the queue would refuse the message. Consumers are served before that, because it may make room. */
-function isCrowded(state: ShardState, queue: QueueState, length: number): boolean {
+function wouldRefuse(state: ShardState, queue: QueueState, length: number): boolean {
   const { again } = state.arriving;
   const limit = queue.config.length;
   if (limit === undefined || again?.isAboveLimit) return false;
   return (
     (limit.overflow !== 'drop-head' || again !== undefined) &&
-    isOver(queue, limit, 1, length - uncountedIn(state, queue))
+    exceedsLimit(queue, limit, 1, length - uncountedBytes(state, queue))
   );
 }
 
 function hasNoRoom(state: ShardState, queue: QueueState, length: number): boolean {
   const { needs } = state.arriving;
   if (needs !== undefined && queue.messages.kept?.reserved.hasRoomFor(needs.release) === false) return true;
-  return isCrowded(state, queue, length) || isStuffed(state, queue);
+  return wouldRefuse(state, queue, length) || isDeadLetterBlocked(state, queue);
 }
 
 /** Stores a piece of a large message. */
@@ -401,7 +401,7 @@ function readTargets(
   return isMoving ? undefined : queues;
 }
 
-/** Adds the arriving message to the queue, which is marked for `handOut` if it has a consumer. Returns the position of the message. */
+/** Adds the arriving message to the queue, which is marked for `serveThenExpire` if it has a consumer. Returns its position. */
 function append(state: ShardState, queue: QueueState): number {
   const message = state.arriving;
   state.tracker.touch(queue);
@@ -421,7 +421,7 @@ function appendWithTerms(state: ShardState, queue: QueueState): number {
   const { messages } = queue;
   const message = state.arriving;
   if (queue.config.length !== undefined) shrinkSurplus(queue);
-  if (messages.hasPriorities) freshenTail(state, queue, message.priority);
+  if (messages.hasPriorities) dropPurgedAtTail(state, queue, message.priority);
   // A message of a backup brings its expiry along. It may be older than the TTL of its queue.
   const isRestored = message.again?.isAboveLimit === true && state.version >= VERSIONS.v0_4_0;
   const askedMs = message.notBeforeIn?.get(queue.id) ?? message.notBeforeMs;
@@ -432,7 +432,7 @@ function appendWithTerms(state: ShardState, queue: QueueState): number {
   message.timeMs = timeMs;
   const { needs } = message;
   message.neededRelease = needs === undefined || !isNeededIn(needs, queue) ? '' : needs.release;
-  message.uncountedBytes = uncountedIn(state, queue);
+  message.uncountedBytes = uncountedBytes(state, queue);
   const place = message.ids === undefined ? appendNew(state, queue) : appendWithIds(state, queue);
   message.uncountedBytes = 0;
   if (message.again !== undefined) continuePast(state, queue, place);

@@ -15,7 +15,7 @@ import { noteDeadline } from './next-deadline.ts';
  * The `latestExpiryMs` of an empty queue. With priorities or fair turns, messages are not delivered in the order of their arrival, so all
  * expiries are listed.
  */
-const firstLatestMs = ({ overtakes }: MessageList): number => (overtakes ? NEVER : 0);
+const initialLatestExpiryMs = ({ overtakes }: MessageList): number => (overtakes ? NEVER : 0);
 
 /**
  * Called when a message that expires at `timeMs` was added at `position`. Only messages that expire before an earlier one are listed:
@@ -24,18 +24,19 @@ const firstLatestMs = ({ overtakes }: MessageList): number => (overtakes ? NEVER
 export function noteExpiry(state: ShardState, messages: MessageList, position: number, timeMs: number): void {
   if (messages.waiting + messages.unacked + messages.delayed === 1) {
     messages.expiries = undefined;
-    messages.latestExpiryMs = firstLatestMs(messages);
+    messages.latestExpiryMs = initialLatestExpiryMs(messages);
   }
   if (timeMs >= messages.latestExpiryMs) messages.latestExpiryMs = timeMs;
-  else if (state.version >= VERSIONS.deadLetters) list(messages, position, timeMs);
+  else if (state.version >= VERSIONS.deadLetters) indexExpiry(messages, position, timeMs);
 }
 
 /** Called when the message at `position` is ready again. */
 export function noteReturn(messages: MessageList, position: number, timeMs: number): void {
-  if (timeMs !== NEVER && (messages.expiries !== undefined || messages.overtakes)) list(messages, position, timeMs);
+  if (timeMs !== NEVER && (messages.expiries !== undefined || messages.overtakes))
+    indexExpiry(messages, position, timeMs);
 }
 
-function list(messages: MessageList, position: number, timeMs: number): void {
+function indexExpiry(messages: MessageList, position: number, timeMs: number): void {
   if (messages.expiries === undefined) reached('shard.expiries-out-of-order');
   messages.expiries ??= new TimeOrder();
   messages.expiries.push(timeMs, position);
@@ -45,7 +46,7 @@ function list(messages: MessageList, position: number, timeMs: number): void {
 /** Lists the expiries of all messages again. Messages that consumers hold are listed when they are returned. */
 function orderExpiries(messages: MessageList): void {
   let order: TimeOrder | undefined;
-  let latestMs = firstLatestMs(messages);
+  let latestMs = initialLatestExpiryMs(messages);
   for (const chunk of messages.chunks?.values() ?? []) {
     for (let i = 0; i < chunk.slots; i++) {
       const state = chunk.storage!.states[i];

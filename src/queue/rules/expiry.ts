@@ -3,10 +3,10 @@ import { reached } from '../../lib/reached.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { forgetAllIds } from './deduplication.ts';
-import { endIsolation, wakeDue } from './delayed-messages.ts';
+import { endIsolation, wakeDueMessages } from './delayed-messages.ts';
 import { deleteQueue } from './deletion.ts';
 import { endWait } from './following.ts';
-import { takeOut } from './give-up.ts';
+import { giveUpReady } from './give-up.ts';
 import {
   endsOverMs,
   firstExpiryMs,
@@ -17,7 +17,7 @@ import {
   noteDeadline,
   unusedUntilMs,
 } from './next-deadline.ts';
-import { goOn } from './pace.ts';
+import { endRateHold } from './pace.ts';
 
 /**
  * A machine has no timers. A message or a queue ends with the first entry whose time has reached its end (R28).
@@ -35,14 +35,14 @@ import { goOn } from './pace.ts';
 
 /** Whether there is a message to deliver. */
 export const hasReady = (state: ShardState, queue: QueueState): boolean =>
-  queue.deadline === undefined ? queue.messages.ready > 0 : hasFreshFront(state, queue);
+  queue.deadline === undefined ? queue.messages.ready > 0 : hasUnexpiredHead(state, queue);
 
 /**
  * Drops expired messages, and returns whether the first ready one may be delivered. False: there is none, this `apply` has reached its
  * limit, or the message has expired and there is no room for dead letters. A message of the current entry may be delivered even if it
  * expires at once.
  */
-function hasFreshFront(state: ShardState, queue: QueueState): boolean {
+function hasUnexpiredHead(state: ShardState, queue: QueueState): boolean {
   while (queue.messages.ready > 0) {
     const expiryMs = firstExpiryMs(queue);
     if (expiryMs > state.timeMs || (expiryMs === state.timeMs && isOfThisEntry(state, queue))) return true;
@@ -81,7 +81,7 @@ function isOfThisEntry(state: ShardState, queue: QueueState): boolean {
 /** Drops the message that expires first. The caller must update the deadline. */
 function expireFirst(state: ShardState, queue: QueueState): void {
   state.expiriesLeft--;
-  if (!takeOut(state, queue, firstToExpire(queue), 'expired')) state.counters.expired++;
+  if (!giveUpReady(state, queue, firstToExpire(queue), 'expired')) state.counters.expired++;
 }
 
 /** Whether the deadline of a queue in the shard has passed. */
@@ -103,9 +103,9 @@ export function expireDue(state: ShardState): void {
     } else if (queue.isolation !== undefined && queue.isolation.untilMs <= state.timeMs) {
       if (!endIsolation(state, queue)) return;
     } else if (queue.messages.firstDueMs <= state.timeMs) {
-      if (!wakeDue(state, queue)) return;
+      if (!wakeDueMessages(state, queue)) return;
     } else if (heldUntilMs(queue) <= state.timeMs) {
-      goOn(state, queue);
+      endRateHold(state, queue);
       noteDeadline(state, queue);
     } else if (idsEndMs(queue) <= state.timeMs) {
       forgetAllIds(state, queue);

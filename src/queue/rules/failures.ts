@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
-import { alikeReason, type FailedAttempt, withoutNumbers } from '../../message/failure-reason.ts';
+import { type FailedAttempt, normalizeReason, withoutNumbers } from '../../message/failure-reason.ts';
 import { Settlement } from '../commands/commands.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
@@ -46,7 +46,7 @@ export function noteFailure(
   state.tracker.touch(chunk);
   const columns = chunk.storage!.failureColumns();
   releaseTexts(queue.failures, chunk, i);
-  const alike = state.version >= VERSIONS.v0_4_0 ? alikeReason(reason) : withoutNumbers(reason);
+  const alike = state.version >= VERSIONS.v0_4_0 ? normalizeReason(reason) : withoutNumbers(reason);
   const numbers = queue.failures.take(state.tracker, alike, worker);
   columns.set(i, Math.max(1, Math.floor(state.timeMs / SECOND_MS)), numbers.reason, numbers.worker);
   state.hash.mix(numbers.reason ^ numbers.worker);

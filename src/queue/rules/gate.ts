@@ -5,18 +5,19 @@ import type { ConsumerWait, QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { WAIT_OVER } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { isAboveCanaryShare, isStopped, noteGiven } from './canary.ts';
-import { isHalfOpen, isHeldBack, nextToTry, noteProbe } from './circuit-breaker.ts';
+import { countCanaryDelivery, isAboveCanaryShare, isStopped } from './canary.ts';
+import { isHalfOpen, isHeldBack, nextProbeMessage, noteProbe } from './circuit-breaker.ts';
 import { wake } from './delayed-messages.ts';
 import { deliver, deliverChosen, deliverKept } from './delivery.ts';
-import { noteGivenBefore, wasAboveCanaryShare } from './earlier-canaries.ts';
+import { legacyCountDelivery, wasAboveCanaryShare } from './earlier-canaries.ts';
 import { hasSuspectOut } from './isolation.ts';
-import { hold, mayGo, noteStep } from './pace.ts';
+import { countForRate, holdForRate, rateAllows } from './pace.ts';
 import { isLeftOver, takePermit, takePermitForGet } from './permits.ts';
 
 /**
- * The gate of a queue. A taker is a consumer, or the pseudo consumer of `get`. `waitFor` decides whether it may have a message, and `give`
- * records that it got one. `warren queues explain` shows the same reasons. Only operators who name a message do not pass here.
+ * The gate of a queue. A taker is a consumer, or the pseudo consumer of `get`. `waitFor` decides whether it may have a message, and
+ * `deliverAdmitted` records that it got one. `warren queues explain` shows the same reasons. Only operators who name a message do not pass
+ * here.
  */
 
 /** Ready messages, and those that only certain consumers may have. */
@@ -30,8 +31,8 @@ export type Wait = ConsumerWait | 'trials' | 'stopped-release' | 'share' | 'busy
 /** Why the taker may not have a message of this kind now. `isProbe`: it would be a probe of the circuit breaker. */
 export const waitFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) =>
   takerWait(state, queue, taker, kind, isProbe) ??
-  standstillOf(state, queue, taker) ??
-  (mayGo(state, queue) ? undefined : 'rate') ??
+  blockedReasonOf(state, queue, taker) ??
+  (rateAllows(state, queue) ? undefined : 'rate') ??
   (queue.circuit === undefined || isExempt(state, taker) ? undefined : breakerWait(state, queue, kind, isProbe));
 
 /** The reasons that concern this taker alone. */
@@ -52,12 +53,12 @@ export function takerWait(
   }
   if (kind === 'ready') return isLeftToOthers(state, queue, taker, kind, isProbe) ? 'share' : undefined;
   if (kind === 'suspects' && taker.unsettled.count > 0) return 'busy';
-  if (keptFor(state, queue, taker, kind, isProbe) !== undefined) return undefined;
+  if (firstPositionFor(state, queue, taker, kind, isProbe) !== undefined) return undefined;
   return queue.messages.kept?.[kind].firstFor(taker.release) === undefined ? 'release' : 'share';
 }
 
 /** Why the queue delivers nothing until something changes from outside. A `get` does not wait for the consumers of a moved queue. */
-export function standstillOf({ version }: ShardState, queue: QueueState, taker?: QueueConsumer) {
+export function blockedReasonOf({ version }: ShardState, queue: QueueState, taker?: QueueConsumer) {
   if (queue.isShut || (queue.waitsUntilMs > WAIT_OVER && !taker?.isPseudo)) return 'moving';
   if (queue.isRegrouping) return 'regrouping';
   if (queue.pausedMs !== undefined) return 'paused';
@@ -92,7 +93,7 @@ export function isLeftToOthers(
 }
 
 /** The position of the first message of this kind that the release of the taker may have. */
-const keptFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe: boolean) =>
+const firstPositionFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe: boolean) =>
   queue.messages.kept?.[kind === 'suspects' ? kind : 'reserved'].firstFor(taker.release, need =>
     isLeftToOthers(state, queue, taker, kind, isProbe, need),
   );
@@ -101,28 +102,28 @@ const keptFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kin
 export function kindFor(state: ShardState, queue: QueueState, taker: QueueConsumer, isReady: boolean, isProbe = false) {
   const { messages } = queue;
   const mayBeReady = isReady && !isLeftToOthers(state, queue, taker, 'ready', isProbe);
-  const reserved = messages.reserved === 0 ? undefined : keptFor(state, queue, taker, 'reserved', isProbe);
+  const reserved = messages.reserved === 0 ? undefined : firstPositionFor(state, queue, taker, 'reserved', isProbe);
   if (reserved === undefined) return mayBeReady ? 'ready' : 'suspects';
   return mayBeReady && (isProbe || messages.precedes(messages.firstReady, reserved)) ? 'ready' : 'reserved';
 }
 
 /**
- * Like `waitFor`, and uses a permit of the shared limit. If the answer is undefined, `give` must follow. `left-over`: this `apply` has reached
- * its limit.
+ * Like `waitFor`, and uses a permit of the shared limit. If the answer is undefined, `deliverAdmitted` must follow. `left-over`: this
+ * `apply` has reached its limit.
  */
 export function admit(state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) {
   const isUngated = !queue.isGated && kind === 'ready' && taker.canTake;
-  const wait = isUngated ? standstillOf(state, queue, taker) : waitFor(state, queue, taker, kind, isProbe);
+  const wait = isUngated ? blockedReasonOf(state, queue, taker) : waitFor(state, queue, taker, kind, isProbe);
   if (taker.isPseudo) return wait ?? (takePermitForGet(state, queue) ? undefined : 'shared-limit');
   state.tracker.touch(queue);
-  if (wait === 'rate') hold(queue);
+  if (wait === 'rate') holdForRate(queue);
   if (wait !== undefined) return wait;
   if (isLeftOver(state, queue)) return 'left-over';
   return takePermit(state, queue) ? undefined : 'shared-limit';
 }
 
 /** Delivers the message for which the taker was admitted, and counts it for every limit. The queue's page must have been touched. */
-export function give(
+export function deliverAdmitted(
   state: ShardState,
   queue: QueueState,
   taker: QueueConsumer,
@@ -132,10 +133,11 @@ export function give(
 ): void {
   if (kind === 'ready' && !isProbe) deliver(state, queue, taker, list);
   else {
-    const position = kind === 'ready' ? nextToTry(state, queue) : keptFor(state, queue, taker, kind, isProbe)!;
+    const position =
+      kind === 'ready' ? nextProbeMessage(state, queue) : firstPositionFor(state, queue, taker, kind, isProbe)!;
     if (queue.messages.isBehind(position)) wake(state, queue, position);
     const chunk = queue.messages.chunkOfHeld(position);
-    if (queue.pace !== undefined) noteStep(state, queue, chunk, chunk.slotOf(position));
+    if (queue.pace !== undefined) countForRate(state, queue, chunk, chunk.slotOf(position));
     (kind === 'ready' ? deliverChosen : deliverKept)(state, queue, taker, position, list);
     if (isProbe) noteProbe(state, queue, position);
   }
@@ -145,6 +147,6 @@ export function give(
     state.deliveriesLeft--;
   }
   if (queue.canary === undefined || isExempt(state, taker)) return;
-  if (state.version >= VERSIONS.v0_4_0) noteGiven(queue.canary, taker);
-  else if (!isProbe && kind !== 'suspects') noteGivenBefore(queue.canary, taker);
+  if (state.version >= VERSIONS.v0_4_0) countCanaryDelivery(queue.canary, taker);
+  else if (!isProbe && kind !== 'suspects') legacyCountDelivery(queue.canary, taker);
 }

@@ -42,7 +42,7 @@ export function giveUp(
   if (chunk.storage!.tracked !== undefined) {
     noteEnd(state, queue, chunk, i, reason, attempt, isKept ? queue.config.deadLetter : undefined);
   }
-  if (isKept) bury(state, queue, chunk, i, reason, attempt);
+  if (isKept) moveToDeadLetters(state, queue, chunk, i, reason, attempt);
   else drop(state, queue, chunk, i);
   if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
   return isKept;
@@ -54,10 +54,10 @@ function noteCut({ timeMs: nowMs }: ShardState, { config }: QueueState, totals: 
 }
 
 /** Gives up a ready message. Returns whether it is a dead letter now. */
-export function takeOut(state: ShardState, queue: QueueState, position: number, reason: DeathReason): boolean {
+export function giveUpReady(state: ShardState, queue: QueueState, position: number, reason: DeathReason): boolean {
   const chunk = leaveReady(state, queue, position);
   const isKept = giveUp(state, queue, chunk, chunk.slotOf(position), reason);
-  hasLeft(state, queue, chunk, position);
+  afterRemoval(state, queue, chunk, position);
   return isKept;
 }
 
@@ -79,7 +79,7 @@ export function removeReady(
   dropReference(state, chunk, chunk.slotOf(position));
   if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
   countRemoved(state, queue, how === 'cancelled');
-  hasLeft(state, queue, chunk, position);
+  afterRemoval(state, queue, chunk, position);
 }
 
 function leaveReady(state: ShardState, queue: QueueState, position: number): ReferenceChunk {
@@ -91,14 +91,14 @@ function leaveReady(state: ShardState, queue: QueueState, position: number): Ref
   return chunk;
 }
 
-function hasLeft(state: ShardState, queue: QueueState, chunk: ReferenceChunk, position: number): void {
+function afterRemoval(state: ShardState, queue: QueueState, chunk: ReferenceChunk, position: number): void {
   queue.messages.passOver(position, chunk.priority);
   if (queue.messages.isWholeBehindHead(chunk)) chunk.pack(state.pool);
   noteDeadline(state, queue);
 }
 
 /** Whether no message can be given up, because there is no room for dead letters and none may be lost. */
-export const isStuffed = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
+export const isDeadLetterBlocked = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
   config.deadLetter?.atMostOnce === false && deadLetters?.isFull(state) === true;
 
 function mayBeLost(state: ShardState, queue: QueueState): boolean {
@@ -106,7 +106,7 @@ function mayBeLost(state: ShardState, queue: QueueState): boolean {
 }
 
 /** Moves the reference into the dead-letter box. Its share of the body stays in use. */
-function bury(
+function moveToDeadLetters(
   state: ShardState,
   queue: QueueState,
   chunk: ReferenceChunk,
@@ -114,7 +114,7 @@ function bury(
   reason: DeathReason,
   attempt: FailedAttempt | undefined,
 ): void {
-  const box = queue.deadLetters ?? openBox(state, queue);
+  const box = queue.deadLetters ?? openDeadLetterBox(state, queue);
   state.tracker.touch(box);
   state.tracker.touch(chunk);
   const { entries, positions, lengths, shares, states, ids, messageGroups, failures } = chunk.storage!;
@@ -142,7 +142,7 @@ function bury(
   state.effects.addDeadLetters(queue.id);
 }
 
-function openBox(state: ShardState, queue: QueueState): DeadLetterBox {
+function openDeadLetterBox(state: ShardState, queue: QueueState): DeadLetterBox {
   const box = new DeadLetterBox(queue.id, queue.config);
   box.sizeMax = state.deadLettersMax;
   box.lastNumber = queue.totals?.lettersBefore ?? 0;

@@ -7,7 +7,7 @@ import { NEVER } from '../commands/shard-time.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { HeldMessageGroups } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { lineUpAgain, pauseOffered } from './message-group-turns.ts';
+import { pauseOffered, updateOffersAt } from './message-group-turns.ts';
 import { takeTurnOf } from './waiting.ts';
 
 /**
@@ -45,7 +45,7 @@ export function holdMessageGroups(state: ShardState, queue: QueueState): void {
     const isHeld = hasGroup(now, messageGroup);
     if (isHeld && hasGroup(before, messageGroup)) continue;
     const front = grouped!.frontOf(messageGroup)!;
-    if (queue.turns !== undefined) lineUpAgain(state, queue, front);
+    if (queue.turns !== undefined) updateOffersAt(state, queue, front);
     else if (isHeld) pauseOffered(state, queue, messageGroup, NEVER);
     else takeTurnOf(state, queue, front);
   }

@@ -6,7 +6,7 @@ import { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { stopConsumer } from './deletion.ts';
 import { purge } from './drop-reference.ts';
-import { takeOut } from './give-up.ts';
+import { giveUpReady } from './give-up.ts';
 import { firstEntryOf } from './history-copies.ts';
 import { noteDeadline } from './next-deadline.ts';
 
@@ -51,7 +51,7 @@ export function cutHistories(state: ShardState, { through }: CommandOf<'cut-hist
       if (state.expiriesLeft === 0) return;
       state.expiriesLeft--;
       reached('shard.history-cut');
-      takeOut(state, history, messages.firstReady, 'expired');
+      giveUpReady(state, history, messages.firstReady, 'expired');
       state.counters.expired++;
     }
   }

@@ -28,13 +28,13 @@ import { noteDeadline } from './next-deadline.ts';
  */
 export function mayIsolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean) {
   const isNeeded = queue.config.deliveryLimit !== undefined || state.version < VERSIONS.v0_5_0;
-  if (isNeeded && hasPlaceAlone(queue, chunk, i, wasOut)) return true;
+  if (isNeeded && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
   state.tracker.touch(chunk);
   chunk.storage!.setLosses(i, SUSPECT_LOSSES - 1);
   return false;
 }
 
-function hasPlaceAlone({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
+function hasRoomInGroup({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
   const turn = turns?.turnWith(chunk, i);
   const concurrency = turns?.config.groupConcurrency;
   return turn === undefined || concurrency === undefined || turn.out - (wasOut ? 1 : 0) < concurrency;
@@ -44,19 +44,19 @@ function hasPlaceAlone({ turns }: QueueState, chunk: ReferenceChunk, i: number, 
 export function isolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): void {
   const hasDeadline = state.version >= VERSIONS.v0_5_0;
   queue.messages.setAside(chunk, i, hasDeadline ? NEVER : state.timeMs + SUSPECT_WAIT_MS, ReferenceState.suspect);
-  if (hasDeadline) prolong(state, queue, queue.isolation?.holder ?? 0);
+  if (hasDeadline) extendIsolation(state, queue, queue.isolation?.holder ?? 0);
 }
 
 /** Called when a consumer gets a suspect. An operator does not process it. */
-export function noteAlone(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
+export function noteSuspectDelivered(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
   if (state.version >= VERSIONS.v0_5_0) {
     if (consumer.state === 'taker') return;
-    prolong(state, queue, consumer.serial);
+    extendIsolation(state, queue, consumer.serial);
   }
   consumer.isAlone = true;
 }
 
-function prolong(state: ShardState, queue: QueueState, holder: number): void {
+function extendIsolation(state: ShardState, queue: QueueState, holder: number): void {
   state.tracker.touch(queue);
   // On the queue's page, this field follows the totals, which must exist.
   state.totalsOf(queue);
@@ -69,7 +69,7 @@ function prolong(state: ShardState, queue: QueueState, holder: number): void {
 export const hasSuspectOut = ({ isolation }: QueueState): boolean => isolation !== undefined && isolation.holder !== 0;
 
 /** Called when a consumer has settled its suspect. The next one may follow. The queue's page must have been touched. */
-export function endAlone(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
+export function noteSuspectSettled(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
   consumer.isAlone = false;
   if (queue.isolation === undefined) return;
   queue.isolation.holder = 0;
@@ -81,7 +81,7 @@ export function releaseHolders(state: ShardState, queue: QueueState): void {
   for (const consumer of queue.consumers?.values() ?? []) {
     if (!consumer.isAlone) continue;
     state.tracker.touch(queue);
-    endAlone(state, queue, consumer);
+    noteSuspectSettled(state, queue, consumer);
     offer(state, consumer);
   }
 }

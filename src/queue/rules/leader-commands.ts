@@ -3,7 +3,7 @@ import type { Incarnation, NodeId } from '../../lib/ids.ts';
 import type { Command, CommandOf } from '../commands/command-table.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { changeSettings } from './change-settings.ts';
-import { deadLettersAside, deadLettersDone } from './dead-letters.ts';
+import { deadLettersDone, setDeadLettersAside } from './dead-letters.ts';
 import { keepQueues, pruneTombstones } from './deletion.ts';
 import { dropUpload } from './enqueue.ts';
 import { raiseVersion } from './expiry-tracking.ts';
@@ -40,7 +40,7 @@ export function applyLeaderCommand(state: ShardState, command: Command): void {
       deadLettersDone(state, command);
       return;
     case 'letters-aside':
-      deadLettersAside(state, command);
+      setDeadLettersAside(state, command);
       return;
     case 'delivered-late':
       deliveredLate(state, command);

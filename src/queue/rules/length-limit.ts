@@ -5,22 +5,22 @@ import type { LengthLimit } from '../commands/queue-config.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { wake, wakeFirst } from './delayed-messages.ts';
-import { isStuffed, takeOut } from './give-up.ts';
+import { giveUpReady, isDeadLetterBlocked } from './give-up.ts';
 
 /** The waiting and delayed messages that count towards the length limit. `drop-head` ignores deferred ones. */
-const countIn = ({ messages: { waiting, delayed, deferred } }: QueueState, { overflow }: LengthLimit): number =>
+const countedMessages = ({ messages: { waiting, delayed, deferred } }: QueueState, { overflow }: LengthLimit): number =>
   waiting + delayed - (overflow === 'drop-head' ? deferred : 0);
 
-const bytesIn = ({ messages }: QueueState, { overflow }: LengthLimit): number =>
+const countedBytes = ({ messages }: QueueState, { overflow }: LengthLimit): number =>
   messages.readyBytes + messages.delayedBytes - (overflow === 'drop-head' ? messages.deferredBytes : 0);
 
 /** Whether the queue exceeds the length limit when these further messages are added. */
-export function isOver(queue: QueueState, limit: LengthLimit, messages: number, bytes: number): boolean {
+export function exceedsLimit(queue: QueueState, limit: LengthLimit, messages: number, bytes: number): boolean {
   const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = limit;
   // Messages in another shard (R33) take up room, too. A queue that drops messages does not wait until they are gone.
   const left = limit.overflow === 'drop-head' ? undefined : queue.totals?.elsewhere;
-  const count = countIn(queue, limit) + messages + (left === undefined ? 0 : left.ready + left.resting);
-  const size = bytesIn(queue, limit) + bytes + (left === undefined ? 0 : left.bytes - left.unackedBytes);
+  const count = countedMessages(queue, limit) + messages + (left === undefined ? 0 : left.ready + left.resting);
+  const size = countedBytes(queue, limit) + bytes + (left === undefined ? 0 : left.bytes - left.unackedBytes);
   const isMuch = count > maxMessages || size > maxBytes;
   if (!isMuch || queue.waitsUntilMs === 0) return isMuch;
   // A moved queue that waits for its consumers takes up to a maximum, except messages that an empty queue would refuse.
@@ -34,8 +34,8 @@ export function isOver(queue: QueueState, limit: LengthLimit, messages: number, 
 export function dropSurplus(state: ShardState, queue: QueueState): boolean {
   const { length } = queue.config;
   if (length === undefined || length.overflow !== 'drop-head') return true;
-  while (isOver(queue, length, -(queue.totals?.surplus ?? 0), -(queue.totals?.surplusBytes ?? 0))) {
-    if (state.version >= VERSIONS.liveSettings && isStuffed(state, queue)) return true;
+  while (exceedsLimit(queue, length, -(queue.totals?.surplus ?? 0), -(queue.totals?.surplusBytes ?? 0))) {
+    if (state.version >= VERSIONS.liveSettings && isDeadLetterBlocked(state, queue)) return true;
     if (state.expiriesLeft === 0) {
       reached('shard.surplus-left-over');
       return false;
@@ -43,7 +43,7 @@ export function dropSurplus(state: ShardState, queue: QueueState): boolean {
     state.expiriesLeft--;
     const position = nextToDrop(state, queue);
     if (!queue.messages.isReady(position)) wake(state, queue, position);
-    if (!takeOut(state, queue, position, 'maxlen')) state.counters.discarded++;
+    if (!giveUpReady(state, queue, position, 'maxlen')) state.counters.discarded++;
   }
   return true;
 }
@@ -64,7 +64,7 @@ export function keepForPermit(state: ShardState, queue: QueueState): void {
     if (++seen > CREDIT_SEARCH_MAX) break;
     if (room > 0) free++;
   }
-  if (countIn(queue, config.length) <= free) allowSurplus(state, queue);
+  if (countedMessages(queue, config.length) <= free) allowSurplus(state, queue);
 }
 
 /** Called before a message is added. Others have left since the last one, so fewer are above the limit. */
@@ -79,8 +79,8 @@ export function shrinkSurplus(queue: QueueState): void {
 function aboveLimit(queue: QueueState, limit: LengthLimit) {
   const { maxMessages = Number.POSITIVE_INFINITY, maxBytes = Number.POSITIVE_INFINITY } = limit;
   return {
-    messages: Math.max(0, countIn(queue, limit) - maxMessages),
-    bytes: Math.max(0, bytesIn(queue, limit) - maxBytes),
+    messages: Math.max(0, countedMessages(queue, limit) - maxMessages),
+    bytes: Math.max(0, countedBytes(queue, limit) - maxBytes),
   };
 }
 

@@ -7,7 +7,7 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { type MessageGroupTurn, type TurnList, withdraw } from '../state/turn-list.ts';
 import { noteDeadline } from './next-deadline.ts';
-import { makeReady, noteReadiness, standBehind } from './waiting.ts';
+import { makeReady, noteReadiness, waitBehindGroup } from './waiting.ts';
 
 /**
  * The rules for groups that have several unacknowledged messages, or take turns. The first waiting messages of a group may be delivered, as
@@ -39,7 +39,7 @@ export function leaveTurn(state: ShardState, queue: QueueState, chunk: Reference
     state.tracker.touch(nextChunk);
     nextChunk.storage!.turnColumn()[nextChunk.slotOf(next)] = chunk.storage!.turns?.[i] ?? 0;
   }
-  lineUp(state, queue, turns.turnOf(messageGroup));
+  updateOffers(state, queue, turns.turnOf(messageGroup));
 }
 
 /** Called when a consumer gets a message. `wasOut`: it already had a place in its group. */
@@ -61,7 +61,7 @@ export function takeTurn(
     state.tracker.touch(queue);
     frontChunk.storage!.turnColumn()[frontChunk.slotOf(front)] = ++turns.lastTurn;
   }
-  lineUp(state, queue, turn);
+  updateOffers(state, queue, turn);
   // After a suspect, or a change of settings, another message may be ready already.
   if (turns.config.groupRate !== undefined)
     pauseOffered(state, queue, turn.messageGroup, queue.pace!.pauseEndMs(turn.messageGroup));
@@ -76,7 +76,7 @@ export function comeBackToMessageGroup(
   wasOut: boolean,
 ): void {
   rejoin(queue.turns!, chunk, i, wasOut);
-  lineUp(state, queue, queue.turns!.turnWith(chunk, i));
+  updateOffers(state, queue, queue.turns!.turnWith(chunk, i));
 }
 
 /** Puts a message back into its group, but changes no offers. */
@@ -93,7 +93,7 @@ export function rejoin(turns: TurnList, chunk: ReferenceChunk, i: number, wasOut
 export function findTurn(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): boolean {
   const turn = queue.turns!.turnWith(chunk, i);
   if (turn === undefined) return true;
-  lineUp(state, queue, turn);
+  updateOffers(state, queue, turn);
   if (turn.offered.at(-1) !== chunk.positionAt(i)) return false;
   noteReadiness(state, chunk, i);
   const mayWait = (chunk.storage!.times?.[i] ?? NEVER) > state.timeMs;
@@ -101,7 +101,7 @@ export function findTurn(state: ShardState, queue: QueueState, chunk: ReferenceC
 }
 
 /** Offers the messages that may be delivered, and withdraws those that earlier messages have displaced. */
-export function lineUp(state: ShardState, queue: QueueState, turn: MessageGroupTurn | undefined): void {
+export function updateOffers(state: ShardState, queue: QueueState, turn: MessageGroupTurn | undefined): void {
   if (turn === undefined) return;
   const turns = queue.turns!;
   for (;;) {
@@ -113,41 +113,42 @@ export function lineUp(state: ShardState, queue: QueueState, turn: MessageGroupT
       reached('shard.group-turn-taken-back');
       withdraw(turn, last);
       turns.putBehind(turn, last);
-      stand(state, queue, last, NEVER);
+      setReadyTime(state, queue, last, NEVER);
     } else {
       if (offered.length === room || !turns.isOpen(turn, next)) return;
       turns.offer(turn, next);
-      stand(state, queue, next, queue.pace?.pauseEndMs(turn.messageGroup) ?? 0);
+      setReadyTime(state, queue, next, queue.pace?.pauseEndMs(turn.messageGroup) ?? 0);
     }
   }
 }
 
 /** Called when the message at `position` has its turn because a time has passed. Other messages of its group may have their turn, too. */
-export function lineUpAgain(state: ShardState, queue: QueueState, position: number): void {
+export function updateOffersAt(state: ShardState, queue: QueueState, position: number): void {
   if (queue.turns === undefined) return;
   const chunk = queue.messages.chunkOfHeld(position);
   const turn = queue.turns.turnWith(chunk, chunk.slotOf(position));
-  lineUp(state, queue, turn);
+  updateOffers(state, queue, turn);
   // Earlier messages may have taken the place of a suspect.
   const hasPlace = turn === undefined || turn.offered.includes(position) || state.version < VERSIONS.neededReleases;
-  if (!hasPlace) stand(state, queue, position, NEVER);
+  if (!hasPlace) setReadyTime(state, queue, position, NEVER);
 }
 
 /** Called when the rate of message groups has changed. */
-export function lineUpAll(state: ShardState, queue: QueueState): void {
-  for (const turn of queue.turns?.messageGroups ?? []) lineUp(state, queue, turn);
+export function updateAllOffers(state: ShardState, queue: QueueState): void {
+  for (const turn of queue.turns?.messageGroups ?? []) updateOffers(state, queue, turn);
 }
 
 /** Delays the offered messages of a group. */
 export function pauseOffered(state: ShardState, queue: QueueState, messageGroup: number, untilMs: number): void {
-  for (const position of queue.turns?.turnOf(messageGroup)?.offered ?? []) stand(state, queue, position, untilMs);
+  for (const position of queue.turns?.turnOf(messageGroup)?.offered ?? [])
+    setReadyTime(state, queue, position, untilMs);
   if (queue.turns !== undefined || state.version < VERSIONS.returnedToLateGroup) return;
   const front = queue.grouped?.frontOf(messageGroup);
-  if (front !== undefined && queue.messages.isReady(front)) stand(state, queue, front, untilMs);
+  if (front !== undefined && queue.messages.isReady(front)) setReadyTime(state, queue, front, untilMs);
 }
 
 /** Makes a waiting message ready from `untilMs` on; `NEVER`: it waits for others. An expired one stays as it is, and leaves the queue. */
-export function stand(state: ShardState, queue: QueueState, position: number, untilMs: number): void {
+export function setReadyTime(state: ShardState, queue: QueueState, position: number, untilMs: number): void {
   const { messages } = queue;
   const chunk = messages.chunkOfHeld(position);
   const i = chunk.slotOf(position);
@@ -163,7 +164,7 @@ export function stand(state: ShardState, queue: QueueState, position: number, un
   }
   if (isReady) messages.readyBytes -= chunk.storage!.sizeAt(i);
   else messages.leaveAside(chunk, i);
-  standBehind(state, queue, chunk, i, untilMs);
+  waitBehindGroup(state, queue, chunk, i, untilMs);
   if (isReady) messages.passOver(position, chunk.priority);
   noteDeadline(state, queue);
 }

@@ -29,7 +29,7 @@ import { noteDeadline, noteUse } from './next-deadline.ts';
 import { useOwnRepeats } from './partition-changes.ts';
 import { changeLimit } from './permits.ts';
 import { queueCounts } from './queue-counts.ts';
-import { allIds, rememberIds, shifted } from './remembered-ids.ts';
+import { allIds, rememberIds, withShiftedTimes } from './remembered-ids.ts';
 import { reviveQueue } from './restore.ts';
 
 /**
@@ -78,7 +78,7 @@ export function depart(state: ShardState, { kind, queue: id, to, senders }: Comm
     state.effects.departures.push({ queue: id, obstacle });
     return;
   }
-  const isEmpty = contentOf(queue) === undefined;
+  const isEmpty = remainingContent(queue) === undefined;
   const moved = encodeQueue(state, isEmpty ? queue : successorOf(state, queue));
   const isTooMuch = moved.length > MOVED_STATE_BYTES_MAX;
   state.effects.departures.push({ queue: id, obstacle: isTooMuch ? 'marks' : undefined });
@@ -152,7 +152,7 @@ export function endPartition(state: ShardState, command: CommandOf<'end-part' | 
   const { kind, queue: id, topologyIndex } = command;
   const queue = state.queues.get(id);
   if (queue?.isSealed !== true) return;
-  const isNeeded = state.departures.isUnderWay(id) || (kind === 'end-part' && contentOf(queue) === 'messages');
+  const isNeeded = state.departures.isUnderWay(id) || (kind === 'end-part' && remainingContent(queue) === 'messages');
   if (isNeeded && state.version >= VERSIONS.v0_5_0) return;
   reached('shard.part-ended');
   remove(state, queue, 'queue-moved');
@@ -163,7 +163,7 @@ export function endPartition(state: ShardState, command: CommandOf<'end-part' | 
 }
 
 /** What is left in the queue: messages, also those with consumers, or dead letters on their way. */
-export function contentOf({ messages, deadLetters, consumers }: QueueState): 'messages' | 'letters' | undefined {
+export function remainingContent({ messages, deadLetters, consumers }: QueueState): 'messages' | 'letters' | undefined {
   if (messages.waiting + messages.delayed + messages.unacked > 0) return 'messages';
   for (const { pendingWork, state: at } of consumers?.values() ?? []) {
     if (pendingWork > 0 || at === 'dismissed') return 'messages';
@@ -175,7 +175,7 @@ export function contentOf({ messages, deadLetters, consumers }: QueueState): 'me
 const DIVIDED_TTL_MS_MIN = 200;
 
 /** Why the messages of a queue cannot stay behind. */
-function indivisible(queue: QueueState, version: number): DepartureRefusal | undefined {
+function whyIndivisible(queue: QueueState, version: number): DepartureRefusal | undefined {
   const { config, messageTtlMs, consumers } = queue;
   const { deduplication, delays } = config;
   // Tasks identify the messages that they take by their places (R31).
@@ -200,7 +200,7 @@ export type Division = 'free' | 'in-order' | 'surplus';
 const DIVIDED_MESSAGES_MIN = 1_000;
 const DIVIDED_BYTES_MIN = 1024 * 1024;
 
-function isNarrow({ length }: QueueConfig): boolean {
+function hasSmallLimit({ length }: QueueConfig): boolean {
   if (length === undefined) return false;
   const { maxMessages = DIVIDED_MESSAGES_MIN, maxBytes = DIVIDED_BYTES_MIN } = length;
   return maxMessages < DIVIDED_MESSAGES_MIN || maxBytes < DIVIDED_BYTES_MIN;
@@ -208,10 +208,10 @@ function isNarrow({ length }: QueueConfig): boolean {
 
 /** How the queue can leave its messages behind. Otherwise, returns the refusal. */
 export function divisionOf(queue: QueueState, version: number): Division | DepartureRefusal {
-  const refusal = indivisible(queue, version);
+  const refusal = whyIndivisible(queue, version);
   if (refusal !== undefined) return refusal;
   const { config, exclusiveConsumer, rateSet } = queue;
-  if (isNarrow(config)) return 'messages';
+  if (hasSmallLimit(config)) return 'messages';
   // Nodes do not know this rate, so their consumers would take from both shards, each of which would deliver at it.
   if (rateSet !== undefined) return 'rate';
   if (exclusiveConsumer !== undefined) return 'in-order';
@@ -230,15 +230,15 @@ function refusalOf(
   if (queue.config.autoDelete) return 'auto-delete';
   const { ready = 0, unacked = 0, resting = 0 } = queue.totals?.elsewhere ?? {};
   if (state.version >= VERSIONS.v0_5_0 && ready + unacked + resting > 0) return 'parts';
-  const content = contentOf(queue);
+  const content = remainingContent(queue);
   if (content !== undefined && !mayDivide) return content;
-  const kept = content && indivisible(queue, state.version);
+  const kept = content && whyIndivisible(queue, state.version);
   if (kept !== undefined) return kept;
-  return haveArrived(state, sessions) ? undefined : 'publishes';
+  return hasAllCommands(state, sessions) ? undefined : 'publishes';
 }
 
 /** Whether the shard has all commands up to these, and no other node may have published in the meantime. */
-export function haveArrived(state: ShardState, sessions: readonly SessionPosition[]): boolean {
+export function hasAllCommands(state: ShardState, sessions: readonly SessionPosition[]): boolean {
   // A client session that is not listed may have published in the meantime.
   const areHeld = state.sessions
     .all()
@@ -378,7 +378,7 @@ export function adopt(state: ShardState, session: ClientSession, command: Comman
   const aheadMs = from.remaining > 0 ? state.timeMs - from.f64() : 0;
   queue.shiftTimes(aheadMs);
   if (queue.permits !== undefined) changeLimit(state, queue);
-  if (ids.length > 0) rememberIds(state, queue, shifted(ids, aheadMs));
+  if (ids.length > 0) rememberIds(state, queue, withShiftedTimes(ids, aheadMs));
   state.effects.queuesCreated.push(id);
   queue.usedMs = state.timeMs;
   noteDeadline(state, queue);

@@ -37,7 +37,7 @@ export function releasesOf({ consumers, messages, canary }: QueueState): Release
   });
 }
 
-const isTaking = ({ state, isWorker }: QueueConsumer): boolean =>
+const takesJobs = ({ state, isWorker }: QueueConsumer): boolean =>
   state === 'active' || (state === 'getter' && isWorker);
 
 /** The number of messages that need a release which no consumer has, except those that wait for the single active one. */
@@ -48,7 +48,7 @@ export function withoutRelease({ messages, consumers, config }: QueueState): num
   // Jobs whose release was forgotten need none.
   let most = kept!.reserved.countFor(numberOf(''));
   for (const one of consumers?.values() ?? [])
-    if (isTaking(one)) most = Math.max(most, kept!.reserved.countFor(one.release));
+    if (takesJobs(one)) most = Math.max(most, kept!.reserved.countFor(one.release));
   return reserved - most;
 }
 
@@ -64,7 +64,7 @@ export function missingRelease({ messages, consumers, singleActive }: QueueState
   const all = [...(consumers?.values() ?? [])];
   const takers = (needed: string) => all.filter(one => isAtLeast(one.release, numberOf(needed)));
   // Jobs whose release was forgotten need none.
-  const missing = [...messages.kept!.reserved.counts()].filter(([one]) => one !== '' && !takers(one).some(isTaking));
+  const missing = [...messages.kept!.reserved.counts()].filter(([one]) => one !== '' && !takers(one).some(takesJobs));
   const [release] = missing.sort(([, a], [, b]) => b - a)[0]!;
   return {
     release,

@@ -7,7 +7,7 @@ import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { setCanaryShare } from './canary.ts';
 import { messageStatus } from './cancellation.ts';
-import { handOut } from './checkout.ts';
+import { serveThenExpire } from './checkout.ts';
 import { cancel, close, consume, creditLeft, get, setCredit, withdraw } from './consumer-commands.ts';
 import { forgetDeadLetters } from './dead-letters.ts';
 import { wake } from './delayed-messages.ts';
@@ -44,7 +44,7 @@ const isHidden = ({ departures }: ShardState, { topologyIndex }: ClientSession, 
 function execute(state: ShardState, session: ClientSession, command: Command): Outcome | undefined {
   // Waiting consumers are served first, so the command does not take, count or purge their messages. A consumer that is cancelled first
   // gets the messages for which its acknowledgements made room.
-  if (LOOK_AT_READY.has(command.kind)) handOut(state);
+  if (LOOK_AT_READY.has(command.kind)) serveThenExpire(state);
   switch (command.kind) {
     case 'ensure-queue':
       return ensureQueue(state, session, command);
@@ -56,7 +56,7 @@ function execute(state: ShardState, session: ClientSession, command: Command): O
     case 'grant':
     case 'drain':
       setCredit(state, session, command);
-      handOut(state);
+      serveThenExpire(state);
       return creditLeft(state, session, command);
     case 'withdraw':
       withdraw(state, session, command);
@@ -74,7 +74,7 @@ function execute(state: ShardState, session: ClientSession, command: Command): O
       return removeMessages(state, command);
     case 'give-permits':
       if (givePermits(state, command)) {
-        handOut(state);
+        serveThenExpire(state);
         const queue = state.queues.get(command.to);
         if (queue !== undefined) dropPermits(state, queue);
       }

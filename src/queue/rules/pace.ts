@@ -10,7 +10,7 @@ import { pauseOffered } from './message-group-turns.ts';
 import { dropPermits } from './permits.ts';
 
 /** Whether the rate of the queue allows a delivery now. */
-export const mayGo = ({ timeMs, isBehindLate }: ShardState, { pace, config: { rate } }: QueueState): boolean =>
+export const rateAllows = ({ timeMs, isBehindLate }: ShardState, { pace, config: { rate } }: QueueState): boolean =>
   pace === undefined || rate === undefined || (!isBehindLate && pace.goMs(rate) <= timeMs);
 
 /** Whether the rate would allow a delivery if earlier entries had not been late. The next entry may bring it. */
@@ -18,13 +18,13 @@ export const isOnlyLate = ({ timeMs, isBehindLate }: ShardState, { pace, config:
   isBehindLate && pace !== undefined && rate !== undefined && pace.goMs(rate) <= timeMs;
 
 /** Called when the rate holds a message back. The queue is checked again when that ends. Its page must have been touched. */
-export function hold({ pace, config: { rate } }: QueueState): void {
+export function holdForRate({ pace, config: { rate } }: QueueState): void {
   reached('shard.rate-holds-queue');
   pace!.heldUntilMs = pace!.goMs(rate!);
 }
 
 /** Called when `heldUntilMs` has passed. */
-export function goOn(state: ShardState, queue: QueueState): void {
+export function endRateHold(state: ShardState, queue: QueueState): void {
   state.tracker.touch(queue);
   dropPermits(state, queue);
   for (const held of [queue.pace, queue.circuit]) if (held !== undefined) held.heldUntilMs = NEVER;
@@ -34,7 +34,7 @@ export function goOn(state: ShardState, queue: QueueState): void {
 }
 
 /** Counts a delivery towards the rates of the queue and of the message group. */
-export function noteStep(
+export function countForRate(
   { timeMs, effects }: ShardState,
   { id, pace, config }: QueueState,
   chunk: ReferenceChunk,

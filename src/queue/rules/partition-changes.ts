@@ -9,7 +9,7 @@ import type { ShardState } from '../state/shard-state.ts';
 import { windowOf } from './deduplication.ts';
 import { holdMessageGroups } from './held-message-groups.ts';
 import { noteDeadline } from './next-deadline.ts';
-import { allIds, shifted } from './remembered-ids.ts';
+import { allIds, withShiftedTimes } from './remembered-ids.ts';
 
 /**
  * The rules for a partition of a queue with `x-parts` that takes over new messages from another partition, because the number of partitions has
@@ -30,7 +30,7 @@ export function takeOver(state: ShardState, queue: QueueState, command: CommandO
     holdMessageGroups(state, queue);
   }
   if (repeats.length > 0) learnRepeats(state, queue, repeats);
-  if (ids.length > 0) learnIds(state, queue, shifted(ids, state.timeMs - timeMs));
+  if (ids.length > 0) learnIds(state, queue, withShiftedTimes(ids, state.timeMs - timeMs));
   if (ended !== undefined) totals.former = withPartition(ended, totals.former);
   state.hash.mixWide(entry);
 }

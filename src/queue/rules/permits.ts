@@ -79,7 +79,7 @@ export function takePermitForGet(state: ShardState, queue: QueueState): boolean 
 }
 
 /** Checks a queue with a shared limit, which shows whether it waits for a permit. */
-export function noteWish<Result>(state: ShardState, queue: QueueState, check: () => Result): Result {
+export function notePermitDemand<Result>(state: ShardState, queue: QueueState, check: () => Result): Result {
   const { id } = queue;
   const permits = queue.permits!;
   const before = permits.wish;

@@ -6,7 +6,7 @@ import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { noteReturn } from './expiry-tracking.ts';
-import { lineUp, stand } from './message-group-turns.ts';
+import { setReadyTime, updateOffers } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { takeTurnOf } from './waiting.ts';
 
@@ -49,9 +49,10 @@ function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChu
   const [now, messageGroup] = [storage.states[i], storage.messageGroupOf(i)];
   const isOffered = now === ReferenceState.ready || now === ReferenceState.paced || now === ReferenceState.reserved;
   state.tracker.touch(chunk);
-  if (isOffered && messageGroup !== 0 && chunk.generation === list.generation) stand(state, queue, position, NEVER);
+  if (isOffered && messageGroup !== 0 && chunk.generation === list.generation)
+    setReadyTime(state, queue, position, NEVER);
   if (list.isReady(position)) noteReturn(list, position, storage.times?.[i] ?? NEVER);
   list.adopt(chunk, i);
-  if (list.hasTurns) lineUp(state, queue, list.turnOf(messageGroup));
+  if (list.hasTurns) updateOffers(state, queue, list.turnOf(messageGroup));
   else if (messageGroup !== 0 && list.frontOf(messageGroup) === position) takeTurnOf(state, queue, position);
 }

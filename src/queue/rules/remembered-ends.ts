@@ -1,7 +1,7 @@
 import type { QueueId } from '../../lib/ids.ts';
 import type { CommandOf } from '../commands/command-table.ts';
 import { ATTEMPTS_MAX, END_TEXT_CHARS_MAX, REMEMBERED_MAX } from '../commands/limits.ts';
-import { charsOf, type KnownEnd } from '../commands/message-status.ts';
+import { type KnownEnd, textLengthOf } from '../commands/message-status.ts';
 import type { IdWindowLimits } from '../commands/queue-config.ts';
 import { idAt } from '../state/id-window.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -33,7 +33,7 @@ export function knownEnds(state: ShardState, id: QueueId, areAttempts: boolean, 
     if (atMs + config.track.ms <= state.timeMs) continue;
     const { how, attempts, tookMs, worker, reason, exchange, routingKey } = page.endAt(slot);
     const end = { digest: idAt(page, slot), atMs, how, attempts, tookMs, worker, reason, exchange, routingKey };
-    chars += charsOf(end);
+    chars += textLengthOf(end);
     ends.push(end);
   }
   return { ends, next: undefined };

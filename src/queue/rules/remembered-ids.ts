@@ -27,7 +27,7 @@ export function allIds(state: ShardState, id: QueueId, max = Number.POSITIVE_INF
 }
 
 /** Returns ids from another shard with times of this one, which is ahead of it by `aheadMs` (R28). */
-export const shifted = (ids: readonly KnownId[], aheadMs: number): KnownId[] =>
+export const withShiftedTimes = (ids: readonly KnownId[], aheadMs: number): KnownId[] =>
   ids.map(({ digest, cameMs }) => ({ digest, cameMs: Math.max(0, cameMs + aheadMs) }));
 
 /** Restores the ids that a queue knew when a backup was made. */

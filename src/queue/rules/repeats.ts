@@ -18,7 +18,7 @@ export interface Recognition {
 }
 
 /** Finds out which of these queues have had the message. */
-export function recognise(state: ShardState, queues: readonly QueueState[], repeatId: RepeatId): Recognition {
+export function recogniseRepeat(state: ShardState, queues: readonly QueueState[], repeatId: RepeatId): Recognition {
   // The usual case, for each message of a gRPC client, needs no set and no map.
   if (queues.length === 1) {
     const known = find(tableOf(state, queues[0]!), repeatId);

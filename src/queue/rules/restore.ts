@@ -38,7 +38,7 @@ import { restoreHeldMessageGroups } from './held-message-groups.ts';
 import { restoreMessageGroups } from './message-groups.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { noteHolder } from './partition-changes.ts';
-import { joinLine } from './single-active.ts';
+import { joinSingleActive } from './single-active.ts';
 import { restoreTracking } from './tracking.ts';
 
 interface DecodedQueue {
@@ -240,7 +240,7 @@ export class Restorer {
     queue.consumers.set(serial, consumer);
     if (!consumer.isConsuming) return consumer;
     queue.consumerCount++;
-    if (consumer.state === 'waiting') joinLine(queue, consumer);
+    if (consumer.state === 'waiting') joinSingleActive(queue, consumer);
     if (consumer.isExclusive) queue.exclusiveConsumer = consumer;
     return consumer;
   }

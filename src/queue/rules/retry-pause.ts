@@ -6,7 +6,7 @@ import type { QueueConfig, Retries } from '../commands/queue-config.ts';
 const UNCOUNTED: ReadonlySet<Settlement> = new Set([Settlement.released, Settlement.spared, Settlement.ended]);
 
 /** Whether a message that is returned in this way has failed once more. Does not apply to `unseen`. */
-export const isAttempt = ({ retries }: QueueConfig, how: Settlement): boolean =>
+export const countsAsAttempt = ({ retries }: QueueConfig, how: Settlement): boolean =>
   !UNCOUNTED.has(how) && (retries?.type === undefined || how !== Settlement.return);
 
 /** Whether the consumer could not process the message. Circuit breakers also count failures that do not count for the message. */
@@ -48,11 +48,11 @@ export function pauseMsOf(
   const wantedMs = multiplier === undefined ? minMs * step : minMs * multiplier ** (step - 1);
   const { maxMs = type !== undefined && multiplier === undefined ? minMs : DELAY_MAX_MS } = retries;
   const pauseMs = Math.min(wantedMs, maxMs, DELAY_MAX_MS);
-  return Math.max(leastMs, Math.round(pauseMs * (1 - (jitter / 100) * chanceOf(position + attempts))));
+  return Math.max(leastMs, Math.round(pauseMs * (1 - (jitter / 100) * jitterOf(position + attempts))));
 }
 
 /** A pseudo-random number from 0 to below 1. */
-const chanceOf = (seed: number): number => (Math.imul(seed, 0x9e3779b1) >>> 0) / 2 ** 32;
+const jitterOf = (seed: number): number => (Math.imul(seed, 0x9e3779b1) >>> 0) / 2 ** 32;
 
 /**
  * The maximum delay of a message that is returned after `failed` earlier failures. The nodes of consumers use it, because they know neither
@@ -60,7 +60,7 @@ const chanceOf = (seed: number): number => (Math.imul(seed, 0x9e3779b1) >>> 0) /
  */
 export function longestPauseMs(config: QueueConfig, how: Settlement, failed: number): number {
   const { deliveryLimit, retries } = config;
-  const isFailure = isAttempt(config, how);
+  const isFailure = countsAsAttempt(config, how);
   if (isFailure && deliveryLimit !== undefined && failed >= deliveryLimit) return 0;
   return pauseMsOf({ ...config, retries: { ...retries, jitter: 0 } }, how, isFailure ? failed + 1 : failed, 0);
 }

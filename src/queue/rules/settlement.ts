@@ -18,22 +18,22 @@ import type { ReturnWork } from '../state/pending-work.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { noteWork } from './canary.ts';
-import { judge } from './circuit-breaker.ts';
-import { delay, suspect } from './delayed-messages.ts';
+import { classifyOutcome } from './circuit-breaker.ts';
+import { delay, markSuspect } from './delayed-messages.ts';
 import { forgetConsumer } from './deletion.ts';
-import { dropReference, freshen, letGo } from './drop-reference.ts';
+import { dropPurged, dropReference, releaseFromReader } from './drop-reference.ts';
 import { noteReturn } from './expiry-tracking.ts';
 import { attemptOf, noteFailure } from './failures.ts';
 import { isExempt } from './gate.ts';
 import { countRemoved, giveUp } from './give-up.ts';
-import { endAlone, mayIsolate } from './isolation.ts';
+import { mayIsolate, noteSuspectSettled } from './isolation.ts';
 import { isOutdated } from './last-messages.ts';
 import { comeBackToMessageGroup } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
 import { forgetResult } from './results.ts';
-import { hasFailed, isAttempt, pauseMsOf } from './retry-pause.ts';
+import { countsAsAttempt, hasFailed, pauseMsOf } from './retry-pause.ts';
 import { noteDeparture, noteEnd, noteFailedAttempt } from './tracking.ts';
-import { noteReadiness, reserve, standBehind, turnMs } from './waiting.ts';
+import { noteReadiness, reserve, turnMs, waitBehindGroup } from './waiting.ts';
 
 /**
  * Ends deliveries. A consumer holds each delivered message until it settles it, is closed, or its node is fenced. Then the
@@ -86,7 +86,7 @@ export function settleRange(
 }
 
 /** Returns the deliveries from `first` to `last`, which no client has seen. */
-export function takeBack(state: ShardState, consumer: QueueConsumer, first: number, last: number): void {
+export function withdrawRange(state: ShardState, consumer: QueueConsumer, first: number, last: number): void {
   const next = consumer.unsettled.firstHeld(first, last);
   if (next === 0) return;
   reached('shard.unseen-message-returns');
@@ -195,13 +195,13 @@ function settleOne(
   const queue = queueOf(consumer);
   state.tracker.touch(queue);
   const position = consumer.unsettled.take(state, number);
-  if (consumer.isAlone && consumer.unsettled.count === 0) endAlone(state, queue, consumer);
+  if (consumer.isAlone && consumer.unsettled.count === 0) noteSuspectSettled(state, queue, consumer);
   state.settlementsLeft--;
   state.hash.mix(position ^ asked);
   const isGone = isDone(asked);
   if (consumer.isReader) {
     if (isGone || asked === Settlement.discard) state.totalsOf(queue).settled++;
-    letGo(state, queue, position);
+    releaseFromReader(state, queue, position);
     return;
   }
   const { messages } = queue;
@@ -221,7 +221,7 @@ function settleOne(
   const failure = isGone && state.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
   const work = failure === undefined ? told : Settlement.failed;
   const judged = isJudged
-    ? judge(state, consumer, chunk, i, work, !isGone && isLastReturn(queue, chunk, i, told))
+    ? classifyOutcome(state, consumer, chunk, i, work, !isGone && isLastReturn(queue, chunk, i, told))
     : told;
   const how = isGone ? told : judged;
   if (queue.canary !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, work);
@@ -232,7 +232,7 @@ function settleOne(
   const isCancelled = !isGone && storageOf(chunk).cancelled?.[i] === 1;
   const isReplaced = !isGone && how !== Settlement.discard && isOutdated(queue, chunk, i);
   if (!isGone && !isCancelled && !isReplaced && how !== Settlement.discard && !isLastReturn(queue, chunk, i, how)) {
-    comeBack(state, consumer, position, how, terms);
+    requeueMessage(state, consumer, position, how, terms);
     if (queue.turns !== undefined) comeBackToMessageGroup(state, queue, chunk, i, true);
     return;
   }
@@ -275,13 +275,13 @@ const maySuspect = ({ isExclusive }: QueueConsumer, { lengths }: ChunkStorage, i
 
 /** Whether the message has reached the delivery limit. */
 function isLastReturn({ config }: QueueState, chunk: ReferenceChunk, i: number, how: Settlement): boolean {
-  if (config.deliveryLimit === undefined || how === Settlement.unseen || !isAttempt(config, how)) return false;
+  if (config.deliveryLimit === undefined || how === Settlement.unseen || !countsAsAttempt(config, how)) return false;
   const { counts, pardons } = storageOf(chunk);
   return counts[i]! - (pardons?.[i] ?? 0) >= config.deliveryLimit;
 }
 
 /** Returns the message to its place, or delays it first. It carries `redelivered` from now on if a client may have seen it. */
-function comeBack(
+function requeueMessage(
   state: ShardState,
   consumer: QueueConsumer,
   position: number,
@@ -291,7 +291,7 @@ function comeBack(
   const queue = queueOf(consumer);
   const { messages } = queue;
   const chunk = messages.chunkOfHeld(position);
-  freshen(state, queue, chunk);
+  dropPurged(state, queue, chunk);
   state.tracker.touch(chunk);
   const storage = storageOf(chunk);
   const i = chunk.slotOf(position);
@@ -315,11 +315,11 @@ function comeBack(
     return;
   }
   if (storage.isSuspect(i) && timeMs > state.timeMs && mayIsolate(state, queue, chunk, i, true)) {
-    suspect(state, queue, position);
+    markSuspect(state, queue, position);
     return;
   }
   if (turnMs(queue, chunk, i) > state.timeMs && timeMs > state.timeMs) {
-    standBehind(state, queue, chunk, i);
+    waitBehindGroup(state, queue, chunk, i);
     state.counters.ready++;
     return;
   }
@@ -365,7 +365,7 @@ function noteAttempt(
   state.totalsOf(queue).returned++;
   const storage = storageOf(chunk);
   const { config } = queue;
-  countReturn(state, storage, i, isAttempt(config, how));
+  countReturn(state, storage, i, countsAsAttempt(config, how));
   const attempts = storage.counts[i]! - (storage.pardons?.[i] ?? 0);
   if (how === Settlement.ended) storage.countFreeEnd(i);
   if ((how === Settlement.lost || how === Settlement.ended) && maySuspect(consumer, storage, i)) {

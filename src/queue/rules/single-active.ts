@@ -22,7 +22,7 @@ import type { ShardState } from '../state/shard-state.ts';
  */
 
 /** Adds a consumer to a queue with a single active consumer: as the active one or as a waiting one, according to its state. */
-export function joinLine(queue: QueueState, consumer: QueueConsumer): void {
+export function joinSingleActive(queue: QueueState, consumer: QueueConsumer): void {
   if (consumer.state === 'active') {
     queue.singleActive = consumer;
     return;
@@ -42,7 +42,7 @@ function nextInLine(state: ShardState, { waiting }: QueueState): QueueConsumer |
 }
 
 /** Called when a consumer begins or gets credit. If the client of the active one is suspended, another takes over. */
-export function passOver(state: ShardState, queue: QueueState): void {
+export function skipSuspended(state: ShardState, queue: QueueState): void {
   const { singleActive: active } = queue;
   // One that has gone leaves its place when its messages are back.
   if (active?.isConsuming !== true || !isClientSuspended(state, active)) return;
@@ -55,7 +55,7 @@ export function passOver(state: ShardState, queue: QueueState): void {
   // The line is in the order of age.
   const line = queue.waiting === undefined ? [] : consumersInOrder(queue.waiting);
   queue.waiting = undefined;
-  for (const one of [...line, active].sort((a, b) => a.serial - b.serial)) joinLine(queue, one);
+  for (const one of [...line, active].sort((a, b) => a.serial - b.serial)) joinSingleActive(queue, one);
 }
 
 /**

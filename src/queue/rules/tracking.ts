@@ -33,7 +33,7 @@ import { resultPosition } from './result-positions.ts';
  */
 
 /** A new message has the id of a stored one. */
-function noteLater(state: ShardState, { messages, tracking }: QueueState, id: Digest): void {
+function noteReusedId(state: ShardState, { messages, tracking }: QueueState, id: Digest): void {
   const { living, earlier } = tracking!;
   const position = living.find(id);
   if (position === NOT_FOUND) return;
@@ -53,7 +53,7 @@ export function trackArriving(state: ShardState, queue: QueueState, position: nu
   if (queue.config.track === undefined) return;
   const id = state.arriving.ids?.find(({ header }) => header === TRACKED_ID)?.digest;
   if (id === undefined) return;
-  noteLater(state, queue, id);
+  noteReusedId(state, queue, id);
   queue.tracking!.living.add(id, position);
 }
 
@@ -203,7 +203,7 @@ export function statusOf(state: ShardState, queueId: QueueId, id: Digest, isName
   const position = queue.tracking.positionsOf(id).find(isCancelled);
   return position === undefined
     ? status
-    : { ...livingStatus(state, queue, position, isNamed), knownSinceMs: status.knownSinceMs };
+    : { ...statusInQueue(state, queue, position, isNamed), knownSinceMs: status.knownSinceMs };
 }
 
 /** Whether a message has not ended. */
@@ -222,14 +222,14 @@ export function lastStatus(state: ShardState, queueId: QueueId, id: Digest, isNa
   const knownSinceMs = Math.max(sinceMs, timeMs - config.track.ms, ends.knownSinceMs(timeMs, config.track) ?? 0);
   const position = living.find(id);
   const told = { knownSinceMs, resultAt: resultPosition(state, queueId, id) };
-  if (position !== NOT_FOUND) return { ...livingStatus(state, queue, position, isNamed), ...told };
+  if (position !== NOT_FOUND) return { ...statusInQueue(state, queue, position, isNamed), ...told };
   const found = ends.find(id, timeMs, config.track);
   if (found === undefined) return { state: 'unknown', ...none, knownSinceMs };
   const { how, ...details } = found.page.endAt(found.slot);
   return { state: how, atMs: found.page.timeAt(found.slot), isCancelled: false, ...told, ...details };
 }
 
-export function livingStatus(
+export function statusInQueue(
   state: ShardState,
   queue: QueueState,
   position: number,

@@ -14,14 +14,14 @@ import { noteDeadline } from './next-deadline.ts';
 export function turnMs({ grouped, turns, pace, queuedIds }: QueueState, chunk: ReferenceChunk, i: number): number {
   if (queuedIds?.isFollower(chunk.positionAt(i)) === true) return NEVER;
   if (grouped === undefined) return 0;
-  // With turns, `lineUp` decides this when the message waits.
+  // With turns, `updateOffers` decides this when the message waits.
   if (turns !== undefined) return chunk.storage!.messageGroupOf(i) === 0 ? 0 : NEVER;
   if (hasGroup(grouped.heldGroups, chunk.storage!.messageGroupOf(i))) return NEVER;
   return grouped.isFront(chunk, i) ? (pace?.pauseEndMs(chunk.storage!.messageGroupOf(i)) ?? 0) : NEVER;
 }
 
 /** Makes a message wait for its group's turn. No consumer may have it, and it must not count as ready. */
-export function standBehind(
+export function waitBehindGroup(
   state: ShardState,
   queue: QueueState,
   chunk: ReferenceChunk,
@@ -54,7 +54,7 @@ export function takeTurnOf(state: ShardState, queue: QueueState, position: numbe
   state.tracker.touch(chunk);
   if (turnMs(queue, chunk, slot) > state.timeMs) {
     messages.leaveAside(chunk, slot);
-    standBehind(state, queue, chunk, slot);
+    waitBehindGroup(state, queue, chunk, slot);
     return;
   }
   makeReady(state, queue, chunk, slot);

@@ -10,7 +10,7 @@ export class Circuit {
    * outage.
    */
   readonly row = new Map<number, number>();
-  /** By serial of a consumer: the number of new messages that it has failed since its last success. See also `standLastForProbes`. */
+  /** By serial of a consumer: the number of new messages that it has failed since its last success. See also `moveToBackForProbes`. */
   readonly failures = new Map<number, number>();
   /** After an outage: the maximum number of unacknowledged messages. 0: unlimited. */
   window = 0;

@@ -71,15 +71,15 @@ export class DeadLetterBox extends StatePage {
 
   /** Whether expired messages may become dead letters. Otherwise they wait in their queue, because a million may expire at once. */
   get hasRoomForExpired(): boolean {
-    return this.#isBelow(DEAD_LETTERS_EXPIRED_SHARE);
+    return this.#isBelowShare(DEAD_LETTERS_EXPIRED_SHARE);
   }
 
   /** Whether undeliverable dead letters must be set aside, because others may need the room soon. */
   get isCrowded(): boolean {
-    return !this.#isBelow(DEAD_LETTERS_CROWDED_SHARE);
+    return !this.#isBelowShare(DEAD_LETTERS_CROWDED_SHARE);
   }
 
-  #isBelow(share: number): boolean {
+  #isBelowShare(share: number): boolean {
     return this.#deadLetters.size < this.sizeMax * share && this.bytes < DEAD_LETTER_BYTES_MAX * share;
   }
 

@@ -40,7 +40,7 @@ export class Deadlines {
         deadline.slot = this.#heap.length;
         this.#heap.push(deadline);
       }
-      this.#settle(deadline);
+      this.#sift(deadline);
     }
   }
 
@@ -48,13 +48,13 @@ export class Deadlines {
     const last = this.#heap.pop()!;
     if (last !== deadline) {
       this.#place(last, deadline.slot);
-      this.#settle(last);
+      this.#sift(last);
     }
     deadline.slot = -1;
   }
 
   /** Moves the deadline up or down, until the heap is in order. */
-  #settle(deadline: Deadline): void {
+  #sift(deadline: Deadline): void {
     const heap = this.#heap;
     while (deadline.slot > 0) {
       const parent = heap[(deadline.slot - 1) >> 1]!;

@@ -30,12 +30,12 @@ export class AscendingPositions implements PositionOrder {
   }
 
   putBack(position: number): void {
-    if (this.#positions.size >= this.#tidyAt) this.#tidy();
+    if (this.#positions.size >= this.#tidyAt) this.#dropStale();
     this.#positions.push(position);
   }
 
   /** Messages can expire for weeks while no consumer can take the others, so that `first` is not called. */
-  #tidy(): void {
+  #dropStale(): void {
     const all = this.#positions;
     this.#positions = new ReturnedPositions();
     for (let last = -1; all.size > 0; ) {

@@ -7,7 +7,7 @@ import { NEVER } from '../commands/shard-time.ts';
 import type { StreamOffset } from '../commands/stream-offset.ts';
 import { type ArrivingMessage, NO_PRIORITY } from '../pages/arriving-message.ts';
 import type { PageTracker } from '../pages/checkpoint-pages.ts';
-import { type ChunkPool, isAside, isDated, ReferenceState } from '../pages/chunk-storage.ts';
+import { type ChunkPool, hasDueTime, isAside, ReferenceState } from '../pages/chunk-storage.ts';
 import { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { TimeOrder } from '../pages/time-order.ts';
 import { BehindOrder } from './behind-order.ts';
@@ -192,7 +192,7 @@ export class MessageList {
   setAside(chunk: ReferenceChunk, slot: number, untilMs: number, state: Aside = ReferenceState.delayed): void {
     const { storage } = chunk;
     storage!.states[slot] = state;
-    if (isDated(state)) storage!.dueColumn()[slot] = untilMs;
+    if (hasDueTime(state)) storage!.dueColumn()[slot] = untilMs;
     this.noteAside(chunk, slot);
   }
 

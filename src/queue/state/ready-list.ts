@@ -51,12 +51,12 @@ export class ReadyList {
         this.#returnedGaps--;
       }
       if (this.#returned.size === 0) this.#returned = undefined;
-      if (this.#returnedGaps > 0) this.#passReturnedGaps(places);
+      if (this.#returnedGaps > 0) this.#skipReturnedGaps(places);
       return position;
     }
     const position = this.head;
     this.#advance();
-    if (this.#gaps > 0) this.#passGaps(places);
+    if (this.#gaps > 0) this.#skipGaps(places);
     return position;
   }
 
@@ -65,10 +65,10 @@ export class ReadyList {
     if (position < this.head) {
       if (!this.#returned!.takeLast(position)) this.#returnedGaps++;
       if (this.#returned!.size === 0) this.#returned = undefined;
-      this.#passReturnedGaps(places);
+      this.#skipReturnedGaps(places);
     } else {
       this.#gaps++;
-      this.#passGaps(places);
+      this.#skipGaps(places);
     }
   }
 
@@ -96,7 +96,7 @@ export class ReadyList {
   goOnAt(start: number): void {
     if (start === this.tail) return;
     if (this.head === this.tail) this.head = start;
-    else this.#leaveOut(this.tail, start);
+    else this.#addSkippedRange(this.tail, start);
     this.tail = start;
   }
 
@@ -107,7 +107,7 @@ export class ReadyList {
   chunkGone(start: number, end: number): void {
     if (start <= this.head) return;
     this.#gaps -= end - start;
-    this.#leaveOut(start, end);
+    this.#addSkippedRange(start, end);
   }
 
   /** Removes all ready messages. */
@@ -132,14 +132,14 @@ export class ReadyList {
   }
 
   /** Moves `head` to the first ready message, or to the tail. */
-  #passGaps(places: PositionStates): void {
+  #skipGaps(places: PositionStates): void {
     while (this.#gaps > 0 && !places.isReady(this.head)) {
       this.#advance();
       this.#gaps--;
     }
   }
 
-  #passReturnedGaps(places: PositionStates): void {
+  #skipReturnedGaps(places: PositionStates): void {
     while (this.#returnedGaps > 0 && !places.isReady(this.#returned!.first)) {
       this.#returned!.pop();
       this.#returnedGaps--;
@@ -147,7 +147,7 @@ export class ReadyList {
     }
   }
 
-  #leaveOut(start: number, end: number): void {
+  #addSkippedRange(start: number, end: number): void {
     this.#jumps ??= [];
     const jumps = this.#jumps;
     const before = jumps.findIndex(({ to }) => to >= start);

@@ -81,7 +81,7 @@ export class TurnList extends GroupedList {
     const isCurrent = chunk.generation === this.generation;
     const messageGroup = storage.messageGroupOf(slot);
     if (this.hasTurns && messageGroup !== 0 && (isCurrent || storage.states[slot] === ReferenceState.checkedOut))
-      this.#enter(position, messageGroup);
+      this.#addToGroup(position, messageGroup);
     if (isCurrent && storage.states[slot] === ReferenceState.ready) this.listOf(0).relist(position);
     if (!isCurrent || storage.states[slot] !== ReferenceState.reserved) return;
     this.leaveAside(chunk, slot);
@@ -107,10 +107,10 @@ export class TurnList extends GroupedList {
 
   override join(position: number, messageGroup: number): void {
     super.join(position, messageGroup);
-    if (this.hasTurns && position < this.regroupFrom) this.#enter(position, messageGroup);
+    if (this.hasTurns && position < this.regroupFrom) this.#addToGroup(position, messageGroup);
   }
 
-  #enter(position: number, messageGroup: number): void {
+  #addToGroup(position: number, messageGroup: number): void {
     const { storage, slot } = this.#placeOf(position);
     let turn = this.#turns.get(messageGroup);
     if (turn === undefined) {
@@ -128,7 +128,7 @@ export class TurnList extends GroupedList {
     if (!this.hasTurns || position >= this.regroupFrom) return super.leave(chunk, slot);
     if (!this.#isInLine(position)) return undefined;
     const turn = this.#turns.get(chunk.storage!.messageGroupOf(slot))!;
-    if (turn.next === position) turn.next = this.#behind(turn, position);
+    if (turn.next === position) turn.next = this.#nextInGroup(turn, position);
     if (isOut(chunk.storage!.states[slot]!)) turn.out--;
     else withdraw(turn, position);
     const next = super.leave(chunk, slot);
@@ -151,7 +151,7 @@ export class TurnList extends GroupedList {
 
   /** The first message that waits and is not offered; `NO_MESSAGE`: there is none. */
   nextOf(turn: MessageGroupTurn): number {
-    while (turn.next !== NO_NEIGHBOUR && !this.#isWaiting(turn.next)) turn.next = this.#behind(turn, turn.next);
+    while (turn.next !== NO_NEIGHBOUR && !this.#isWaiting(turn.next)) turn.next = this.#nextInGroup(turn, turn.next);
     const { returned } = turn;
     while (returned !== undefined && returned.size > 0 && !this.#isWaiting(returned.first)) returned.pop();
     const next = turn.next === NO_NEIGHBOUR ? NO_MESSAGE : turn.next;
@@ -161,7 +161,7 @@ export class TurnList extends GroupedList {
   /** Offers the message that `nextOf` has found. */
   offer(turn: MessageGroupTurn, position: number): void {
     const { offered, returned } = turn;
-    if (position === turn.next) turn.next = this.#behind(turn, position);
+    if (position === turn.next) turn.next = this.#nextInGroup(turn, position);
     // A message that an operator took and returned is listed twice.
     else while (returned!.size > 0 && returned!.first === position) returned!.pop();
     if (returned?.size === 0) turn.returned = undefined;
@@ -260,7 +260,7 @@ export class TurnList extends GroupedList {
   }
 
   /** The next message of the group; `NO_NEIGHBOUR`: there is none. */
-  #behind({ messageGroup }: MessageGroupTurn, position: number): number {
+  #nextInGroup({ messageGroup }: MessageGroupTurn, position: number): number {
     const { storage, slot } = this.#placeOf(position);
     const next = storage.messageGroups!.next.at(slot);
     return next === this.frontOf(messageGroup) || next >= this.regroupFrom ? NO_NEIGHBOUR : next;

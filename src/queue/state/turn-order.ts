@@ -34,7 +34,7 @@ export class TurnOrder extends ReadyList {
 
   /** -1: no message is ready. */
   override get first(): number {
-    this.#takeIn();
+    this.#pushLatest();
     while (this.#order.size > 0) {
       const [position, turn] = [this.#order.firstPosition, this.#order.firstMs];
       const isReady = this.#turns.isReady(position);
@@ -58,7 +58,7 @@ export class TurnOrder extends ReadyList {
   }
 
   override putBack(position: number): void {
-    this.#takeIn();
+    this.#pushLatest();
     this.#size++;
     this.#order.push(0, position);
   }
@@ -68,7 +68,7 @@ export class TurnOrder extends ReadyList {
   }
 
   override standAside(): void {
-    this.#takeIn();
+    this.#pushLatest();
     this.head = this.tail;
     this.#size++;
     this.#latest = this.tail - 1;
@@ -91,7 +91,7 @@ export class TurnOrder extends ReadyList {
 
   override restoreGaps(): void {}
 
-  #takeIn(): void {
+  #pushLatest(): void {
     if (this.#latest !== NOTHING) this.#order.push(0, this.#latest);
     this.#latest = NOTHING;
   }

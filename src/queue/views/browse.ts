@@ -19,7 +19,7 @@ import type { Notes } from '../pages/notes.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { lastFailure, type PastAttempt } from '../rules/failures.ts';
 import { groupsLeft } from '../rules/held-message-groups.ts';
-import { contentOf } from '../rules/moving.ts';
+import { remainingContent } from '../rules/moving.ts';
 import {
   type MissingRelease,
   missingRelease,
@@ -267,7 +267,7 @@ export class QueueBrowser {
     // The new shard keeps the last numbers. They must not tell of consumers that no longer take from this one, or of a circuit breaker.
     const oldest = this.#oldestEntry(id);
     const waitingSinceMs = oldest && this.#state.entryTimes.timeOf(oldest);
-    const present = contentOf(queue) === 'messages' && { ...counts, waitingSinceMs };
+    const present = remainingContent(queue) === 'messages' && { ...counts, waitingSinceMs };
     const { applied: entry } = this.#state;
     const { end } = queue.messages;
     const endings = queueEndings(queue);

@@ -4,9 +4,9 @@ import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { isHalfOpen } from '../rules/circuit-breaker.ts';
 import { nextPosition } from '../rules/delivery.ts';
-import { breakerWait, KINDS, type QueueWait, standstillOf, takerWait, type Wait, waitFor } from '../rules/gate.ts';
+import { blockedReasonOf, breakerWait, KINDS, type QueueWait, takerWait, type Wait, waitFor } from '../rules/gate.ts';
 import { missingRelease, withoutRelease } from '../rules/needed-releases.ts';
-import { mayGo } from '../rules/pace.ts';
+import { rateAllows } from '../rules/pace.ts';
 import { consumersInOrder } from '../state/consumer-rings.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
 import { Wish } from '../state/permits.ts';
@@ -79,7 +79,7 @@ const permitWait = ({ permits }: QueueState) =>
 
 function idleReason(state: ShardState, queue: QueueState, consumer: QueueConsumer): IdleReason {
   const { messages } = queue;
-  const standstill = consumer.wait ?? standstillOf(state, queue) ?? (queue.circuit?.isOpen ? 'outage' : undefined);
+  const standstill = consumer.wait ?? blockedReasonOf(state, queue) ?? (queue.circuit?.isOpen ? 'outage' : undefined);
   if (standstill !== undefined) return standstill;
   if (isHalfOpen(queue, consumer)) return 'trials';
   if (consumer.isReader) return nextPosition(queue, consumer) < messages.tail ? 'next' : 'none';
@@ -91,11 +91,11 @@ function idleReason(state: ShardState, queue: QueueState, consumer: QueueConsume
 
 function* waitingMessages(state: ShardState, queue: QueueState): Generator<WaitingMessages> {
   const { ready, reserved, suspects, behind, delayed, firstDueMs } = queue.messages;
-  const held = (mayGo(state, queue) ? breakerWait(state, queue, 'ready') : 'rate') ?? permitWait(queue);
+  const held = (rateAllows(state, queue) ? breakerWait(state, queue, 'ready') : 'rate') ?? permitWait(queue);
   // Limits also hold back workers that poll. The queue knows these once they have got a message, or have missed a permit.
   const isPolled = held === 'shared-limit' || (held !== undefined && queue.consumers !== undefined);
   const isUnused = queue.consumerCount === 0 && !isPolled;
-  const standstill = standstillOf(state, queue) ?? (isUnused ? 'no-consumer' : undefined);
+  const standstill = blockedReasonOf(state, queue) ?? (isUnused ? 'no-consumer' : undefined);
   const missing = standstill === undefined ? withoutRelease(queue) : 0;
   const reason = standstill ?? held ?? 'consumers';
   yield { reason, messages: ready + suspects + reserved - missing };

@@ -40,11 +40,11 @@ export function checkInvariants(state: ShardState): void {
     if (queue.turns === undefined) checkMessageGroups(state, queue);
     else checkTurns(state, queue.turns);
     countLarge(queue, large);
-    noted += notedIn(queue);
+    noted += countWithNotes(queue);
   }
   for (const queue of state.pending.deletedQueues()) {
     countLarge(queue, large);
-    noted += notedIn(queue);
+    noted += countWithNotes(queue);
   }
   assert(noted === state.noted, () => `${noted} messages have notes, ${state.noted} are counted`);
   assert(ready === counters.ready, () => `${ready} messages are ready, ${counters.ready} are counted`);
@@ -248,7 +248,7 @@ function checkSingleActive(queue: QueueState): void {
 }
 
 /** The number of messages with notes. Those that are gone must have none. */
-function notedIn({ id, messages }: QueueState): number {
+function countWithNotes({ id, messages }: QueueState): number {
   let noted = 0;
   for (const { storage } of messages.chunks?.values() ?? []) {
     for (const slot of storage?.notes?.keys() ?? []) {

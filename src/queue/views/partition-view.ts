@@ -3,7 +3,7 @@ import type { CommandOf, KnownId, SessionPosition } from '../commands/command-ta
 import { HELD_GROUPS_MAX } from '../commands/limits.ts';
 import type { PartitionNumbers } from '../commands/partition-numbers.ts';
 import { hasManyDelayedGroups } from '../rules/delayed-groups.ts';
-import { contentOf, haveArrived } from '../rules/moving.ts';
+import { hasAllCommands, remainingContent } from '../rules/moving.ts';
 import { encodeRepeats } from '../rules/partition-changes.ts';
 import { allIds } from '../rules/remembered-ids.ts';
 import type { HeldMessageGroups } from '../state/queue-totals.ts';
@@ -39,7 +39,7 @@ export class PartitionView {
     const queue = this.#state.queues.get(id);
     const { messages, totals, exclusiveConsumer, pausedMs, rateSet, repeats } = queue ?? {};
     return {
-      left: queue && contentOf(queue),
+      left: queue && remainingContent(queue),
       ready: messages === undefined ? 0 : messages.waiting + messages.delayed,
       readyBytes: messages === undefined ? 0 : messages.readyBytes + messages.delayedBytes,
       isHolding: (totals?.heldFrom?.size ?? 0) > 0,
@@ -80,7 +80,7 @@ export class PartitionView {
   }
 
   haveArrived(sessions: readonly SessionPosition[]): boolean {
-    return haveArrived(this.#state, sessions);
+    return hasAllCommands(this.#state, sessions);
   }
 
   /** The message groups in this partition that fulfil the condition. */

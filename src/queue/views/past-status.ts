@@ -5,7 +5,7 @@ import type { MessageStatus } from '../commands/message-status.ts';
 import { type EndPage, REPLAYED } from '../pages/end-page.ts';
 import { NOT_FOUND } from '../pages/id-table.ts';
 import { arrivalMs, offsetOfCopy } from '../rules/history-copies.ts';
-import { earlierKey, isLiving, lastStatus, livingStatus } from '../rules/tracking.ts';
+import { earlierKey, isLiving, lastStatus, statusInQueue } from '../rules/tracking.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
@@ -20,7 +20,7 @@ export interface PastStatus {
 type Known = { readonly position: number } | { readonly page: EndPage; readonly slot: number };
 
 /** The messages with one id. */
-interface Namesakes {
+interface SameIdMessages {
   /** The message that `lastStatus` describes. */
   readonly last: Known | undefined;
   /** By their offsets in the history. The last replay has the key `REPLAYED`, the last message without a known offset `undefined`. */
@@ -36,7 +36,7 @@ export class PastStatuses {
   readonly #state: ShardState;
   readonly #queue: QueueState | undefined;
   /** Only ids with several messages. */
-  readonly #namesakes = new Map<string, Namesakes>();
+  readonly #namesakes = new Map<string, SameIdMessages>();
   #earlier: Map<string, number[]> | undefined;
 
   constructor(state: ShardState, queue: QueueId) {
@@ -50,7 +50,7 @@ export class PastStatuses {
     if (queue?.history === undefined || queue.config.track === undefined) return undefined;
     const { messages } = queue.history;
     if (offset < messages.head || offset >= messages.tail) return undefined;
-    const { last, byOffset, lastOffset } = this.#namesakesOf(queue, id);
+    const { last, byOffset, lastOffset } = this.#messagesWithId(queue, id);
     const own =
       byOffset.get(offset) ?? queue.tracking!.ends.find(earlierKey(id, offset), this.#state.timeMs, queue.config.track);
     const replay = byOffset.get(REPLAYED);
@@ -67,12 +67,12 @@ export class PastStatuses {
 
   #earlierStatus(queue: QueueState, known: Known): MessageStatus {
     const knownSinceMs = queue.tracking!.sinceMs;
-    if ('position' in known) return { ...livingStatus(this.#state, queue, known.position, true), knownSinceMs };
+    if ('position' in known) return { ...statusInQueue(this.#state, queue, known.position, true), knownSinceMs };
     const { how, ...details } = known.page.endAt(known.slot);
     return { state: how, atMs: endMs(known), isCancelled: false, knownSinceMs, ...details };
   }
 
-  #namesakesOf(queue: QueueState, id: Digest): Namesakes {
+  #messagesWithId(queue: QueueState, id: Digest): SameIdMessages {
     const key = id.join();
     const cached = this.#namesakes.get(key);
     if (cached !== undefined) return cached;

@@ -99,7 +99,7 @@ export function unsettledAfter(state: ShardState, consumer: QueueConsumer, numbe
 }
 
 /** The number of consumers with a priority below 0, such as links of federation. All others precede them. */
-export function lastConsumers({ consumers }: QueueState): number {
+export function lowPriorityConsumers({ consumers }: QueueState): number {
   let count = 0;
   for (const consumer of consumers?.values() ?? []) if (consumer.priority < 0 && consumer.isConsuming) count++;
   return count;

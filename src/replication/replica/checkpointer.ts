@@ -46,7 +46,7 @@ export interface CheckpointerOptions {
  * Returns lower limits for some replicas. Otherwise groups with the same load, and all replicas of a group, would write their checkpoints
  * at the same moment.
  */
-export function spreadOut(options: CheckpointerOptions, group: GroupId, node: NodeId): CheckpointerOptions {
+export function staggeredLimits(options: CheckpointerOptions, group: GroupId, node: NodeId): CheckpointerOptions {
   const share = 1 - ((5 * group + 3 * node) % 8) / 16;
   const { entries, bytes, idleMs } = options;
   return { ...options, entries: Math.ceil(entries * share), bytes: bytes * share, idleMs: idleMs * share };

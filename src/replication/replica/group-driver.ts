@@ -158,12 +158,12 @@ export class GroupDriver<Effects> {
   step(message: RaftMessage): void {
     if (this.#isSwitching || this.#stopped) return;
     if (message.from === this.#raft.leader) this.#silentTicks = 0;
-    this.#raft.step(message.type === 'append-request' ? this.#withOwnPayloads(message) : message);
+    this.#raft.step(message.type === 'append-request' ? this.#copyPayloads(message) : message);
     this.#deps.wake();
   }
 
   /** Copies the payloads, because entries stay in memory for long and must not keep the chunk that they arrived in (R20). */
-  #withOwnPayloads(message: AppendRequest): AppendRequest {
+  #copyPayloads(message: AppendRequest): AppendRequest {
     if (message.entries.length === 0) return message;
     const { group } = this.#options;
     const { journal } = this.#deps;
@@ -290,7 +290,7 @@ export class GroupDriver<Effects> {
       proposals.clear();
       return;
     }
-    while (!proposals.isEmpty && this.#mayPropose && !this.#gathers()) {
+    while (!proposals.isEmpty && this.#mayPropose && !this.#waitsForMore()) {
       this.#pace.begin(this.#deps.monotonicMs(), proposals.count);
       const result = this.#raft.propose(proposals.takeEntry(this.#deps.entryTimeMs()));
       assert(result.proposed, 'the core refused a proposal, although it accepts proposals');
@@ -298,7 +298,7 @@ export class GroupDriver<Effects> {
   }
 
   /** Returns whether waiting batches should wait for more; a timer then ends the delay. */
-  #gathers(): boolean {
+  #waitsForMore(): boolean {
     const { proposals, monotonicMs, after } = this.#deps;
     const waitMs = this.#pace.waitMs(monotonicMs(), proposals.count, proposals.bytes);
     if (waitMs <= 0) return false;
@@ -336,7 +336,7 @@ export class GroupDriver<Effects> {
       if (context < 0) this.#roundEnded(context, true);
       else this.#deps.listener.roundConfirmed(context);
     }
-    for (const fetch of ready.fetches) this.#serve(fetch);
+    for (const fetch of ready.fetches) this.#fetchForPeer(fetch);
     if (ready.snapshotsWanted.length > 0) this.#deps.snapshotsWanted(ready.snapshotsWanted);
     if (ready.install !== undefined) this.#deps.install(ready.install);
     ready.evicted.forEach(Arena.release);
@@ -369,7 +369,7 @@ export class GroupDriver<Effects> {
   }
 
   /** Reads entries for a slow peer that are no longer in memory. */
-  #serve(fetch: Fetch): void {
+  #fetchForPeer(fetch: Fetch): void {
     this.#deps.journal.readEntries(this.group, fetch.from, fetch.to, fetch.bytesMax, entries => {
       if (this.#stopped) return;
       this.#raft.entriesFetched(fetch.peer, entries);

@@ -8,7 +8,7 @@ import type { Membership, RaftMessage } from '../../raft/messages.ts';
 import { Raft, type RaftOptions } from '../../raft/raft.ts';
 import type { StateMachine } from '../../raft/state-machine.ts';
 import { FrameKind } from '../transport/frames.ts';
-import { Checkpointer, type CheckpointerOptions, spreadOut } from './checkpointer.ts';
+import { Checkpointer, type CheckpointerOptions, staggeredLimits } from './checkpointer.ts';
 import { GroupDriver, type GroupListener } from './group-driver.ts';
 import type { HostedGroup } from './group-host.ts';
 import type { CleanableGroup } from './journal-cleaner.ts';
@@ -119,7 +119,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
     this.#proposals = this.#createProposals(options);
     this.driver = this.#createDriver(options, beginning);
     this.#source = this.#createSource(options);
-    this.#checkpointer = new Checkpointer(spreadOut(options.checkpoints, replicated.group, beginning.id), {
+    this.#checkpointer = new Checkpointer(staggeredLimits(options.checkpoints, replicated.group, beginning.id), {
       driver: this.driver,
       machine: replicated.machine,
       store: deps.store,

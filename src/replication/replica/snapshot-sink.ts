@@ -69,7 +69,7 @@ const ASKED_SHARE = 1 / 4;
 const UNPACED: SnapshotSinkDependencies['pace'] = { taken: () => undefined };
 
 type Straggler = Extract<SnapshotItem, { kind: 'straggler' }>;
-type Kept = Extract<SnapshotItem, { kind: 'kept' }>;
+type KeptItem = Extract<SnapshotItem, { kind: 'kept' }>;
 
 /** The follower's part of a snapshot transfer. */
 export class SnapshotSink {
@@ -98,7 +98,7 @@ export class SnapshotSink {
     const held = this.#isOwnTrusted ? store.heldRecords(group, this.#deps.committed()) : [];
     const deps = this.#isPaced ? this.#deps : { ...this.#deps, pace: UNPACED };
     this.#transfer = new IncomingSnapshot(install, generation, held, this.#options, deps, outcome =>
-      this.#over(outcome),
+      this.#onTransferEnd(outcome),
     );
   }
 
@@ -127,7 +127,7 @@ export class SnapshotSink {
     this.#transfer = undefined;
   }
 
-  #over(outcome: TransferOutcome): void {
+  #onTransferEnd(outcome: TransferOutcome): void {
     const { group } = this.#options;
     const { logger, driver } = this.#deps;
     const about = { group, leader: this.#transfer?.install.from, index: this.#transfer?.install.snapshot.last.index };
@@ -167,7 +167,7 @@ class IncomingSnapshot {
   readonly #held: SnapshotRequest['held'];
   readonly #options: SnapshotSinkOptions;
   readonly #deps: SnapshotSinkDependencies;
-  readonly #over: (outcome: TransferOutcome) => void;
+  readonly #onTransferEnd: (outcome: TransferOutcome) => void;
   readonly #reader = new SnapshotReader();
   readonly #counts: TransferCounts = { pages: 0, bodies: 0, kept: 0, stragglers: 0 };
   #writer: CheckpointWriter | undefined;
@@ -208,7 +208,7 @@ class IncomingSnapshot {
     this.#held = held;
     this.#options = options;
     this.#deps = deps;
-    this.#over = over;
+    this.#onTransferEnd = over;
     this.#askedMs = deps.monotonicMs();
     this.#pin = deps.store.pin(options.group);
     void this.#open();
@@ -310,7 +310,7 @@ class IncomingSnapshot {
     const { group } = this.#options;
     const pages = items.flatMap(item => (item.kind === 'page' ? [item.page] : []));
     const stragglers = items.filter((item): item is Straggler => item.kind === 'straggler');
-    const kept = items.filter((item): item is Kept => item.kind === 'kept');
+    const kept = items.filter((item): item is KeptItem => item.kind === 'kept');
     this.#counts.pages += pages.length;
     this.#counts.stragglers += stragglers.length;
     this.#counts.kept += kept.length;
@@ -392,7 +392,7 @@ class IncomingSnapshot {
       this.#isOver = true;
       this.#pin.release();
       checkpointer.resume({ isReplaced: true });
-      this.#over({ installed: true, counts: this.#counts });
+      this.#onTransferEnd({ installed: true, counts: this.#counts });
       void store.keepGeneration(group, this.#generation);
     });
     if (!this.isSwitching) this.abandon();
@@ -400,6 +400,6 @@ class IncomingSnapshot {
 
   #fail(reason: string, cause?: FailureCause): void {
     if (this.#isOver) return;
-    this.#over({ installed: false, reason, cause });
+    this.#onTransferEnd({ installed: false, reason, cause });
   }
 }

@@ -237,7 +237,7 @@ class OutgoingSnapshot {
     this.#attempt ??= attempt;
     if (from < this.#first || attempt !== this.#attempt) return false;
     this.#usedMs = this.#deps.monotonicMs();
-    this.#making ??= this.#make(new HeldEntries(held));
+    this.#making ??= this.#generateChunks(new HeldEntries(held));
     for (; this.#first < from; this.#first++) this.#release(this.#first);
     if (again || this.#next < from) this.#next = from;
     this.#through = Math.max(this.#through, through);
@@ -265,10 +265,10 @@ class OutgoingSnapshot {
       this.#deps.send(this.peer, { transfer: this.number, last: this.snapshot.last, number: this.#next }, pieces);
     }
     const isShort = this.#made - this.#next < CHUNKS_READY;
-    if (isShort && !this.#isComplete && !this.#isMaking) void this.#makeMore();
+    if (isShort && !this.#isComplete && !this.#isMaking) void this.#makeNextChunks();
   }
 
-  async #makeMore(): Promise<void> {
+  async #makeNextChunks(): Promise<void> {
     this.#isMaking = true;
     const { done, value } = await asserted(this.#making, 'chunks are made after the transfer has begun').next();
     this.#isMaking = false;
@@ -278,7 +278,7 @@ class OutgoingSnapshot {
     this.#send();
   }
 
-  async *#make(held: HeldEntries): AsyncGenerator<ChunkPieces[]> {
+  async *#generateChunks(held: HeldEntries): AsyncGenerator<ChunkPieces[]> {
     const { store, liveReferences, nextTurn } = this.#deps;
     const { group, chunkBytes, pageBytes } = this.#options;
     const writer = new SnapshotWriter(chunkBytes);

@@ -71,7 +71,7 @@ export class StragglerSweep {
       const group = this.#deps.group(id);
       if (group === undefined || this.#isStopped) return;
       const last = piece.at(-1);
-      dead = dead.concat(await this.#deadOf(group, piece));
+      dead = dead.concat(await this.#deadStragglers(group, piece));
       if (last === undefined || dead.length >= this.#options.deadMax) {
         await this.#delete(group, dead);
         dead = [];
@@ -82,7 +82,7 @@ export class StragglerSweep {
   }
 
   /** Entries that are not applied here yet belong to a snapshot that is being received. */
-  async #deadOf(group: CleanableGroup, piece: readonly StragglerId[]): Promise<StragglerId[]> {
+  async #deadStragglers(group: CleanableGroup, piece: readonly StragglerId[]): Promise<StragglerId[]> {
     const { applied } = group;
     const known = piece.filter(({ entry }) => entry <= applied);
     const first = known[0]?.entry;

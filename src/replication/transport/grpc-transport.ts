@@ -9,7 +9,7 @@ import { GrpcLink, type LaneBounds } from './grpc-link.ts';
 import { CalledHandshake, type HandshakeOptions } from './handshake.ts';
 import { widenReceiveWindow } from './http2-stream.ts';
 import { LinkOffers } from './link-offers.ts';
-import { findMisnomer, type LinkSecurity, whenTlsIsKnown } from './link-security.ts';
+import { findHostMismatch, type LinkSecurity, whenTlsIsKnown } from './link-security.ts';
 import { listenEverywhere } from './listen-everywhere.ts';
 import { HANDSHAKE, HANDSHAKE_TIMEOUT_MS, LANE_METHODS, LINK_TOKEN, SERVER_OPTIONS } from './node-service.ts';
 import { type LookUp, PeerAddresses, parseAddress } from './peer-address.ts';
@@ -68,7 +68,7 @@ export class GrpcTransport implements Transport {
   readonly #injector: ConnectionInjector;
   readonly #socketServers = new Map<string, SocketServer>();
   readonly #sockets = new Map<string, Socket>();
-  readonly #strangers: Strangers;
+  readonly #strangers: UnauthenticatedPeers;
   readonly #dirty: GrpcLink[] = [];
   #isClosed = false;
 
@@ -77,7 +77,7 @@ export class GrpcTransport implements Transport {
     this.#listener = dependencies.listener;
     this.#clock = dependencies.clock;
     this.#security = dependencies.security;
-    this.#strangers = new Strangers(STRANGERS_MAX, this.#clock);
+    this.#strangers = new UnauthenticatedPeers(STRANGERS_MAX, this.#clock);
     this.#refusals = new Refusals((peer, reason) => this.#isClosed || this.#listener.refused(peer, reason));
     this.#offers = new LinkOffers(this.#clock, (peer, lanes) =>
       this.#linked(peer, { streams: lanes, destroy: () => this.#destroySockets(LANES.map(lane => lanes[lane])) }, true),
@@ -215,7 +215,7 @@ export class GrpcTransport implements Transport {
     const certificate = call.getAuthContext()?.sslPeerCertificate;
     const options = this.#handshakeOptions();
     const decide = (peer: NodeIdentity): LinkDecision => {
-      const misnomer = certificate && findMisnomer(certificate, parseAddress(peer.address)?.host ?? '');
+      const misnomer = certificate && findHostMismatch(certificate, parseAddress(peer.address)?.host ?? '');
       return misnomer === undefined
         ? options.decide(peer)
         : { accept: false, reason: `node '${peer.nodeName}': its ${misnomer}` };
@@ -326,7 +326,7 @@ export class Refusals {
 /** Covers a handshake and the opening of the lanes. */
 const LINK_SETUP_TIMEOUT_MS = 2 * HANDSHAKE_TIMEOUT_MS;
 
-interface Stranger {
+interface UnauthenticatedPeer {
   readonly socket: Socket;
   readonly cancel: () => void;
 }
@@ -335,11 +335,11 @@ interface Stranger {
  * Connections that have not proved yet to come from another node. Their number and time are limited, so that unknown callers cannot use up
  * the process's file descriptors. If there are too many, the oldest is closed, because a real node is recognised at once.
  */
-class Strangers {
+class UnauthenticatedPeers {
   readonly #max: number;
   readonly #clock: Pick<Clock, 'after'>;
   /** Callers by address, in the order of their arrival. */
-  readonly #callers = new Map<string, Stranger>();
+  readonly #callers = new Map<string, UnauthenticatedPeer>();
 
   constructor(max: number, clock: Pick<Clock, 'after'>) {
     this.#max = max;

@@ -75,7 +75,7 @@ export class CallerHandshake {
       return fromPeer(this.#expectedName, step.value.reason, isFinal);
     }
     if (step?.case === 'challenge' && this.#agreed === undefined) {
-      return this.#challenged(step.value.hello, step.value.proof);
+      return this.#onChallenge(step.value.hello, step.value.proof);
     }
     if (step?.case === 'verdict' && this.#agreed !== undefined) {
       return {
@@ -86,12 +86,12 @@ export class CallerHandshake {
     return refuse(this.#expectedName, NOT_UNDERSTOOD);
   }
 
-  #challenged(helloBytes: Uint8Array, proof: Uint8Array): HandshakeProgress {
+  #onChallenge(helloBytes: Uint8Array, proof: Uint8Array): HandshakeProgress {
     const { secret, identity } = this.#options;
     const hello = decodeHello(helloBytes);
     if (hello === undefined) return refuse(this.#expectedName, NOT_UNDERSTOOD);
     this.calledName = hello.nodeName;
-    const misfit = findMisfit(identity, hello, this.#address);
+    const misfit = findMismatch(identity, hello, this.#address);
     if (misfit !== undefined) return refuse(this.#expectedName, misfit);
     if (hello.nodeName !== this.#expectedName) {
       return refuse(
@@ -130,17 +130,17 @@ export class CalledHandshake {
   receive(message: Uint8Array): HandshakeProgress {
     const step = decodeStep(message);
     if (step?.case === 'refusal') return fromPeer(this.#callerName(), step.value.reason);
-    if (step?.case === 'hello' && this.#hello === undefined) return this.#greeted(step.value);
-    if (step?.case === 'proof' && this.#transcript !== undefined) return this.#proved(step.value.proof);
+    if (step?.case === 'hello' && this.#hello === undefined) return this.#onHello(step.value);
+    if (step?.case === 'proof' && this.#transcript !== undefined) return this.#onProof(step.value.proof);
     return refuse(this.#callerName(), NOT_UNDERSTOOD);
   }
 
-  #greeted(helloBytes: Uint8Array): HandshakeProgress {
+  #onHello(helloBytes: Uint8Array): HandshakeProgress {
     const { secret, identity } = this.#options;
     const hello = decodeHello(helloBytes);
     if (hello === undefined) return refuse(undefined, NOT_UNDERSTOOD);
     this.#hello = hello;
-    const misfit = findMisfit(identity, hello, this.#callerAddress);
+    const misfit = findMismatch(identity, hello, this.#callerAddress);
     if (misfit !== undefined) return refuse(hello.nodeName, misfit, false, identity.nodeName);
     const ownHello = encodeHello(identity);
     this.#transcript = transcriptOf(helloBytes, ownHello);
@@ -157,7 +157,7 @@ export class CalledHandshake {
     };
   }
 
-  #proved(proof: Uint8Array): HandshakeProgress {
+  #onProof(proof: Uint8Array): HandshakeProgress {
     const { secret, identity } = this.#options;
     const hello = this.#hello;
     const transcript = this.#transcript;
@@ -182,7 +182,7 @@ const NOT_UNDERSTOOD = 'the handshake was not understood';
 const SECRET_DIFFERS = 'the shared secret differs';
 
 /** Explains why two nodes cannot belong to one cluster; undefined if they can. */
-function findMisfit(own: NodeIdentity, peer: Hello, address: string): string | undefined {
+function findMismatch(own: NodeIdentity, peer: Hello, address: string): string | undefined {
   if (peer.protocolMin > PROTOCOL_MAX || peer.protocolMax < PROTOCOL_MIN) {
     return (
       `node '${peer.nodeName}' speaks node protocol ${peer.protocolMin} to ${peer.protocolMax}, ` +

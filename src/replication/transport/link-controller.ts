@@ -3,7 +3,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { Random } from '../../lib/random.ts';
 import { reached } from '../../lib/reached.ts';
-import { detourTo, type Hearsay, hearersOf, missingNodes } from './detours.ts';
+import { detourTo, missingNodes, nodesLinkedTo, type PeerReachability } from './detours.ts';
 import { FrameKind } from './frames.ts';
 import { decodeNames, encodeNames } from './relay-codec.ts';
 import { RelayedLinks } from './relayed-links.ts';
@@ -78,7 +78,7 @@ export class LinkController implements TransportListener {
       ended: (link, reason) => {
         listener.disconnected(link, reason);
         const direct = this.#direct.get(link.peer.nodeName);
-        if (direct !== undefined) this.#use(direct);
+        if (direct !== undefined) this.#useDirectLink(direct);
       },
     });
     this.#cancel = clock.every(options.tickMs, () => this.#tick());
@@ -123,7 +123,7 @@ export class LinkController implements TransportListener {
     this.#doubted.delete(name);
     if (isUsed) this.#listener.connected(link);
     else this.#unusedCount++;
-    this.#tellHearing();
+    this.#announceDirectPeers();
   }
 
   disconnected(link: PeerLink, reason: string): void {
@@ -134,7 +134,7 @@ export class LinkController implements TransportListener {
   /** A firewall may refuse the connections to a running node. A node that others hear therefore counts as running. */
   processGone(name: string): void {
     this.#doubted.add(name);
-    this.#checkDoubted();
+    this.#checkSuspectedPeers();
   }
 
   received(link: PeerLink, lane: Lane, kind: number, group: number, payload: Uint8Array): void {
@@ -152,13 +152,13 @@ export class LinkController implements TransportListener {
       return;
     }
     if (kind === FrameKind.hears) {
-      this.#heard(link, decodeNames(payload));
+      this.#onDirectPeers(link, decodeNames(payload));
       return;
     }
     if (this.#unusedCount > 0) {
       // The other end uses the direct link again, so all its next frames arrive here.
       const direct = this.#direct.get(link.peer.nodeName);
-      if (direct?.link === link) this.#use(direct);
+      if (direct?.link === link) this.#useDirectLink(direct);
     }
     if (kind !== FrameKind.linkUsed) this.#listener.received(link, lane, kind, group, payload);
   }
@@ -171,10 +171,10 @@ export class LinkController implements TransportListener {
         reached('links.silent');
         this.#end(direct, `nothing was heard for ${(silentTicks * tickMs) / 1_000} s`);
         this.#missing.set(direct.link.peer.nodeName, { ticks: missingTicks, attempts: 0 });
-      } else if (direct.ageTicks >= wholeTicks) this.#use(direct);
+      } else if (direct.ageTicks >= wholeTicks) this.#useDirectLink(direct);
     }
     this.#relayed.tick();
-    this.#tellHearing();
+    this.#announceDirectPeers();
     this.#checkForMissing();
   }
 
@@ -206,11 +206,11 @@ export class LinkController implements TransportListener {
     this.#relayed.endAll(({ carrier }) => carrier === link, `the link to ${name} broke`);
     if (isUsed) this.#listener.disconnected(link, reason);
     else this.#unusedCount--;
-    this.#tellHearing();
-    this.#checkDoubted();
+    this.#announceDirectPeers();
+    this.#checkSuspectedPeers();
   }
 
-  #use(direct: DirectLink): void {
+  #useDirectLink(direct: DirectLink): void {
     if (direct.isUsed) return;
     direct.isUsed = true;
     this.#unusedCount--;
@@ -218,18 +218,18 @@ export class LinkController implements TransportListener {
     this.#relayed.get(link.peer.nodeName)?.end('the direct link works again');
     link.send('control', FrameKind.linkUsed, 0, new Uint8Array(0));
     this.#listener.connected(link);
-    this.#tellHearing();
+    this.#announceDirectPeers();
   }
 
   // ---- The nodes that each node hears ----
 
-  #tellHearing(): void {
+  #announceDirectPeers(): void {
     const names = [...this.#direct].filter(([, { isUsed }]) => isUsed).map(([name]) => name);
     const payload = encodeNames(names);
     for (const { link } of this.#direct.values()) link.send('control', FrameKind.hears, 0, payload);
   }
 
-  #heard(from: PeerLink, names: readonly string[]): void {
+  #onDirectPeers(from: PeerLink, names: readonly string[]): void {
     const direct = this.#direct.get(from.peer.nodeName);
     if (direct?.link !== from) return;
     direct.silentTicks = 0;
@@ -239,16 +239,16 @@ export class LinkController implements TransportListener {
       ({ carrier, peer }) => carrier === from && !hears.has(peer.nodeName),
       `${from.peer.nodeName} has lost its link to that node, too`,
     );
-    this.#checkDoubted();
+    this.#checkSuspectedPeers();
   }
 
-  #hearsay(): Hearsay {
+  #reachability(): PeerReachability {
     return new Map([...this.#direct].flatMap(([name, { isUsed, hears = NOBODY }]) => (isUsed ? [[name, hears]] : [])));
   }
 
-  #checkDoubted(): void {
+  #checkSuspectedPeers(): void {
     for (const name of this.#doubted) {
-      if (hearersOf(name, this.#hearsay()).length > 0) continue;
+      if (nodesLinkedTo(name, this.#reachability()).length > 0) continue;
       this.#doubted.delete(name);
       this.#listener.processGone(name);
     }
@@ -256,7 +256,7 @@ export class LinkController implements TransportListener {
 
   /** A silent link is replaced at once. A broken one is replaced after `missingTicks`, because it is usually restored before. */
   #checkForMissing(): void {
-    const hearsay = this.#hearsay();
+    const hearsay = this.#reachability();
     const missing = missingNodes(this.#options.nodeName, hearsay);
     for (const name of this.#missing.keys()) if (!missing.includes(name)) this.#missing.delete(name);
     if (missing.length === 0 || this.identity().clusterId === undefined) return;

@@ -34,7 +34,7 @@ export function whenTlsIsKnown(socket: Socket, known: (isTls: boolean) => void):
 }
 
 /** Explains why a node's certificate is not valid for the host at which others reach the node. */
-export const findMisnomer = (certificate: PeerCertificate, host: string): string | undefined =>
+export const findHostMismatch = (certificate: PeerCertificate, host: string): string | undefined =>
   checkServerIdentity(host, certificate) === undefined
     ? undefined
     : `certificate is for ${certificate.subjectaltname ?? 'no host'}, not for ${host}`;
@@ -76,7 +76,7 @@ export function probeSecurely(
       servername: serverName(host),
       ALPNProtocols: ['h2'],
       checkServerIdentity: (_, certificate) => {
-        const misnomer = findMisnomer(certificate, host);
+        const misnomer = findHostMismatch(certificate, host);
         return misnomer === undefined ? undefined : new Error(`its ${misnomer}`);
       },
     });

@@ -32,7 +32,7 @@ export class MessageReader {
         if (this.#headLength === 0 && bytes.length - at >= MESSAGE_HEAD_BYTES) {
           const start = at + MESSAGE_HEAD_BYTES;
           const end = start + bytes.readUInt32BE(at + 1);
-          if (!isTaken(bytes, at)) return false;
+          if (!isValidHeader(bytes, at)) return false;
           if (end <= bytes.length) {
             this.#take(bytes.subarray(start, end));
             at = end;
@@ -44,7 +44,7 @@ export class MessageReader {
         at += headBytes;
         this.#headLength += headBytes;
         if (this.#headLength < MESSAGE_HEAD_BYTES) return true;
-        if (!isTaken(this.#head, 0)) return false;
+        if (!isValidHeader(this.#head, 0)) return false;
         const length = this.#head.readUInt32BE(1);
         if (length > this.#memory.length) this.#memory = Buffer.allocUnsafeSlow(grownCapacity(length));
         this.#message = this.#memory.subarray(0, length);
@@ -64,4 +64,5 @@ export class MessageReader {
   }
 }
 
-const isTaken = (head: Buffer, at: number): boolean => head[at] === 0 && head.readUInt32BE(at + 1) <= MESSAGE_BYTES_MAX;
+const isValidHeader = (head: Buffer, at: number): boolean =>
+  head[at] === 0 && head.readUInt32BE(at + 1) <= MESSAGE_BYTES_MAX;

@@ -126,9 +126,9 @@ export class PeerConnection {
     const hosts = await addresses.resolve(parsed.host);
     const failures: Failure[] = [];
     for (const host of hosts) {
-      if (this.#isSettled()) return undefined;
+      if (this.#isLinkedOrEnded()) return undefined;
       const called = await this.#call({ host, port: parsed.port }, parsed.host);
-      if (this.#isSettled()) return undefined;
+      if (this.#isLinkedOrEnded()) return undefined;
       if (called.done === 'agreed') {
         addresses.found(parsed.host, host);
         return called.retryMs;
@@ -136,7 +136,7 @@ export class PeerConnection {
       failures.push(called);
       if (called.done === 'refused' && addresses.isGood(parsed.host, host)) this.#isGone();
     }
-    if (this.#isSettled()) return undefined;
+    if (this.#isLinkedOrEnded()) return undefined;
     return this.#failed(parsed.host, failures);
   }
 
@@ -164,9 +164,9 @@ export class PeerConnection {
     const where = isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
     const answer = await probe(host, port, clock);
     if (answer !== 'listening') return { done: answer, reason: `${where} ${PROBED[answer]}` };
-    if (this.#isSettled()) return { done: 'agreed', retryMs: undefined };
+    if (this.#isLinkedOrEnded()) return { done: 'agreed', retryMs: undefined };
     const found = security && (await probeSecurely({ host, port }, name, security, clock));
-    if (this.#isSettled()) return { done: 'agreed', retryMs: undefined };
+    if (this.#isLinkedOrEnded()) return { done: 'agreed', retryMs: undefined };
     if (found?.found === 'fault') return { done: 'not-secure', reason: `no TLS with ${where}: ${found.reason}` };
     if (found?.found === 'plain' && security?.isRequired) {
       return { done: 'not-secure', reason: `no TLS with ${where}: it does not use TLS` };
@@ -177,7 +177,7 @@ export class PeerConnection {
     this.#dial = dial;
     const handshake = new CallerHandshake(handshakeOptions(), this.nodeName, this.#address);
     const outcome = await dial.shakeHands(handshake);
-    if (this.#isSettled() || outcome.done !== 'agreed' || !outcome.openLanes) {
+    if (this.#isLinkedOrEnded() || outcome.done !== 'agreed' || !outcome.openLanes) {
       dial.end();
       const { calledName = this.nodeName } = handshake;
       // DNS may still have the former address of the peer, so the refusal of the node that has it now means nothing.
@@ -204,7 +204,7 @@ export class PeerConnection {
     });
   }
 
-  #isSettled(): boolean {
+  #isLinkedOrEnded(): boolean {
     return this.#isEnded || this.#link !== undefined;
   }
 
@@ -222,12 +222,12 @@ export class PeerConnection {
   }
 
   #start(): void {
-    if (this.#isTrying || this.#isSettled()) return;
+    if (this.#isTrying || this.#isLinkedOrEnded()) return;
     this.#cancelRetry();
     this.#isTrying = true;
     void this.#attempt().then(delayMs => {
       this.#isTrying = false;
-      if (this.#isSettled()) return;
+      if (this.#isLinkedOrEnded()) return;
       this.#cancelRetry = this.#dependencies.clock.after(delayMs ?? FIRST_RETRY_MS, () => this.#start());
     });
   }

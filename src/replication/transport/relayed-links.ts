@@ -61,7 +61,7 @@ export class RelayedLinks {
   ask(name: string, carrier: PeerLink): void {
     const number = this.#deps.random.integer(1, 0xffff_ffff);
     this.#asked.set(name, { number, ticks: 0 });
-    this.#tell(carrier, name, number, RelayStep.open, encodeIdentity(this.#deps.listener.identity()));
+    this.#sendStep(carrier, name, number, RelayStep.open, encodeIdentity(this.#deps.listener.identity()));
   }
 
   /** Called when there is a better link: cancels requests and links that are not complete yet. */
@@ -85,7 +85,7 @@ export class RelayedLinks {
     const reader = new ByteReader(payload);
     const head = readRelayHead(reader);
     if (head.to !== this.#deps.self) {
-      this.#carry(carrier, lane, group, payload, head);
+      this.#forwardFrame(carrier, lane, group, payload, head);
       return;
     }
     switch (head.step) {
@@ -93,14 +93,14 @@ export class RelayedLinks {
         this.#open(carrier, head, decodeIdentity(payload.subarray(reader.position)));
         return;
       case RelayStep.opened:
-        this.#opened(carrier, head, decodeIdentity(payload.subarray(reader.position)));
+        this.#onOpened(carrier, head, decodeIdentity(payload.subarray(reader.position)));
         return;
       default:
         this.#onLink(carrier, lane, group, head, payload.subarray(reader.position));
     }
   }
 
-  #carry(from: PeerLink, lane: Lane, group: number, payload: Uint8Array, head: RelayHead): void {
+  #forwardFrame(from: PeerLink, lane: Lane, group: number, payload: Uint8Array, head: RelayHead): void {
     if (head.from !== from.peer.nodeName) return;
     const to = this.#deps.direct(head.to);
     if (to !== undefined && to.queuedBytes(lane) < CARRIED_BYTES_MAX[lane]) {
@@ -123,13 +123,13 @@ export class RelayedLinks {
     this.#asked.delete(from);
     this.#links.get(from)?.end('the other node made a new link');
     this.#add(carrier, number, peer);
-    this.#tell(carrier, from, number, RelayStep.opened, encodeIdentity(listener.identity()));
+    this.#sendStep(carrier, from, number, RelayStep.opened, encodeIdentity(listener.identity()));
   }
 
-  #opened(carrier: PeerLink, { from, link: number }: RelayHead, peer: NodeIdentity | undefined): void {
+  #onOpened(carrier: PeerLink, { from, link: number }: RelayHead, peer: NodeIdentity | undefined): void {
     const { listener } = this.#deps;
     if (this.#asked.get(from)?.number !== number || peer?.nodeName !== from || !listener.decide(peer).accept) {
-      this.#tell(carrier, from, number, RelayStep.end);
+      this.#sendStep(carrier, from, number, RelayStep.end);
       return;
     }
     this.#asked.delete(from);
@@ -141,7 +141,7 @@ export class RelayedLinks {
   #onLink(carrier: PeerLink, lane: Lane, group: number, head: RelayHead, frame: Uint8Array): void {
     const link = this.#links.get(head.from);
     if (link?.number !== head.link || link.carrier !== carrier) {
-      if (head.step !== RelayStep.end) this.#tell(carrier, head.from, head.link, RelayStep.end);
+      if (head.step !== RelayStep.end) this.#sendStep(carrier, head.from, head.link, RelayStep.end);
       else if (this.#asked.get(head.from)?.number === head.link) this.#asked.delete(head.from);
       return;
     }
@@ -182,7 +182,7 @@ export class RelayedLinks {
     this.#deps.listener.connected(link);
   }
 
-  #tell(carrier: PeerLink, to: string, link: number, step: RelayStep, more: Uint8Array = new Uint8Array(0)): void {
+  #sendStep(carrier: PeerLink, to: string, link: number, step: RelayStep, more: Uint8Array = new Uint8Array(0)): void {
     const head = encodeHead({ to, from: this.#deps.self, link, step });
     carrier.send('control', FrameKind.relayed, 0, head, [more]);
   }
@@ -271,7 +271,7 @@ class RelayedLink implements PeerLink {
     const state = this.#lanes[lane];
     if (position !== state.received) return false;
     state.received += bytes;
-    if (state.received - state.told >= REPORT_AFTER_BYTES) this.#tellTaken(lane);
+    if (state.received - state.told >= REPORT_AFTER_BYTES) this.#acknowledge(lane);
     return true;
   }
 
@@ -282,7 +282,7 @@ class RelayedLink implements PeerLink {
 
   tick(): void {
     if (this.#isOverfull) this.end('too many bytes are queued, because the other node does not read them');
-    for (const lane of LANES) if (this.#lanes[lane].received > this.#lanes[lane].told) this.#tellTaken(lane);
+    for (const lane of LANES) if (this.#lanes[lane].received > this.#lanes[lane].told) this.#acknowledge(lane);
   }
 
   /** Sends a step to the other end, on the control lane. */
@@ -297,7 +297,7 @@ class RelayedLink implements PeerLink {
     this.#options.ended(this, reason);
   }
 
-  #tellTaken(lane: Lane): void {
+  #acknowledge(lane: Lane): void {
     const state = this.#lanes[lane];
     state.told = state.received;
     this.#write('control', { step: RelayStep.taken, kind: LANES.indexOf(lane), position: state.received }, 0, []);

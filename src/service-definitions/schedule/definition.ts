@@ -1,6 +1,6 @@
 import { isJsonObject, type JsonObject, type JsonValue, parseJson } from '../../broker/policies/json-value.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
-import { tableFromJson, UnfitArgument } from '../../broker/records/json-arguments.ts';
+import { InvalidArgument, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { DURATION_EXAMPLES } from '../../lib/typed-values.ts';
 import type { BasicProperties } from '../../message/properties.ts';
@@ -119,7 +119,7 @@ function propertiesOf(value: JsonValue, problems: string[]): BasicProperties {
   try {
     return { ...read.properties, headers: tableFromJson(headers) };
   } catch (error) {
-    if (!(error instanceof UnfitArgument)) throw error;
+    if (!(error instanceof InvalidArgument)) throw error;
     problems.push(`headers: ${error.message}`);
     return read.properties;
   }

@@ -1,5 +1,5 @@
 import { isJsonObject, type JsonObject, type JsonValue, jsonTerm } from '../../broker/policies/json-value.ts';
-import { tableFromJson, UnfitArgument } from '../../broker/records/json-arguments.ts';
+import { InvalidArgument, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import type { BasicProperties } from '../../message/properties.ts';
@@ -155,7 +155,7 @@ export class ParameterFields {
       try {
         return tableFromJson(value);
       } catch (error) {
-        if (!(error instanceof UnfitArgument)) throw error;
+        if (!(error instanceof InvalidArgument)) throw error;
         this.wrong(`${name}: ${error.message}`);
         return undefined;
       }

@@ -1,6 +1,6 @@
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import { checkNameLength } from '../../broker/port/names.ts';
-import { tableFromJson, UnfitArgument } from '../../broker/records/json-arguments.ts';
+import { InvalidArgument, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { parseExactJson } from '../../lib/exact-json.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { DELIVERY_TIME, ownTimeIn } from '../../message/delivery-time.ts';
@@ -53,7 +53,7 @@ function headersIn({ headers: text, group, deliverMs }: OutboxRow): FieldTable |
     given = tableFromJson(parseExactJson(text ?? '{}', value => value));
   } catch (error) {
     if (error instanceof SyntaxError) return 'headers must be JSON';
-    if (error instanceof UnfitArgument) return `headers: ${error.message.replace(/^arguments /, '')}`;
+    if (error instanceof InvalidArgument) return `headers: ${error.message.replace(/^arguments /, '')}`;
     throw error;
   }
   const headers = new Map<string, FieldValue>(given);

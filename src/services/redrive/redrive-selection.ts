@@ -1,5 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { seeker } from '../../broker/operators/message-search.ts';
+import { messageMatcher } from '../../broker/operators/message-search.ts';
 import { isPermanent } from '../../broker/operators/permanent-queues.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { withPastDeaths } from '../../message/death-headers.ts';
@@ -41,7 +41,7 @@ export class RedriveSelection {
   readonly #request: RedriveRequest;
   readonly #task: Pick<Task, 'vhost' | 'order'>;
   readonly #gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
-  readonly #isSought: ReturnType<typeof seeker>;
+  readonly #isSought: ReturnType<typeof messageMatcher>;
   readonly #staying = new Map<string, number>();
   #missed = 0;
 
@@ -50,7 +50,7 @@ export class RedriveSelection {
     this.#request = request;
     this.#task = task;
     this.#gateway = gateway;
-    this.#isSought = seeker(request);
+    this.#isSought = messageMatcher(request);
   }
 
   get remarks(): string[] {

@@ -1,5 +1,5 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
-import { keptStream } from '../../broker/operators/kept-stream.ts';
+import { streamOrHistoryOf } from '../../broker/operators/kept-stream.ts';
 import type { AskLeader } from '../../broker/operators/leader-questions.ts';
 import { noRoomIn, storeAgain } from '../../broker/operators/store-again.ts';
 import type { HoldReason, InternalBroker } from '../../broker/port/broker.ts';
@@ -83,7 +83,7 @@ export class Replay extends TaskRun<KeptMessage> {
     const { task, gateway } = this;
     const { vhost, order } = task;
     const { from, to } = this.#request;
-    const kept = keptStream(gateway, vhost, order.queue);
+    const kept = streamOrHistoryOf(gateway, vhost, order.queue);
     const target = gateway.topology.queue(vhost, order.to!);
     if (!kept.ok || kept.value.id !== from) return this.end('failed', `the history of '${order.queue}' is gone`);
     if (target?.id !== to) return this.end('failed', `queue '${order.to}' is gone`);

@@ -1,5 +1,5 @@
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
-import { isMadeByDeaths } from '../../message/first-life.ts';
+import { isDeathHeader } from '../../message/first-life.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
 import { HEADER_NAME, type WebhookDestination } from '../../service-definitions/shovel/webhook-destination.ts';
@@ -92,7 +92,7 @@ export function callHeaders(
   const { contentType, contentEncoding = '', messageId } = properties;
   const headers: Record<string, string> = {};
   for (const [name, value] of properties.headers ?? []) {
-    const isOfBroker = name === addressHeader || name === keyHeader || isMadeByDeaths(name) || OF_BROKER.test(name);
+    const isOfBroker = name === addressHeader || name === keyHeader || isDeathHeader(name) || OF_BROKER.test(name);
     if (!isOfBroker && HEADER_NAME.test(name)) headers[`x-${name.toLowerCase()}`] = inHeader(textOf(value));
   }
   headers['user-agent'] = 'Warren';

@@ -1,4 +1,4 @@
-import { BriefMemory } from '../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../lib/brief-memory.ts';
 
 /** The delays after failures, if the queue has none. Each one is twice as long as the previous one. */
 const RETRY_MS_MIN = 5_000;
@@ -24,7 +24,7 @@ export const retryDelayMs = (failures: number, chance: number): number =>
  */
 export class Deferrals {
   /** For each URL with deferred messages: when the first was deferred, and when the last is due. */
-  readonly #backlogs = new BriefMemory<{ readonly sinceMs: number; readonly untilMs: number }>(0, URLS_MAX);
+  readonly #backlogs = new ExpiringCache<{ readonly sinceMs: number; readonly untilMs: number }>(0, URLS_MAX);
 
   /** `returns`: how often the message has returned without a failure. `leastMs`: the time for which the URL cannot be called. */
   delayMs(url: string, returns: number, leastMs: number, nowMs: number, chance: number): number {

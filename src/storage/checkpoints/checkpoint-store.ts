@@ -16,8 +16,8 @@ import {
 } from './checkpoint-codec.ts';
 import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts';
 import {
-  checkpointsBeside,
   manifestKey,
+  otherCheckpoints,
   pageKey,
   pagesOf,
   readStragglerKey,
@@ -138,7 +138,7 @@ export class CheckpointStore {
     for (const key of this.#states.keys()) {
       if (key.startsWith(`${group}/`) && key !== kept) this.#states.delete(key);
     }
-    for (const range of checkpointsBeside(group, generation)) {
+    for (const range of otherCheckpoints(group, generation)) {
       for (let keys = await this.#store.keys(range, DELETED_AT_ONCE); keys.length > 0; ) {
         await this.#delete(keys, { sync: true });
         keys = await this.#store.keys(range, DELETED_AT_ONCE);

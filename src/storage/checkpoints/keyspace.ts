@@ -26,7 +26,8 @@ export const Prefix = {
   termHistories: 7,
 } as const;
 
-export const manifestKey = (group: GroupId, generation: number): Uint8Array => edge(Prefix.manifest, group, generation);
+export const manifestKey = (group: GroupId, generation: number): Uint8Array =>
+  generationPrefix(Prefix.manifest, group, generation);
 
 export const pageKey = (group: GroupId, generation: number, page: PageKey, checkpoint: number): Uint8Array => {
   const out = new ByteWriter(26);
@@ -48,22 +49,22 @@ export const readPageKey = (key: Uint8Array): { readonly page: PageKey; readonly
 
 /** All pages of one generation of a group. */
 export const pagesOf = (group: GroupId, generation: number): KeyRange => ({
-  from: edge(Prefix.page, group, generation),
-  to: edge(Prefix.page, group, generation + 1),
+  from: generationPrefix(Prefix.page, group, generation),
+  to: generationPrefix(Prefix.page, group, generation + 1),
 });
 
 /** Manifests and pages of all groups. */
 export const ALL_CHECKPOINTS: KeyRange = { from: Uint8Array.of(Prefix.manifest), to: Uint8Array.of(Prefix.page + 1) };
 
 /** The checkpoints of all generations of a group except this one. Manifests come first, because pages without one do not count. */
-export const checkpointsBeside = (group: GroupId, generation: number | undefined): readonly KeyRange[] =>
+export const otherCheckpoints = (group: GroupId, generation: number | undefined): readonly KeyRange[] =>
   [Prefix.manifest, Prefix.page].flatMap(prefix => {
-    const from = edge(prefix, group, 0);
-    const to = edge(prefix, group, 0xffff_ffff);
+    const from = generationPrefix(prefix, group, 0);
+    const to = generationPrefix(prefix, group, 0xffff_ffff);
     if (generation === undefined) return [{ from, to }];
     return [
-      { from, to: edge(prefix, group, generation) },
-      { from: edge(prefix, group, generation + 1), to },
+      { from, to: generationPrefix(prefix, group, generation) },
+      { from: generationPrefix(prefix, group, generation + 1), to },
     ];
   });
 
@@ -110,7 +111,7 @@ export const ALL_RECOVERY_POINTS: KeyRange = {
   to: Uint8Array.of(Prefix.moment + 1),
 };
 
-function edge(prefix: number, group: GroupId, generation: number): Uint8Array {
+function generationPrefix(prefix: number, group: GroupId, generation: number): Uint8Array {
   const out = new ByteWriter(9);
   out.u8(prefix);
   out.u32(group);

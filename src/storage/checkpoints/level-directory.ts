@@ -2,7 +2,7 @@ import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync } fr
 import { dirname, join } from 'node:path';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { syncDirectory, writeDurably } from '../files/durable-file.ts';
-import { readThrough } from '../files/read-bytes.ts';
+import { checkReadable } from '../files/read-bytes.ts';
 import { ALL_CHECKPOINTS } from './keyspace.ts';
 import {
   isBadSector,
@@ -85,7 +85,7 @@ function readFiles(directory: string, tableBytesMax: number): void {
     const path = join(directory, name);
     try {
       if (name.endsWith('.ldb')) tableBytes += statSync(path).size;
-      if (!name.endsWith('.ldb') || tableBytes <= tableBytesMax) readThrough(path);
+      if (!name.endsWith('.ldb') || tableBytes <= tableBytesMax) checkReadable(path);
     } catch (error) {
       // Another process is using the store, which LevelDB reports next.
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error;

@@ -68,7 +68,7 @@ export class LevelStore implements KeyValueStore {
 
   async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
     const values = await this.#read(() => this.#level.getMany([...keys]));
-    return values.map(value => value && plain(value));
+    return values.map(value => value && plainBytes(value));
   }
 
   async batch(operations: readonly KeyValueOperation[], options: { readonly sync: boolean }): Promise<void> {
@@ -123,7 +123,7 @@ export class LevelStore implements KeyValueStore {
         });
         if (found.length === 0) return;
         last = found.at(-1)![0];
-        for (const [key, value] of found) yield [plain(key), plain(value)];
+        for (const [key, value] of found) yield [plainBytes(key), plainBytes(value)];
       }
     } finally {
       await current?.iterator.close();
@@ -132,7 +132,7 @@ export class LevelStore implements KeyValueStore {
 
   async keys(range: KeyRange, countMax: number): Promise<readonly Uint8Array[]> {
     const keys = await this.#read(() => this.#level.keys({ gte: range.from, lt: range.to, limit: countMax }).all());
-    return keys.map(plain);
+    return keys.map(plainBytes);
   }
 
   /** Reads a range once, and throws LevelDB's error if that fails. LevelDB does not check whether values are the written ones. */
@@ -228,4 +228,4 @@ function isWithoutRoom(error: Error): boolean {
 }
 
 /** LevelDB's binding returns Buffers. Their `slice` is a view, while that of a Uint8Array is a copy. */
-const plain = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+const plainBytes = (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength);

@@ -79,7 +79,7 @@ export class DiskRoom {
     this.#isTight = free < freeBytesMin + Math.min(blocks * bsize * TIGHT_SHARE, TIGHT_BYTES_MAX);
     this.#isShort = free < freeBytesMin + (this.#isShort ? RELIEF_BYTES : 0);
     if (free < WRITE_ROOM_BYTES) this.giveUpReserve();
-    else if (!this.#hasReserve && free >= freeBytesMin + RESERVE_BYTES + 2 * RELIEF_BYTES) void this.#fill();
+    else if (!this.#hasReserve && free >= freeBytesMin + RESERVE_BYTES + 2 * RELIEF_BYTES) void this.#fillReserve();
   }
 
   /** Resolves when there is room for the key-value store to write. */
@@ -111,7 +111,7 @@ export class DiskRoom {
     return bavail * bsize;
   }
 
-  async #fill(): Promise<void> {
+  async #fillReserve(): Promise<void> {
     if (this.#isFilling) return;
     this.#isFilling = true;
     this.#hasReserve = true;

@@ -27,7 +27,7 @@ export function readOwner(journal: string): JournalOwner | undefined {
   const bytes = readIfThere(path);
   const [, id, state, created] = (bytes && /^([0-9a-f]*) (running|stopped) (\d+)\n$/.exec(utf8Decode(bytes))) || [];
   if (id === undefined) return undefined;
-  const isCopy = tellsCreation(journal) && differ(Number(created), Math.floor(statSync(path).birthtimeMs));
+  const isCopy = hasCreationTime(journal) && differ(Number(created), Math.floor(statSync(path).birthtimeMs));
   return { id, isOutdated: state === 'running' && isCopy };
 }
 
@@ -52,7 +52,7 @@ export function writeOwner(journal: string, { id, state, isNew }: OwnerNote): vo
 }
 
 /** Without the time of creation, Node.js returns 0 or the time of the last change, which a directory gets with each new file. */
-function tellsCreation(directory: string): boolean {
+function hasCreationTime(directory: string): boolean {
   const { birthtimeMs, ctimeMs } = statSync(directory);
   return birthtimeMs > 0 && birthtimeMs !== ctimeMs;
 }

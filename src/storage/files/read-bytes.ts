@@ -30,7 +30,7 @@ export function withFile<Result>(path: string, read: (file: number) => Result): 
 }
 
 /** Reads a whole file and keeps nothing, to find out whether the disk can read it. Throws the system's error. */
-export function readThrough(path: string): void {
+export function checkReadable(path: string): void {
   const piece = new Uint8Array(PIECE_BYTES);
   withFile(path, file => {
     for (let at = 0; readBytes(file, piece, at) === piece.length; ) at += piece.length;

@@ -141,7 +141,7 @@ class WriteThread implements JournalThread {
     assert(request.do === 'work', 'another thread reads');
     const { number, operations } = request;
     if (!this.#mailbox.lay(operations)) {
-      this.#worker.postMessage(operations.map(operation => this.#shared(operation)));
+      this.#worker.postMessage(operations.map(operation => this.#toSharedMemory(operation)));
       this.#mailbox.announce();
     }
     this.#mailbox.post(outcome => {
@@ -155,7 +155,7 @@ class WriteThread implements JournalThread {
   }
 
   /** Replaces buffers that are not in shared memory: posting such a view would copy the whole buffer behind it. */
-  #shared(operation: FileOperation): FileOperation {
+  #toSharedMemory(operation: FileOperation): FileOperation {
     if (operation.do !== 'write') return operation;
     return { ...operation, buffers: operation.buffers.map(buffer => this.#arena.adopt(buffer)) };
   }

@@ -9,7 +9,7 @@ import {
   type DiskReply,
   type DiskRequest,
   type FileOperation,
-  mayPass,
+  isTransient,
   type ReadPiece,
   type WorkOutcome,
 } from './journal-work.ts';
@@ -35,11 +35,11 @@ class DiskThread {
   /** Serves a thread that receives all of its works through the mailbox. */
   serveMailbox(mailbox: ThreadMailbox): never {
     for (;;) {
-      mailbox.finish(this.#perform(mailbox.take() ?? this.#message()));
+      mailbox.finish(this.#perform(mailbox.take() ?? this.#receiveWork()));
     }
   }
 
-  #message(): readonly FileOperation[] {
+  #receiveWork(): readonly FileOperation[] {
     const received = receiveMessageOnPort(this.#port) as { readonly message: readonly FileOperation[] } | undefined;
     assert(received !== undefined, 'a work was announced and is not there');
     return received.message;
@@ -60,7 +60,7 @@ class DiskThread {
   #perform(operations: readonly FileOperation[]): WorkOutcome {
     let at = 0;
     try {
-      for (; at < operations.length; at++) this.#do(operations[at]!);
+      for (; at < operations.length; at++) this.#runOperation(operations[at]!);
       return { outcome: 'done' };
     } catch (error) {
       const code = (error as NodeJS.ErrnoException).code;
@@ -69,7 +69,7 @@ class DiskThread {
     }
   }
 
-  #do(operation: FileOperation): void {
+  #runOperation(operation: FileOperation): void {
     switch (operation.do) {
       case 'write':
         this.#write(this.#fd(operation.file), operation.buffers, operation.position);
@@ -140,7 +140,7 @@ class DiskThread {
       for (const piece of pieces) found.push(this.#readPiece(piece));
     } catch (error) {
       const reason = (error as Error).message;
-      this.#port.postMessage({ did: 'not-read', number, reason, mayPass: mayPass(error) } satisfies DiskReply);
+      this.#port.postMessage({ did: 'not-read', number, reason, mayPass: isTransient(error) } satisfies DiskReply);
       return;
     }
     const transfer = found.flatMap(bytes => (bytes instanceof Uint8Array ? [bytes.buffer as ArrayBuffer] : []));

@@ -77,8 +77,8 @@ export class JournalDriver {
     this.#options = options;
     this.#deps = deps;
     this.core = core;
-    this.#writer = deps.thread('write', reply => this.#replied(reply));
-    this.#reader = deps.thread('read', reply => this.#replied(reply));
+    this.#writer = deps.thread('write', reply => this.#onReply(reply));
+    this.#reader = deps.thread('read', reply => this.#onReply(reply));
   }
 
   /** Calls back when the recovered data is durable. Until then, it must not be reported. */
@@ -213,16 +213,16 @@ export class JournalDriver {
     });
   }
 
-  #replied(reply: DiskReply): void {
+  #onReply(reply: DiskReply): void {
     if (reply.did === 'work') {
       this.#isWriting = false;
-      if (this.#isClosed) this.#workedLast(reply);
-      else this.#worked(reply);
+      if (this.#isClosed) this.#onLastWorkReply(reply);
+      else this.#onWorkReply(reply);
       return;
     }
     if (this.#isClosed) return;
     if (reply.did === 'read') this.#readDone(reply);
-    else this.#notRead(reply);
+    else this.#onReadRefused(reply);
   }
 
   #start(work: JournalWork | undefined): void {
@@ -247,7 +247,7 @@ export class JournalDriver {
     this.#reader.post({ do: 'read', number, pieces });
   }
 
-  #worked(reply: Extract<DiskReply, { did: 'work' }>): void {
+  #onWorkReply(reply: Extract<DiskReply, { did: 'work' }>): void {
     if (reply.outcome === 'failed') {
       this.#deps.failed(`the journal could not be written: ${reply.reason}`);
       return;
@@ -274,7 +274,7 @@ export class JournalDriver {
   }
 
   /** A failed work stays in progress, so the journal returns no further one. */
-  #workedLast({ number, outcome }: Extract<DiskReply, { did: 'work' }>): void {
+  #onLastWorkReply({ number, outcome }: Extract<DiskReply, { did: 'work' }>): void {
     if (outcome === 'done') this.core.workCompleted(number);
     this.#written?.();
   }
@@ -296,7 +296,7 @@ export class JournalDriver {
   }
 
   /** A refusal of the system is no damage. The read is repeated, or the node stops with the reason. */
-  #notRead({ number, reason, mayPass }: Extract<DiskReply, { did: 'not-read' }>): void {
+  #onReadRefused({ number, reason, mayPass }: Extract<DiskReply, { did: 'not-read' }>): void {
     const read = this.#reads.get(number);
     assert(read !== undefined, () => `read ${number} is not under way`);
     this.#reads.delete(number);

@@ -131,7 +131,7 @@ export function recoverJournal(
       batch: lastBatch,
       segmentNumber: tail.number,
       spares,
-      repairs: [...lastBatchAgain(files, tail, end), ...leftovers(reading.files, replay.segments)],
+      repairs: [...rewriteLastBatch(files, tail, end), ...leftovers(reading.files, replay.segments)],
     },
     options,
     allocate,
@@ -288,7 +288,7 @@ function leftovers(found: readonly FoundSegment[], known: readonly Segment[]): F
  * Makes the last batch durable before the next one, which proves that. A sync alone is not enough: after an earlier one has failed, Linux
  * shows data that is not on disk, and no longer writes it (R18).
  */
-function lastBatchAgain(files: JournalFiles, tail: FoundSegment, { end }: ScanResult): FileOperation[] {
+function rewriteLastBatch(files: JournalFiles, tail: FoundSegment, { end }: ScanResult): FileOperation[] {
   const file = segmentFile(tail.number);
   const last = readerOf(files, tail).headerAt(end - recordBytes(0));
   // A damaged last batch was synced, because a later one follows or followed it.

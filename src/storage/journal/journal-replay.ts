@@ -163,19 +163,19 @@ export class JournalReplay {
     }
     switch (type) {
       case RecordType.groupState:
-        this.#establish(header, payload);
+        this.#applyGroupState(header, payload);
         return;
       case RecordType.entry:
       case RecordType.body:
-        if (isLost) this.#lose(segment, header);
+        if (isLost) this.#markLost(segment, header);
         this.#add(segment, header);
         return;
       case RecordType.hardState: {
-        this.#known(header, segment).hardState = decodeHardState(term, index, payload);
+        this.#knownGroup(header, segment).hardState = decodeHardState(term, index, payload);
         return;
       }
       case RecordType.base: {
-        const group = this.#known(header, segment);
+        const group = this.#knownGroup(header, segment);
         const base: LogBase = { last: { term, index }, membership: decodeBaseMembership(payload), generation };
         if (generation !== group.base.generation) this.#suspectedLosses.confirm(group.group);
         if (index >= group.base.last.index || generation > group.base.generation)
@@ -194,13 +194,13 @@ export class JournalReplay {
   }
 
   /** The entry stays in the log, because other replicas have it with the same index and term. */
-  #lose({ number }: Segment, { group, index, position }: RecordHeader): void {
+  #markLost({ number }: Segment, { group, index, position }: RecordHeader): void {
     reached('recovery.record-lost');
     this.#lost.push({ group: groupId(group), index, segment: number, position });
   }
 
   /** Sets the state from a group-state record. From then on, the log is exactly as the record states. */
-  #establish(header: RecordHeader, payload: Uint8Array): void {
+  #applyGroupState(header: RecordHeader, payload: Uint8Array): void {
     const id = groupId(header.group);
     // The group may have begun in the hole. The first statement of a new group has an empty log, which ends the suspicion.
     if (this.#hasNamelessHole && !this.#isAlone && !this.#groups.has(id)) this.#suspectedLosses.raise([id]);
@@ -214,7 +214,7 @@ export class JournalReplay {
 
   #add(segment: Segment, header: RecordHeader): void {
     const { type, index } = header;
-    const group = this.#known(header, segment);
+    const group = this.#knownGroup(header, segment);
     if (type === RecordType.entry) this.#suspectedLosses.continued(group, header);
     if (type === RecordType.body) {
       group.addBody(segment, header);
@@ -303,7 +303,7 @@ export class JournalReplay {
   }
 
   /** The group of a record. Each group begins with a group-state record, so an unknown group has lost that record. */
-  #known(header: RecordHeader, segment: Segment): GroupLog {
+  #knownGroup(header: RecordHeader, segment: Segment): GroupLog {
     const id = groupId(header.group);
     const known = this.#groups.get(id);
     if (known !== undefined) return known;

@@ -90,7 +90,7 @@ export type DiskReply =
 const PASSING: ReadonlySet<unknown> = new Set(['EMFILE', 'ENFILE', 'ENOMEM', 'EAGAIN', 'EINTR']);
 
 /** Whether a refusal of the system may end by itself. */
-export const mayPass = (error: unknown): boolean => PASSING.has((error as NodeJS.ErrnoException).code);
+export const isTransient = (error: unknown): boolean => PASSING.has((error as NodeJS.ErrnoException).code);
 
 const SEGMENT_NAME = /^(\d{12})\.(segment|spare)$/;
 

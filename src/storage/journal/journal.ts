@@ -99,7 +99,7 @@ type GroupView = Readonly<
 >;
 
 /** A work that is being collected or done. */
-interface WorkInHand {
+interface PendingWork {
   readonly number: number;
   readonly operations: FileOperation[];
   readonly ends: { readonly segment: Segment; readonly end: number }[];
@@ -136,8 +136,8 @@ export class Journal {
   #statedAt = 0;
   /** Whether nothing was appended since the last idle work. */
   #isQuiet = false;
-  #gathering: WorkInHand = newWork(1);
-  #inProgress: WorkInHand | undefined;
+  #gathering: PendingWork = newWork(1);
+  #inProgress: PendingWork | undefined;
   #isRetry = false;
   #durableThrough = 0;
 
@@ -207,7 +207,7 @@ export class Journal {
    * durable.
    */
   append(writes: readonly GroupWrite[]): number {
-    if (this.#open.end - this.#statedAt > STATED_EVERY_BYTES) this.#stateGroups();
+    if (this.#open.end - this.#statedAt > STATED_EVERY_BYTES) this.#recordAllGroups();
     for (const write of writes) {
       const group = this.#groupOf(write.group);
       this.#isQuiet = false;
@@ -278,7 +278,7 @@ export class Journal {
   takeIdleWork(): JournalWork | undefined {
     if (this.#inProgress !== undefined || this.#hasRecords) return undefined;
     if (this.#isQuiet && !this.#isStated && this.#groups.size > 0) {
-      this.#stateGroups();
+      this.#recordAllGroups();
       this.#closePart();
       return this.#begin();
     }
@@ -403,7 +403,7 @@ export class Journal {
    * Records the state of all groups, including those without writes: a statement after a hole shows whether the hole concerns the group.
    * See `SuspectedLosses`.
    */
-  #stateGroups(): void {
+  #recordAllGroups(): void {
     this.#statedAt = this.#open.end;
     this.#isStated = true;
     for (const group of this.#groups.values()) this.#recordGroupState(group);
@@ -550,4 +550,4 @@ export class Journal {
   }
 }
 
-const newWork = (number: number): WorkInHand => ({ number, operations: [], ends: [], batch: 0 });
+const newWork = (number: number): PendingWork => ({ number, operations: [], ends: [], batch: 0 });

@@ -55,7 +55,7 @@ export class RecordMender {
     }
     reached('journal.record-damaged');
     const pin = this.#journal.core.space.pinLocations([location]);
-    const record = { location, isOfLog: this.#isOfLog(location), pin, waiting: [done], isUnreadable, isWriting: false };
+    const record = { location, isOfLog: this.#isInLog(location), pin, waiting: [done], isUnreadable, isWriting: false };
     this.#damaged.set(keyOf(location), record);
     if (isUnreadable) this.#readLater(record);
   }
@@ -67,7 +67,7 @@ export class RecordMender {
       this.#journal.read([record.location], ([entry]) => {
         if (!isOpen()) return;
         if (entry === undefined) this.#readLater(record);
-        else this.#over(record);
+        else this.#finishRepair(record);
       });
     });
   }
@@ -94,7 +94,7 @@ export class RecordMender {
     }
     const held = this.#held.get(group);
     if (held !== undefined) held.push(then);
-    else if (this.#isWhole(group)) then();
+    else if (this.#isGroupIntact(group)) then();
     else this.#held.set(group, [then]);
   }
 
@@ -119,7 +119,7 @@ export class RecordMender {
       damaged.isWriting = true;
       this.#journal.rewrite(location, record, () => {
         reached('journal.record-mended');
-        this.#over(damaged);
+        this.#finishRepair(damaged);
       });
     });
   }
@@ -132,26 +132,26 @@ export class RecordMender {
       if (location.group !== group || isWriting) continue;
       const found = this.#journal.locate(group, location.index);
       const isThere = found?.segment === location.segment && found.position === location.position;
-      if (!isThere || (isOfLog && !this.#isOfLog(location))) this.#over(record);
+      if (!isThere || (isOfLog && !this.#isInLog(location))) this.#finishRepair(record);
     }
   }
 
-  #isOfLog({ group, index }: Location): boolean {
+  #isInLog({ group, index }: Location): boolean {
     return index > (this.#journal.core.group(group)?.base.last.index ?? 0);
   }
 
-  #over(record: DamagedRecord): void {
+  #finishRepair(record: DamagedRecord): void {
     const { group } = record.location;
     this.#damaged.delete(keyOf(record.location));
     this.#journal.core.space.unpin(record.pin);
     for (const done of record.waiting) done();
-    if (!this.#isWhole(group)) return;
+    if (!this.#isGroupIntact(group)) return;
     const held = this.#held.get(group) ?? [];
     this.#held.delete(group);
     for (const then of held) then();
   }
 
-  #isWhole(group: GroupId): boolean {
+  #isGroupIntact(group: GroupId): boolean {
     for (const { location } of this.#damaged.values()) if (location.group === group) return false;
     return true;
   }

@@ -65,7 +65,7 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     },
   ),
   without('ignores-pause', 'a paused queue delivers', 'queue.pausedMs !== undefined'),
-  without('ignores-rate', 'a queue delivers above its rate', 'mayGo(state, queue)', { replace: 'true' }),
+  without('ignores-rate', 'a queue delivers above its rate', 'rateAllows(state, queue)', { replace: 'true' }),
   without('ignores-outage', 'a queue with an open circuit delivers', 'isHeldBack(queue)'),
   without('suspects-ignore-outage', 'a queue with an open circuit delivers its suspects', 'circuit.isLimiting'),
   without('probes-without-pause', 'probes follow each other at once', 'circuit.nextProbeMs > timeMs'),
@@ -79,5 +79,9 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     'queue.pace !== undefined',
   ),
   without('probe-not-recorded', 'a probe does not begin a pause', 'noteProbe(state, queue, position)'),
-  without('share-not-recorded', 'the jobs of a release do not count for its share', 'noteGiven(queue.canary, taker)'),
+  without(
+    'share-not-recorded',
+    'the jobs of a release do not count for its share',
+    'countCanaryDelivery(queue.canary, taker)',
+  ),
 ];

@@ -50,7 +50,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
     name: 'released-counted',
     breaks: 'a message that its consumer has released counts as failed',
     file: 'src/queue/rules/settlement.ts',
-    find: 'i, isAttempt(config, how));',
+    find: 'i, countsAsAttempt(config, how));',
     replace: 'i, true);',
     runsMax: 300,
   },

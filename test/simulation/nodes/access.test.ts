@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { BrokerConnection, ConnectionListener } from '../../../src/broker/port/broker.ts';
-import { enter } from '../../../src/broker/port/enter.ts';
+import { logInAndConnect } from '../../../src/broker/port/enter.ts';
 import type { NodeSession } from '../../../src/cluster/node-session/node-session.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { ShellCluster } from './shell-cluster.ts';
@@ -30,7 +30,7 @@ async function withVhost(cluster: ShellCluster, vhost: string, queues: number): 
 /** The connection, or the code of the refusal. */
 async function connectTo(cluster: ShellCluster, node: string, vhost: string): Promise<BrokerConnection | string> {
   const request = { vhost, protocol: 'shell', peerAddress: '', clientName: undefined };
-  const connecting = enter(cluster.node(node).broker, { user: 'guest', proof: 'guest' }, request, LISTENER);
+  const connecting = logInAndConnect(cluster.node(node).broker, { user: 'guest', proof: 'guest' }, request, LISTENER);
   const connected = await cluster.world.answer('connect', connecting);
   return connected.ok ? connected.value : connected.error.code;
 }

@@ -11,7 +11,7 @@ import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { decodeFormation } from '../../../src/cluster/metadata/formation.ts';
 import type { NodeSession } from '../../../src/cluster/node-session/node-session.ts';
 import { lastEntries, newestMs } from '../../../src/cluster/recovery/last-entries.ts';
-import { goOnAlone, inspectSurvivor, type Survivor } from '../../../src/cluster/recovery/sole-survivor.ts';
+import { becomeSoleVoter, inspectSurvivor, type Survivor } from '../../../src/cluster/recovery/sole-survivor.ts';
 import { promoteStore } from '../../../src/cluster/standby/promotion.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
 import { type GroupId, METADATA_GROUP, type NodeId } from '../../../src/lib/ids.ts';
@@ -222,7 +222,7 @@ export class ShellCluster {
       const survivor = await inspectSurvivor(store);
       if (typeof survivor === 'string') throw new Error(survivor);
       const clusterId = `recovered-${this.#recoveries++}`;
-      await goOnAlone({ clusterId, atMs, newestMs: newestMs(await lastEntries(store)) }, survivor, store);
+      await becomeSoleVoter({ clusterId, atMs, newestMs: newestMs(await lastEntries(store)) }, survivor, store);
       return survivor;
     });
   }

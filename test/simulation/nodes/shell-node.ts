@@ -1,6 +1,6 @@
 import { StoredUsers } from '../../../src/broker/access/stored-users.ts';
 import type { BrokerConnection, HoldReason } from '../../../src/broker/port/broker.ts';
-import { enter } from '../../../src/broker/port/enter.ts';
+import { logInAndConnect } from '../../../src/broker/port/enter.ts';
 import { BrokerFacade } from '../../../src/broker/service/broker-facade.ts';
 import { BrokerService } from '../../../src/broker/service/broker-service.ts';
 import { ClusterNode } from '../../../src/cluster/cluster-node.ts';
@@ -185,7 +185,7 @@ export class ShellNode {
   }): Promise<BrokerConnection | undefined> {
     const request = { vhost: '/', protocol: 'shell', peerAddress: '', clientName: undefined };
     const { held = () => {}, resumed = () => {}, closed } = listener;
-    const connected = await enter(this.broker, { user: 'guest', proof: 'guest' }, request, {
+    const connected = await logInAndConnect(this.broker, { user: 'guest', proof: 'guest' }, request, {
       held,
       resumed,
       closed,

@@ -5,7 +5,7 @@ import { decodeAttach } from '../../../src/cluster/shard/shard-frames.ts';
 import type { ShardLeaderRole } from '../../../src/cluster/shard/shard-leader-role.ts';
 import { ByteWriter } from '../../../src/lib/bytes.ts';
 import { type GroupId, incarnation, type LogIndex, type NodeId } from '../../../src/lib/ids.ts';
-import { lastOf } from '../../../src/lib/steps.ts';
+import { runToEnd } from '../../../src/lib/steps.ts';
 import { writeCommand } from '../../../src/queue/commands/command-table.ts';
 import type { ShardEffects } from '../../../src/queue/commands/effects.ts';
 import { writeLeaderBatch } from '../../../src/queue/commands/entry-codec.ts';
@@ -67,7 +67,7 @@ export class SimReplica implements HostedGroup {
     this.#checkers = cluster.checkers;
     const loaded = start.from === 'checkpoint' ? start.at : undefined;
     const { stepShares } = cluster;
-    this.machine = loaded === undefined ? new ShardMachine(undefined, stepShares) : lastOf(restoring.finish(loaded));
+    this.machine = loaded === undefined ? new ShardMachine(undefined, stepShares) : runToEnd(restoring.finish(loaded));
     if (loaded !== undefined) store.checkpointed(group, loaded.index);
     if (start.from === 'a-leader') store.resetLive(group);
     else {

@@ -1,8 +1,8 @@
 import { expect, it } from 'vitest';
-import { BriefMemory } from '../../../src/lib/brief-memory.ts';
+import { ExpiringCache } from '../../../src/lib/brief-memory.ts';
 
 it('remembers answers for a while, and a limited number of them', () => {
-  const memory = new BriefMemory<string>(15_000, 2);
+  const memory = new ExpiringCache<string>(15_000, 2);
   memory.set('a', 'yes', 0);
   memory.set('b', 'no', 5_000);
   expect([memory.get('a', 14_999), memory.get('a', 15_000), memory.get('b', 15_000)]).toEqual(['yes', undefined, 'no']);
@@ -14,7 +14,7 @@ it('remembers answers for a while, and a limited number of them', () => {
 });
 
 it('remembers some values for a time of their own', () => {
-  const memory = new BriefMemory<string>(10, 5);
+  const memory = new ExpiringCache<string>(10, 5);
   memory.set('long', 'yes', 0, 100);
   memory.set('usual', 'yes', 0);
   memory.set('short', 'yes', 0, 5);

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { combined, getOrCreate } from '../../../src/lib/maps.ts';
+import { getOrCreate, mergeByKey } from '../../../src/lib/maps.ts';
 
 it('creates a value only once', () => {
   const groups = new Map<string, number[]>();
@@ -17,7 +17,7 @@ it('combines elements with the same key', () => {
     { name: 'b', count: 2 },
     { name: 'a', count: 3 },
   ];
-  const sums = combined(
+  const sums = mergeByKey(
     all,
     ({ name }) => name,
     (known, { count }) => ({ ...known, count: known.count + count }),

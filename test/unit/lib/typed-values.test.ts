@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { DefinitionFields } from '../../../src/admin/definitions/parser.ts';
-import { askedSettings } from '../../../src/broker/arguments/asked-settings.ts';
+import { argumentSettings } from '../../../src/broker/arguments/asked-settings.ts';
 import { storedArguments } from '../../../src/broker/arguments/stored-arguments.ts';
 import { streamOffset } from '../../../src/broker/arguments/stream-offset.ts';
 import { parsePolicy, policyValue } from '../../../src/broker/policies/policy.ts';
@@ -26,7 +26,7 @@ const asked = (type: string, name: string, value: string) => {
       { type: 'string', value: text },
     ]),
   );
-  return askedSettings(storedArguments(table));
+  return argumentSettings(storedArguments(table));
 };
 
 /** Returns the value of a queue's argument from a policy with this setting. */

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { alikeReason, failureReason, REASON_BYTES_MAX } from '../../../src/message/failure-reason.ts';
+import { failureReason, normalizeReason, REASON_BYTES_MAX } from '../../../src/message/failure-reason.ts';
 
 it('keeps what is said, and at most its first bytes, in whole characters', () => {
   expect(failureReason('  timeout\n')).toBe('timeout');
@@ -16,6 +16,6 @@ it.each([
   ['pay-7 of 1,234.50 EUR', '# of # EUR'],
   ['no such address', 'no such address'],
 ])('leaves numbers and ids out of %j', (reason, alike) => {
-  expect(alikeReason(reason)).toBe(alike);
-  expect(alikeReason(alike)).toBe(alike);
+  expect(normalizeReason(reason)).toBe(alike);
+  expect(normalizeReason(alike)).toBe(alike);
 });

@@ -32,7 +32,7 @@ export function isLockedByFailures({ attributes }: DirectoryEntry): boolean {
  * Returns the reason if the account has expired or an administrator has locked it. Locks after wrong passwords do not
  * count, or strangers could end a program's connections.
  */
-export function lockOf({ attributes }: DirectoryEntry, nowMs: number): string | undefined {
+export function lockReasonOf({ attributes }: DirectoryEntry, nowMs: number): string | undefined {
   const first = (name: (typeof LOCK_ATTRIBUTES)[number]): string | undefined => attributes.get(name.toLowerCase())?.[0];
   const isDisabled = (Number(first('userAccountControl') ?? 0) & DISABLED) !== 0;
   if (isDisabled || first('pwdAccountLockedTime') === LOCKED_FOR_GOOD) return 'the account is locked';

@@ -1,5 +1,5 @@
 /** The users whose entries were read before the interval began, the oldest first. */
-export function overdue<User extends { readonly readMs: number }>(
+export function overdueUsers<User extends { readonly readMs: number }>(
   users: Iterable<User>,
   { intervalMs, nowMs }: { readonly intervalMs: number; readonly nowMs: number },
 ): User[] {

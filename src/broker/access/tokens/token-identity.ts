@@ -42,13 +42,13 @@ export class TokenIdentity implements Identity {
   }
 
   permission(vhost: string): Permission | undefined {
-    const { grants, permission } = this.#in(vhost);
+    const { grants, permission } = this.#grantsIn(vhost);
     return grants.length === 0 ? undefined : permission;
   }
 
   /** Unlike for stored users, routing keys must be permitted explicitly, as in RabbitMQ. */
   topicPermission({ vhost, exchange }: TopicScope): Permission | undefined {
-    const grants = this.#in(vhost).grants.filter(({ name, key }) => key !== undefined && name.matches(exchange));
+    const grants = this.#grantsIn(vhost).grants.filter(({ name, key }) => key !== undefined && name.matches(exchange));
     const allowsAll = (wanted: Operation): boolean =>
       grants.some(({ operation, key }) => operation === wanted && key!.matchesAll);
     if (allowsAll('write') && allowsAll('read')) return undefined;
@@ -72,7 +72,7 @@ export class TokenIdentity implements Identity {
     });
   }
 
-  #in(vhost: string): VhostGrants {
+  #grantsIn(vhost: string): VhostGrants {
     if (this.#last?.vhost === vhost) return this.#last;
     const fitting = this.#token.scopes.filter(namesVhost).flatMap(scope => parseScope(withVhost(scope, vhost)) ?? []);
     const grants = [...this.#grants, ...fitting].filter(grant => grant.vhost.matches(vhost));

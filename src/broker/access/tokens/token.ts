@@ -52,14 +52,14 @@ export function readToken(claims: Claims, rules: TokenRules): Token {
 }
 
 /** Why a token with a valid signature is refused. */
-export function findFault(claims: Claims, rules: TokenRules, nowMs: number): string | undefined {
+export function findRefusal(claims: Claims, rules: TokenRules, nowMs: number): string | undefined {
   const { resourceServerId, verifyAud, issuer } = rules;
   if (issuer !== '' && !isSameIssuer(claims.iss, issuer)) {
-    return `it is from the issuer ${shown(claims.iss)}, not from ${issuer}`;
+    return `it is from the issuer ${displayText(claims.iss)}, not from ${issuer}`;
   }
   const audience = typeof claims.aud === 'string' ? words(claims.aud) : claims.aud;
   if (verifyAud && !(Array.isArray(audience) && audience.includes(resourceServerId))) {
-    return `it is for ${shown(claims.aud)} ("aud"), not for ${resourceServerId}`;
+    return `it is for ${displayText(claims.aud)} ("aud"), not for ${resourceServerId}`;
   }
   const endsAtMs = timeIn(claims, 'exp');
   if (Number.isNaN(endsAtMs)) return 'it has no expiry time ("exp")';
@@ -76,7 +76,7 @@ export function findFault(claims: Claims, rules: TokenRules, nowMs: number): str
 const SHOWN_LENGTH_MAX = 200;
 
 /** A value of a token for people and the log, limited in length. */
-export function shown(value: unknown): string {
+export function displayText(value: unknown): string {
   const text = JSON.stringify(value ?? null);
   return text.length <= SHOWN_LENGTH_MAX ? text : `${text.slice(0, SHOWN_LENGTH_MAX)}...`;
 }

@@ -14,7 +14,7 @@ import type { SharedPrefetch } from '../credit/shared-prefetch.ts';
 import { SocketCredit } from '../credit/socket-credit.ts';
 import type { SocketWindow } from '../credit/socket-windows.ts';
 import type { QueuePartition, SessionQueues } from '../declaring/session-queues.ts';
-import { untilKnown } from '../declaring/until-known.ts';
+import { retryUntilKnown } from '../declaring/until-known.ts';
 import { type ListedConsumer, longest, type Outcomes, type Taker } from '../listing/client-listing.ts';
 import type { Traffic } from '../listing/traffic.ts';
 import type { Holder } from '../publishing/session-publisher.ts';
@@ -85,7 +85,7 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
       deps.node.closingPartitions,
     );
     this.numbers = new DeliveryNumbers(request.autoAck);
-    this.#arrange();
+    this.#syncPartitions();
   }
 
   get handle(): ConsumerHandle {
@@ -157,24 +157,24 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
   /** Adds the consumer to the queue. Resolves with the decision of the first partition. */
   async begin(): Promise<Decision | undefined> {
     const { queues } = this.#deps;
-    const outcome = await queues.whenThere(this.#queue, () => untilKnown(() => this.#ask()));
+    const outcome = await queues.whenThere(this.#queue, () => retryUntilKnown(() => this.#subscribe()));
     this.#isTaking = isAccepted(outcome) && !this.#isOver;
     return outcome;
   }
 
-  async #ask(): Promise<Decision | undefined> {
+  async #subscribe(): Promise<Decision | undefined> {
     // The client knows that the consumer has ended in the meantime.
     if (this.#isOver) return undefined;
-    if (!this.#arrange()) return { kind: 'no-such-queue' };
+    if (!this.#syncPartitions()) return { kind: 'no-such-queue' };
     // The open partition of a queue that has moved can wait, because the client begins with the closing one.
     const asked = this.#partitions.filter(
       (partition, i) => !partition.isConsuming && (i === 0 || partition.credit.hasShare),
     );
-    const [first] = await Promise.all(asked.map(partition => this.#askPartition(partition)));
+    const [first] = await Promise.all(asked.map(partition => this.#subscribeTo(partition)));
     return first;
   }
 
-  #askPartition(partition: PartitionConsumer): Promise<Decision | undefined> {
+  #subscribeTo(partition: PartitionConsumer): Promise<Decision | undefined> {
     const { tag, exclusive, arguments: table } = this.request;
     const command = {
       queue: partition.queue.id,
@@ -195,9 +195,9 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
   /** Called when the queue has moved to another shard (R33), or when its partitions have changed (R34). */
   follow(): void {
     if (!this.#isTaking) return;
-    if (!this.#arrange()) {
+    if (!this.#syncPartitions()) {
       // The consumer may be only in a shard that the queue has left, and that shard does not report the deletion.
-      this.#lose();
+      this.#cancelAndNotify();
       return;
     }
     // An exclusive consumer needs the whole queue in one shard.
@@ -207,7 +207,7 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
   }
 
   async #join(partition: PartitionConsumer): Promise<void> {
-    const outcome = await untilKnown(() => this.#askPartition(partition));
+    const outcome = await retryUntilKnown(() => this.#subscribeTo(partition));
     if (isAccepted(outcome) || !this.#isTaking || !this.#partitions.includes(partition)) return;
     if (outcome?.kind === 'exclusive-refused' && this.#partitions.length > 1) {
       // The partition still knows an earlier exclusive consumer, which has ended in the closing partition.
@@ -217,7 +217,7 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
   }
 
   /** Has a consumer in each partition that the queue has now. Returns false if the queue was deleted. */
-  #arrange(): boolean {
+  #syncPartitions(): boolean {
     const { queues } = this.#deps;
     const locations = queues.partitions(this.#queue);
     const before = this.#partitions;
@@ -231,12 +231,12 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
     const credits = gone.map(partition => partition.credit.pause());
     for (const partition of gone) void this.#end(partition);
     this.#closeWindows(this.#partitions);
-    this.#share(credits.find(credit => credit !== undefined));
+    this.#shareCredit(credits.find(credit => credit !== undefined));
     return true;
   }
 
   /** `credit`: what a former partition has left of the credit that the client grants. */
-  #share(credit?: CreditLeft): void {
+  #shareCredit(credit?: CreditLeft): void {
     const isInOrder = this.request.exclusive || this.#deps.gateway.settings.hasOneOrder(this.#queue);
     const credits = this.#partitions.map(partition => partition.credit);
     this.#shares.setPartitions(credits, isInOrder, credit);
@@ -405,18 +405,18 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
   /** The queue ends with its first partition. Another one may just have left it, which this node hears later. */
   lost(partition: PartitionConsumer): void {
     if (partition.queue.id === this.#queue.id) {
-      this.#lose();
+      this.#cancelAndNotify();
       return;
     }
     this.finished(partition);
     if (!this.#isTaking) return;
     this.#closeWindows(this.#partitions);
-    this.#share();
+    this.#shareCredit();
     void this.#deps.queues.changed().then(() => this.follow());
   }
 
   /** Ends the consumer, and notifies the client. */
-  #lose(): void {
+  #cancelAndNotify(): void {
     void this.close();
     this.#listener.lost(this);
   }

@@ -64,14 +64,14 @@ export class DeliveryAges {
     const fresh = groups.reduce((left, group) => left - group.held, held);
     if (fresh > 0) {
       groups.push({ last, checkedMs: nowMs, held: fresh });
-      if (groups.length > GROUPS_MAX) this.#joinTwo();
+      if (groups.length > GROUPS_MAX) this.#mergeClosestGroups();
     }
     const [oldest] = groups;
     this.#oldestForMs = oldest && nowMs - oldest.checkedMs;
   }
 
   /** Joins the two groups with the closest times, except the oldest one. */
-  #joinTwo(): void {
+  #mergeClosestGroups(): void {
     const groups = this.#groups;
     const spanAt = (i: number): number => groups[i + 1]!.checkedMs - groups[i - 1]!.checkedMs;
     let closest = 1;

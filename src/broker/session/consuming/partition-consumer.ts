@@ -255,7 +255,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     return new Promise(resolve => {
       this.home.cancel(this.id, () => {
         if (this.#stage === 'ending') {
-          this.#giveBackComing();
+          this.#returnInFlight();
           this.#stage = 'cancelled';
         }
         resolve();
@@ -267,7 +267,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
    * The answer to a cancellation can come before deliveries. They return before the client's next request, as `redelivered`, because
    * other consumers may have later ones by now. Those from a grant are withdrawn.
    */
-  #giveBackComing(): void {
+  #returnInFlight(): void {
     const { credit } = this;
     if (credit.grantedThrough !== undefined) credit.withdraw();
     else if (credit.spare > 0) this.home.settle(this.id, Settlement.spared, [credit.received + 1, credit.askedThrough]);

@@ -49,7 +49,7 @@ interface Getter {
 }
 
 /** A message from `get`, with the pseudo consumer of the home that holds it, and its number there. */
-interface Got extends Pick<Getter, 'home' | 'consumer'> {
+interface HeldMessage extends Pick<Getter, 'home' | 'consumer'> {
   readonly getter: Getter;
   readonly queue: QueueId;
   readonly handle: ConsumerHandle;
@@ -64,7 +64,7 @@ export class SessionGetters {
   readonly #byQueue = new Map<QueueRecord, Getter>();
   /** Pseudo consumers without a use. The one that was unused longest comes first. */
   readonly #idle = new Set<Getter>();
-  readonly #got = new Map<number, Got>();
+  readonly #got = new Map<number, HeldMessage>();
   #lastNumber = 0;
   #isClosed = false;
 
@@ -99,7 +99,7 @@ export class SessionGetters {
     const isWhole = queues.partitions(queue).length <= 1;
     // Clients that poll find nothing most of the time. That needs no entry in the log.
     const { hasFound = false, isCounted = false } = this.#byQueue.get(queue) ?? {};
-    const mayBeEmpty = isWhole && !isStream(queue.arguments) && !hasFound && (isCounted || !this.#hasShares(queue));
+    const mayBeEmpty = isWhole && !isStream(queue.arguments) && !hasFound && (isCounted || !this.#hasCanary(queue));
     if (mayBeEmpty && (await queues.inspect(queue))?.ready === 0) return { empty: true };
     // The queue is counted first, because a message with automatic acknowledgement is lost if its client disconnects while it waits for
     // another answer. The count also tells the other partitions that the queue is in use, so that it does not expire.
@@ -137,7 +137,7 @@ export class SessionGetters {
     getter.uses++;
     this.#idle.delete(getter);
     try {
-      return await this.#takeBy(getter, request);
+      return await this.#getWith(getter, request);
     } finally {
       this.#used(getter);
     }
@@ -155,7 +155,7 @@ export class SessionGetters {
     longest!.home.closeConsumer(longest!.consumer);
   }
 
-  async #takeBy(getter: Getter, request: GetRequest): Promise<GetResult | Decision> {
+  async #getWith(getter: Getter, request: GetRequest): Promise<GetResult | Decision> {
     const { record: queue, home, consumer } = getter;
     const isOperator = request.isForOperator || undefined;
     const asked = { consumer, worker: this.#nameFor(queue, request), isOperator };
@@ -164,7 +164,7 @@ export class SessionGetters {
       getter.consumer = this.#gateway.nextConsumerId();
     };
     const takeOne = () => takeFrom(home, queue, asked, cancelled);
-    getter.isCounted ||= this.#hasShares(queue);
+    getter.isCounted ||= this.#hasCanary(queue);
     let taken = await takeOne();
     // This node's topology was too old for the home to learn of the queue. A second attempt succeeds, unless the queue was deleted.
     if (taken.outcome?.kind === 'stale-topology') {
@@ -212,7 +212,7 @@ export class SessionGetters {
     return { empty: false, delivery, messagesLeft: readyLeft };
   }
 
-  #hasShares(queue: QueueRecord): boolean {
+  #hasCanary(queue: QueueRecord): boolean {
     return this.#gateway.settings.of(queue).releaseStart !== undefined;
   }
 
@@ -223,7 +223,7 @@ export class SessionGetters {
     if (isTracked) return isForOperator ? withRelease(worker, EVERY_RELEASE, WORKER_BYTES_MAX) : worker;
     const isAny = worker === '' || isForOperator;
     if (isAny) return undefined;
-    return this.#hasShares(queue) ? worker : `@${releaseIn(worker)}`;
+    return this.#hasCanary(queue) ? worker : `@${releaseIn(worker)}`;
   }
 
   /** The pseudo consumer of a message. */
@@ -244,7 +244,7 @@ export class SessionGetters {
     }
   }
 
-  #settle(number: number, got: Got, how: Settlement, terms?: SettleTerms): void {
+  #settle(number: number, got: HeldMessage, how: Settlement, terms?: SettleTerms): void {
     const { getter } = got;
     this.#got.delete(number);
     getter.held--;

@@ -1,4 +1,4 @@
-import { BriefMemory } from '../../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../../lib/brief-memory.ts';
 import { WILLS_PREFIX } from '../../internal/mqtt-queues.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { type ConnectionRow, hostOf, workerName } from '../listing/client-listing.ts';
@@ -54,7 +54,7 @@ export const keyOfWorker = ({ vhost, worker, user, host }: WorkerName): string =
  */
 export class SuspendedWorkers {
   readonly #monotonicMs: () => number;
-  readonly #suspensions = new BriefMemory<{ readonly name: WorkerName; readonly untilMs: number }>(0, NAMES_MAX);
+  readonly #suspensions = new ExpiringCache<{ readonly name: WorkerName; readonly untilMs: number }>(0, NAMES_MAX);
   /** Whether no client gets messages from replicated queues with jobs, because a standby takes over. */
   areAll = false;
   /** Consumers that get nothing, with the names of their clients. */

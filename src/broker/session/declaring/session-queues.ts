@@ -7,7 +7,7 @@ import { type BrokerError, failed } from '../../port/broker-error.ts';
 import { type ConnectionOwner, partitionsOf, type QueueRecord } from '../../records/topology-records.ts';
 import { keeperName } from '../../topology/history-queues.ts';
 import { isReplyQueue } from './session-requests.ts';
-import { untilKnown } from './until-known.ts';
+import { retryUntilKnown } from './until-known.ts';
 
 /** A move takes about ten milliseconds, or until the shards have leaders. Each attempt waits at most 50 ms for a new topology. */
 const MOVING_TRIES_MAX = 200;
@@ -108,7 +108,7 @@ export class SessionQueues {
       }
       return partitions.length === 1 || this.current(last.record) === last.record ? request(last, command) : MOVING;
     };
-    return this.whenThere(queue, () => untilKnown(attempt));
+    return this.whenThere(queue, () => retryUntilKnown(attempt));
   }
 
   /** Sends the same request to all partitions of the queue. */

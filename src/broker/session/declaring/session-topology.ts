@@ -1,6 +1,6 @@
 import { VERSIONS } from '../../../lib/versions.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
-import { bindingNotes, changeNotes, isPassing, queueEntry } from '../../audit/change-notes.ts';
+import { auditBindings, auditChanges, isTemporary, queueEntry } from '../../audit/change-notes.ts';
 import { type DeclaredQueue, declareQueue } from '../../gateway/declare-queue.ts';
 import type { ClusterGateway, Decision } from '../../gateway/gateway.ts';
 import type {
@@ -62,16 +62,16 @@ export class SessionTopology {
 
   async declareExchange(request: ExchangeDeclareRequest): Promise<Result<void>> {
     const { vhost, by } = this.#options;
-    if (!request.passive) return this.#deps.gateway.declareExchange({ ...request, vhost }, changeNotes(by));
+    if (!request.passive) return this.#deps.gateway.declareExchange({ ...request, vhost }, auditChanges(by));
     const found = this.#deps.gateway.topology.checkExchange(vhost, request.name);
     if (found.ok) return DONE;
     const isLog = request.name === LOG_EXCHANGE && this.#deps.gateway.version >= VERSIONS.v0_5_0;
-    return isLog ? this.#deps.gateway.declareExchange(logExchangeOf(vhost), changeNotes(by)) : found;
+    return isLog ? this.#deps.gateway.declareExchange(logExchangeOf(vhost), auditChanges(by)) : found;
   }
 
   deleteExchange(request: { readonly name: string; readonly ifUnused: boolean }): Promise<Result<void>> {
     const { vhost, by } = this.#options;
-    return this.#deps.gateway.deleteExchange({ ...request, vhost }, changeNotes(by));
+    return this.#deps.gateway.deleteExchange({ ...request, vhost }, auditChanges(by));
   }
 
   async declareQueue(request: QueueDeclareRequest): Promise<Result<QueueDeclared>> {
@@ -101,7 +101,7 @@ export class SessionTopology {
   protected async declare(request: QueueDeclareRequest, serverNamed: boolean): Promise<Result<DeclaredQueue>> {
     if (request.exclusive) this.#deps.exclusiveDeclared();
     const { vhost, owner, by } = this.#options;
-    const declaring = declareQueue(this.#deps.gateway, { ...request, serverNamed, vhost, owner }, changeNotes(by));
+    const declaring = declareQueue(this.#deps.gateway, { ...request, serverNamed, vhost, owner }, auditChanges(by));
     this.declaring.add(declaring);
     const declared = await declaring;
     this.declaring.delete(declaring);
@@ -130,7 +130,7 @@ export class SessionTopology {
     if (outcome?.kind === 'not-empty') return failed({ code: 'not-empty', vhost, name });
     if (outcome !== undefined && NOT_DECIDED.has(outcome.kind)) return this.queues.gone(queue, outcome);
     const messageCount = outcome?.kind === 'deleted' ? outcome.messages : 0;
-    if (outcome?.kind === 'deleted' && !isPassing(queue)) {
+    if (outcome?.kind === 'deleted' && !isTemporary(queue)) {
       this.#options.by?.did({ ...queueEntry('queue.deleted', queue), messages: messageCount });
     }
     const removed = await this.#deps.gateway.removeQueue(queue.id);
@@ -173,21 +173,21 @@ export class SessionTopology {
   }
 
   bindQueue(request: BindingRequest): Promise<Result<void>> {
-    return this.#hidden(request.queue) ?? this.#bind(queueBinding(this.#options, request));
+    return this.#refuseInternalQueue(request.queue) ?? this.#bind(queueBinding(this.#options, request));
   }
 
   unbindQueue(request: BindingRequest): Promise<Result<void>> {
-    return this.#hidden(request.queue) ?? this.#unbind(queueBinding(this.#options, request));
+    return this.#refuseInternalQueue(request.queue) ?? this.#unbind(queueBinding(this.#options, request));
   }
 
   #bind(request: BindRequest): Promise<Result<void>> {
     const { gateway } = this.#deps;
-    return gateway.bind(request, bindingNotes(this.#options.by, request, gateway.topology));
+    return gateway.bind(request, auditBindings(this.#options.by, request, gateway.topology));
   }
 
   #unbind(request: BindRequest): Promise<Result<void>> {
     const { gateway } = this.#deps;
-    return gateway.unbind(request, bindingNotes(this.#options.by, request, gateway.topology));
+    return gateway.unbind(request, auditBindings(this.#options.by, request, gateway.topology));
   }
 
   queuesNamed(prefix: string): readonly string[] {
@@ -215,7 +215,7 @@ export class SessionTopology {
     return this.#unbind(exchangeBinding(this.#options, request));
   }
 
-  #hidden(name: string): Promise<Result<void>> | undefined {
+  #refuseInternalQueue(name: string): Promise<Result<void>> | undefined {
     const { vhost } = this.#options;
     const refusal: BrokerError | undefined = isReplyQueue(name)
       ? { code: 'no-queue', vhost, name }

@@ -7,7 +7,7 @@ const TRIES_MAX = 5;
  * Repeats a request if this node's topology was too old for the home to learn of the queue. The request then had no effect, and the queue
  * need not be deleted.
  */
-export async function untilKnown(ask: () => Promise<Decision | undefined>): Promise<Decision | undefined> {
+export async function retryUntilKnown(ask: () => Promise<Decision | undefined>): Promise<Decision | undefined> {
   for (let tries = 1; ; tries++) {
     const outcome = await ask();
     if (outcome?.kind !== 'stale-topology' || tries === TRIES_MAX) return outcome;

@@ -1,4 +1,4 @@
-import { BriefMemory } from '../../../lib/brief-memory.ts';
+import { ExpiringCache } from '../../../lib/brief-memory.ts';
 import type { Route } from '../../routing/router.ts';
 import { isDelayQueue } from '../../topology/delay-queues.ts';
 import type { Traffic } from './traffic.ts';
@@ -20,7 +20,7 @@ const KEPT_MAX = 100;
 /** Finds publishers without confirms. Channels are checked when they close and when an operator asks, not for each message. */
 export class UnconfirmedPublishers {
   /** Publishers by user and virtual host, the most recent one last. */
-  readonly #seen = new BriefMemory<UnconfirmedPublisher>(KEPT_MS, KEPT_MAX);
+  readonly #seen = new ExpiringCache<UnconfirmedPublisher>(KEPT_MS, KEPT_MAX);
 
   check(
     client: Omit<UnconfirmedPublisher, 'queue'>,

@@ -10,13 +10,13 @@ export interface MessageGroupOrderDependencies {
   readonly ended: (publish: Publish, result: Exclude<PublishResult, 'routed'>) => void;
 }
 
-interface Waiting {
+interface WaitingPublish {
   readonly publish: Publish;
   readonly ended: ((end: PublishEnd) => void) | undefined;
 }
 
-interface Line {
-  readonly waiting: Waiting[];
+interface GroupBacklog {
+  readonly waiting: WaitingPublish[];
   inFlight: number;
   /** The numbers of refused messages. No later message of the group is accepted before them. */
   readonly refused: Set<number>;
@@ -35,7 +35,7 @@ const HELD_BACK: BrokerError = { code: 'unavailable', text: 'a queue has refused
  */
 export class MessageGroupOrder {
   readonly #deps: MessageGroupOrderDependencies;
-  readonly #lines = new Map<string, Line>();
+  readonly #lines = new Map<string, GroupBacklog>();
   /** With this number of message groups, those without work are forgotten. */
   #linesMax = LINES_MIN;
   #waitingBytes = 0;
@@ -49,7 +49,7 @@ export class MessageGroupOrder {
   publish(
     publish: Publish,
     messageGroups: readonly MessageGroup[],
-    { isAlone, ended }: { readonly isAlone: boolean; readonly ended: Waiting['ended'] },
+    { isAlone, ended }: { readonly isAlone: boolean; readonly ended: WaitingPublish['ended'] },
   ): PublishResult {
     const { number, settledTo } = publish.producerSequence!;
     // The key stays the same over an upgrade.
@@ -66,27 +66,27 @@ export class MessageGroupOrder {
       line.waiting.push({ publish: copyOf(publish), ended });
       return 'routed';
     }
-    if (this.#lines.size >= this.#linesMax) this.#tidy(settledTo);
+    if (this.#lines.size >= this.#linesMax) this.#forgetAbandoned(settledTo);
     this.#lines.set(key, line);
     const result = this.#send(key, line, { publish, ended });
     this.#reconcile(key, line);
     return result;
   }
 
-  #send(key: string, line: Line, { publish, ended }: Waiting): PublishResult {
+  #send(key: string, line: GroupBacklog, { publish, ended }: WaitingPublish): PublishResult {
     const { number } = publish.producerSequence!;
     const result = this.#deps.publish(publish, end => {
       line.inFlight--;
       if (end === 'refused') this.#refuse(line, number);
       ended?.(end);
-      this.#goOn(key, line, end === 'refused');
+      this.#sendWaiting(key, line, end === 'refused');
     });
     if (result === 'routed') line.inFlight++;
     if (typeof result === 'object' && result.code === 'unavailable') this.#refuse(line, number);
     return result;
   }
 
-  #goOn(key: string, line: Line, isRefused: boolean): void {
+  #sendWaiting(key: string, line: GroupBacklog, isRefused: boolean): void {
     while (line.inFlight === 0 && line.waiting.length > 0) {
       const next = line.waiting.shift()!;
       this.#waitingBytes -= next.publish.bodyBytes;
@@ -100,11 +100,11 @@ export class MessageGroupOrder {
     this.#reconcile(key, line);
   }
 
-  #reconcile(key: string, { inFlight, refused }: Line): void {
+  #reconcile(key: string, { inFlight, refused }: GroupBacklog): void {
     if (inFlight === 0 && refused.size === 0) this.#lines.delete(key);
   }
 
-  #refuse({ refused }: Line, number: number): BrokerError {
+  #refuse({ refused }: GroupBacklog, number: number): BrokerError {
     if (this.#refusedCount < REFUSED_MAX && !refused.has(number)) {
       refused.add(number);
       this.#refusedCount++;
@@ -112,12 +112,12 @@ export class MessageGroupOrder {
     return HELD_BACK;
   }
 
-  #forget({ refused }: Line, number: number): void {
+  #forget({ refused }: GroupBacklog, number: number): void {
     if (refused.delete(number)) this.#refusedCount--;
   }
 
   /** Forgets refused messages that the publisher has given up. */
-  #tidy(settledTo: number): void {
+  #forgetAbandoned(settledTo: number): void {
     for (const [key, line] of this.#lines) {
       for (const number of line.refused) if (number <= settledTo) this.#forget(line, number);
       this.#reconcile(key, line);

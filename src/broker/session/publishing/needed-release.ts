@@ -1,13 +1,13 @@
 import { failedIn } from '../../../message/death-headers.ts';
 import { textOf } from '../../../message/field-table.ts';
-import { encodedName, seemsToHave } from '../../../message/header-scan.ts';
+import { encodedName, mayHaveHeader } from '../../../message/header-scan.ts';
 import type { MessageFields } from '../../../message/message-block.ts';
 import { isReleaseNumber } from '../../../message/worker-release.ts';
 import type { BrokerError } from '../../port/broker-error.ts';
 import type { Routable } from '../../port/routable.ts';
 import type { Target } from './targets.ts';
 
-type Headed = Pick<Routable, 'headers'>;
+type WithHeaders = Pick<Routable, 'headers'>;
 
 /** The header with the release that a worker must have for the message. */
 const NEEDED_RELEASE = 'x-needs-release';
@@ -23,13 +23,13 @@ const FAULTY: BrokerError = {
 };
 
 /** The release that a message needs according to its header. Undefined: none. */
-export function neededReleaseIn(message: Headed): string | undefined {
+export function neededReleaseIn(message: WithHeaders): string | undefined {
   const field = message.headers()?.get(NEEDED_RELEASE);
   return field?.type === 'string' && isReleaseNumber(field.value) ? field.value : undefined;
 }
 
 /** The release that a message from a client needs, or why the broker does not accept the message. */
-export function askedRelease(message: Headed, properties: Uint8Array): string | BrokerError | undefined {
+export function askedRelease(message: WithHeaders, properties: Uint8Array): string | BrokerError | undefined {
   if (!seemsToNeedRelease(properties) || message.headers()?.has(NEEDED_RELEASE) !== true) return undefined;
   return neededReleaseIn(message) ?? FAULTY;
 }
@@ -43,7 +43,7 @@ export function withNeededRelease(
   fields: MessageFields,
   { queues, configs, delays }: Pick<Target, 'queues' | 'configs' | 'delays'>,
   release: string | undefined,
-  message: Headed,
+  message: WithHeaders,
   isKept?: boolean,
 ): MessageFields {
   if (release === undefined || delays) return fields;
@@ -57,4 +57,4 @@ export function withNeededRelease(
 }
 
 /** Whether the properties may contain the header. */
-export const seemsToNeedRelease = (properties: Uint8Array): boolean => seemsToHave(properties, NAME);
+export const seemsToNeedRelease = (properties: Uint8Array): boolean => mayHaveHeader(properties, NAME);

@@ -19,12 +19,12 @@ import { isBarrier, messageGroupsOf, publishIdsOf } from './publish-ids.ts';
 import { neededPriority, type RoutePlan, type Target } from './targets.ts';
 
 /** The values of the headers that decide whether and when a message is passed on. */
-export interface Asked extends Pick<MessageFields, 'messageGroups'> {
+export interface ControlHeaders extends Pick<MessageFields, 'messageGroups'> {
   readonly time: OwnTime;
   readonly release: string | undefined;
 }
 
-const PLAIN: Asked = { time: AT_ONCE, release: undefined, messageGroups: undefined };
+const PLAIN: ControlHeaders = { time: AT_ONCE, release: undefined, messageGroups: undefined };
 const faultyHeader = (name: string): BrokerError => ({
   code: 'invalid',
   text: `the header ${name} must be a time in milliseconds since 1970, at most a year from now`,
@@ -71,7 +71,7 @@ export class PublishFields {
   }
 
   /** Reads and checks the headers. Invalid ones have no effect in a message from another broker. Without `plan`, no queue matches. */
-  askedBy(publish: Publish, plan: RoutePlan | undefined, version: number): Asked | BrokerError {
+  askedBy(publish: Publish, plan: RoutePlan | undefined, version: number): ControlHeaders | BrokerError {
     if (plan?.groupHeaders.length === 0 && !plan.hasTimeHeaders && !hasHeaders(publish.properties)) return PLAIN;
     const mayFail = publish.isForwarded !== true;
     const time = this.#timeOf(publish, version);
@@ -89,7 +89,7 @@ export class PublishFields {
   }
 
   /** The fields that all targets have in common. The names are those of the last call of `encodeNames`. */
-  of(publish: Publish, { time, messageGroups }: Asked, plan: RoutePlan, version: number): MessageFields {
+  of(publish: Publish, { time, messageGroups }: ControlHeaders, plan: RoutePlan, version: number): MessageFields {
     const { moreRoutingKeys } = publish;
     const hasKeys = moreRoutingKeys.length > 0 && version >= VERSIONS.v0_5_0;
     const properties = hasKeys ? withBlindKeys(publish.properties, moreRoutingKeys) : publish.properties;
@@ -125,7 +125,7 @@ export const forQueues = (
   message: MessageFields,
   target: Target,
   publish: Publish,
-  { release }: Asked,
+  { release }: ControlHeaders,
 ): MessageFields =>
   withNeededRelease(withTimes(message, target, publish), target, release, publish, publish.again && true);
 

@@ -26,8 +26,8 @@ import { dropsRetries, isCeleryBroadcast, isCeleryTask } from '../../topology/ce
 import { LostMessages } from '../../topology/lost-messages.ts';
 import type { Traffic } from '../listing/traffic.ts';
 import { MessageGroupOrder } from './message-group-order.ts';
-import { type Asked, forDelay, forQueues, PublishFields } from './publish-fields.ts';
-import { mixed, RoutePlan } from './targets.ts';
+import { type ControlHeaders, forDelay, forQueues, PublishFields } from './publish-fields.ts';
+import { finalMix, RoutePlan } from './targets.ts';
 
 export interface SessionPublisherOptions {
   readonly vhost: string;
@@ -118,7 +118,7 @@ export class SessionPublisher implements PublishOrigin {
     this.lastRoute = route;
     this.#count(publish, route.length);
     if (plan === undefined || plan.targets.length === 0) return this.#withoutTargets(route);
-    this.#handOver(publish, this.#fields.of(publish, asked, plan, version), asked, plan, ended);
+    this.#sendToHomes(publish, this.#fields.of(publish, asked, plan, version), asked, plan, ended);
     return 'routed';
   }
 
@@ -141,12 +141,12 @@ export class SessionPublisher implements PublishOrigin {
     const last = this.#plan;
     if (last?.isFor(route, gateway)) return last;
     if (last?.partitions !== undefined) this.#turns.set(last.route, last.partitions.turn);
-    this.#plan = new RoutePlan(route, gateway, this.#turns.get(route), mixed(this.#options.wallMs()));
+    this.#plan = new RoutePlan(route, gateway, this.#turns.get(route), finalMix(this.#options.wallMs()));
     return this.#plan;
   }
 
   /** Writes the message into the stream of each home. The answers arrive at `published`. */
-  #handOver(publish: Publish, message: MessageFields, asked: Asked, plan: RoutePlan, ended: Ended): void {
+  #sendToHomes(publish: Publish, message: MessageFields, asked: ControlHeaders, plan: RoutePlan, ended: Ended): void {
     // The acknowledgement of an earlier message with the same id must reach the queue first.
     if (message.ids !== undefined) this.#deps.listener.settlementsWanted?.();
     if (plan.dropsRetries && !message.isMoved) this.#noteRetryDroppers(publish, plan);
@@ -257,7 +257,7 @@ export class SessionPublisher implements PublishOrigin {
     return bodyBytes > bodyBytesMax ? { code: 'too-large', bytes: bodyBytes, bytesMax: bodyBytesMax } : undefined;
   }
 
-  #answered(count: number): void {
+  #countAnswers(count: number): void {
     this.#unanswered -= count;
     if (this.#unanswered > 0 || this.#waiting.length === 0) return;
     for (const resolve of this.#waiting.splice(0)) resolve();
@@ -274,16 +274,16 @@ export class SessionPublisher implements PublishOrigin {
           if (sequence > 0) this.published(sequence, sequence, outcome);
           return;
         }
-        void this.#removed(route).then(() => {
+        void this.#untilRemoved(route).then(() => {
           gone();
-          if (sequence > 0) this.#answered(1);
+          if (sequence > 0) this.#countAnswers(1);
         });
       },
     };
   }
 
   /** Resolves when no route leads to these deleted queues any more. */
-  async #removed(route: Route): Promise<void> {
+  async #untilRemoved(route: Route): Promise<void> {
     const { topology } = this.#deps.gateway;
     for (const { id } of route) {
       if (topology.isRemoved(id)) continue;
@@ -299,7 +299,7 @@ export class SessionPublisher implements PublishOrigin {
   /** Receives the results of a home, in ranges. */
   published(first: number, last: number, outcome: Decision | undefined): void {
     this.#report(first, last, publishEnd(outcome, this.#deps.gateway));
-    this.#answered(last - first + 1);
+    this.#countAnswers(last - first + 1);
   }
 
   /** Tells the client the result of these publishes. */

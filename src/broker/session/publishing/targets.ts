@@ -103,7 +103,7 @@ export function neededPriority(lowest: number, properties: Uint8Array): number |
 }
 
 /** The properties of a message that determine its partition in a queue with `x-parts`. */
-export type Keyed = Pick<MessageFields, 'messageGroups' | 'ids' | 'producerSequence' | 'letter'>;
+export type PartitionKeyFields = Pick<MessageFields, 'messageGroups' | 'ids' | 'producerSequence' | 'letter'>;
 
 /**
  * This number of dead letters or publishes with a producer sequence in a row goes to the same partition, because each partition remembers the
@@ -116,7 +116,7 @@ const NUMBERS_TOGETHER = 256;
  * whichever node it arrives, so it enters the partition that knows it (R34).
  */
 export function partitionKeyOf(
-  { messageGroups, ids, producerSequence, letter }: Keyed,
+  { messageGroups, ids, producerSequence, letter }: PartitionKeyFields,
   { groupHeader, deduplication }: Pick<QueueConfig, 'groupHeader' | 'deduplication'>,
 ): number | undefined {
   const messageGroup =
@@ -138,9 +138,9 @@ export function partitionKeyOf(
  * falls, only from those that leave: jump consistent hashing (Lamping and Veach, 2014).
  */
 export function partitionIndex(key: number, count: number): number {
-  let seed = mixed((key % 0x1_0000_0000) ^ (key / 0x1_0000_0000));
+  let seed = finalMix((key % 0x1_0000_0000) ^ (key / 0x1_0000_0000));
   for (let partition = 0; ; ) {
-    seed = mixed(seed + 0x9e37_79b9);
+    seed = finalMix(seed + 0x9e37_79b9);
     const next = Math.floor((partition + 1) * (0x1_0000_0000 / (seed + 1)));
     if (next >= count) return partition;
     partition = next;
@@ -152,7 +152,7 @@ export const partitionOfGroup = (messageGroup: number, count: number): number =>
   partitionIndex(narrowGroup(messageGroup), count);
 
 /** The finalizer of MurmurHash3: similar numbers become different ones. */
-export function mixed(number: number): number {
+export function finalMix(number: number): number {
   let hash = Math.imul(number ^ (number >>> 16), 0x85eb_ca6b);
   hash = Math.imul(hash ^ (hash >>> 13), 0xc2b2_ae35);
   return (hash ^ (hash >>> 16)) >>> 0;
@@ -190,7 +190,7 @@ export class PartitionTargets {
   }
 
   /** `turn` determines the partition if any may take the message. */
-  of(message: Keyed, turn = this.turn++): readonly Target[] {
+  of(message: PartitionKeyFields, turn = this.turn++): readonly Target[] {
     const chosen = this.#divided.map(({ parts, config }) => {
       // With a length limit, single partitions would be full sooner.
       const next = config.length === undefined ? this.#placeOf(turn) : turn;

@@ -1,4 +1,4 @@
-import { lengthText, messagesText } from '../../../broker/operators/problem.ts';
+import { durationText, messagesText } from '../../../broker/operators/problem.ts';
 import { pause, SystemClock } from '../../../lib/clock.ts';
 import { type FailoverReport, type Promotion, promoteDataDirectory } from '../../../node/store/failover.ts';
 import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
@@ -185,7 +185,7 @@ function repeated(node: string, { promotedAtMs, asCopy }: Promotion, flags: Flag
 function warning({ node, atMs, firstMs, lastMs, lostQueues }: FailoverReport): string[] {
   const canReturn = lastMs - firstMs > 60_000;
   const ageMs = new SystemClock().wallMs() - atMs;
-  const age = ageMs < 0 ? 'which the clock of this machine has not reached' : `${lengthText(ageMs)} ago`;
+  const age = ageMs < 0 ? 'which the clock of this machine has not reached' : `${durationText(ageMs)} ago`;
   return [
     `${node} can continue the cluster as it was at ${new Date(atMs).toISOString()}, ${age}.`,
     ...(canReturn ? [`With --at, it can return to a recovery point since ${new Date(firstMs).toISOString()}.`] : []),

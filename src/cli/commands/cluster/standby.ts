@@ -1,4 +1,4 @@
-import { lengthText } from '../../../broker/operators/problem.ts';
+import { durationText } from '../../../broker/operators/problem.ts';
 import type { AdminClient } from '../../lib/admin-client.ts';
 import { AdminError } from '../../lib/admin-error.ts';
 import { listCommand } from '../../lib/list-command.ts';
@@ -27,7 +27,7 @@ export const STANDBY_COLUMNS: readonly Column<Standby>[] = [
   { name: 'canReturnTo', value: ({ can_return_to: since }) => since ?? undefined },
 ];
 
-const secondsText = (ms: number): string => (ms < 60_000 ? `${(ms / 1_000).toFixed(1)} s` : lengthText(ms));
+const secondsText = (ms: number): string => (ms < 60_000 ? `${(ms / 1_000).toFixed(1)} s` : durationText(ms));
 
 export const listedStandbys = (client: AdminClient): Promise<readonly Standby[]> =>
   client.api<readonly Standby[]>('GET', 'warren/standbys');

@@ -3,7 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { problemsOf } from '../../../admin/diagnostics/problems.ts';
 import type { Management } from '../../../admin/management.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
-import { isOfCluster, nextText, type Problem } from '../../../broker/operators/problem.ts';
+import { isOfCluster, nextStepText, type Problem } from '../../../broker/operators/problem.ts';
 import { hasTag, type Identity, NO_IDENTITY } from '../../../broker/port/identity.ts';
 import { Concern_Level, type GetStatusResponse, GetStatusResponseSchema } from '../../../gen/warren/v1/admin_pb.ts';
 import { type CallError, callError, isCallError } from '../status.ts';
@@ -82,7 +82,7 @@ function responseOf(report: ClusterState, found: readonly Problem[], maySeeQueue
           failed: isFailure,
         }))
       : [],
-    concerns: found.map(problem => ({ level: LEVELS[problem.level], text: problem.text, next: nextText(problem) })),
+    concerns: found.map(problem => ({ level: LEVELS[problem.level], text: problem.text, next: nextStepText(problem) })),
     brokenLinks: brokenLinks.map(({ node, other, over }) => ({ node, other, ...(over === undefined ? {} : { over }) })),
   });
 }

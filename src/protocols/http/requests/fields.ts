@@ -1,4 +1,4 @@
-import { isObject, tableFromJson, UnfitArgument } from '../../../broker/records/json-arguments.ts';
+import { InvalidArgument, isObject, tableFromJson } from '../../../broker/records/json-arguments.ts';
 import type { FieldTable } from '../../../message/field-table.ts';
 import type { JsonObject } from './json.ts';
 import { badRequest } from './refusal.ts';
@@ -99,7 +99,7 @@ export const table: Field<FieldTable> = described(
     try {
       return tableFromJson(value ?? undefined);
     } catch (error) {
-      throw error instanceof UnfitArgument ? badRequest(error.message) : error;
+      throw error instanceof InvalidArgument ? badRequest(error.message) : error;
     }
   },
   true,

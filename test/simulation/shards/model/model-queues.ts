@@ -1,13 +1,13 @@
 import type { QueueId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
-import { alikeReason, type FailedAttempt } from '../../../../src/message/failure-reason.ts';
+import { type FailedAttempt, normalizeReason } from '../../../../src/message/failure-reason.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { ConsumerAddress } from '../../../../src/queue/commands/effects.ts';
 import { historyId } from '../../../../src/queue/commands/histories.ts';
 import { FREE_ENDS, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import { NO_TERMS, type SettleTerms } from '../../../../src/queue/commands/settle-terms.ts';
 import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
-import { isAttempt, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts';
+import { countsAsAttempt, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { isHalfOpen, isHeldBack, judge, mayBeAlone, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';
@@ -38,7 +38,7 @@ const lostWith = ({ worker, tag }: ModelConsumer, version: number): FailedAttemp
 
 const pastAttempt = ({ worker, reason }: FailedAttempt, timeMs: number): PastAttempt => ({
   worker,
-  reason: alikeReason(reason),
+  reason: normalizeReason(reason),
   timeMs: Math.max(1, Math.floor(timeMs / 1_000)) * 1_000,
 });
 
@@ -215,7 +215,7 @@ export class ModelQueues {
     if (consumer.held.size === 0) consumer.isAlone = false;
     const { totals, config } = consumer.queue!;
     const { deliveryLimit = Number.POSITIVE_INFINITY } = config;
-    const isLast = isAttempt(config, told) && message.attempts - message.pardons >= deliveryLimit;
+    const isLast = countsAsAttempt(config, told) && message.attempts - message.pardons >= deliveryLimit;
     const isGone = [Settlement.settle, Settlement.taken, Settlement.moved, Settlement.neutral].some(
       one => one === told,
     );
@@ -243,7 +243,7 @@ export class ModelQueues {
     this.counters.checkedOut--;
     const isLost = how === Settlement.lost && this.version >= VERSIONS.failureReasons;
     const attempt = isLost ? lostWith(consumer, this.version) : terms.attempt;
-    const hasFailed = how !== Settlement.unseen && isAttempt(config, how);
+    const hasFailed = how !== Settlement.unseen && countsAsAttempt(config, how);
     const { timeMs } = this;
     const isReplaced = isReturned && isOutdated(consumer.queue!, message);
     if ((message.isCancelled && !isDone) || isReplaced) {

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { outboxProblems } from '../../../../src/admin/collect/outbox-problems.ts';
 import { type ProblemReport, problemsIn } from '../../../../src/admin/collect/problems.ts';
 import { webhookProblems } from '../../../../src/admin/collect/webhook-problems.ts';
-import { nextText } from '../../../../src/broker/operators/problem.ts';
+import { nextStepText } from '../../../../src/broker/operators/problem.ts';
 import { consumerId, incarnation, nodeId, queueId } from '../../../../src/lib/ids.ts';
 
 const client = { name: 'a:1 -> b:2', clientName: 'mailer', lastReason: 'no IBAN' };
@@ -39,7 +39,7 @@ it('advises how to empty a queue that grows', async () => {
     { ...BACKLOG, consumers: 1, holder },
   ];
   const found = (await Promise.all(backlogs.map(backlog => told({ backlogs: [backlog] })))).flat();
-  expect(found.map(nextText)).toEqual([
+  expect(found.map(nextStepText)).toEqual([
     'start more consumers, or find out what slows them down',
     'it delivers at most 0.5 messages per second; double the rate: warren queues rate mail 1',
     'more consumers do not help, because most messages wait for others of their group: warren queues groups mail',

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { hasEffect } from '../../../../src/broker/arguments/argument.ts';
 import {
-  askedSettings,
+  argumentSettings,
   consumerTimeoutMs,
   deliveryTimeHeader,
 } from '../../../../src/broker/arguments/asked-settings.ts';
-import { whyIdle } from '../../../../src/broker/arguments/idle-arguments.ts';
+import { whyIneffective } from '../../../../src/broker/arguments/idle-arguments.ts';
 import { QUEUE_ARGUMENTS } from '../../../../src/broker/arguments/queue-arguments.ts';
 import { tableFromJson } from '../../../../src/broker/records/json-arguments.ts';
 
@@ -36,10 +36,10 @@ it.each([
   ['group-turns', 'fair', GROUPS],
   ['group-rate-limit', 2, GROUPS],
 ])('x-%s has an effect only with its partners, and names the missing one', (key, value, partners) => {
-  expect(whyIdle(tableOf({ [key]: value, ...partners }), `x-${key}`)).toBeUndefined();
+  expect(whyIneffective(tableOf({ [key]: value, ...partners }), `x-${key}`)).toBeUndefined();
   for (const missing of Object.keys(partners)) {
     const others = Object.fromEntries(Object.entries(partners).filter(([name]) => name !== missing));
-    expect(whyIdle(tableOf({ [key]: value, ...others }), `x-${key}`)).toContain(`x-${missing}`);
+    expect(whyIneffective(tableOf({ [key]: value, ...others }), `x-${key}`)).toContain(`x-${missing}`);
   }
 });
 
@@ -53,19 +53,19 @@ it.each([
   ['consumer-timeout', { 'consumer-timeout': 5, 'queue-type': 'stream' }, 'type of queue'],
   ['queue-mode', { 'queue-mode': 'lazy' }, 'bodies are on disk'],
 ])('x-%s has no effect in %j', (key, values, reason) => {
-  expect(whyIdle(tableOf(values), `x-${key}`)).toContain(reason);
+  expect(whyIneffective(tableOf(values), `x-${key}`)).toContain(reason);
 });
 
 it('each argument alone changes a setting, or has a reason', () => {
   const settingsOf = (values: object): string => {
     const all = tableOf(values);
-    return JSON.stringify([askedSettings(all), consumerTimeoutMs(all), deliveryTimeHeader(all)]);
+    return JSON.stringify([argumentSettings(all), consumerTimeoutMs(all), deliveryTimeHeader(all)]);
   };
   const silent = QUEUE_ARGUMENTS.filter(({ name, queues, value: { form, choices } }) => {
     // These two decide on the record of the queue.
     if (!hasEffect(queues) || name === 'x-queue-type' || name === 'x-parts') return false;
     const values = { [name.slice(2)]: choices?.at(-1) ?? (form === 'boolean' ? true : form === 'number' ? 5 : '1h') };
-    return settingsOf(values) === settingsOf({}) && whyIdle(tableOf(values), name) === undefined;
+    return settingsOf(values) === settingsOf({}) && whyIneffective(tableOf(values), name) === undefined;
   });
   expect(silent.map(({ name }) => name)).toEqual([]);
 });

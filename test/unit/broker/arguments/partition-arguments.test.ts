@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { hasEffect, type Scope } from '../../../../src/broker/arguments/argument.ts';
-import { scopesOf, undividable } from '../../../../src/broker/arguments/partition-arguments.ts';
+import { scopesOf, whyNoPartitions } from '../../../../src/broker/arguments/partition-arguments.ts';
 import { checkQueueArguments } from '../../../../src/broker/arguments/queue-argument-checks.ts';
 import { QUEUE_ARGUMENTS } from '../../../../src/broker/arguments/queue-arguments.ts';
 import { QueueSettings } from '../../../../src/broker/gateway/queue-settings.ts';
@@ -30,7 +30,7 @@ describe('the scope of an argument', () => {
     (name, scope) => {
       // A new queue with a circuit breaker gets one partition, whatever it asks for.
       const isWhole = ['order', 'pace', 'queue'].includes(scope) && name !== 'x-circuit-breaker';
-      expect(undividable(table({ [name]: int(2) })) !== undefined).toBe(isWhole);
+      expect(whyNoPartitions(table({ [name]: int(2) })) !== undefined).toBe(isWhole);
     },
   );
 

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { askedSettings } from '../../../../src/broker/arguments/asked-settings.ts';
+import { argumentSettings } from '../../../../src/broker/arguments/asked-settings.ts';
 import { checkConsumerArguments } from '../../../../src/broker/arguments/consumer-arguments.ts';
 import {
   checkQueueArguments,
@@ -86,8 +86,8 @@ describe('the arguments of a new queue', () => {
   it('may limit the time of messages and of the queue without use, up to ten years', () => {
     const limits = table({ 'x-message-ttl': int(0), 'x-expires': { type: 'int64', value: 315_360_000_000n } });
     expect(checkQueueArguments(q, limits)).toBeUndefined();
-    expect(askedSettings(limits)).toMatchObject({ messageTtlMs: 0, expiresMs: 315_360_000_000 });
-    expect(askedSettings(table({})).messageTtlMs).toBeUndefined();
+    expect(argumentSettings(limits)).toMatchObject({ messageTtlMs: 0, expiresMs: 315_360_000_000 });
+    expect(argumentSettings(table({})).messageTtlMs).toBeUndefined();
   });
 
   it('are refused when they name an exchange or a key that no message can have', () => {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { askedSettings } from '../../../../src/broker/arguments/asked-settings.ts';
+import { argumentSettings } from '../../../../src/broker/arguments/asked-settings.ts';
 import { checkConsumerArguments } from '../../../../src/broker/arguments/consumer-arguments.ts';
 import {
   checkQueueArguments,
@@ -22,8 +22,8 @@ describe('the arguments of a new stream', () => {
       'x-stream-max-segment-size-bytes': int(0),
     });
     expect(checkQueueArguments(q, wanted)).toBeUndefined();
-    expect(askedSettings(wanted).stream).toEqual({ maxAgeMs: 7 * DAY_MS, maxBytes: 1_000 });
-    expect(askedSettings(stream()).stream).toEqual({ maxAgeMs: undefined, maxBytes: undefined });
+    expect(argumentSettings(wanted).stream).toEqual({ maxAgeMs: 7 * DAY_MS, maxBytes: 1_000 });
+    expect(argumentSettings(stream()).stream).toEqual({ maxAgeMs: undefined, maxBytes: undefined });
   });
 
   it.each([
@@ -36,7 +36,7 @@ describe('the arguments of a new stream', () => {
     ['99999999999999999999Y', 2 ** 48 - 1],
   ])('may be an age of %s', (age, maxAgeMs) => {
     expect(checkQueueArguments(q, stream({ 'x-max-age': text(age) }))).toBeUndefined();
-    expect(askedSettings(stream({ 'x-max-age': text(age) })).stream?.maxAgeMs).toBe(maxAgeMs);
+    expect(argumentSettings(stream({ 'x-max-age': text(age) })).stream?.maxAgeMs).toBe(maxAgeMs);
   });
 
   it.each<readonly [string, FieldValue, string]>([

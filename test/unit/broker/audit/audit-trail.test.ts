@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import { AuditTrail, WAITING_MAX } from '../../../../src/broker/audit/audit-trail.ts';
 import type { AuditEvent } from '../../../../src/broker/audit/events.ts';
-import { LoginNotes } from '../../../../src/broker/audit/login-notes.ts';
+import { LoginAudit } from '../../../../src/broker/audit/login-notes.ts';
 import { NO_IDENTITY } from '../../../../src/broker/port/identity.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
@@ -99,7 +99,7 @@ it('describes nothing while it is off', () => {
 const known = { ok: true, value: { ...NO_IDENTITY, name: 'ada' } } as const;
 
 it('has one login of a client that logs in with each request, until it is silent', () => {
-  const notes = new LoginNotes(trail, clock);
+  const notes = new LoginAudit(trail, clock);
   const logIn = (protocol: string) => notes.note(protocol, { user: 'ada', proof: 'x' }, '::1', known);
   for (let i = 0; i < 100; i++) {
     logIn('HTTP');
@@ -119,7 +119,7 @@ it('hides tokens that clients send as their user name', () => {
   const token = 'eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhZGEifQ.c2lnbmF0dXJl';
   const text = `user '${token}' - invalid credentials`;
   const error = { code: 'login-refused', text } as const;
-  new LoginNotes(trail, clock).note('MQTT', { user: token, proof: '' }, '10.0.0.1:1', { ok: false, error });
+  new LoginAudit(trail, clock).note('MQTT', { user: token, proof: '' }, '10.0.0.1:1', { ok: false, error });
   clock.advance(1_000);
   expect(taken()).toMatchObject([{ user: '(token)', reason: "user '(token)' - invalid credentials" }]);
 });

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
 import { NO_USER_LIMITS, type UserRecord } from '../../../../src/broker/access/access-records.ts';
 import type { StateChange } from '../../../../src/broker/access/state-change.ts';
-import { changeNotes } from '../../../../src/broker/audit/change-notes.ts';
+import { auditChanges } from '../../../../src/broker/audit/change-notes.ts';
 import type { AuditEntry } from '../../../../src/broker/audit/events.ts';
 
 function noted(change: StateChange): AuditEntry[] {
   const entries: AuditEntry[] = [];
-  changeNotes({ did: entry => entries.push(entry) })!([change]);
+  auditChanges({ did: entry => entries.push(entry) })!([change]);
   return entries;
 }
 

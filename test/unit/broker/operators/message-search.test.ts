@@ -2,8 +2,8 @@ import { expect, it } from 'vitest';
 import {
   isSearch,
   type MessageSearch,
+  messageMatcher,
   type SoughtMessage,
-  seeker,
 } from '../../../../src/broker/operators/message-search.ts';
 import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { deadLetterOf } from '../../../../src/message/death-headers.ts';
@@ -70,19 +70,25 @@ it.each<[string, MessageSearch, boolean]>([
   ['the reason of a death in any header', { where: { '': 'reject' }, match: 'part' }, false],
   ['a part that is nowhere', { where: { '': '4712' }, match: 'part' }, false],
 ])('looks for %s', (_, search, isFound) => {
-  expect(seeker(search)(LETTER)).toBe(isFound);
+  expect(messageMatcher(search)(LETTER)).toBe(isFound);
   expect(isSearch(search)).toBe(true);
 });
 
 it('takes the time at which it came for that of a death which x-death does not have, or of none', () => {
   const again = letterOf(LETTER.properties);
-  expect([seeker({ afterMs: CAME_MS })(again), seeker({ beforeMs: CAME_MS })(again)]).toEqual([true, false]);
+  expect([messageMatcher({ afterMs: CAME_MS })(again), messageMatcher({ beforeMs: CAME_MS })(again)]).toEqual([
+    true,
+    false,
+  ]);
   const alive = { ...LETTER, properties: PUBLISHED };
-  expect([seeker({ afterMs: CAME_MS })(alive), seeker({ beforeMs: CAME_MS })(alive)]).toEqual([true, false]);
+  expect([messageMatcher({ afterMs: CAME_MS })(alive), messageMatcher({ beforeMs: CAME_MS })(alive)]).toEqual([
+    true,
+    false,
+  ]);
   const dated = { ...LETTER, properties: { ...PUBLISHED, timestamp: 1_000n } };
-  expect(seeker({ beforeMs: DIED_MS + 1 })(dated)).toBe(true);
+  expect(messageMatcher({ beforeMs: DIED_MS + 1 })(dated)).toBe(true);
 });
 
 it('means all messages without anything to look for', () => {
-  expect([isSearch({}), isSearch({ where: {} }), seeker({})(LETTER)]).toEqual([false, false, true]);
+  expect([isSearch({}), isSearch({ where: {} }), messageMatcher({})(LETTER)]).toEqual([false, false, true]);
 });

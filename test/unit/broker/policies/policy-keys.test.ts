@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { laterKey } from '../../../../src/broker/policies/policy-keys.ts';
+import { unsupportedKey } from '../../../../src/broker/policies/policy-keys.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 
 it('a policy waits for the version of the cluster from which on queues know what it asks for', () => {
@@ -9,6 +9,6 @@ it('a policy waits for the version of the cluster from which on queues know what
     'stream-filter-size-bytes': 16,
     'alternate-exchange': 'x',
   };
-  expect(laterKey(definition, VERSIONS.deadLetters)).toBe('consumer-timeout');
-  expect(laterKey(definition, VERSIONS.liveSettings)).toBeUndefined();
+  expect(unsupportedKey(definition, VERSIONS.deadLetters)).toBe('consumer-timeout');
+  expect(unsupportedKey(definition, VERSIONS.liveSettings)).toBeUndefined();
 });

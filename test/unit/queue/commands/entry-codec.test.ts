@@ -13,7 +13,7 @@ import {
 import { MESSAGE_BLOCK_BYTES_MAX, PIECE_BYTES_MAX } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import {
-  isQueueConfigSound,
+  isQueueConfigValid,
   readQueueConfig,
   writeQueueConfig,
 } from '../../../../src/queue/commands/queue-config-codec.ts';
@@ -55,7 +55,7 @@ describe('the configuration of a queue', () => {
     writeQueueConfig(out, config);
     const bytes = out.finish();
     expect(bytes[0]).toBe(version);
-    expect(isQueueConfigSound(new ByteReader(bytes))).toBe(true);
+    expect(isQueueConfigValid(new ByteReader(bytes))).toBe(true);
     expect(readQueueConfig(new ByteReader(bytes))).toMatchObject(config);
   });
 });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { Retries } from '../../../../src/queue/commands/queue-config.ts';
-import { isAttempt, longestPauseMs, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts';
+import { countsAsAttempt, longestPauseMs, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts';
 
 const queue = (retries: Retries | undefined) => ({
   vhost: '/',
@@ -85,7 +85,7 @@ describe.each([
     ['lost', Settlement.lost],
   ] as const)('%s counts and is delayed as documented', (word, how) => {
     const [counts, rests] = expected[word];
-    expect(isAttempt(queue(retries), how)).toBe(counts);
+    expect(countsAsAttempt(queue(retries), how)).toBe(counts);
     expect(pauseMsOf(queue(retries), how, 1, 0) > 0).toBe(rests);
   });
 });

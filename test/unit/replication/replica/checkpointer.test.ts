@@ -3,7 +3,7 @@ import { groupId, nodeId } from '../../../../src/lib/ids.ts';
 import {
   Checkpointer,
   type CheckpointerDependencies,
-  spreadOut,
+  staggeredLimits,
 } from '../../../../src/replication/replica/checkpointer.ts';
 
 const OPTIONS = {
@@ -87,7 +87,7 @@ describe('a checkpoint', () => {
 
   it('is due at another entry in each group of a node, and on each node of a group, and never later than configured', () => {
     const due = (group: number, node: number) =>
-      spreadOut({ ...OPTIONS, entries: 10_000 }, groupId(group), nodeId(node)).entries;
+      staggeredLimits({ ...OPTIONS, entries: 10_000 }, groupId(group), nodeId(node)).entries;
     expect(new Set([1, 2, 3, 4, 5, 6].map(group => due(group, 1))).size).toBe(6);
     expect(new Set([1, 2, 3].map(node => due(1, node))).size).toBe(3);
     expect(Math.max(...[1, 2, 3, 4, 5, 6, 7, 8].map(group => due(group, 1)))).toBe(10_000);

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
-import { readBytes, readThrough, withFile } from '../../../../src/storage/files/read-bytes.ts';
+import { checkReadable, readBytes, withFile } from '../../../../src/storage/files/read-bytes.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'warren-read-'));
 afterAll(() => rmSync(folder, { recursive: true }));
@@ -17,5 +17,5 @@ it('reads fewer bytes only at the end of the file', () => {
 
 it('throws the error of a read with its code and the path', () => {
   const error = { code: 'EISDIR', message: expect.stringContaining(folder) };
-  expect(() => readThrough(folder)).toThrow(expect.objectContaining(error));
+  expect(() => checkReadable(folder)).toThrow(expect.objectContaining(error));
 });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { lockOf } from '../../../../../src/broker/access/directory/entry.ts';
+import { lockReasonOf } from '../../../../../src/broker/access/directory/entry.ts';
 
 const NOW_MS = Date.UTC(2026, 0, 1);
 /** Active Directory's number for a time. */
@@ -21,7 +21,7 @@ it.each([
   [{ nsaccountlock: 'false' }, undefined],
 ])('reads %j', (attributes, reason) => {
   const values = new Map(Object.entries(attributes).map(([name, value]) => [name, [String(value)]]));
-  const lock = lockOf({ name: 'cn=a', attributes: values }, NOW_MS);
+  const lock = lockReasonOf({ name: 'cn=a', attributes: values }, NOW_MS);
   if (reason === undefined) expect(lock).toBeUndefined();
   else expect(lock).toMatch(reason);
 });

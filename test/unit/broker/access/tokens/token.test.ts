@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { Claims } from '../../../../../src/broker/access/tokens/claims.ts';
-import { findFault, readToken, type TokenRules } from '../../../../../src/broker/access/tokens/token.ts';
+import { findRefusal, readToken, type TokenRules } from '../../../../../src/broker/access/tokens/token.ts';
 
 const RULES: TokenRules = {
   issuer: '',
@@ -210,7 +210,7 @@ describe('a token counts', () => {
       /2049 scopes/,
     ],
   ])('%s', (_, claims, rules, expected) => {
-    const fault = findFault(claims, { ...RULES, ...rules }, NOW_MS);
+    const fault = findRefusal(claims, { ...RULES, ...rules }, NOW_MS);
     if (expected === undefined) expect(fault).toBeUndefined();
     else expect(fault).toMatch(expected);
   });

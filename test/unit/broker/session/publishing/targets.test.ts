@@ -1,5 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { type Keyed, partitionIndex, partitionKeyOf } from '../../../../../src/broker/session/publishing/targets.ts';
+import {
+  type PartitionKeyFields,
+  partitionIndex,
+  partitionKeyOf,
+} from '../../../../../src/broker/session/publishing/targets.ts';
 import { digestOf } from '../../../../../src/lib/digest.ts';
 import { PositionSequences } from '../../../../../src/services/redrive/position-sequences.ts';
 import { ReplaySequences } from '../../../../../src/services/replay/replay-sequences.ts';
@@ -12,7 +16,7 @@ const ID = { ids: [{ header: 'id', digest: digestOf('order 1') }] };
 const MARK = { producerSequence: { publisher: [1_000, 3], number: 12, settledTo: 0 } } as const;
 const DEAD_LETTER = { letter: { source: 50, number: 12 } };
 
-const keyOf = (message: Keyed): number | undefined => partitionKeyOf(message, SETTINGS);
+const keyOf = (message: PartitionKeyFields): number | undefined => partitionKeyOf(message, SETTINGS);
 
 describe('the partition of a message', () => {
   it('follows from its group, else from its id, its publisher or the queue that sent it', () => {
