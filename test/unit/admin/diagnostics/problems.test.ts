@@ -122,7 +122,12 @@ it('names who tries passwords, and an issuer that does not answer', () => {
     slowed: [{ user: 'app', address: '10.0.0.9', count: 12 }],
     issuerTrouble: 'no',
   };
-  const node = { name: 'a', up: true, zone: '', facts: { logins } } as unknown as ClusterState['nodes'][number];
+  const node = {
+    name: 'a',
+    up: true,
+    zone: '',
+    facts: { logins, trends: {} },
+  } as unknown as ClusterState['nodes'][number];
   expect(textsOf({ nodes: [node] })).toEqual([
     'warning: node a cannot get the keys of the token issuer: no',
     "warning: node a has refused 12 logins of user 'app' from 10.0.0.9: wrong password or token",
@@ -139,14 +144,19 @@ it('says that spans are lost, or left out', () => {
     trouble: 'no',
     isLimited: true,
   };
-  const node = { name: 'a', up: true, zone: '', facts: { tracing } } as unknown as ClusterState['nodes'][number];
+  const node = {
+    name: 'a',
+    up: true,
+    zone: '',
+    facts: { tracing, trends: {} },
+  } as unknown as ClusterState['nodes'][number];
   expect(textsOf({ nodes: [node] })).toEqual([
     'warning: node a cannot report spans to c:4318: no; 7 are lost so far',
     'note: node a reports at most 1000 spans per second, and has left out 9',
   ]);
-  const waiting = { ...node, facts: { tracing: { ...tracing, lost: 0, isLimited: false } } };
+  const waiting = { ...node, facts: { trends: {}, tracing: { ...tracing, lost: 0, isLimited: false } } };
   expect(textsOf({ nodes: [waiting as never] })).toEqual(['warning: node a cannot report spans to c:4318: no']);
-  const well = { ...node, facts: { tracing: { ...tracing, trouble: undefined, isLimited: false } } };
+  const well = { ...node, facts: { trends: {}, tracing: { ...tracing, trouble: undefined, isLimited: false } } };
   expect(textsOf({ nodes: [well as never] })).toEqual([]);
 });
 
