@@ -2,7 +2,7 @@ import type { Actor } from '../broker/audit/audit-trail.ts';
 import { accessNotes, auditBindings, auditChanges } from '../broker/audit/change-notes.ts';
 import { type Asked, type AskLeader, LEADER_QUESTIONS } from '../broker/operators/leader-questions.ts';
 import { VHOST_SETTINGS } from '../broker/policies/vhost-settings.ts';
-import { keeperName } from '../broker/topology/history-queues.ts';
+import { queueNameOfHistory } from '../broker/topology/history-queues.ts';
 import { getOrCreate } from '../lib/maps.ts';
 import { auditedWork } from './cluster-work.ts';
 import type { ManagementDependencies } from './management.ts';
@@ -33,7 +33,7 @@ const auditedAsk =
     const read = new Map<string, { readonly vhost: string; readonly object: string; messages: number }>();
     for (const { source = of } of rows) {
       const { vhost = '', name: queue = '' } = source;
-      const create = () => ({ vhost, object: keeperName(queue) ?? queue, messages: 0 });
+      const create = () => ({ vhost, object: queueNameOfHistory(queue) ?? queue, messages: 0 });
       getOrCreate(read, JSON.stringify([vhost, queue]), create).messages++;
     }
     for (const event of read.values()) by.did({ event: 'messages.read', ...event });

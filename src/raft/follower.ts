@@ -52,7 +52,7 @@ export function stepFromLeader(core: Core, message: FromLeader): void {
   if (named !== undefined && contradicts(core, named)) markContradicted(core, named.index);
   else if (message.type === 'snapshot-offer') compareWith(core, message.snapshot.history ?? []);
   if (core.contradictedAt !== undefined) return;
-  if (countsMore(core, message)) {
+  if (expectsLostEntries(core, message)) {
     if (!core.damaged) reached('raft.loss-noticed-late');
     core.damagedTerm = core.term;
   }
@@ -112,12 +112,12 @@ function contradicts({ log }: Core, { index, term }: EntryId): boolean {
  * Whether the leader counts on entries that this replica lacks. A heartbeat's commit index is never above what its receiver has
  * acknowledged, so a shorter log has lost entries. Recovery may have taken the damaged end of the journal for an incomplete write (R11).
  */
-const countsMore = (core: Core, message: FromLeader): boolean =>
+const expectsLostEntries = (core: Core, message: FromLeader): boolean =>
   message.type === 'heartbeat' && message.commit > core.log.last;
 
 /**
  * Whether the leader that a damaged replica hears may count on the lost entries (R16). The leader of the term of the loss may. So may the
- * first leader that is heard, because the replica may have lost a later term, too. If this leader is stale, `countsMore` notices a later
+ * first leader that is heard, because the replica may have lost a later term, too. If this leader is stale, `expectsLostEntries` notices a later
  * one that counts on lost entries.
  */
 const mayCountLost = (core: Core): boolean => core.damagedTerm === core.term || core.mustRaiseTerm;

@@ -465,7 +465,7 @@ const OPERATIONS: Readonly<Record<keyof BrokerSession, readonly [Run, ...string[
   consumeReplies: undefined,
   cancel: undefined,
   setPrefetch: undefined,
-  setWindow: undefined,
+  setConsumerPrefetch: undefined,
   withholdCredit: undefined,
   setCredit: undefined,
   checkReturn: undefined,

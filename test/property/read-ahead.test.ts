@@ -120,13 +120,13 @@ class Worker {
     await this.consume();
   }
 
-  async setWindow(window: number): Promise<void> {
+  async setConsumerPrefetch(window: number): Promise<void> {
     // Messages beyond the reduced window were on their way.
     this.settle(this.held.length, 'settle');
     await this.client.flush();
     this.look();
     this.window = Math.max(this.window, window);
-    this.client.session.setWindow(this.#handle, window);
+    this.client.session.setConsumerPrefetch(this.#handle, window);
     await gateway.settle();
     this.look();
     this.settle(this.held.length, 'settle');
@@ -159,7 +159,7 @@ describe('messages that wait for a fast client on its node', () => {
             else if (one.do === 'hurry') await worker.hurry();
             else if (one.do === 'cancel') await worker.cancel();
             else if (one.do === 'leave') await worker.leave();
-            else if (one.do === 'window') await worker.setWindow(one.window);
+            else if (one.do === 'window') await worker.setConsumerPrefetch(one.window);
             else worker.settle(1, one.do);
             await gateway.settle();
             for (const each of workers) each.look();

@@ -112,7 +112,7 @@ class Run {
         }
         break;
       case 'window':
-        if (this.how.get(step.handle) === 'acks') session.setWindow(step.handle, step.limit);
+        if (this.how.get(step.handle) === 'acks') session.setConsumerPrefetch(step.handle, step.limit);
         break;
       case 'prefetch':
         session.setPrefetch('session', step.limit);

@@ -132,7 +132,7 @@ export class AccessControl {
       case 'put-vhost':
         return this.#requestedVhost(command);
       case 'put-user':
-        return this.#askedUser(command);
+        return this.#userRecordFor(command);
       case 'set-permissions': {
         const { user, vhost, configure, write, read } = command;
         return this.#missing(user, vhost) ?? found({ kind: 'permission', user, vhost, configure, write, read });
@@ -257,7 +257,7 @@ export class AccessControl {
     return this.put({ ...record, isLeaving: true });
   }
 
-  #askedUser({ user, mustBeNew, password, tags }: AccessCommandOf<'put-user'>): Result<AccessRecord> {
+  #userRecordFor({ user, mustBeNew, password, tags }: AccessCommandOf<'put-user'>): Result<AccessRecord> {
     const existing = this.user(user);
     if (existing !== undefined && mustBeNew) return refused({ code: 'exists', text: `user '${user}' already exists` });
     return found({

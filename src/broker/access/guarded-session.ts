@@ -63,7 +63,7 @@ export const SESSION_PERMISSIONS = {
   // The following calls only concern existing consumers, deliveries and publishes of the session.
   cancel: FREE,
   setPrefetch: FREE,
-  setWindow: FREE,
+  setConsumerPrefetch: FREE,
   withholdCredit: FREE,
   setCredit: FREE,
   checkReturn: FREE,

@@ -16,7 +16,7 @@ import {
   RESERVED_PREFIX,
   withoutLineBreaks,
 } from '../port/names.ts';
-import { keeperName } from '../topology/history-queues.ts';
+import { queueNameOfHistory } from '../topology/history-queues.ts';
 import type { TopologyView } from '../topology/topology.ts';
 
 /** Represents all names that the broker will generate. */
@@ -135,7 +135,7 @@ export class SessionAccess {
   /** Deleting needs configure; consuming, getting and purging need read. The history of a queue has the permissions of the queue. */
   queue(operation: Operation, queue: string): BrokerError | undefined {
     const name = withoutLineBreaks(queue);
-    return this.#check(operation, 'queue', keeperName(name) ?? name);
+    return this.#check(operation, 'queue', queueNameOfHistory(name) ?? name);
   }
 
   exchange(operation: Operation, name: string): BrokerError | undefined {

@@ -3,7 +3,7 @@ import type { ClusterGateway } from '../gateway/gateway.ts';
 import type { Result } from '../port/broker.ts';
 import { failed, invalid } from '../port/broker-error.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
-import { keeperName } from '../topology/history-queues.ts';
+import { queueNameOfHistory } from '../topology/history-queues.ts';
 
 /** The stream that keeps the messages of a queue: the queue itself if it is a stream, or its history. */
 export function streamOrHistoryOf(
@@ -11,7 +11,7 @@ export function streamOrHistoryOf(
   vhost: string,
   named: string,
 ): Result<QueueRecord> {
-  const name = keeperName(named) ?? named;
+  const name = queueNameOfHistory(named) ?? named;
   const queue = topology.queue(vhost, name);
   if (queue === undefined) {
     return failed(topology.hasVhost(vhost) ? { code: 'no-queue', vhost, name } : { code: 'no-vhost', vhost });

@@ -364,7 +364,7 @@ export interface BrokerSession {
   /** Prefetch for each later consumer (`consumer`), or for all consumers of the session together (`session`); 0 is unlimited. */
   setPrefetch(scope: 'consumer' | 'session', count: number): void;
   /** Replaces the window of a consumer, for protocols whose clients grant credit. Returns an error if this is not possible. */
-  setWindow(consumer: ConsumerHandle, messages: number): BrokerError | undefined;
+  setConsumerPrefetch(consumer: ConsumerHandle, messages: number): BrokerError | undefined;
   /** Stops and resumes the deliveries to a consumer with a window. It stays a consumer of its queue, and messages on their way still arrive. */
   withholdCredit(consumer: ConsumerHandle, isWithheld: boolean): void;
   /**

@@ -166,6 +166,7 @@ export class Session extends SessionTopology implements BrokerSession, ListedSes
     return this.#consumers.cancel(handle);
   }
 
+  /** `credit/partition-credit.ts` explains how a prefetch limits the deliveries of a shard. */
   setPrefetch(scope: 'consumer' | 'session', count: number): void {
     this.#consumers.setPrefetch(scope, count);
   }
@@ -174,8 +175,8 @@ export class Session extends SessionTopology implements BrokerSession, ListedSes
     this.#consumers.withholdCredit(handle, isWithheld);
   }
 
-  setWindow(handle: ConsumerHandle, messages: number): BrokerError | undefined {
-    return this.#consumers.setWindow(handle, messages);
+  setConsumerPrefetch(handle: ConsumerHandle, messages: number): BrokerError | undefined {
+    return this.#consumers.setConsumerPrefetch(handle, messages);
   }
 
   setCredit(handle: ConsumerHandle, messages: number, onEmpty?: () => void): void {

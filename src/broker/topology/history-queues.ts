@@ -44,12 +44,12 @@ export const historyQueue = ({ id, vhost, name, home }: QueueRecord): QueueRecor
 });
 
 /** The queue with the history of this name. Undefined if this is not the name of a history. */
-export const keeperName = (name: string): string | undefined =>
+export const queueNameOfHistory = (name: string): string | undefined =>
   name.startsWith(HISTORY_PREFIX) ? name.slice(HISTORY_PREFIX.length) : undefined;
 
 /** Refuses changes of a queue that is the history of another one. */
 export function checkNoHistory(vhost: string, name: string): BrokerError | undefined {
-  const keeper = keeperName(name);
+  const keeper = queueNameOfHistory(name);
   if (keeper === undefined) return undefined;
   const text = `${described('queue', vhost, name)} is the history of queue '${keeper}', and only changes with it`;
   return { code: 'access-refused', text };

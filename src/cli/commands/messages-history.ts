@@ -11,7 +11,7 @@ import { TIME_HELP, timeMs } from '../lib/time-flag.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
 /** Conditions for messages. `since` is the name of the option with the beginning. */
-const choiceFlags = (since: string): Flags => [
+const messageFilterFlags = (since: string): Flags => [
   { name: since, value: 'TIME', help: 'messages that arrived at this time or later', field: 'since', read: timeMs },
   { name: 'until', value: 'TIME', help: 'messages that arrived before this time', read: timeMs },
   {
@@ -33,9 +33,9 @@ const choiceFlags = (since: string): Flags => [
   ...CONTENT_FLAGS,
 ];
 
-const HISTORY_FLAGS = choiceFlags('since');
+const HISTORY_FLAGS = messageFilterFlags('since');
 const REPLAY_FLAGS: Flags = [
-  ...choiceFlags('from'),
+  ...messageFilterFlags('from'),
   {
     name: 'not-done',
     help: 'only messages that were purged, dropped or expired; the queue needs x-track',

@@ -42,5 +42,5 @@ export interface ChannelContext extends Waiter, ConnectionFacts {
   /** Logs a problem of the client that does not end the channel. */
   warn(text: string): void;
   /** Requests a call of `writeConfirms` before the next flush. */
-  confirmsPending(): void;
+  scheduleConfirms(): void;
 }

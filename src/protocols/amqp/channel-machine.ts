@@ -53,7 +53,7 @@ export interface ChannelOwner extends ConnectionFacts, Waiter {
   report(error: AmqpError, channel: number): void;
   warn(text: string, channel: number): void;
   /** Requests a call of `writeConfirms` before the next flush. */
-  confirmsPending(channel: AmqpChannel): void;
+  scheduleConfirms(channel: AmqpChannel): void;
   /** Requests a call of `endOfInput` at the end of the current input. */
   touched(channel: AmqpChannel): void;
   /** Called when the client publishes while the broker accepts no messages. */
@@ -215,10 +215,10 @@ export class AmqpChannel implements ChannelContext, SessionListener {
     this.#owner.warn(text, this.number);
   }
 
-  confirmsPending(): void {
+  scheduleConfirms(): void {
     if (this.#owesConfirms) return;
     this.#owesConfirms = true;
-    this.#owner.confirmsPending(this);
+    this.#owner.scheduleConfirms(this);
   }
 
   fail(error: AmqpError): void {

@@ -82,14 +82,14 @@ export class ChannelPublisher {
   confirmed(first: number, last: number): void {
     if (this.#confirms === undefined) return;
     this.#confirms.confirm(first, last);
-    this.#context.confirmsPending();
+    this.#context.scheduleConfirms();
   }
 
   rejected(first: number, last: number): void {
     this.#transaction?.rejected();
     if (this.#confirms === undefined) return;
     this.#confirms.reject(first, last);
-    this.#context.confirmsPending();
+    this.#context.scheduleConfirms();
   }
 
   writeConfirms(): void {

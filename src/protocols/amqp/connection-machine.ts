@@ -282,8 +282,8 @@ export class ConnectionMachine implements ChannelOwner, ConnectionListener {
     this.#host.report(error, channel);
   }
 
-  confirmsPending(channel: AmqpChannel): void {
-    this.#channels.confirmsPending(channel);
+  scheduleConfirms(channel: AmqpChannel): void {
+    this.#channels.scheduleConfirms(channel);
     this.#host.wake();
   }
 
@@ -510,7 +510,7 @@ class ChannelTable {
     this.#touched.push(channel);
   }
 
-  confirmsPending(channel: AmqpChannel): void {
+  scheduleConfirms(channel: AmqpChannel): void {
     this.#confirming.push(channel);
   }
 

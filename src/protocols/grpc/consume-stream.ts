@@ -216,7 +216,7 @@ export class ConsumeStream implements SessionListener, ConnectionListener, Reque
     } else if (request.case === 'progress') {
       this.#storeProgress(request.value);
     } else if (request.case === 'window') {
-      const refusal = this.#session!.setWindow(CONSUMER, request.value.window);
+      const refusal = this.#session!.setConsumerPrefetch(CONSUMER, request.value.window);
       if (refusal !== undefined) this.fail(fromBrokerError(refusal));
     } else {
       void this.#session!.cancel(CONSUMER).then(() => {

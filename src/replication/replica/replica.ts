@@ -83,7 +83,7 @@ export interface Replicated<Effects> {
 }
 
 /** The identity and the initial data of a replica. */
-export interface ReplicaBeginning {
+export interface ReplicaInit {
   readonly id: NodeId;
   readonly start: ReplicaStart;
   /** The membership for a replica without data on the disk. */
@@ -110,7 +110,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
 
   constructor(
     options: ReplicaOptions,
-    beginning: ReplicaBeginning,
+    beginning: ReplicaInit,
     replicated: Replicated<Effects>,
     deps: ReplicaDependencies,
   ) {
@@ -231,7 +231,7 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
     );
   }
 
-  #createDriver(options: ReplicaOptions, { id, start, members, heldAt }: ReplicaBeginning): GroupDriver<Effects> {
+  #createDriver(options: ReplicaOptions, { id, start, members, heldAt }: ReplicaInit): GroupDriver<Effects> {
     const { store, random, monotonicMs, after, send, wake } = this.#deps;
     const { group, machine, entryTimeMs, listener } = this.#replicated;
     const { state, journal } = raftStart(group, start, members, store);

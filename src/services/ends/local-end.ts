@@ -121,8 +121,8 @@ export async function openLocalSource(
     );
     if (!consumed.ok) listener.lost(brokerErrorText(consumed.error));
   };
-  const setWindow = (count: number): void => {
-    if (consumer > 0) client.session.setWindow(consumer, count);
+  const setConsumerPrefetch = (count: number): void => {
+    if (consumer > 0) client.session.setConsumerPrefetch(consumer, count);
   };
   return {
     ok: true,
@@ -130,11 +130,11 @@ export async function openLocalSource(
       messageCount,
       start: () => void start(),
       settle: number => client.settle({ consumer, number }),
-      pause: () => setWindow(PAUSED_WINDOW),
-      resume: () => setWindow(window),
+      pause: () => setConsumerPrefetch(PAUSED_WINDOW),
+      resume: () => setConsumerPrefetch(window),
       widen: () => {
         window = prefetch;
-        setWindow(window);
+        setConsumerPrefetch(window);
       },
       close: () => client.close(),
     },

@@ -33,8 +33,8 @@ export async function openLocalTap(
   }
   let consumer = 0;
   let prefetch = 0;
-  const setWindow = (count: number): void => {
-    if (consumer > 0) client.session.setWindow(consumer, count);
+  const setConsumerPrefetch = (count: number): void => {
+    if (consumer > 0) client.session.setConsumerPrefetch(consumer, count);
   };
   const tap: Tap = {
     open: async window => {
@@ -55,8 +55,8 @@ export async function openLocalTap(
       consumer = 0;
     },
     settle: tag => client.settle({ consumer: Math.floor(tag / NUMBERS), number: tag % NUMBERS }),
-    pause: () => setWindow(PAUSED_WINDOW),
-    resume: () => setWindow(prefetch),
+    pause: () => setConsumerPrefetch(PAUSED_WINDOW),
+    resume: () => setConsumerPrefetch(prefetch),
     close: () => client.close(),
   };
   return { ok: true, end: tap };

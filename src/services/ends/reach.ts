@@ -16,7 +16,7 @@ export const reachAlone =
   };
 
 /** All channels to one address with the same login share a connection, as far as the other end allows it. */
-export function reachTogether(deps: AmqpConnectionDependencies): Reach {
+export function sharingConnections(deps: AmqpConnectionDependencies): Reach {
   /** The newest connection to each address. A further one is opened only if it is full. */
   const connections = new Map<string, Promise<AmqpConnection | string>>();
   return async (address, listener) => {

@@ -28,7 +28,7 @@ export interface CallSlotsDependencies<Job> {
   readonly begin: (job: Job) => void;
   /** Returns the message to its queue. */
   readonly defer: (job: Job) => void;
-  readonly hasSharedLimit?: (job: Job) => boolean;
+  readonly needsPermits?: (job: Job) => boolean;
 }
 
 interface Load {
@@ -112,7 +112,7 @@ export class CallSlots<Job extends Callable> {
       const { job, sinceMs } = line[0]!;
       const allowed = this.#deps.allowed(job.endpoint);
       const hasPlace = allowed !== undefined && this.#hasSlot(job.endpoint, allowed);
-      const waitMs = this.#deps.hasSharedLimit?.(job) ? LIMITED_WAIT_MS_MAX : WAIT_MS_MAX;
+      const waitMs = this.#deps.needsPermits?.(job) ? LIMITED_WAIT_MS_MAX : WAIT_MS_MAX;
       if (!hasPlace && allowed !== undefined && nowMs - sinceMs < waitMs) break;
       line.shift();
       add(this.#waiting, job, -1);

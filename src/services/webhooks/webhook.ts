@@ -302,7 +302,7 @@ export class Webhook {
     const isWithheld = this.#awaitsProbe(nowMs) || this.#bytes > BYTES_MAX || this.#left === 0 || this.#isStopping;
     const { session } = source.client;
     if (isWithheld) session.withholdCredit(this.#consumer, true);
-    if (window !== this.#window) session.setWindow(this.#consumer, window);
+    if (window !== this.#window) session.setConsumerPrefetch(this.#consumer, window);
     if (!isWithheld) session.withholdCredit(this.#consumer, false);
     this.#window = window;
     if (backoffMs > 0) {
@@ -385,7 +385,7 @@ export class Webhook {
       },
       begin: job => void this.#call(job),
       defer: job => this.#defer(job),
-      hasSharedLimit: job => this.#configOf(job.source)?.sharedLimit !== undefined,
+      needsPermits: job => this.#configOf(job.source)?.sharedLimit !== undefined,
     });
   }
 

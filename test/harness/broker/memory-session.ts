@@ -268,7 +268,7 @@ export class MemorySession implements BrokerSession {
 
   withholdCredit(): void {}
 
-  setWindow(): undefined {
+  setConsumerPrefetch(): undefined {
     throw new Error('windows of live consumers are not part of this broker');
   }
 

@@ -75,7 +75,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     return releaseIn(this.#options.worker ?? '');
   }
   /** Whether the queue needs permits for its deliveries (R36). This is unrelated to a shared prefetch. */
-  get hasSharedLimit(): boolean {
+  get needsPermits(): boolean {
     return this.#options.isLimited();
   }
   /** The number of messages that are kept because the client cannot receive them. */
@@ -187,7 +187,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     const isAcknowledged = how === 'settle' || how === 'neutral';
     if (isAcknowledged && !this.autoAck) taken.acknowledged += count;
     // With message groups or a shared limit, other messages wait for the acknowledgement.
-    const isAwaited = hasGroups || this.hasSharedLimit;
+    const isAwaited = hasGroups || this.needsPermits;
     const mayDelay = (isAcknowledged || how === 'take') && !isAwaited && credit.mayDelayAcks(count);
     const settlement = settlements.of(how, failure?.pauseMs);
     this.home.settle(this.id, settlement, [first, last], mayDelay, settlements.termsOf(how, failure));

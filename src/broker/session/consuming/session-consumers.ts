@@ -32,7 +32,7 @@ export interface SessionConsumersDependencies extends ClientConsumerDependencies
 /** The consumers of a session, and the prefetch that they share. */
 export class SessionConsumers implements ClientConsumerListener {
   readonly #deps: SessionConsumersDependencies;
-  readonly #prefetch = new SharedPrefetch();
+  readonly #channelPrefetch = new SharedPrefetch();
   readonly #consumers = new Map<ConsumerHandle, ClientConsumer>();
   /** Consumers that the client has cancelled while messages were unsettled. */
   readonly #lingering = new Map<ConsumerHandle, ClientConsumer>();
@@ -81,7 +81,7 @@ export class SessionConsumers implements ClientConsumerListener {
       unacked,
       heldForMs,
       prefetch: this.#prefetchOfConsumers,
-      globalPrefetch: this.#prefetch.limit,
+      globalPrefetch: this.#channelPrefetch.limit,
     };
   }
 
@@ -93,7 +93,7 @@ export class SessionConsumers implements ClientConsumerListener {
     const { vhost, name } = found.value;
     const limits = {
       prefetch: this.#prefetchOf(request),
-      sharedPrefetch: this.#prefetch.limit,
+      sharedPrefetch: this.#channelPrefetch.limit,
       autoAck: request.autoAck,
       isCredited: request.isCredited === true,
     };
@@ -109,7 +109,7 @@ export class SessionConsumers implements ClientConsumerListener {
     const { consumer: handle } = request;
     // The prefetch does not apply to replies, which a client may need to settle its messages. Readers of streams have a prefetch of their own.
     const isAlone = handle === this.replyConsumer || isStream(queue.arguments);
-    const limits = { prefetch: this.#prefetchOf(request), session: isAlone ? undefined : this.#prefetch };
+    const limits = { prefetch: this.#prefetchOf(request), session: isAlone ? undefined : this.#channelPrefetch };
     const consumer = new ClientConsumer(queue, request, limits, this.#deps, this);
     // The consumer must be known before the answer, because deliveries can arrive with it.
     this.#consumers.set(handle, consumer);
@@ -159,15 +159,15 @@ export class SessionConsumers implements ClientConsumerListener {
     if (scope === 'consumer') {
       this.#prefetchOfConsumers = count;
       // As in RabbitMQ, a prefetch for consumers ends that of the session.
-      if (this.#prefetch.limit > 0) this.setPrefetch('session', 0);
+      if (this.#channelPrefetch.limit > 0) this.setPrefetch('session', 0);
       return;
     }
     let held = 0;
     for (const { queue, unacked } of this.#holders()) if (!isStream(queue.arguments)) held += unacked;
-    this.#prefetch.setLimit(count, held);
+    this.#channelPrefetch.setLimit(count, held);
   }
 
-  setWindow(handle: ConsumerHandle, messages: number): BrokerError | undefined {
+  setConsumerPrefetch(handle: ConsumerHandle, messages: number): BrokerError | undefined {
     const consumer = this.#consumers.get(handle);
     if (consumer === undefined) return undefined;
     const limits = { prefetch: messages, sharedPrefetch: 0, autoAck: consumer.autoAck, isCredited: false };
@@ -222,7 +222,7 @@ export class SessionConsumers implements ClientConsumerListener {
 
   /** Must be called regularly: see `SharedPrefetch`. */
   check(): void {
-    this.#prefetch.check();
+    this.#channelPrefetch.check();
     for (const consumer of this.#consumers.values()) consumer.check();
   }
 
@@ -238,7 +238,7 @@ export class SessionConsumers implements ClientConsumerListener {
   /** Ends all deliveries. Resolves when all unsettled messages are back in their queues. */
   async close(end: ClientEnd): Promise<void> {
     this.#isClosed = true;
-    this.#prefetch.clear();
+    this.#channelPrefetch.clear();
     const closed = Array.from(this.#holders(), consumer => consumer.close(end));
     this.#consumers.clear();
     this.#lingering.clear();

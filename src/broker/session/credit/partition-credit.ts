@@ -10,7 +10,7 @@
  *   deliverThrough   the next delivery has at most this number; those of each consumer are numbered from 1
  *   bytesThrough     all its deliveries so far have fewer bytes than this
  *
- * A client that sets a prefetch of 10 and then consumes gets `prefetch: 10`, and the shard sends ten messages. The
+ * A client that sends `basic.qos` with 10 and consumes gets `prefetch: 10`, and the shard sends ten messages. The
  * client acknowledges one, the node sends the settlement to the shard, and the shard applies it and sends the eleventh.
  * That needs no new credit, because the shard does the counting.
  *
@@ -66,7 +66,7 @@ export interface CreditedConsumer {
   readonly gateway: Pick<ClusterGateway, 'changed' | 'settings'>;
   readonly autoAck: boolean;
   readonly workerRelease: string;
-  readonly hasSharedLimit: boolean;
+  readonly needsPermits: boolean;
   readonly refusedCount: number;
   readonly isNew: boolean;
   readonly isConsuming: boolean;
@@ -273,7 +273,7 @@ export class PartitionCredit implements PrefetchMember {
       twin.renew();
     }
     if (this.#readAhead !== undefined && this.#prefetch > 0 && !this.consumer.isEnding) {
-      if (!areDone || this.consumer.hasSharedLimit) this.endReadAhead();
+      if (!areDone || this.consumer.needsPermits) this.endReadAhead();
       else if (this.#sendParked() && this.#delegatedPrefetch === 0 && this.grantedThrough === undefined) {
         const isIdle = this.unsettled + this.#unackedInTwin === 0;
         if (this.#readAhead.acknowledged(count, this.#prefetch, isIdle, wasFull && this.isBelowPrefetch)) this.renew();

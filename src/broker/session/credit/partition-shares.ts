@@ -4,7 +4,7 @@ import type { PartitionCredit } from './partition-credit.ts';
 import { SharedPrefetch } from './shared-prefetch.ts';
 
 /**
- * From this number of messages for each partition on, a prefetch is divided equally. Messages can then wait for fast clients on their node, which
+ * A prefetch is divided equally if each partition gets at least this many messages. Messages can then wait for fast clients on their node, which
  * a shared prefetch does not permit. A smaller one is shared, because one partition may have all the messages.
  */
 const SHARE_MIN = 16;
@@ -12,8 +12,8 @@ const SHARE_MIN = 16;
 /** Divides the prefetch of a client's consumer among the partitions of its queue. A queue with one partition gets all of it. */
 export class PartitionShares {
   readonly #closingPartitions: ClosingPartitions;
-  /** The prefetch of the session. Undefined if it does not apply. */
-  readonly #session: SharedPrefetch | undefined;
+  /** The prefetch of the channel. Undefined if it does not apply. */
+  readonly #ofChannel: SharedPrefetch | undefined;
   /** The credit of a client that has not granted any. Undefined if the client grants no credit. */
   readonly #noCredit: CreditLeft | undefined;
   /** If the queue has moved, the closing partition comes first. */
@@ -21,7 +21,7 @@ export class PartitionShares {
   /** The prefetch of the client; 0 is unlimited. */
   #prefetch: number;
   /** The prefetch or the credit that the partitions of a queue with `x-parts` share. Undefined if each has its own limit. */
-  #common: SharedPrefetch | undefined;
+  #ofPartitions: SharedPrefetch | undefined;
   /** Whether the prefetch will be divided, as soon as the client holds no more messages of any partition than its share. */
   #isDividedLater = false;
 
@@ -32,7 +32,7 @@ export class PartitionShares {
     closingPartitions: ClosingPartitions,
   ) {
     this.#prefetch = prefetch;
-    this.#session = session;
+    this.#ofChannel = session;
     this.#noCredit = isCredited ? { messages: 0, onEmpty: undefined } : undefined;
     this.#closingPartitions = closingPartitions;
   }
@@ -55,13 +55,13 @@ export class PartitionShares {
   /** The queue has one partition, or has moved. The client takes from one partition at a time, beginning with the closing one (R33). */
   #takeInTurn(isInOrder: boolean, credit: CreditLeft | undefined): void {
     const [first, next] = this.#partitions as [PartitionCredit, PartitionCredit?];
-    const left = (this.#common !== undefined || first.hasShare ? this.#pauseAll() : undefined) ?? credit;
+    const left = (this.#ofPartitions !== undefined || first.hasShare ? this.#pauseAll() : undefined) ?? credit;
     for (const partition of this.#partitions) {
       partition.hasShare = false;
       partition.twin = partition === first ? next : first;
-      partition.limitTo(this.#prefetch, this.#session);
+      partition.limitTo(this.#prefetch, this.#ofChannel);
     }
-    this.#setCommon(undefined);
+    this.#setOfPartitions(undefined);
     first.hasSuccessor = next !== undefined && !isInOrder;
     if (this.#partitions.every(partition => partition.isPaused)) first.resume(first.pause() ?? left ?? this.#noCredit);
     if (next !== undefined) this.#closingPartitions.add(first, next, isInOrder);
@@ -76,14 +76,14 @@ export class PartitionShares {
     const isSmall = this.#prefetch > 0 && this.#prefetch < SHARE_MIN * this.#partitions.length;
     this.#isDividedLater = left === undefined && !isSmall && !this.#areWithinShares;
     const isShared = isSmall || this.#isDividedLater;
-    const common = left ? SharedPrefetch.forClientCredit() : isShared ? new SharedPrefetch(this.#session) : undefined;
+    const common = left ? SharedPrefetch.forClientCredit() : isShared ? new SharedPrefetch(this.#ofChannel) : undefined;
     if (left === undefined) common?.setLimit(this.#prefetch);
     for (const [i, partition] of this.#partitions.entries()) {
       partition.hasShare = true;
-      partition.limitTo(common === undefined ? this.#shareOf(i) : 0, common ?? this.#session);
+      partition.limitTo(common === undefined ? this.#shareOf(i) : 0, common ?? this.#ofChannel);
       partition.resume();
     }
-    this.#setCommon(common);
+    this.#setOfPartitions(common);
     if (left !== undefined) this.setCredit(left.messages, left.onEmpty);
   }
 
@@ -100,7 +100,7 @@ export class PartitionShares {
 
   /** Ends all credit. Returns what is left of that of the client. */
   #pauseAll(): CreditLeft | undefined {
-    let left = this.#common?.creditLeft;
+    let left = this.#ofPartitions?.creditLeft;
     for (const partition of this.#partitions) {
       this.#closingPartitions.remove(partition);
       partition.twin = undefined;
@@ -110,9 +110,9 @@ export class PartitionShares {
     return left;
   }
 
-  #setCommon(common: SharedPrefetch | undefined): void {
-    this.#common?.clear();
-    this.#common = common;
+  #setOfPartitions(common: SharedPrefetch | undefined): void {
+    this.#ofPartitions?.clear();
+    this.#ofPartitions = common;
   }
 
   setPrefetch(prefetch: number): void {
@@ -124,7 +124,7 @@ export class PartitionShares {
 
   /** See `BrokerSession.setCredit`. */
   setCredit(messages: number, onEmpty: (() => void) | undefined): void {
-    if (this.#common?.creditLeft !== undefined) this.#common.setCredit(messages, onEmpty);
+    if (this.#ofPartitions?.creditLeft !== undefined) this.#ofPartitions.setCredit(messages, onEmpty);
     else for (const partition of this.#partitions) partition.client?.set(messages, onEmpty);
   }
 
@@ -135,17 +135,17 @@ export class PartitionShares {
 
   /** Called when the client could not receive a message, so that another one may replace it. */
   setAside(): void {
-    this.#common?.setAside();
+    this.#ofPartitions?.setAside();
   }
 
   /** Must be called regularly: see `SharedPrefetch`. */
   check(): void {
-    this.#common?.check();
+    this.#ofPartitions?.check();
   }
 
   /** The client takes no more messages. */
   clear(): void {
     this.#isDividedLater = false;
-    this.#setCommon(undefined);
+    this.#setOfPartitions(undefined);
   }
 }

@@ -16,9 +16,9 @@
  * the channel is then its parent, and both apply. They also share credit that the client grants, as in AMQP 1.0: then
  * each delivery fills a slot for good, and the client adds new slots.
  *
- * The client never has more messages than its prefetch. In contrast, the messages of a consumer without a shared
- * prefetch return as `redelivered` when it ends, whether or not the client has seen them, as in RabbitMQ. Other
- * consumers may have received later messages in the meantime; messages that are not `redelivered` arrive in order.
+ * Withdrawn messages are not `redelivered`. Without a shared prefetch, all messages of a consumer that ends return
+ * as `redelivered`, whether or not the client has seen them, as in RabbitMQ. Other consumers may have received later
+ * messages in the meantime; messages that are not `redelivered` arrive in order.
  */
 
 import type { CreditLeft } from './client-credit.ts';

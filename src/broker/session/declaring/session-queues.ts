@@ -5,7 +5,7 @@ import type { ClusterGateway, Decision, Home, QueueCount } from '../../gateway/g
 import type { QueueDeclared, Result } from '../../port/broker.ts';
 import { type BrokerError, failed } from '../../port/broker-error.ts';
 import { type ConnectionOwner, partitionsOf, type QueueRecord } from '../../records/topology-records.ts';
-import { keeperName } from '../../topology/history-queues.ts';
+import { queueNameOfHistory } from '../../topology/history-queues.ts';
 import { isReplyQueue } from './session-requests.ts';
 import { retryUntilKnown } from './until-known.ts';
 
@@ -44,7 +44,7 @@ export class SessionQueues {
     const { vhost, owner } = this.#options;
     const { topology, settings } = this.#gateway;
     if (isReplyQueue(name)) return failed({ code: 'no-queue', vhost, name });
-    const keeper = keeperName(name);
+    const keeper = queueNameOfHistory(name);
     if (keeper === undefined) return topology.checkQueue(vhost, name, owner);
     const found = topology.checkQueue(vhost, keeper, owner);
     const history = found.ok ? settings.historyOf(found.value) : undefined;

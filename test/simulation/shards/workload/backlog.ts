@@ -2,7 +2,7 @@ import type { GroupId } from '../../../../src/lib/ids.ts';
 import { isHistory } from '../../../../src/queue/commands/histories.ts';
 import { type ModelConsumer, type ModelQueue, nameOf } from '../model/model-state.ts';
 import { isStream, unread } from '../model/model-streams.ts';
-import { keeperName, keeperOf } from './histories.ts';
+import { keeperOf, queueNameOfHistory } from './histories.ts';
 import type { Workload } from './workload.ts';
 
 /** What is left in the queues, and whose turn it is. */
@@ -38,7 +38,7 @@ export class Backlog {
     const name = `queue ${id} of group ${group}`;
     const { auditor, topology, volatile } = this.#workload;
     const isVolatile = volatile.groupOf(id) !== undefined;
-    const current = isVolatile ? undefined : topology.current(keeperName(config.name) ?? config.name);
+    const current = isVolatile ? undefined : topology.current(queueNameOfHistory(config.name) ?? config.name);
     if (!isVolatile && current?.id !== keeperOf(id))
       return `${name} is there, but ${config.name} is queue ${current?.id ?? 'nothing'}`;
     for (const consumer of consumers) {

@@ -10,7 +10,7 @@ export const keeperOf = (queue: QueueId): QueueId => (isHistory(queue) ? queueOf
 export const historyName = (queue: string): string => `${HISTORY_PREFIX}${queue}`;
 
 /** The queue whose history has this name. */
-export const keeperName = (name: string): string | undefined =>
+export const queueNameOfHistory = (name: string): string | undefined =>
   name.startsWith(HISTORY_PREFIX) ? name.slice(HISTORY_PREFIX.length) : undefined;
 
 /** The history of a queue as a stream of its own. */

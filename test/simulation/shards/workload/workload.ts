@@ -16,7 +16,7 @@ import { deadLetterOf } from './dead-letters.ts';
 import { retriesOf } from './delayed-messages.ts';
 import { deduplicationOf, TRACK, TRACK_WITH_RESULTS } from './duplicates.ts';
 import { expiryOf } from './expiry.ts';
-import { historyName, historyOf, historyRecord, keeperName, keeperOf } from './histories.ts';
+import { historyName, historyOf, historyRecord, keeperOf, queueNameOfHistory } from './histories.ts';
 import { circuitOf } from './outages.ts';
 import type { WorkloadPart } from './part.ts';
 import { PARTS } from './parts.ts';
@@ -141,7 +141,7 @@ export class Workload {
   /** Returns the queue of this name on the node that the client is connected to. */
   find({ node }: Connection, name: string): QueueRecord | undefined {
     if (name === this.volatile.name) return this.volatile.find(node);
-    const keeper = keeperName(name);
+    const keeper = queueNameOfHistory(name);
     const record = this.topology.find(node, keeper ?? name);
     if (keeper === undefined || record === undefined) return record;
     const { history } = this.part(Policies).of(node, record);

@@ -7,7 +7,7 @@ import { FrameParser } from '../../../../src/protocols/amqp/frame-parser.ts';
 import { decodeMethod, type Method } from '../../../../src/protocols/amqp/methods.ts';
 import { FRAME_METHOD } from '../../../../src/protocols/amqp/spec.ts';
 import { parseAmqpAddress, type RemoteAddress } from '../../../../src/service-definitions/shovel/amqp-address.ts';
-import { reachTogether } from '../../../../src/services/ends/reach.ts';
+import { sharingConnections } from '../../../../src/services/ends/reach.ts';
 import { methodBytes } from '../../../harness/clients/amqp-client.ts';
 
 const HEADER_BYTES = 8;
@@ -74,7 +74,7 @@ async function listen(query = ''): Promise<RemoteAddress> {
   return parseAmqpAddress(`amqp://127.0.0.1:${port}${query}`) as RemoteAddress;
 }
 
-const newReach = () => reachTogether({ clock: new SystemClock(), name: 'test', version: '1' });
+const newReach = () => sharingConnections({ clock: new SystemClock(), name: 'test', version: '1' });
 const ignore = (): void => {};
 const listener = { delivered: ignore, returned: ignore, decided: ignore, blocked: ignore, ended: ignore };
 

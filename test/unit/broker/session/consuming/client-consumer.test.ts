@@ -33,12 +33,12 @@ it('a client can lower its prefetch below the number of partitions, and raise it
   const client = await clientOf(300);
   await client.consume('q', 1, { window: 60 });
   expect(await takeAll(client)).toBe(60);
-  client.session.setWindow(1, 2);
+  client.session.setConsumerPrefetch(1, 2);
   client.session.settle(1, 1, 60, 'settle');
   expect(await takeAll(client)).toBe(62);
   client.session.settle(1, 61, 61, 'settle');
   expect(await takeAll(client)).toBe(63);
-  client.session.setWindow(1, 90);
+  client.session.setConsumerPrefetch(1, 90);
   expect(await takeAll(client)).toBe(151);
   client.session.settle(1, 62, 151, 'settle');
   expect(await takeAll(client)).toBe(241);
@@ -51,7 +51,7 @@ it.each([0, 1])(
     await client.consume('q', 1, { window: 1 });
     expect(await takeAll(client)).toBe(1);
     if (settled > 0) client.session.settle(1, 1, 1, 'settle');
-    client.session.setWindow(1, 64);
+    client.session.setConsumerPrefetch(1, 64);
     await takeAll(client);
     for (let done = settled; client.taken.length > done; ) {
       const taken = client.taken.length;

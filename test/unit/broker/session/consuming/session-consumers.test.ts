@@ -67,7 +67,7 @@ describe('consuming', () => {
     await client.consume('q', 1);
     await client.flush();
     expect(client.taken).toHaveLength(2);
-    client.session.setWindow(1, 3);
+    client.session.setConsumerPrefetch(1, 3);
     await gateway.settle();
     expect(client.taken).toHaveLength(3);
     client.session.settle(1, 1, 2, 'settle');

@@ -104,11 +104,11 @@ describe('readers of a stream', () => {
     const client = await Client.connect();
     await client.publish('a', 'b', 'c');
     await client.consume(text('first'), { window: 1 });
-    const refusal = client.session.setWindow(1, 0);
+    const refusal = client.session.setConsumerPrefetch(1, 0);
     expect(refusal).toMatchObject({ code: 'invalid', text: expect.stringContaining('prefetch count is not set') });
     await gateway.settle();
     expect(client.taken).toEqual(['0:a']);
-    expect(client.session.setWindow(1, 2)).toBeUndefined();
+    expect(client.session.setConsumerPrefetch(1, 2)).toBeUndefined();
     await gateway.settle();
     expect(client.taken).toEqual(['0:a', '1:b']);
   });

@@ -200,7 +200,7 @@ describe('a client that acknowledges fast', () => {
 
   it.each([
     ['cancels', () => client.session.cancel(1)],
-    ['gets another window', () => client.session.setWindow(1, 1)],
+    ['gets another window', () => client.session.setConsumerPrefetch(1, 1)],
     ['shares a prefetch from now on', () => client.session.setPrefetch('session', PREFETCH)],
     [
       'returns a message',
