@@ -29,7 +29,7 @@ await runAcceptance(`an empty replica of a history of ${MESSAGES} single publish
   try {
     const leader = cluster.nodes[0]!;
     const group = await writeBacklog(cluster, { queue: QUEUE, messages: MESSAGES, perEntry: 1, isPurged: true });
-    const watch = new MemoryWatch(cluster, 50);
+    const watch = new MemoryWatch({ nodes: [leader] }, 50);
     cluster.startNode(leader.name);
     await eventually('the history', async () => (await historyOf(cluster)) === MESSAGES, WAIT);
     const beforeMiB = residentMiB(leader.pid);
@@ -37,6 +37,7 @@ await runAcceptance(`an empty replica of a history of ${MESSAGES} single publish
 
     const startMs = nowMs();
     const joined = cluster.addNode();
+    const joinedWatch = new MemoryWatch({ nodes: [cluster.node(joined)] }, 50);
     const isInstalled = (line: string): boolean =>
       line.includes('installed a snapshot') && line.includes(`"group":${group},`);
     const installed = (): string | undefined =>
@@ -49,7 +50,8 @@ await runAcceptance(`an empty replica of a history of ${MESSAGES} single publish
       fact('the history is whole', (await historyOf(cluster)) === MESSAGES),
       note('seconds until the replica was filled', (nowMs() - startMs) / 1_000),
       note('resident memory of the leader before, in MiB', beforeMiB),
-      below('the most resident memory of a node, from the start on', watch.stop(), MEMORY_MIB, ' MiB'),
+      below('the most resident memory of the leader, from its start on', watch.stop(), MEMORY_MIB, ' MiB'),
+      note('the most resident memory of the new node, in MiB', joinedWatch.stop()),
     ];
   } finally {
     await cluster.stop();

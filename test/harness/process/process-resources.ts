@@ -31,11 +31,11 @@ export async function shareOfCore({ nodes }: WarrenCluster, seconds: number): Pr
 
 /** Watches every node's memory until `stop`, which returns the most that any of them had. */
 export class MemoryWatch {
-  readonly #cluster: WarrenCluster;
+  readonly #cluster: Pick<WarrenCluster, 'nodes'>;
   readonly #timer: NodeJS.Timeout;
   #mostMiB = 0;
 
-  constructor(cluster: WarrenCluster, everyMs = 250) {
+  constructor(cluster: Pick<WarrenCluster, 'nodes'>, everyMs = 250) {
     this.#cluster = cluster;
     this.#timer = setInterval(() => this.#check(), everyMs);
   }
