@@ -259,10 +259,10 @@ async function operate(): Promise<void> {
 /** Runs `act`, and checks each number of ready pods that Kubernetes reports meanwhile. */
 async function withTwoReady(name: string, act: () => Promise<void>): Promise<void> {
   const watch = `kubectl -n warren get statefulset warren --watch -o jsonpath='{.status.readyReplicas}{"\\n"}'`;
-  const pid = await sh(`${watch} >ready.log 2>&1 &\necho $!`);
+  const pid = await sh(`${watch} >~/ready.log 2>&1 &\necho $!`);
   await act();
   await sh(`kill ${pid}`);
-  const counts = readFileSync(join(WORK, 'ready.log'), 'utf8').split('\n').slice(0, -1).map(Number);
+  const counts = readFileSync(join(WORK, '../ready.log'), 'utf8').split('\n').slice(0, -1).map(Number);
   check(`${name}: at most one pod is unready at a time`, Math.min(...counts) === 2);
 }
 
