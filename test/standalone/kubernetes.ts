@@ -343,9 +343,11 @@ async function released(): Promise<void> {
   await whole();
   const load = await new Load().start();
   const upgrade = HELM_UPGRADE.replace('--reset-then-reuse-values', '--reuse-values');
+  // A node of the release stops even while the other two are linked only through it. The rollback shows that a node of this build waits.
+  const direct = `while { kubectl -n warren exec warren-0 -c warren -- warren status || true; } | grep 'cannot reach each other'; do sleep 1; done`;
   const steps = {
     [`this chart with the image of ${RELEASE}`]: upgrade,
-    'this chart with this image': `${upgrade} --set image.tag=${VERSION}`,
+    'this chart with this image': `${direct}\n${upgrade} --set image.tag=${VERSION}`,
     [`rollback to the chart of ${RELEASE}`]: 'helm rollback warren 1 --namespace warren',
   };
   await withTwoReady(`the chart of ${RELEASE}`, async () => {

@@ -1,7 +1,7 @@
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { Readable } from 'node:stream';
-import { neededBy } from '../../admin/diagnostics/needed-by.ts';
+import { whyNeeded } from '../../admin/diagnostics/needed-by.ts';
 import { LoopShare } from '../../admin/lists/loop-share.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -149,8 +149,8 @@ export class MonitorServer {
   async #missedFor(): Promise<string | undefined> {
     const management = this.#deps.management();
     if (management === undefined) return undefined;
-    const groups = neededBy(await management.members(), this.#deps.serverInfo.nodeName);
-    return groups.length === 0 ? undefined : `groups ${groups.join(', ')} would have no majority without this node`;
+    const [members, { brokenLinks }] = await Promise.all([management.members(), management.state()]);
+    return whyNeeded(members, brokenLinks, this.#deps.serverInfo.nodeName);
   }
 
   async *#metrics(): AsyncGenerator<string> {

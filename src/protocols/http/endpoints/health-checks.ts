@@ -1,4 +1,4 @@
-import { neededBy } from '../../../admin/diagnostics/needed-by.ts';
+import { whyNeeded } from '../../../admin/diagnostics/needed-by.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import { action, type Call, type Endpoints, type HttpResponse, ok } from '../requests/endpoint.ts';
 import { type JsonObject, toJsonText } from '../requests/json.ts';
@@ -93,10 +93,9 @@ const protocolListener = check((call, state) => {
 });
 
 const critical = action('management', async ({ management, broker }: Call) => {
-  const groups = neededBy(await management.members(), broker.serverInfo.nodeName);
-  return groups.length === 0
-    ? ok(GOOD)
-    : bad(`groups ${groups.join(', ')} would have no majority without this node`, { queues: [] });
+  const [members, { brokenLinks }] = await Promise.all([management.members(), management.state()]);
+  const reason = whyNeeded(members, brokenLinks, broker.serverInfo.nodeName);
+  return reason === undefined ? ok(GOOD) : bad(reason, { queues: [] });
 });
 
 const withoutLeader = check((_call, { shards }) => {
