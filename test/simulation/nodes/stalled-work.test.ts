@@ -11,6 +11,7 @@ import { NEVER } from '../../../src/queue/commands/shard-time.ts';
 import { leaveRing } from '../../../src/queue/state/consumer-rings.ts';
 import type { QueueState } from '../../../src/queue/state/queue-state.ts';
 import type { ShardState } from '../../../src/queue/state/shard-state.ts';
+import { shovelConsent } from '../../../src/service-definitions/shovel/consent.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
@@ -107,6 +108,12 @@ class Scene {
     );
     const value = { 'src-uri': 'postgresql://u@127.0.0.1:9/shop', 'src-table': 'warren_outbox', 'dest-uri': HERE };
     await this.done(this.watched.management.shovels.set({ vhost: '/', name }, value, ADMINISTRATOR));
+  }
+
+  /** Lets the last node report that it runs this outbox, whose table is empty. Nodes of 0.4.0 do not say when they counted. */
+  reportOutbox(name: string, countedMs?: number): void {
+    const consent = this.client.gateway.parameters.get(shovelConsent.key({ vhost: '/', name }))!.value;
+    this.watched.reported.shovels.push({ ...OUTBOX, name, consent, outbox: { ...EMPTY_TABLE, countedMs } });
   }
 
   /** Defines the links of these exchanges, which no simulated node runs. Returns their ids. */
@@ -207,7 +214,7 @@ const FREEZES: Record<string, (scene: Scene) => Promise<void>> = {
   [`shovel unclaimed ${NO_PROGRESS}: no node runs it`]: scene => scene.outbox('unclaimed'),
   [`shovel uncounted ${NO_PROGRESS}`]: async scene => {
     await scene.outbox('uncounted');
-    scene.watched.reported.shovels.push({ ...OUTBOX, name: 'uncounted', outbox: { ...EMPTY_TABLE, countedMs: 1 } });
+    scene.reportOutbox('uncounted', 1);
   },
   [`the federation link of exchange linked from upstream east ${NO_PROGRESS}`]: async scene => {
     const [name] = await scene.links('linked');
@@ -301,7 +308,7 @@ it('reports no work that is slow, waits on purpose, or runs on a node of 0.4.0',
   await scene.schedule('hourly', { every: '1h', missed: 'none' });
   await scene.redrive('parked', 200, 1);
   await scene.outbox('earlier');
-  reported.shovels.push({ ...OUTBOX, name: 'earlier', outbox: EMPTY_TABLE });
+  scene.reportOutbox('earlier');
   const [name] = await scene.links('linked');
   reported.federation.push({ ...RUNNING, name: name!, uri: '', lastMs: undefined, waiting: 0 });
   // The hourly schedule skips its run.
