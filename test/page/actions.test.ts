@@ -406,6 +406,7 @@ describe('a session', () => {
     await page.getByLabel('Password').fill('guest');
     await page.getByLabel('User').fill('guest');
     await press(page, 'Sign in');
+    await page.getByRole('dialog', { name: 'Sign in again' }).waitFor({ state: 'detached' });
     expect(await page.getByLabel('Name', { exact: true }).inputValue()).toBe('half-written');
     expect(await page.getByRole('alert').count()).toBe(0);
     await press(page, 'Create');

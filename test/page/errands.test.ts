@@ -213,8 +213,8 @@ it('sends one with changes, after which there is no second one, and the others t
     }
     await channel.checkQueue('letters');
   });
-  await eventually('the dead letters', async () => (await test.ready('dead letters.failed')) === 3);
-  const page = await test.open('/queues/%2F/letters.failed?tab=messages&value=dead letter+2');
+  await eventually('the dead letters', async () => (await test.ready('letters.failed')) === 3);
+  const page = await test.open('/queues/%2F/letters.failed?tab=messages&value=letter+2');
   await page.getByText('1 found among 3.').waitFor();
   await page.locator('.messages summary').click();
   await page.getByText('Dead-lettered in letters: rejected by a consumer').waitFor();

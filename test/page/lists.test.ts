@@ -242,6 +242,8 @@ it('can be used with the keyboard alone', async () => {
   await page.keyboard.type('fail pay');
   await page.getByRole('option', { name: /payments\.failed.*queue/ }).waitFor();
   await page.keyboard.press('Escape');
+  // The browser returns the focus at once, but tells the page only later that the dialog is closed.
+  await page.locator('dialog.finder').waitFor({ state: 'detached' });
   await expect.poll(() => focused.textContent()).toBe('Settings');
   await page.keyboard.press('Control+k');
   await page.keyboard.type('gues');
