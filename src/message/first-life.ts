@@ -1,5 +1,5 @@
 import { DEATHS, FAILURE_REASON } from './death-headers.ts';
-import { type FieldTable, type FieldValue, textOf } from './field-table.ts';
+import { type FieldTable, type FieldValue, textOf, textsOf } from './field-table.ts';
 import type { BasicProperties } from './properties.ts';
 
 /** A dead letter as it was before its first death. */
@@ -33,7 +33,7 @@ export function firstLifeOf(
   const first = isDelay(oldest) ? deathsIn(headers).findLast((death, i) => i === 0 || !isDelay(death)) : oldest;
   const queue = textIn(first, 'queue') ?? textIn(headers, 'x-first-death-queue');
   if (queue === undefined) return undefined;
-  const [key = routingKey, ...copies] = textsIn(first, 'routing-keys');
+  const [key = routingKey, ...copies] = textsOf(first?.get('routing-keys'));
   const properties = { ...known };
   delete properties.headers;
   const living = withoutDeaths(headers);
@@ -65,7 +65,7 @@ function firstDeathIn(headers: FieldTable | undefined): FieldTable | undefined {
 
 /** The routing key that a message had before its first death. */
 export const firstKeyOf = (headers: FieldTable | undefined): string | undefined =>
-  textsIn(firstDeathIn(headers), 'routing-keys')[0];
+  textsOf(firstDeathIn(headers)?.get('routing-keys'))[0];
 
 /**
  * The time of the last death, in ms since 1970. `x-death` has only the time of the first death in each queue; after several deaths the
@@ -110,8 +110,3 @@ function deathsIn(headers: FieldTable | undefined): readonly FieldTable[] {
 }
 
 const textIn = (table: FieldTable | undefined, name: string): string | undefined => textOf(table?.get(name));
-
-function textsIn(table: FieldTable | undefined, name: string): readonly string[] {
-  const field = table?.get(name);
-  return field?.type === 'array' ? field.value.flatMap(item => textOf(item) ?? []) : [];
-}

@@ -1,5 +1,6 @@
 import { attempt } from '../lib/attempt.ts';
 import { utf8Decode } from '../lib/bytes.ts';
+import { textOf } from './field-table.ts';
 import type { BasicProperties } from './properties.ts';
 
 /**
@@ -50,10 +51,7 @@ export function jobNameOf({ type, headers }: BasicProperties, body: Uint8Array):
   let fields: ReadonlyMap<string, string> | undefined;
   const places: NameSources = {
     type,
-    header: name => {
-      const value = headers?.get(name);
-      return value?.type === 'string' ? value.value : undefined;
-    },
+    header: name => textOf(headers?.get(name)),
     field: name => {
       fields ??= fieldsOf(utf8Decode(body.subarray(0, NAME_WITHIN_BYTES)));
       return fields.get(name);

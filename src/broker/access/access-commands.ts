@@ -1,7 +1,7 @@
 import { flag, optional, text, type ValueOf, Variants } from '../../lib/layout.ts';
 import { Pattern } from '../policies/pattern.ts';
 import type { BrokerError } from '../port/broker-error.ts';
-import { checkNameLength } from '../port/names.ts';
+import { checkName, checkNameLength } from '../port/names.ts';
 import { HASHINGS, password, permissions, tags, topicPermissions, userLimits, vhostLimits } from './access-records.ts';
 
 /** Limits for a user or virtual host. */
@@ -90,10 +90,6 @@ function checkFields(command: AccessCommand): BrokerError | undefined {
     default:
       return undefined;
   }
-}
-
-function checkName(what: string, name: string): BrokerError | undefined {
-  return name === '' ? invalid(`${what} is empty`) : checkNameLength(what, name);
 }
 
 function checkPattern(what: string, text: string): BrokerError | undefined {

@@ -3,7 +3,7 @@ import { getOrCreate } from '../../lib/maps.ts';
 import { isSame } from '../../lib/same.ts';
 import { Pattern } from '../policies/pattern.ts';
 import type { Result } from '../port/broker.ts';
-import type { BrokerError } from '../port/broker-error.ts';
+import { failed } from '../port/broker-error.ts';
 import { BUCKETS, bucketOf } from '../records/buckets.ts';
 import type { AccessCommand, AccessCommandOf } from './access-commands.ts';
 import {
@@ -242,7 +242,7 @@ export class AccessControl {
 
   #requestedVhost({ vhost, description, tags }: AccessCommandOf<'put-vhost'>): Result<AccessRecord> {
     const existing = this.vhost(vhost);
-    if (existing?.isLeaving) return refused({ code: 'unavailable', text: `vhost '${vhost}' is being deleted` });
+    if (existing?.isLeaving) return failed({ code: 'unavailable', text: `vhost '${vhost}' is being deleted` });
     const limits = existing?.limits ?? NO_VHOST_LIMITS;
     const firstQueue = existing?.firstQueue ?? 0;
     return found({ kind: 'vhost', vhost, description, tags, limits, isLeaving: false, firstQueue });
@@ -259,7 +259,7 @@ export class AccessControl {
 
   #userRecordFor({ user, mustBeNew, password, tags }: AccessCommandOf<'put-user'>): Result<AccessRecord> {
     const existing = this.user(user);
-    if (existing !== undefined && mustBeNew) return refused({ code: 'exists', text: `user '${user}' already exists` });
+    if (existing !== undefined && mustBeNew) return failed({ code: 'exists', text: `user '${user}' already exists` });
     return found({
       kind: 'user',
       user,
@@ -295,7 +295,7 @@ export class AccessControl {
     if (existing === undefined) {
       const countMax = COUNT_MAX[record.kind];
       if (this.#counts[record.kind] >= countMax) {
-        return refused({
+        return failed({
           code: 'invalid',
           text: `there are ${countMax} records of kind '${record.kind}'; no more can be added`,
         });
@@ -352,6 +352,5 @@ const dependenciesOf = (record: AccessRecord): string[] =>
   'user' in record && 'vhost' in record ? [userKey(record.user), vhostKey(record.vhost)] : [];
 
 const found = (record: AccessRecord): Result<AccessRecord> => ({ ok: true, value: record });
-const refused = (error: BrokerError): Result<never> => ({ ok: false, error });
-const noUser = (user: string): Result<never> => refused({ code: 'no-user', user });
-const noVhost = (vhost: string): Result<never> => refused({ code: 'no-vhost', vhost });
+const noUser = (user: string): Result<never> => failed({ code: 'no-user', user });
+const noVhost = (vhost: string): Result<never> => failed({ code: 'no-vhost', vhost });

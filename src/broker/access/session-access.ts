@@ -1,4 +1,4 @@
-import type { FieldTable } from '../../message/field-table.ts';
+import { textOf } from '../../message/field-table.ts';
 import { exchangeType } from '../exchange-types/exchange-type.ts';
 import { isClaimName } from '../internal/claim.ts';
 import type {
@@ -109,7 +109,7 @@ export class SessionAccess {
     if (request.passive || name === DEFAULT_EXCHANGE || exchangeType(request.type) === undefined) return undefined;
     const refused = this.exchange('configure', name);
     if (refused !== undefined || this.#topology.exchange(this.#scope.vhost, name) !== undefined) return refused;
-    const alternate = nameIn(request.arguments, ALTERNATE_EXCHANGE);
+    const alternate = textOf(request.arguments.get(ALTERNATE_EXCHANGE));
     if (alternate === undefined) return undefined;
     return this.exchange('read', name) ?? this.exchange('write', alternate);
   }
@@ -127,7 +127,7 @@ export class SessionAccess {
     if (request.exclusive && isClaimName(name)) return this.#refusal(described('queue', this.#scope.vhost, name));
     const refused = this.queue('configure', name);
     if (refused !== undefined || this.#topology.queue(this.#scope.vhost, name) !== undefined) return refused;
-    const deadLetter = nameIn(request.arguments, DEAD_LETTER_EXCHANGE);
+    const deadLetter = textOf(request.arguments.get(DEAD_LETTER_EXCHANGE));
     if (deadLetter === undefined) return undefined;
     return this.queue('read', name) ?? this.exchange('write', deadLetter);
   }
@@ -210,9 +210,4 @@ export class SessionAccess {
     this.#permission = permission;
     this.#answers = permission && new RememberedAnswers(permission);
   }
-}
-
-function nameIn(table: FieldTable, argument: string): string | undefined {
-  const value = table.get(argument);
-  return value?.type === 'string' ? value.value : undefined;
 }

@@ -1,7 +1,7 @@
 import { utf8Encode } from '../../lib/bytes.ts';
 import { type ValueOf, Variants } from '../../lib/layout.ts';
 import type { BrokerError } from '../port/broker-error.ts';
-import { checkNameLength } from '../port/names.ts';
+import { checkName } from '../port/names.ts';
 import { parseJson } from './json-value.ts';
 import {
   isPolicy,
@@ -41,8 +41,4 @@ function checkValue(parameter: Parameter): BrokerError | undefined {
   const value = parseJson(parameter.value);
   if (value === undefined) return { code: 'invalid', text: 'the value is not valid JSON' };
   return isPolicy(parameter) ? checkPolicy(parameter.component as PolicyComponent, value) : undefined;
-}
-
-function checkName(what: string, name: string): BrokerError | undefined {
-  return name === '' ? { code: 'invalid', text: `${what} is empty` } : checkNameLength(what, name);
 }

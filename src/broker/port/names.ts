@@ -31,6 +31,10 @@ export function checkNameLength(what: string, name: string): BrokerError | undef
   return { code: 'invalid', text: `${what} of ${bytes} bytes; at most ${NAME_BYTES_MAX}` };
 }
 
+/** Like `checkNameLength`, for a name that must not be empty. */
+export const checkName = (what: string, name: string): BrokerError | undefined =>
+  name === '' ? { code: 'invalid', text: `${what} is empty` } : checkNameLength(what, name);
+
 /** RabbitMQ's error for a client that declares something under `amq.`. */
 export function checkNotReserved(kind: 'exchange' | 'queue', name: string): BrokerError | undefined {
   if (!name.startsWith(RESERVED_PREFIX)) return undefined;

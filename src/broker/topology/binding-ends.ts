@@ -1,5 +1,5 @@
 import type { Result } from '../port/broker.ts';
-import type { BrokerError } from '../port/broker-error.ts';
+import { type BrokerError, failed } from '../port/broker-error.ts';
 import { DEFAULT_EXCHANGE, withoutLineBreaks } from '../port/names.ts';
 import {
   type Destination,
@@ -26,9 +26,9 @@ export const DEFAULT_EXCHANGE_REFUSAL: BrokerError = {
 };
 
 export function findExchange(exchanges: ExchangeDirectory, vhost: string, name: string): Result<Exchange> {
-  if (!exchanges.hasVhost(vhost)) return refused({ code: 'no-vhost', vhost });
+  if (!exchanges.hasVhost(vhost)) return failed({ code: 'no-vhost', vhost });
   const exchange = exchanges.named(vhost, name);
-  return exchange === undefined ? refused({ code: 'no-exchange', vhost, name }) : { ok: true, value: exchange };
+  return exchange === undefined ? failed({ code: 'no-exchange', vhost, name }) : { ok: true, value: exchange };
 }
 
 /** Finds both ends of a binding. If both are missing, the source is named. */
@@ -42,13 +42,13 @@ export function findBindingEnds(
   const { kind } = request.destination;
   const name = withoutLineBreaks(request.destination.name);
   if (sourceName === DEFAULT_EXCHANGE || (kind === 'exchange' && name === DEFAULT_EXCHANGE)) {
-    return refused(DEFAULT_EXCHANGE_REFUSAL);
+    return failed(DEFAULT_EXCHANGE_REFUSAL);
   }
   const source = findExchange(exchanges, vhost, sourceName);
   if (!source.ok) return source;
   if (kind === 'queue') {
     const queue = queues.named(vhost, name)?.record;
-    if (queue === undefined) return refused({ code: 'no-queue', vhost, name });
+    if (queue === undefined) return failed({ code: 'no-queue', vhost, name });
     return { ok: true, value: { source: source.value, destination: queueDestination(queue.id), queue } };
   }
   const exchange = findExchange(exchanges, vhost, name);
@@ -56,5 +56,3 @@ export function findBindingEnds(
   const destination = exchangeDestination(exchange.value.record.id);
   return { ok: true, value: { source: source.value, destination, queue: undefined } };
 }
-
-const refused = (error: BrokerError): { readonly ok: false; readonly error: BrokerError } => ({ ok: false, error });

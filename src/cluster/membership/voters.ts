@@ -1,13 +1,7 @@
 import type { NodeId } from '../../lib/ids.ts';
 import type { Membership } from '../../raft/messages.ts';
+import { metadataVoterCount } from '../metadata/formation.ts';
 import { NO_ZONES, type Zones } from '../metadata/zones.ts';
-
-/** The maximum number of voters of group 0: more would only make each change slower (R9). */
-const METADATA_VOTERS_MAX = 5;
-
-/** The largest odd number up to the number of members, and up to five. */
-const metadataVoterCount = (members: number): number =>
-  Math.max(1, Math.min(METADATA_VOTERS_MAX, members - ((members + 1) % 2)));
 
 /** Facts about the members that the leader of group 0 knows. */
 export interface MemberState {

@@ -47,8 +47,12 @@ export interface Recovery {
 export const isCopy = (formation: Formation | undefined): boolean =>
   formation?.recoveries?.some(({ of }) => of === '') === true;
 
-/** The maximum number of voters of group 0. Their number is odd; the other members learn. */
+/** The maximum number of voters of group 0: more would only make each change slower (R9). */
 const METADATA_VOTERS_MAX = 5;
+
+/** The largest odd number up to the number of members, and up to five. The other members learn. */
+export const metadataVoterCount = (members: number): number =>
+  Math.max(1, Math.min(METADATA_VOTERS_MAX, members - ((members + 1) % 2)));
 
 /** Returns the cluster that these nodes form, after all of them have reported that they are empty. */
 export function formCluster(clusterName: string, founders: readonly Founder[]): Formation {
@@ -71,8 +75,7 @@ export function formCluster(clusterName: string, founders: readonly Founder[]): 
 export function metadataMembership({ members, hasJoined }: Pick<Formation, 'members' | 'hasJoined'>): Membership {
   if (hasJoined) return NO_MEMBERS;
   const ids = members.map(member => member.id);
-  const odd = ids.length % 2 === 0 ? ids.length - 1 : ids.length;
-  const voters = Math.min(METADATA_VOTERS_MAX, Math.max(1, odd));
+  const voters = metadataVoterCount(ids.length);
   return { voters: ids.slice(0, voters), outgoing: [], learners: ids.slice(voters) };
 }
 

@@ -143,7 +143,7 @@ export class NodeCalls {
     pending.parts.push(part.slice());
     const bytes = pending.parts.reduce((sum, { length }) => sum + length, 0);
     if (bytes > TEXT_BYTES_MAX) pending.resolve(undefined);
-    else if (isLast) pending.resolve(parseJson(utf8Decode(joined(pending.parts, bytes))));
+    else if (isLast) pending.resolve(parseJson(utf8Decode(Buffer.concat(pending.parts))));
   }
 
   #send(node: NodeId, kind: FrameKind, number: number, text: Uint8Array): boolean {
@@ -161,12 +161,6 @@ export class NodeCalls {
 }
 
 const EMPTY = new Uint8Array(0);
-
-function joined(parts: readonly Uint8Array[], bytes: number): Uint8Array {
-  const out = new ByteWriter(Math.max(1, bytes));
-  for (const part of parts) out.bytes(part);
-  return out.view();
-}
 
 function splitOnce(text: string, separator: string): [string, string] {
   const at = text.indexOf(separator);

@@ -1,5 +1,5 @@
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
-import { type Incarnation, incarnation, type LogIndex, type NodeId, nodeId, queueId } from '../../lib/ids.ts';
+import { type Incarnation, incarnation, type LogIndex, NO_QUEUE_ID, type NodeId, nodeId } from '../../lib/ids.ts';
 import { runToEnd } from '../../lib/steps.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import {
@@ -23,8 +23,6 @@ import { lastIdOf } from './last-entries.ts';
 const EMPTY = new Uint8Array(0);
 /** The client session of commands that remove lost messages. No member has this id. */
 const REMOVER = nodeId(0xffff_ffff);
-/** No queue has this id. */
-const NO_QUEUE = queueId(2 ** 48 - 1);
 
 /** How a damaged shard continues without the data that cannot be read. */
 export interface SalvagedShard {
@@ -187,7 +185,7 @@ class DamagedShard implements SalvagedShard {
       if (first <= expected || log.slice(at + 1).some(entry => batchesOf(entry).some(isRepeated))) continue;
       const commands = new ByteWriter();
       for (let sequence = expected; sequence < first; sequence++)
-        writeCommand(commands, { kind: 'count', queue: NO_QUEUE });
+        writeCommand(commands, { kind: 'count', queue: NO_QUEUE_ID });
       const filler = { ...header, firstSequence: expected, seenThrough: 0, commandCount: first - expected };
       writeBatch(out, filler, commands.finish());
     }

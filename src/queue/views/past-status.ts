@@ -1,5 +1,6 @@
 import type { Digest } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { PAST_ENDS_MAX } from '../commands/limits.ts';
 import type { MessageStatus } from '../commands/message-status.ts';
 import { type EndPage, REPLAYED } from '../pages/end-page.ts';
@@ -107,9 +108,6 @@ const endMs = (known: Known): number => ('page' in known ? known.page.timeAt(kno
 
 function positionsById(ids: ReadonlyMap<number, string>): Map<string, number[]> {
   const found = new Map<string, number[]>();
-  for (const [position, id] of ids) {
-    if (found.has(id)) found.get(id)!.push(position);
-    else found.set(id, [position]);
-  }
+  for (const [position, id] of ids) getOrCreate(found, id, () => []).push(position);
   return found;
 }
