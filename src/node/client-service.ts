@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { changePartitions, relocateQueue } from '../admin/collect/queue-places.ts';
 import { SwitchoverCoordinator } from '../admin/collect/switchover.ts';
 import { Management } from '../admin/management.ts';
-import { type AccessAdministration, ClusterAccessAdministration } from '../broker/access/administration.ts';
+import { AccessAdministration } from '../broker/access/administration.ts';
 import type { IdentitySource } from '../broker/access/identity-source.ts';
 import { StoredUsers } from '../broker/access/stored-users.ts';
 import type { AuditTrail } from '../broker/audit/audit-trail.ts';
@@ -92,7 +92,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       after: (delayMs, callback) => clock.after(delayMs, callback),
     },
   );
-  const administration = new ClusterAccessAdministration(nodeSession, passwords);
+  const administration = new AccessAdministration(nodeSession, passwords);
   const planned = new SwitchoverCoordinator(cluster, { state: () => questions.state(), clock, newClusterId });
   const management = new Management({
     audit,

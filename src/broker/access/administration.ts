@@ -26,39 +26,6 @@ export interface UserChange {
   readonly tags?: readonly string[] | undefined;
 }
 
-/** Users, virtual hosts, permissions and limits of the cluster, for the command line, gRPC and HTTP. */
-export interface AccessAdministration {
-  /** The current state, as this node knows it. Lists are in ascending order of names. */
-  readonly view: Pick<
-    AccessView,
-    'user' | 'vhost' | 'permission' | 'topicPermission' | 'users' | 'vhosts' | 'permissions' | 'topicPermissions'
-  >;
-
-  /** The same interface, with a callback for each change. */
-  noting(changed: OnChange): AccessAdministration;
-
-  /** Whether the user already has this password. */
-  hasPassword(user: string, password: UserChange['password'] & {}): boolean;
-
-  /** The hash of a password for the definition of a user, with a new salt. */
-  hashOf(password: string): string;
-
-  // Changes resolve when every node that may route has applied them (R2).
-  putVhost(vhost: Fields<'put-vhost'>): Promise<Result<void>>;
-  /** Resolves when its connections are closed, and its queues, exchanges and permissions are deleted. */
-  deleteVhost(vhost: string): Promise<Result<void>>;
-  putUser(change: UserChange): Promise<Result<void>>;
-  /** Closes the user's connections, too. */
-  deleteUser(user: string): Promise<Result<void>>;
-  setPermissions(permissions: Fields<'set-permissions'>): Promise<Result<void>>;
-  clearPermissions(which: Fields<'clear-permissions'>): Promise<Result<void>>;
-  setTopicPermissions(permissions: Fields<'set-topic-permissions'>): Promise<Result<void>>;
-  clearTopicPermissions(which: Fields<'clear-topic-permissions'>): Promise<Result<void>>;
-  /** Sets all limits; a missing one is removed. */
-  setVhostLimits(vhost: string, limits: Partial<VhostLimits>): Promise<Result<void>>;
-  setUserLimits(user: string, limits: Partial<UserLimits>): Promise<Result<void>>;
-}
-
 /** The part of the cluster that administration needs. */
 export interface AccessGateway {
   readonly access: AccessView;
@@ -70,8 +37,11 @@ export interface AccessGateway {
   deleteVhost(vhost: string, changed?: OnChange): Promise<Result<void>>;
 }
 
-/** Sends changes as commands to group 0. */
-export class ClusterAccessAdministration implements AccessAdministration {
+/**
+ * Users, virtual hosts, permissions and limits of the cluster, for the command line, gRPC and HTTP. Changes are commands to group 0, and
+ * resolve when every node that may route has applied them (R2).
+ */
+export class AccessAdministration {
   readonly #gateway: AccessGateway;
   readonly #passwords: PasswordHasher;
   readonly #changed: OnChange | undefined;
@@ -82,14 +52,17 @@ export class ClusterAccessAdministration implements AccessAdministration {
     this.#changed = changed;
   }
 
+  /** The same administration, with a callback for each change. */
   noting(changed: OnChange): AccessAdministration {
-    return new ClusterAccessAdministration(this.#gateway, this.#passwords, changed);
+    return new AccessAdministration(this.#gateway, this.#passwords, changed);
   }
 
+  /** The current state, as this node knows it. Lists are in ascending order of names. */
   get view(): AccessView {
     return this.#gateway.access;
   }
 
+  /** Whether the user already has this password. */
   hasPassword(user: string, password: UserChange['password'] & {}): boolean {
     const stored = this.view.user(user)?.password;
     if (password === 'none' || stored === undefined) return password === 'none' && stored === undefined;
@@ -97,6 +70,7 @@ export class ClusterAccessAdministration implements AccessAdministration {
     return password.hash === stored.hash && password.hashing === stored.hashing;
   }
 
+  /** The hash of a password for the definition of a user, with a new salt. */
   hashOf(password: string): string {
     return this.#passwords.hash(password).hash;
   }
@@ -105,6 +79,7 @@ export class ClusterAccessAdministration implements AccessAdministration {
     return this.#change({ kind: 'put-vhost', ...vhost });
   }
 
+  /** Resolves when its connections are closed, and its queues, exchanges and permissions are deleted. */
   deleteVhost(vhost: string): Promise<Result<void>> {
     if (this.#gateway.parameters.get(protectionSetting(vhost)) !== undefined) {
       const text = `virtual host '${vhost}' is protected from deletion; to lift the protection, use: warren vhosts unprotect ${vhost}`;
@@ -123,6 +98,7 @@ export class ClusterAccessAdministration implements AccessAdministration {
     });
   }
 
+  /** Closes the user's connections, too. */
   deleteUser(user: string): Promise<Result<void>> {
     return this.#change({ kind: 'delete-user', user });
   }
@@ -143,6 +119,7 @@ export class ClusterAccessAdministration implements AccessAdministration {
     return this.#change({ kind: 'clear-topic-permissions', ...which });
   }
 
+  /** Sets all limits; a missing one is removed. */
   setVhostLimits(vhost: string, limits: Partial<VhostLimits>): Promise<Result<void>> {
     return this.#change({ kind: 'set-vhost-limits', vhost, limits: { ...NO_VHOST_LIMITS, ...limits } });
   }

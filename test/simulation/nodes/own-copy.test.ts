@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { ClusterAccessAdministration } from '../../../src/broker/access/administration.ts';
+import { AccessAdministration } from '../../../src/broker/access/administration.ts';
 import type { ExchangeDeclareRequest, QueueDeclareRequest } from '../../../src/broker/port/broker.ts';
 import { DEFAULT_VHOST } from '../../../src/broker/port/names.ts';
 import { SystemPasswordHasher } from '../../../src/node/password-hasher.ts';
@@ -38,7 +38,7 @@ describe('a change that would change nothing', () => {
     const cluster = await ShellCluster.formed();
     for (const client of await clientsOf(cluster)) {
       const { gateway } = client;
-      const administration = new ClusterAccessAdministration(gateway, new SystemPasswordHasher());
+      const administration = new AccessAdministration(gateway, new SystemPasswordHasher());
       const permissions = { user: 'guest', vhost: '/', configure: '.*', write: '.*', read: '^.' };
       const value = JSON.stringify({
         pattern: '^a',
