@@ -41,3 +41,23 @@ export interface RecoveredGroup {
   /** Records that had been acknowledged are damaged or missing (R11, R16). */
   readonly damaged: boolean;
 }
+
+/** A sealed segment with little live data, and the entries whose live messages must be copied (R13). */
+export interface CleaningCandidate {
+  readonly segment: number;
+  readonly ranges: readonly { readonly group: GroupId; readonly first: LogIndex; readonly last: LogIndex }[];
+  /** The account of live messages on which this candidate is based; see `resetLive`. */
+  readonly account: number;
+}
+
+/** The work that keeps the journal within its bound (R13). */
+export interface SpaceWanted {
+  /**
+   * The size of the journal in relation to its bound, which is twice the live bytes plus a reserve. 1 is the bound. The pace of cleaning
+   * follows it.
+   */
+  readonly pressure: number;
+  /** Groups that keep old segments. A checkpoint must cover this entry, and the log must begin after it. */
+  readonly groups: readonly { readonly group: GroupId; readonly through: LogIndex }[];
+  readonly candidate: CleaningCandidate | undefined;
+}

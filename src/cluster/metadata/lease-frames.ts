@@ -48,7 +48,6 @@ const gossip = record({
   times: rest(reportedTime),
 });
 export type Gossip = ValueOf<typeof gossip>;
-export type NodeState = Pick<Gossip, 'disk' | 'memory' | 'isLeaving'>;
 export type Shortages = Pick<Gossip, 'disk' | 'memory'>;
 
 export const encodeGossip = (told: Gossip): Uint8Array => encoded(gossip, told);

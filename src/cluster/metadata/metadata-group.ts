@@ -9,18 +9,15 @@ import type { GroupDriver, GroupListener } from '../../replication/replica/group
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import type { Replica, Replicate } from '../../replication/replica/replica.ts';
 import type { Formation } from './formation.ts';
+import type { LeaseOptions } from './lease-table.ts';
 import { encodeRequest, METADATA_HEAD_BYTES, writeMetadataHead } from './metadata-command-codec.ts';
 import { bootstrap, changeAccess, changeParameter } from './metadata-commands.ts';
-import {
-  MetadataLeaderRole,
-  type MetadataLeaderRoleDependencies,
-  type MetadataLeaderRoleOptions,
-} from './metadata-leader-role.ts';
+import { MetadataLeaderRole, type MetadataLeaderRoleDependencies } from './metadata-leader-role.ts';
 import type { MetadataMachine } from './metadata-machine.ts';
 import { METADATA_REPLIES, type MetadataEffects, type MetadataReply } from './metadata-replies.ts';
 import { initialShards } from './placement.ts';
 
-export interface MetadataGroupOptions extends MetadataLeaderRoleOptions {
+export interface MetadataGroupOptions extends LeaseOptions {
   readonly formation: Formation;
   readonly shardsPerNode: number;
   readonly replicasPerShard: number;

@@ -1,7 +1,7 @@
 import type { Incarnation, LogIndex, NodeId } from '../../lib/ids.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { GroupDriver } from '../../replication/replica/group-driver.ts';
-import { LeaseTable } from './lease-table.ts';
+import { type LeaseOptions, LeaseTable } from './lease-table.ts';
 import { encodeRequest } from './metadata-command-codec.ts';
 import { expireIncarnation, type RequestId } from './metadata-commands.ts';
 import type { MetadataMachine } from './metadata-machine.ts';
@@ -16,12 +16,6 @@ export interface Renewal {
 }
 
 export type Grant = 'granted' | 'behind' | 'refused';
-
-export interface MetadataLeaderRoleOptions {
-  readonly routingLeaseMs: number;
-  readonly nodeLeaseMs: number;
-  readonly goneGraceMs: number;
-}
 
 export interface MetadataLeaderRoleDependencies {
   readonly driver: Pick<GroupDriver<MetadataEffects>, 'readIndex'>;
@@ -47,7 +41,7 @@ export class MetadataLeaderRole {
   #waiting: { readonly index: LogIndex; readonly id: RequestId; readonly reply: MetadataReply }[] = [];
   readonly #expiring = new Set<string>();
 
-  constructor(options: MetadataLeaderRoleOptions, deps: MetadataLeaderRoleDependencies) {
+  constructor(options: LeaseOptions, deps: MetadataLeaderRoleDependencies) {
     this.#deps = deps;
     this.#leases = new LeaseTable(options);
   }

@@ -15,6 +15,7 @@ export interface OwnCopyDependencies {
   readonly topology: TopologyView;
   readonly access: AccessView;
   readonly parameters: ParametersView;
+  /** The cluster's version according to group 0. */
   readonly version: () => number;
   /** The index of the last entry of group 0 that this node has applied. */
   readonly topologyIndex: () => LogIndex;

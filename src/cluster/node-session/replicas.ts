@@ -1,4 +1,4 @@
-import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type QueueId } from '../../lib/ids.ts';
+import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import { runToEnd } from '../../lib/steps.ts';
 import type { ShardEffects } from '../../queue/commands/effects.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
@@ -36,7 +36,6 @@ import {
 import { MetadataMachine } from '../metadata/metadata-machine.ts';
 import type { MetadataEffects } from '../metadata/metadata-replies.ts';
 import { addLiveBodies, ReplicatedShard, type ReplicatedShardDependencies } from '../shard/replicated-shard.ts';
-import type { ShardLeaderRoleDependencies } from '../shard/shard-leader-role.ts';
 import { StateComparison } from '../shard/state-comparison.ts';
 import { decodeCut, encodeCut, HistoryRoom, type HistoryRoomOptions } from './history-room.ts';
 import { lacksMessages } from './missing-messages.ts';
@@ -61,22 +60,14 @@ export interface FollowedGroups {
   readonly takesSnapshots: boolean;
 }
 
-export interface ReplicasDependencies extends Omit<ReplicaDependencies, 'wake' | 'isStandby' | 'refillPace'> {
+export interface ReplicasDependencies
+  extends Omit<ReplicaDependencies, 'wake' | 'isStandby' | 'refillPace'>,
+    Omit<ReplicatedShardDependencies, 'machine' | 'replicate' | 'version' | 'diverged' | 'after'> {
   /** Undefined unless this node is a standby. */
   readonly followed?: FollowedGroups | undefined;
   readonly host: GroupHost;
   readonly storedHistory: (group: GroupId) => TermHistory | undefined;
-  /** Returns the current wall clock times of these voters, as far as they are known. */
-  readonly wallClocksMs: (voters: readonly NodeId[]) => number[];
   readonly metadata: Pick<MetadataGroupDependencies, 'reply' | 'grant' | 'applied'>;
-  readonly leaderChanged: (group: GroupId, leader: NodeId | undefined) => void;
-  readonly fenced: () => readonly { readonly node: NodeId; readonly through: number }[];
-  readonly removeName: (queue: QueueId) => Promise<number>;
-  readonly bringQueue: ReplicatedShardDependencies['bringQueue'];
-  readonly endPartition: ReplicatedShardDependencies['endPartition'];
-  readonly deadLetters: ShardLeaderRoleDependencies['deadLetters'];
-  readonly settings: ShardLeaderRoleDependencies['settings'];
-  readonly tellLimits: ReplicatedShardDependencies['tellLimits'];
 }
 
 interface RecoveredShard {

@@ -1,7 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import type { ConsumerId, GroupId, Incarnation, NodeId } from '../../lib/ids.ts';
-import type { BatchRefusal } from '../../queue/commands/effects.ts';
-import type { Outcome } from '../../queue/commands/outcomes.ts';
+import type { BatchRefusal, SequencedOutcome } from '../../queue/commands/effects.ts';
 import type { TurnTask } from '../../replication/replica/group-host.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import type { PeerLink } from '../../replication/transport/transport.ts';
@@ -104,10 +103,7 @@ export class RemoteShardLink implements ShardLink, TurnTask {
     this.#deliveries.reset();
   }
 
-  answered(
-    throughSequence: number,
-    outcomes: readonly { readonly sequence: number; readonly outcome: Outcome }[],
-  ): void {
+  answered(throughSequence: number, outcomes: readonly SequencedOutcome[]): void {
     if (outcomes.length > 0) this.flush();
     this.#link.send('clients', FrameKind.answers, this.#group, encodeAnswers(throughSequence, outcomes));
   }

@@ -218,7 +218,7 @@ export class SendBuffer {
     this.#deps.wake();
   }
 
-  answered(through: number, outcomes: readonly { readonly sequence: number; readonly outcome: Outcome }[]): void {
+  answered(through: number, outcomes: readonly SequencedOutcome[]): void {
     if (through < this.#ring.first) return;
     const wasFull = this.isFull;
     if (outcomes.length > 0) this.#hasSeenOutcomes = true;

@@ -14,8 +14,7 @@ import type { MessageFields } from '../../message/message-block.ts';
 import { type CommandOf, type Credit, writeCommand } from '../../queue/commands/command-table.ts';
 import { writeSettle } from '../../queue/commands/command-writers.ts';
 import type { Settlement } from '../../queue/commands/commands.ts';
-import type { BatchRefusal } from '../../queue/commands/effects.ts';
-import type { Outcome } from '../../queue/commands/outcomes.ts';
+import type { BatchRefusal, SequencedOutcome } from '../../queue/commands/effects.ts';
 import type { QueueConfig } from '../../queue/commands/queue-config.ts';
 import { NO_TERMS, termBytesMax } from '../../queue/commands/settle-terms.ts';
 import { HeldPublishes } from './held-publishes.ts';
@@ -413,10 +412,7 @@ export class ShardClient implements ShardLink, Home {
     }
   }
 
-  answered(
-    throughSequence: number,
-    outcomes: readonly { readonly sequence: number; readonly outcome: Outcome }[],
-  ): void {
+  answered(throughSequence: number, outcomes: readonly SequencedOutcome[]): void {
     if (this.#state !== 'attached') return;
     const hadRoom = this.sendBuffer.hasRoom;
     this.sendBuffer.answered(throughSequence, outcomes);

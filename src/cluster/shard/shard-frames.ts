@@ -2,9 +2,9 @@ import { Arena, passingMemory } from '../../lib/arena.ts';
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type ConsumerId, consumerId, type Incarnation, incarnation, type NodeId } from '../../lib/ids.ts';
 import { decoded, encoded, list, number, record } from '../../lib/layout.ts';
-import { type BatchRefusal, NO_OFFSET } from '../../queue/commands/effects.ts';
+import { type BatchRefusal, NO_OFFSET, type SequencedOutcome } from '../../queue/commands/effects.ts';
 import { countOf, ISOLATED, releasesIn } from '../../queue/commands/limits.ts';
-import { OUTCOMES, type Outcome } from '../../queue/commands/outcomes.ts';
+import { OUTCOMES } from '../../queue/commands/outcomes.ts';
 import { type AttachRequest, ShardDelivery, type ShardLink } from './shard-link.ts';
 
 /**
@@ -43,10 +43,7 @@ export function decodeAttached(payload: Uint8Array, link: ShardLink): void {
   link.attached(started, attach, lastSequence, unknown);
 }
 
-export function encodeAnswers(
-  throughSequence: number,
-  outcomes: readonly { readonly sequence: number; readonly outcome: Outcome }[],
-): Uint8Array {
+export function encodeAnswers(throughSequence: number, outcomes: readonly SequencedOutcome[]): Uint8Array {
   const out = new ByteWriter(16 + outcomes.length * 16);
   out.u48(throughSequence);
   out.u32(outcomes.length);

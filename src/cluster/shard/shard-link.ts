@@ -1,7 +1,6 @@
 import type { HomeDelivery } from '../../broker/gateway/gateway.ts';
 import { type ConsumerId, consumerId, type Incarnation, type NodeId } from '../../lib/ids.ts';
-import { type BatchRefusal, NO_OFFSET } from '../../queue/commands/effects.ts';
-import type { Outcome } from '../../queue/commands/outcomes.ts';
+import { type BatchRefusal, NO_OFFSET, type SequencedOutcome } from '../../queue/commands/effects.ts';
 
 /** The first request of a node to the leader of a shard, for each new leader and each new stream (R25). */
 export interface AttachRequest {
@@ -45,10 +44,7 @@ export interface ShardLink {
    * have the `unknown` consumers.
    */
   attached(incarnation: Incarnation, attach: number, lastSequence: number, unknown: readonly ConsumerId[]): void;
-  answered(
-    throughSequence: number,
-    outcomes: readonly { readonly sequence: number; readonly outcome: Outcome }[],
-  ): void;
+  answered(throughSequence: number, outcomes: readonly SequencedOutcome[]): void;
   /** The delivery is valid during the call only. */
   deliver(delivery: Readonly<ShardDelivery>): void;
   consumerCancelled(consumer: ConsumerId): void;

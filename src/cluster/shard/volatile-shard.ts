@@ -1,13 +1,12 @@
 import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
-import type { LogIndex, NodeId, QueueId } from '../../lib/ids.ts';
+import type { LogIndex } from '../../lib/ids.ts';
 import { PAYLOAD_HEADER_BYTES } from '../../queue/commands/entry-codec.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import type { TurnTask } from '../../replication/replica/group-host.ts';
 import { ProposalBuffer } from '../../replication/replica/proposal-buffer.ts';
 import { BodyReader } from './body-reader.ts';
 import { writePayloadHead } from './payload-head.ts';
-import type { SettingsSource } from './settings-updates.ts';
 import { ShardLeaderRole, type ShardLeaderRoleDependencies } from './shard-leader-role.ts';
 import { ShardTime } from './shard-time.ts';
 import { type SpillFile, VolatileLog } from './volatile-log.ts';
@@ -20,16 +19,14 @@ export interface VolatileShardOptions {
   readonly sliceMs: number;
 }
 
-export interface VolatileShardDependencies {
+export interface VolatileShardDependencies
+  extends Pick<
+    ShardLeaderRoleDependencies,
+    'version' | 'fenced' | 'removeName' | 'deadLetters' | 'settings' | 'tellLimits'
+  > {
   readonly spill: SpillFile;
-  readonly version: () => number;
-  readonly fenced: () => readonly { readonly node: NodeId; readonly through: number }[];
-  readonly removeName: (queue: QueueId) => Promise<number>;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'after'>;
   readonly wake: (shard: TurnTask) => void;
-  readonly deadLetters: ShardLeaderRoleDependencies['deadLetters'];
-  readonly settings: SettingsSource;
-  readonly tellLimits: ShardLeaderRoleDependencies['tellLimits'];
 }
 
 /**

@@ -5,18 +5,23 @@ import type { Logger } from '../../lib/logger.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { Page } from '../../raft/checkpoint.ts';
-import type { EntryName, GroupWrite, MissingEntry, RecoveredGroup } from '../../raft/log-store.ts';
+import type {
+  CleaningCandidate,
+  EntryName,
+  GroupWrite,
+  MissingEntry,
+  RecoveredGroup,
+  SpaceWanted,
+} from '../../raft/log-store.ts';
 import { membersOf } from '../../raft/membership.ts';
 import type { Entry, EntryId } from '../../raft/messages.ts';
 import type { TermRun } from '../../raft/ready.ts';
 import type { GroupJournal } from '../../replication/replica/group-journal.ts';
 import type {
   CheckpointWriter,
-  CleaningCandidate,
   LoadedCheckpoint,
   NodeStore,
   SnapshotPin,
-  SpaceWanted,
   Straggler,
   StragglerId,
   WrittenState,

@@ -1,8 +1,9 @@
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { LiveReferences } from '../../raft/bodies.ts';
+import type { CleaningCandidate } from '../../raft/log-store.ts';
 import { isAmong } from './living-bodies.ts';
-import type { CleaningCandidate, CleaningStore, Straggler } from './node-store.ts';
+import type { CleaningStore, Straggler } from './node-store.ts';
 
 /**
  * The body of a message stays in its log entry while the message lives, so one old message could keep a whole segment.

@@ -1,30 +1,13 @@
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { Page } from '../../raft/checkpoint.ts';
-import type { EntryName, MissingEntry, RecoveredGroup } from '../../raft/log-store.ts';
+import type { CleaningCandidate, EntryName, MissingEntry, RecoveredGroup, SpaceWanted } from '../../raft/log-store.ts';
 import type { Entry, EntryId } from '../../raft/messages.ts';
 import type { TermRun } from '../../raft/ready.ts';
 import type { GroupJournal } from './group-journal.ts';
 
 /** The last entry of a checkpoint that was read from the disk, or the reason why there is none. */
 export type LoadedCheckpoint = EntryId | 'none' | 'damaged';
-
-/** A mostly dead segment, with the entries whose living messages must be copied (R13). */
-export interface CleaningCandidate {
-  readonly segment: number;
-  readonly ranges: readonly { readonly group: GroupId; readonly first: LogIndex; readonly last: LogIndex }[];
-  /** The count of living messages that the candidate is based on: see `resetLive`. */
-  readonly account: number;
-}
-
-/** The work that keeps the journal within its limit (R13). */
-export interface SpaceWanted {
-  /** The size of the journal as a share of its limit; above 1, it exceeds the limit. Cleaning is faster with more pressure. */
-  readonly pressure: number;
-  /** Groups whose checkpoint and base of the log must move past an entry. */
-  readonly groups: readonly { readonly group: GroupId; readonly through: LogIndex }[];
-  readonly candidate: CleaningCandidate | undefined;
-}
 
 /** The original place of a moved message in its group's log. */
 export interface StragglerId {

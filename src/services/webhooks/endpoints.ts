@@ -1,3 +1,4 @@
+import type { EndpointInBackoff } from '../../broker/operators/shovel-row.ts';
 import type { Verdict } from './answers.ts';
 
 /** When this many different messages in a row got no answer, or one of 5xx, an endpoint backs off. */
@@ -52,14 +53,6 @@ export interface EndpointCall {
   readonly message: string;
   /** The backoffs that end if the call succeeds. */
   readonly probes: readonly Backoff[];
-}
-
-/** An endpoint that gets one call at times, until it works. */
-export interface EndpointInBackoff {
-  readonly endpoint: string;
-  readonly sinceMs: number;
-  /** The last answer of the endpoint, or why there was none. */
-  readonly reason: string;
 }
 
 /** The hosts and URLs of a shovel that have failed, or have asked for a pause. */

@@ -1,30 +1,10 @@
 import { assert } from '../../lib/assert.ts';
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import type { CleaningCandidate, SpaceWanted } from '../../raft/log-store.ts';
 import type { GroupLog, Location } from './group-log.ts';
 import type { JournalOptions } from './journal-work.ts';
 import type { Segment, SegmentUsage } from './segment.ts';
-
-/** A sealed segment with little live data, and the entries whose live messages must be copied (R13). */
-export interface CleaningCandidate {
-  readonly segment: number;
-  readonly liveBytes: number;
-  readonly ranges: readonly { readonly group: GroupId; readonly first: LogIndex; readonly last: LogIndex }[];
-  /** The account of live messages on which this candidate is based; see `resetLive`. */
-  readonly account: number;
-}
-
-/** The work that keeps the journal within its bound (R13). */
-export interface SpaceWanted {
-  /**
-   * The size of the journal in relation to its bound, which is twice the live bytes plus a reserve. 1 is the bound. The pace of cleaning
-   * follows it.
-   */
-  readonly pressure: number;
-  /** Groups that keep old segments. A checkpoint must cover this entry, and the log must begin after it. */
-  readonly groups: readonly { readonly group: GroupId; readonly through: LogIndex }[];
-  readonly candidate: CleaningCandidate | undefined;
-}
 
 /** Keeps segments from being reclaimed while their records are read; given back with `unpin`. */
 export interface Pin {
@@ -218,7 +198,7 @@ export class JournalSpace {
     }
     if (candidate === undefined) return undefined;
     const ranges = [...candidate.usages.values()].filter(usage => usage.liveBytes > 0).map(rangeOf);
-    return { segment: candidate.number, liveBytes: candidate.liveBytes, ranges, account: this.#account };
+    return { segment: candidate.number, ranges, account: this.#account };
   }
 
   /**

@@ -1,13 +1,8 @@
 import type { GroupId, LogIndex } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import type { ShardEffects } from '../../../src/queue/commands/effects.ts';
-import type {
-  CleaningCandidate,
-  CleaningStore,
-  SpaceWanted,
-  Straggler,
-  StragglerId,
-} from '../../../src/replication/replica/node-store.ts';
+import type { CleaningCandidate, SpaceWanted } from '../../../src/raft/log-store.ts';
+import type { CleaningStore, Straggler, StragglerId } from '../../../src/replication/replica/node-store.ts';
 import { CheckpointStore } from '../../../src/storage/checkpoints/checkpoint-store.ts';
 import type { Journal } from '../../../src/storage/journal/journal.ts';
 import { decodeEntryAt } from '../../../src/storage/journal/journal-recovery.ts';

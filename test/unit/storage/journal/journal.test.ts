@@ -183,7 +183,6 @@ describe('segments of the journal', () => {
     journal.append([basing(A, 60)]);
     drain(journal, files);
     const candidate = journal.space.wanted()!.candidate!;
-    expect(candidate.liveBytes).toBe(600);
     expect(candidate.ranges).toHaveLength(1);
     expect(candidate.ranges[0]!.first).toBeLessThanOrEqual(20);
     expect(candidate.ranges[0]!.last).toBeGreaterThanOrEqual(20);
