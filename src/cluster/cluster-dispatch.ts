@@ -2,6 +2,7 @@ import type { QueueHome } from '../broker/records/topology-records.ts';
 import { Arena } from '../lib/arena.ts';
 import { TruncatedError } from '../lib/bytes.ts';
 import { type GroupId, groupId, incarnation, type NodeId } from '../lib/ids.ts';
+import { decoded } from '../lib/layout.ts';
 import type { Logger } from '../lib/logger.ts';
 import { checkBatch, PAYLOAD_HEADER_BYTES } from '../queue/commands/entry-codec.ts';
 import type { EntryExchange } from '../replication/replica/entry-exchange.ts';
@@ -12,7 +13,8 @@ import { FrameKind } from '../replication/transport/frames.ts';
 import { decodeRaftMessage } from '../replication/transport/raft-wire.ts';
 import type { PeerLink } from '../replication/transport/transport.ts';
 import { decodeGrant, decodeRenewal, decodeTopologyApplied } from './metadata/lease-frames.ts';
-import { decodeMetadataReply, type MetadataGroup } from './metadata/metadata-group.ts';
+import type { MetadataGroup } from './metadata/metadata-group.ts';
+import { replyFrame } from './metadata/metadata-replies.ts';
 import type { NodeSession } from './node-session/node-session.ts';
 import type { Replicas } from './node-session/replicas.ts';
 import type { NodeCalls } from './peers/node-calls.ts';
@@ -131,7 +133,7 @@ export class ClusterDispatch {
         nodeSession()?.metadata.turnedAway();
         return;
       case FrameKind.metadataReply: {
-        const { incarnation: started, number, reply } = decodeMetadataReply(payload);
+        const { incarnation: started, number, reply } = decoded(replyFrame, payload);
         if (nodeSession()?.self.incarnation === started) nodeSession()?.metadata.replied(number, reply);
         return;
       }

@@ -1,11 +1,12 @@
 import type { NodeStart } from '../../broker/records/topology-records.ts';
 import type { NodeId } from '../../lib/ids.ts';
+import { encoded } from '../../lib/layout.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import { encodeGrant, encodeRenewal, encodeTopologyApplied } from '../metadata/lease-frames.ts';
 import type { RequestId } from '../metadata/metadata-commands.ts';
-import { encodeMetadataReply, type MetadataGroup } from '../metadata/metadata-group.ts';
+import type { MetadataGroup } from '../metadata/metadata-group.ts';
 import type { Grant, Renewal } from '../metadata/metadata-leader-role.ts';
-import type { MetadataReply } from '../metadata/metadata-replies.ts';
+import { type MetadataReply, replyFrame } from '../metadata/metadata-replies.ts';
 import type { NodeSession } from '../node-session/node-session.ts';
 import type { Peers } from '../peers/peers.ts';
 
@@ -68,7 +69,7 @@ export class MetadataRelay {
   reply(to: NodeId, { incarnation, number }: RequestId, reply: MetadataReply): void {
     const { self, nodeSession, peers } = this.#deps;
     if (to !== self) {
-      peers.send(to, 'clients', FrameKind.metadataReply, 0, encodeMetadataReply(incarnation, number, reply));
+      peers.send(to, 'clients', FrameKind.metadataReply, 0, encoded(replyFrame, { incarnation, number, reply }));
       return;
     }
     const own = nodeSession();

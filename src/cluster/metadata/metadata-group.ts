@@ -1,7 +1,7 @@
 import { type FirstAccess, firstAccess } from '../../broker/access/initial-access.ts';
 import { AWAITED_DEFINITIONS } from '../../broker/policies/parameter-records.ts';
-import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
-import { type Incarnation, type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
+import { ByteWriter } from '../../lib/bytes.ts';
+import { type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { SoftState } from '../../raft/ready.ts';
@@ -14,7 +14,7 @@ import { encodeRequest, METADATA_HEAD_BYTES, writeMetadataHead } from './metadat
 import { bootstrap, changeAccess, changeParameter } from './metadata-commands.ts';
 import { MetadataLeaderRole, type MetadataLeaderRoleDependencies } from './metadata-leader-role.ts';
 import type { MetadataMachine } from './metadata-machine.ts';
-import { METADATA_REPLIES, type MetadataEffects, type MetadataReply } from './metadata-replies.ts';
+import type { MetadataEffects } from './metadata-replies.ts';
 import { initialShards } from './placement.ts';
 
 export interface MetadataGroupOptions extends LeaseOptions {
@@ -126,22 +126,4 @@ export class MetadataGroup implements GroupListener<MetadataEffects> {
     for (const command of commands) batch.bytes(encodeRequest({ id: undefined, command }));
     this.replica.propose(batch.finish());
   }
-}
-
-/** Payloads of `metadataReply` frames. */
-export function encodeMetadataReply(started: Incarnation, number: number, reply: MetadataReply): Uint8Array {
-  const out = new ByteWriter(64);
-  out.u32(started);
-  out.u48(number);
-  METADATA_REPLIES.write(out, reply);
-  return out.view();
-}
-
-export function decodeMetadataReply(payload: Uint8Array): {
-  readonly incarnation: number;
-  readonly number: number;
-  readonly reply: MetadataReply;
-} {
-  const reader = new ByteReader(payload);
-  return { incarnation: reader.u32(), number: reader.u48(), reply: METADATA_REPLIES.read(reader) };
 }

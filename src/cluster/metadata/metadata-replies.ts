@@ -3,7 +3,7 @@ import type { BrokerError } from '../../broker/port/broker-error.ts';
 import type { TopologyChange } from '../../broker/records/topology-records.ts';
 import { utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { Incarnation, NodeId } from '../../lib/ids.ts';
-import { flag, layout, number, type ValueOf, Variants } from '../../lib/layout.ts';
+import { flag, layout, number, record, type ValueOf, Variants } from '../../lib/layout.ts';
 import type { RequestId } from './metadata-commands.ts';
 import { readQueue, writeQueue } from './record-codec.ts';
 
@@ -28,6 +28,13 @@ export const METADATA_REPLIES = new Variants({
   forgotten: [6, {}],
 });
 export type MetadataReply = ValueOf<typeof METADATA_REPLIES>;
+
+/** The payload of `metadataReply` frames: the reply to a request of this incarnation. */
+export const replyFrame = record({
+  incarnation: number<Incarnation>('u32'),
+  number: number('u48'),
+  reply: METADATA_REPLIES,
+});
 
 export const DONE: MetadataReply = { kind: 'done' };
 export const FENCED: MetadataReply = { kind: 'fenced' };

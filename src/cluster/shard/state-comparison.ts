@@ -1,5 +1,5 @@
-import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import type { GroupId, LogIndex, NodeId } from '../../lib/ids.ts';
+import { decoded, encoded, flag, number, record } from '../../lib/layout.ts';
 import type { Divergence } from '../../queue/commands/effects.ts';
 import type { HashMark } from '../../queue/pages/running-hash.ts';
 import type { Raft } from '../../raft/raft.ts';
@@ -21,6 +21,8 @@ import { FrameKind } from '../../replication/transport/frames.ts';
 
 /** The time after which an unanswered question is repeated: a busy shard forgets its hashes within seconds. */
 const REPEAT_MS = 200;
+
+const hashFrame = record({ index: number('u48'), hash: number('u32'), isQuestion: flag });
 
 /** The part of a replica that the comparison needs. */
 export interface ComparedReplica {
@@ -74,7 +76,7 @@ export class StateComparison {
   }
 
   received(from: NodeId, group: GroupId, payload: Uint8Array): void {
-    const { index, hash, isQuestion } = decodeHash(payload);
+    const { index, hash, isQuestion } = decoded(hashFrame, payload);
     const replica = this.#deps.replica(group);
     const own = replica?.machine.markOf(index);
     // A replica that is being filled has no vote, and therefore must not help to outvote another one.
@@ -126,17 +128,8 @@ export class StateComparison {
   }
 
   #send(to: NodeId, group: GroupId, { index, hash }: HashMark, isQuestion: boolean): void {
-    const out = new ByteWriter(16);
-    out.u48(index);
-    out.u32(hash);
-    out.u8(isQuestion ? 1 : 0);
-    this.#deps.send(to, FrameKind.stateHash, group, out.view());
+    this.#deps.send(to, FrameKind.stateHash, group, encoded(hashFrame, { index, hash, isQuestion }));
   }
-}
-
-function decodeHash(payload: Uint8Array): HashMark & { readonly isQuestion: boolean } {
-  const reader = new ByteReader(payload);
-  return { index: reader.u48(), hash: reader.u32(), isQuestion: reader.u8() === 1 };
 }
 
 /**

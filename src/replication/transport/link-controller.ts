@@ -1,11 +1,12 @@
 import { TruncatedError } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { decoded, encoded } from '../../lib/layout.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { Random } from '../../lib/random.ts';
 import { reached } from '../../lib/reached.ts';
 import { detourTo, missingNodes, nodesLinkedTo, type PeerReachability } from './detours.ts';
 import { FrameKind } from './frames.ts';
-import { decodeNames, encodeNames } from './relay-codec.ts';
+import { heardNames } from './relay-codec.ts';
 import { RelayedLinks } from './relayed-links.ts';
 import type { Lane, LinkDecision, NodeIdentity, PeerLink, TransportListener } from './transport.ts';
 
@@ -152,7 +153,7 @@ export class LinkController implements TransportListener {
       return;
     }
     if (kind === FrameKind.hears) {
-      this.#onDirectPeers(link, decodeNames(payload));
+      this.#onDirectPeers(link, decoded(heardNames, payload));
       return;
     }
     if (this.#unusedCount > 0) {
@@ -225,7 +226,7 @@ export class LinkController implements TransportListener {
 
   #announceDirectPeers(): void {
     const names = [...this.#direct].filter(([, { isUsed }]) => isUsed).map(([name]) => name);
-    const payload = encodeNames(names);
+    const payload = encoded(heardNames, names);
     for (const { link } of this.#direct.values()) link.send('control', FrameKind.hears, 0, payload);
   }
 

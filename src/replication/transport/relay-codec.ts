@@ -1,4 +1,5 @@
-import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
+import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
+import { list, text } from '../../lib/layout.ts';
 
 /**
  * The purpose of a relayed frame. `open` requests a link, `opened` accepts it; both contain the sender's identity. `ready` tells that the
@@ -40,14 +41,5 @@ export function readRelayHead(reader: ByteReader): RelayHead {
   };
 }
 
-export function encodeNames(names: readonly string[]): Uint8Array {
-  const out = new ByteWriter(64);
-  out.u16(names.length);
-  for (const name of names) out.string(name);
-  return out.view();
-}
-
-export function decodeNames(payload: Uint8Array): string[] {
-  const reader = new ByteReader(payload);
-  return Array.from({ length: reader.u16() }, () => reader.string());
-}
+/** The payload of `hears` frames: the names of nodes. */
+export const heardNames = list('u16', text());
