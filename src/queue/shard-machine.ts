@@ -116,7 +116,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
 
   cut(scope: CheckpointScope, at: EntryId): CheckpointCut {
     assert(at.index >= this.state.applied, () => `a cut at ${at.index} of a state at ${this.state.applied}`);
-    return this.state.tracker.open(scope, at, () => this.state.pages());
+    return this.state.tracker.open(scope, () => this.state.pages());
   }
 
   #applyPayload(payload: Uint8Array): void {

@@ -27,8 +27,6 @@ export type CheckpointScope = 'changes' | 'all';
  * its first change. One cut of each scope can be open at a time.
  */
 export interface CheckpointCut {
-  /** The entry after which the state was cut. */
-  readonly at: EntryId;
   /** Encodes the next pages, about `bytesMax` bytes; an empty list means that the cut is complete. */
   nextPages(bytesMax: number): readonly Page[];
   /** Called when the pages are durable: later cuts of scope `changes` start from this one. */

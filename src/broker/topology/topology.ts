@@ -186,14 +186,13 @@ export class Topology extends TopologyView {
     return { ok: true, value: { queue, created: true } };
   }
 
-  /** Called when the shard or the node of the queue has deleted it (R3). Returns false if it was not there. */
-  removeQueue(id: QueueId): boolean {
+  /** Called when the shard or the node of the queue has deleted it (R3). Does nothing if there is no such queue. */
+  removeQueue(id: QueueId): void {
     const entry = this.state.queues.get(this.queueById(id)?.partOf ?? id);
-    if (entry === undefined) return false;
+    if (entry === undefined) return;
     this.state.bindings.remove([...entry.bindings]);
     this.#observer.beforeChange({ kind: 'queue-removed', queue: entry.record });
     this.state.queues.remove(entry.record.id);
-    return true;
   }
 
   moveQueue(moved: QueueMoved): void {

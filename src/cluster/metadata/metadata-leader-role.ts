@@ -46,10 +46,6 @@ export class MetadataLeaderRole {
     this.#leases = new LeaseTable(options);
   }
 
-  get isServing(): boolean {
-    return this.#isServing;
-  }
-
   serve(appliedIndex: LogIndex): void {
     this.#isServing = true;
     this.#expiring.clear();

@@ -196,7 +196,7 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
 
   cut(scope: CheckpointScope, at: EntryId): CheckpointCut {
     assert(at.index >= this.#applied, () => `a cut at ${at.index} while ${this.#applied} is applied`);
-    return this.#pages.cut(scope, at);
+    return this.#pages.cut(scope);
   }
 
   apply(meta: ApplyMeta, payload: Uint8Array): MetadataEffects {

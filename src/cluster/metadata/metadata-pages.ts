@@ -16,7 +16,6 @@ import { getOrCreate } from '../../lib/maps.ts';
 import { knownVersion, VERSIONS } from '../../lib/versions.ts';
 import { PageTracker, StatePage } from '../../queue/pages/checkpoint-pages.ts';
 import type { CheckpointCut, CheckpointScope, Page, PageKey } from '../../raft/checkpoint.ts';
-import type { EntryId } from '../../raft/messages.ts';
 import { KnownRequests } from './known-requests.ts';
 import { MemberList } from './member-list.ts';
 import { exchangeLayout, readBinding, readQueue, writeBinding, writeQueue } from './record-codec.ts';
@@ -129,8 +128,8 @@ export class MetadataPages {
     for (const page of this.#single.values()) this.#tracker.touch(page);
   }
 
-  cut(scope: CheckpointScope, at: EntryId): CheckpointCut {
-    return this.#tracker.open(scope, at, () => this.#allPages());
+  cut(scope: CheckpointScope): CheckpointCut {
+    return this.#tracker.open(scope, () => this.#allPages());
   }
 
   /** Called before the cluster's id, the members or the shard map change. */

@@ -29,10 +29,6 @@ export class RemoteShardLeader implements ShardLeaderPort {
     this.#queuedBytesMax = queuedBytesMax;
   }
 
-  get isOpen(): boolean {
-    return this.#link.isOpen;
-  }
-
   attach(request: AttachRequest): void {
     this.#link.send('clients', FrameKind.attach, this.#group, encodeAttach(request));
   }

@@ -2,7 +2,6 @@ import { assert } from '../../lib/assert.ts';
 import { ByteWriter } from '../../lib/bytes.ts';
 import { reached } from '../../lib/reached.ts';
 import type { CheckpointCut, CheckpointScope, Page, PageKey } from '../../raft/checkpoint.ts';
-import type { EntryId } from '../../raft/messages.ts';
 
 /** The kinds of pages in a shard's checkpoint. They are on disk, so numbers never change. */
 export const PageKind = {
@@ -79,7 +78,7 @@ export class PageTracker {
   }
 
   /** `pages` lists every page of the state. */
-  open(scope: CheckpointScope, at: EntryId, pages: () => Iterable<StatePage>): CheckpointCut {
+  open(scope: CheckpointScope, pages: () => Iterable<StatePage>): CheckpointCut {
     assert(
       (scope === 'all' ? this.#all : this.#changes) === undefined,
       () => `a cut of scope ${scope} is already open`,
@@ -87,7 +86,7 @@ export class PageTracker {
     const bit = scope === 'all' ? PENDING_ALL : PENDING_CHANGES;
     const list = scope === 'all' ? [...pages()] : this.#takeDirty();
     for (const page of list) if ((page.marks & GONE) === 0) page.marks |= bit;
-    const cut = new Cut(at, list, {
+    const cut = new Cut(list, {
       bit,
       encode: page => this.#encode(page),
       close: outcome => this.#close(scope, outcome),
@@ -161,15 +160,13 @@ interface CutDependencies {
 }
 
 class Cut implements CheckpointCut {
-  readonly at: EntryId;
   readonly pages: readonly StatePage[];
   readonly #dependencies: CutDependencies;
   /** The earlier contents of pages that changed after the cut. */
   readonly #captured = new Map<StatePage, Uint8Array | StatePage>();
   #cursor = 0;
 
-  constructor(at: EntryId, pages: readonly StatePage[], dependencies: CutDependencies) {
-    this.at = at;
+  constructor(pages: readonly StatePage[], dependencies: CutDependencies) {
     this.pages = pages;
     this.#dependencies = dependencies;
   }

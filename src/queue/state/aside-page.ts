@@ -32,11 +32,6 @@ export class AsidePage extends StatePage {
     return this.#deadLetters.size;
   }
 
-  /** The number of the first dead letter on the page. */
-  get firstNumber(): number {
-    return this.#numbers[this.#deadLetters.firstNumber - 1]!;
-  }
-
   takes(number: number): boolean {
     return this.#numbers.length < ASIDE_DEAD_LETTERS_PER_PAGE && number > (this.#numbers.at(-1) ?? 0);
   }

@@ -134,9 +134,6 @@ export class GroupDriver<Effects> {
   get raft(): Raft {
     return this.#raft;
   }
-  get machine(): StateMachine<Effects> & Checkpointable {
-    return this.#machine;
-  }
   get applied(): EntryId {
     return this.#applied;
   }

@@ -51,10 +51,6 @@ export class GroupHost {
     if (hosted !== undefined) this.#dirty.delete(hosted);
   }
 
-  get(group: GroupId): HostedGroup | undefined {
-    return this.#groups.get(group);
-  }
-
   groups(): IterableIterator<HostedGroup> {
     return this.#groups.values();
   }

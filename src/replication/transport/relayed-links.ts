@@ -286,8 +286,8 @@ class RelayedLink implements PeerLink {
   }
 
   /** Sends a step to the other end, on the control lane. */
-  tell(step: RelayStep, more: readonly Uint8Array[] = []): void {
-    this.#write('control', { step, kind: 0, position: 0 }, 0, more);
+  tell(step: RelayStep): void {
+    this.#write('control', { step, kind: 0, position: 0 }, 0, []);
   }
 
   end(reason: string): void {

@@ -378,7 +378,6 @@ export class SimReplica implements HostedGroup {
       how();
     };
     return {
-      at,
       nextPages: bytesMax => cut.nextPages(bytesMax),
       completed: () => close(() => cut.completed()),
       abandoned: () => close(() => cut.abandoned()),

@@ -363,10 +363,11 @@ describe('queue.bind and queue.unbind', () => {
     topology.bind(binding('amq.direct', 'q', 'a'));
     topology.bind(binding('amq.topic', 'q', 'b.#'));
     changes.length = 0;
-    expect(topology.removeQueue(queue.id)).toBe(true);
+    topology.removeQueue(queue.id);
     expect(changes.map(change => change.kind)).toEqual(['unbound', 'unbound', 'queue-removed']);
     expect(topology.bindingsOfExchange('/', 'amq.direct')).toEqual([]);
-    expect(topology.removeQueue(queue.id)).toBe(false);
+    topology.removeQueue(queue.id);
+    expect(changes).toHaveLength(3);
   });
 });
 
