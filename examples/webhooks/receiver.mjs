@@ -14,7 +14,9 @@ function isSigned(key, { headers }, body) {
 }
 
 createServer(async (request, response) => {
-  const body = Buffer.concat(await request.toArray());
+  const parts = await request.toArray().catch(() => undefined);
+  if (parts === undefined) return; // the connection broke during the call
+  const body = Buffer.concat(parts);
   const isValid = keys.some(key => isSigned(key, request, body));
   if (isValid) console.log(`${request.headers['webhook-id']}: ${body}`);
   response.writeHead(isValid ? 204 : 401).end();
