@@ -46,7 +46,7 @@ export class ScheduleRunner implements SingletonRun {
   #changes = -1;
   /** The stored progress by name (see `progressIn`): runs up to this time are done. */
   readonly #notedMs = new Map<string | undefined, number>();
-  /** All runs that were due at this time are published, or being published. */
+  /** The time of the last check. Runs that were due then are published, being published, or held. */
   #checkedMs = 0;
   #noting: Promise<void> | undefined;
   #nextNoteMs = Number.NEGATIVE_INFINITY;
@@ -110,11 +110,13 @@ export class ScheduleRunner implements SingletonRun {
     if (this.#deps.clock.monotonicMs() >= this.#nextNoteMs) void this.#note();
   }
 
-  /** If a run is due before the next check, it is published at the exact time. */
+  /** If a run is due before the next check, it is published at the exact time. A run that is held waits for the next check. */
   #planNext(): void {
     const { clock, wallMs } = this.#deps;
-    const waitMs = this.#works.reduce((least, { nextMs }) => Math.min(least, nextMs ?? least), Infinity) - wallMs();
-    if (waitMs < CHECK_MS) this.#cancelTimer = clock.after(Math.max(1, Math.ceil(waitMs)), () => this.check());
+    const soonestMs = this.#works.reduce((least, { nextMs }) => Math.min(least, nextMs ?? least), Infinity);
+    const waitMs = soonestMs - wallMs();
+    if (soonestMs > this.#checkedMs && waitMs < CHECK_MS)
+      this.#cancelTimer = clock.after(Math.max(1, Math.ceil(waitMs)), () => this.check());
   }
 
   /** Reads the schedules, which may be added, changed and paused at any time. */

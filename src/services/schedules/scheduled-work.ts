@@ -61,9 +61,9 @@ export class ScheduledWork {
     this.lastMs = this.#times.latest(1, this.#begunMs).find(ms => ms > schedule.beginMs);
   }
 
-  /** All runs up to this time have an outcome. */
+  /** All runs up to this time have an outcome. The next run has none, although it may be overdue while the client is held. */
   get doneMs(): number {
-    let doneMs = Number.POSITIVE_INFINITY;
+    let doneMs = (this.nextMs ?? Number.POSITIVE_INFINITY) - 1;
     for (const dueMs of this.#undecided) doneMs = Math.min(doneMs, dueMs - 1);
     return doneMs;
   }
@@ -226,7 +226,9 @@ function runSequence(
   { vhost, name, progress }: Pick<ActiveSchedule, 'vhost' | 'name' | 'progress'>,
   run: { readonly dueMs: number; readonly notedMs: number; readonly attempt: number },
 ): ProducerSequence {
-  const [due, noted] = [run.dueMs / SECOND_MS, Math.floor(run.notedMs / SECOND_MS)];
+  const due = run.dueMs / SECOND_MS;
+  // Progress that was being stored while the schedule was set may cover its first run. Shards refuse a sequence that is settled.
+  const noted = Math.min(Math.floor(run.notedMs / SECOND_MS), due - 1);
   const schedule = progress === undefined ? [vhost, name] : [vhost, name, progress];
   if (run.attempt === 0) return { publisher: publisherOf('schedule', schedule), number: due, settledTo: noted };
   return {

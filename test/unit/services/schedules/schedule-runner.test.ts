@@ -145,6 +145,42 @@ it.each([
   expect(await dues()).toEqual(expected);
 });
 
+it.each([
+  ['the same node', false],
+  ['another node', true],
+])('does not count a run as done while publishers are held, so that %s publishes it', async (_, isLost) => {
+  set('job', { every: '3s', key: 'jobs' });
+  // Each hold begins at another time between two updates of the stored progress.
+  for (let seconds = 1; seconds <= 10; seconds++) {
+    await pass(seconds * 1_000);
+    service.hold({ kind: 'alarm', text: 'low on disk' });
+    await pass(10_000);
+    if (isLost) {
+      runner.abandon();
+      runner = newRunner();
+    }
+    service.hold(undefined);
+  }
+  await pass(1_000);
+  expect(await dues()).toEqual(Array.from({ length: 52 }, (_, i) => ((i + 1) * 3) / 60));
+});
+
+it('looks at a run that is held only with each check', async () => {
+  let looks = 0;
+  runner.abandon();
+  runner = newRunner(() => {
+    looks++;
+    return clock.wallMs();
+  });
+  set('job', { every: '1s', key: 'jobs' });
+  service.hold({ kind: 'alarm', text: 'low on disk' });
+  await pass(2_000);
+  const before = looks;
+  clock.advance(500);
+  await gateway.settle();
+  expect(looks).toBe(before);
+});
+
 it('explains why its messages reach no queue, and continues', async () => {
   set('lost', { every: '1m', key: 'nowhere' });
   set('stray', { every: '1m', exchange: 'gone', key: 'x' });
