@@ -326,8 +326,8 @@ interface ServerClusterOptions extends ClusterOptions {
   readonly program?: (name: string) => string;
   /** Where a node is from its next start on; empty: nowhere. */
   readonly zone?: (name: string) => string;
-  /** More YAML keys, one per line, for every node. */
-  readonly configuration?: string;
+  /** More YAML keys, one per line, for every node. Indented lines at the start belong to `listen`. */
+  readonly configuration?: string | ((node: ClusterNode) => string);
   /** The address that a node listens on, if not this machine's own. */
   readonly host?: (name: string) => string;
   /** Where the other nodes reach the one that listens at `port`, if not there. */
@@ -460,6 +460,7 @@ export class ServerCluster extends WarrenCluster {
   #configuration(node: ClusterNode, peers: readonly string[] = this.#founders.map(({ name }) => name)): string {
     const clusterPort = (index: number): number => 25_672 + index + this.portOffset;
     const addressOf = this.#options.peerAddress ?? ((name: string, port: number) => `${this.hostOf(name)}:${port}`);
+    const { configuration = '' } = this.#options;
     const lines = [
       `nodeName: ${node.name}`,
       `dataDir: ${this.dataDirectory(node.name)}`,
@@ -477,7 +478,7 @@ export class ServerCluster extends WarrenCluster {
       ...(this.#founders.includes(node)
         ? []
         : [`  clusterAddress: "${addressOf(node.name, clusterPort(this.nodes.indexOf(node)))}"`]),
-      this.#options.configuration ?? '',
+      typeof configuration === 'string' ? configuration : configuration(node),
     ];
     return `${lines.join('\n')}\n`;
   }
