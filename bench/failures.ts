@@ -11,6 +11,7 @@ import { writeEnqueue, writeSettle } from '../src/queue/commands/command-writers
 import { Settlement } from '../src/queue/commands/commands.ts';
 import { writeBatch, writePayloadHeader } from '../src/queue/commands/entry-codec.ts';
 import { ShardMachine } from '../src/queue/shard-machine.ts';
+import { checkInvariants } from '../test/harness/queue/invariants.ts';
 
 const MESSAGES = 1_000_000;
 const BATCH = 1_000;
@@ -93,7 +94,7 @@ async function measure(reasonOf: ((number: number) => string) | undefined): Prom
     );
   }
   const bytes = (await usedBytes()) - start;
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   return { bytes: Math.round(bytes / MESSAGES), ns: Math.round((driver.applyUs * 1_000) / MESSAGES) };
 }
 

@@ -1,7 +1,6 @@
 import { assert } from '../lib/assert.ts';
 import { ByteReader } from '../lib/bytes.ts';
 import { reached } from '../lib/reached.ts';
-import { runToEnd } from '../lib/steps.ts';
 import { VERSIONS } from '../lib/versions.ts';
 import type { Checkpointable, CheckpointCut, CheckpointScope, Page } from '../raft/checkpoint.ts';
 import { epochOf, firstTermOf } from '../raft/epochs.ts';
@@ -64,13 +63,6 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
     super(state);
     this.#shares = shares;
     state.deadLettersMax = shares.letters;
-  }
-
-  /** Restores a machine from its pages, which may be in any order. Each key must occur once. */
-  static restore(pages: Iterable<Page>, at: EntryId, shares = STEP_SHARES): ShardMachine {
-    const restoring = ShardMachine.restoring(shares);
-    for (const page of pages) restoring.take(page);
-    return runToEnd(restoring.finish(at));
   }
 
   /** Restores a machine from pages that arrive one by one. */

@@ -21,8 +21,7 @@ import { type ShortWindow, shortWindows } from './rules/deduplication.ts';
 import { isExpiryDue } from './rules/expiry.ts';
 import { type Division, divisionOf, remainingContent } from './rules/moving.ts';
 import { notesOf } from './rules/notes.ts';
-import type { MessageCounts, QueueCounts } from './rules/queue-counts.ts';
-import { queueCounts } from './rules/queue-counts.ts';
+import { type MessageCounts, type QueueCounts, queueCounts } from './rules/queue-counts.ts';
 import { storedResult } from './rules/results.ts';
 import type { ClientSession } from './state/client-sessions.ts';
 import type { DeadLetterBox } from './state/dead-letters.ts';
@@ -31,21 +30,16 @@ import type { PendingDeadLetter } from './state/pending-dead-letter.ts';
 import type { ShardState } from './state/shard-state.ts';
 import { QueueBrowser } from './views/browse.ts';
 import { type HistoryView, histories, historyBytes, oldestRemembered } from './views/history-view.ts';
-import { checkInvariants } from './views/invariants.ts';
 import { longestMessageGroups, type MessageGroupLengths } from './views/longest-message-groups.ts';
 import { PartitionView } from './views/partition-view.ts';
 import {
-  type ConsumerView,
-  consumersOf,
   liveReferences,
   lowPriorityConsumers,
   messageCounts,
-  overview,
   type QueueEndings,
   type QueueTraffic,
   queueEndings,
   queueTraffic,
-  type ShardOverview,
   unsettledAfter,
 } from './views/shard-view.ts';
 import { shortTracking } from './views/short-tracking.ts';
@@ -109,10 +103,11 @@ export class ShardReader {
     return this.#liveSession(node, incarnation)?.outcomesAfter(sequence) ?? [];
   }
 
-  /** Ascending by consumer id. Nodes must still be told about consumers with the state `queue-deleted` or `dismissed`. */
-  consumersOf(node: NodeId, incarnation: Incarnation): ConsumerView[] {
-    const session = this.#liveSession(node, incarnation);
-    return session ? consumersOf(session) : [];
+  /** The consumers that the shard has ended, and whose node has not closed them yet, ascending by id. */
+  endedConsumersOf(node: NodeId, incarnation: Incarnation): ConsumerId[] {
+    const consumers = [...(this.#liveSession(node, incarnation)?.consumers.values() ?? [])];
+    const ended = consumers.filter(({ state }) => state === 'queue-deleted' || state === 'dismissed');
+    return ended.map(({ address }) => address.consumer).sort((a, b) => a - b);
   }
 
   /**
@@ -136,12 +131,10 @@ export class ShardReader {
     return found && notesOf(found, number);
   }
 
-  /** Deleted queues whose names group 0 must still remove, ascending by id. The leader repeats its request until `nameRemoved`. */
-  pendingNameRemovals(): readonly NamedQueue[] {
-    return this.state.tombstones.pendingNameRemovals();
-  }
-
-  /** Names that group 0 must still remove, in no particular order, because there may be tens of thousands. */
+  /**
+   * Deleted queues whose names group 0 must still remove, in no particular order, because there may be tens of thousands. The leader repeats
+   * its request until `nameRemoved`.
+   */
   namesToRemove(): IterableIterator<NamedQueue> {
     return this.state.tombstones.named();
   }
@@ -330,15 +323,6 @@ export class ShardReader {
   fullWindow(id: QueueId): number | undefined {
     const queue = this.state.queues.get(id);
     return queue && fullWindow(queue);
-  }
-
-  overview(): ShardOverview {
-    return overview(this.state);
-  }
-
-  /** Recounts the state, for tests and diagnosis. Fails by assertion. */
-  checkInvariants(): void {
-    checkInvariants(this.state);
   }
 
   #liveSession(node: NodeId, incarnation: Incarnation): ClientSession | undefined {

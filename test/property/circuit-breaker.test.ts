@@ -7,7 +7,8 @@ import { Settlement } from '../../src/queue/commands/commands.ts';
 import type { ShardEffects } from '../../src/queue/commands/effects.ts';
 import { CIRCUIT_PAUSE_MAX_MS } from '../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../src/queue/commands/queue-config.ts';
-import { ShardMachine } from '../../src/queue/shard-machine.ts';
+import type { ShardMachine } from '../../src/queue/shard-machine.ts';
+import { checkInvariants } from '../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -17,6 +18,7 @@ import {
   message,
   newMachine,
   QUEUE,
+  restoreMachine,
   ShardDriver,
   settle,
   type Write,
@@ -130,7 +132,7 @@ class FailingQueue {
 
   #take(effects: ShardEffects): void {
     this.held.push(...this.driver.deliveries(effects));
-    this.driver.machine.checkInvariants();
+    checkInvariants(this.driver.machine);
   }
 
   get left(): number {
@@ -165,7 +167,7 @@ it('a replica continues from a checkpoint at any entry as if it had never stoppe
       const restored: ShardMachine[] = [];
       for (const [index, payload] of driver.log) {
         for (const machine of [straight, ...restored]) machine.apply({ index, term: 1 }, payload);
-        restored.push(ShardMachine.restore(dump(straight, index), { term: 1, index }));
+        restored.push(restoreMachine(dump(straight, index), { term: 1, index }));
       }
       for (const machine of restored) expectEqualPages(dump(machine, driver.index), dump(driver.machine, driver.index));
     }),

@@ -3,7 +3,8 @@ import { expect, it } from 'vitest';
 import { groupId, type QueueId } from '../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
 import { DeadLetterEnd, Settlement } from '../../src/queue/commands/commands.ts';
-import { ShardMachine } from '../../src/queue/shard-machine.ts';
+import type { ShardMachine } from '../../src/queue/shard-machine.ts';
+import { checkInvariants } from '../harness/queue/invariants.ts';
 import { nodeOf, Slots, type Step, writeOf } from '../harness/queue/shard-actions.ts';
 import { stepArb } from '../harness/queue/shard-arbitraries.ts';
 import {
@@ -15,9 +16,11 @@ import {
   newMachine,
   PageStore,
   pagesOf,
+  restoreMachine,
   ShardDriver,
   settle,
 } from '../harness/queue/shard-driver.ts';
+import { consumerViews } from '../harness/queue/shard-views.ts';
 
 const NODES = [ALICE, BOB];
 const CONSUMERS = [1, 2, 3, 4, 5, 6];
@@ -56,7 +59,7 @@ class Runner {
       if (step.do === 'wait') driver.waitedMs += step.ms;
       driver.lead(writeContinue);
     }
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   }
 
   /** `follows`: nodes that ask for their consumers at once. Returns whether the queue has moved. */
@@ -85,12 +88,14 @@ class Runner {
     expect(driver.machine.queueCounts(queue)?.consumers).toBe(before);
     for (const [i, node] of NODES.entries()) {
       if ((follows & (1 << i)) === 0) continue;
-      const own = driver.machine.consumersOf(node, driver.sender(node).incarnation).filter(one => one.queue === queue);
+      const own = consumerViews(driver.machine, node, driver.sender(node).incarnation).filter(
+        one => one.queue === queue,
+      );
       driver.run(node, ...own.map(one => consume(one.consumer, { queue })), out =>
         writeCommand(out, { kind: 'followed', queue }),
       );
     }
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     return true;
   }
 }
@@ -112,7 +117,7 @@ it('replicas that were restored at any time, or store changes only, are equal wh
       const restored: ShardMachine[] = [];
       for (const [index, payload] of log) {
         for (const machine of [straight, incremental, ...restored]) machine.apply({ index, term: 1 }, payload);
-        if (index % 5 === 0) restored.push(ShardMachine.restore(dump(straight, index), { term: 1, index }));
+        if (index % 5 === 0) restored.push(restoreMachine(dump(straight, index), { term: 1, index }));
         if (index % 4 !== 0) continue;
         const cut = incremental.cut('changes', { term: 1, index });
         store.write(pagesOf(cut));
@@ -120,7 +125,7 @@ it('replicas that were restored at any time, or store changes only, are equal wh
         expectEqualPages(store.sorted(), dump(straight, index));
       }
       for (const machine of restored) {
-        machine.checkInvariants();
+        checkInvariants(machine);
         expectEqualPages(dump(machine, last), dump(straight, last));
       }
     }),

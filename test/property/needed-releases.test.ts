@@ -6,6 +6,7 @@ import { writeEnqueue } from '../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../src/queue/commands/commands.ts';
 import type { ShardEffects } from '../../src/queue/commands/effects.ts';
 import type { QueueConfig } from '../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -182,7 +183,7 @@ class Deploys {
       this.held.push({ consumer, number });
     }
     // Among other things, no job waits while a worker has its release and room for it.
-    this.driver.machine.checkInvariants();
+    checkInvariants(this.driver.machine);
   }
 
   #check(body: string, release: number): void {

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import type { FieldTable } from '../../src/message/field-table.ts';
 import { begin, Client, clock, gateway } from '../harness/broker/session-client.ts';
+import { shardOverview } from '../harness/queue/shard-views.ts';
 
 type Action =
   | { readonly do: 'publish' | 'pause' | 'stand-still'; readonly amount: number }
@@ -164,10 +165,10 @@ describe('messages that wait for a fast client on its node', () => {
             await gateway.settle();
             for (const each of workers) each.look();
             const held = workers.reduce((sum, each) => sum + each.held.length, 0);
-            parked += gateway.machine('shard').overview().messages.checkedOut - held;
+            parked += shardOverview(gateway.machine('shard')).messages.checkedOut - held;
           }
           const left = (): number => {
-            const { ready, checkedOut } = gateway.machine('shard').overview().messages;
+            const { ready, checkedOut } = shardOverview(gateway.machine('shard')).messages;
             return ready + checkedOut;
           };
           for (let turns = 0; left() > 0; turns++) {
@@ -175,7 +176,7 @@ describe('messages that wait for a fast client on its node', () => {
             for (const worker of workers) await worker.hurry();
           }
           expect(seen.bodies.size).toBe(published);
-          expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, checkedOut: 0 });
+          expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, checkedOut: 0 });
         },
       ),
       { numRuns: 30 },

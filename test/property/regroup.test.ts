@@ -7,7 +7,8 @@ import { Settlement } from '../../src/queue/commands/commands.ts';
 import type { ShardEffects } from '../../src/queue/commands/effects.ts';
 import { STEP_SHARES } from '../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../src/queue/commands/queue-config.ts';
-import { ShardMachine } from '../../src/queue/shard-machine.ts';
+import type { ShardMachine } from '../../src/queue/shard-machine.ts';
+import { checkInvariants } from '../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -20,6 +21,7 @@ import {
   PageStore,
   pagesOf,
   QUEUE,
+  restoreMachine,
   ShardDriver,
   settle,
   type Write,
@@ -66,14 +68,14 @@ class Changing {
       if (group !== '0' && !redelivered) expect(others).toBeLessThan(this.#config.groupConcurrency ?? 1);
       this.#held.push({ consumer, number, group });
     }
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     const at = { term: 1, index: driver.index };
     const cut = driver.machine.cut('changes', at);
     this.#store.write(pagesOf(cut));
     cut.completed();
     this.#other?.apply(at, driver.log.get(driver.index)!);
     if (this.#other !== undefined) expectEqualPages(dump(this.#other, driver.index), this.#store.sorted());
-    if (this.#random.next() < 0.2) this.#other = ShardMachine.restore(this.#store.sorted(), at, this.#shares);
+    if (this.#random.next() < 0.2) this.#other = restoreMachine(this.#store.sorted(), at, this.#shares);
     return effects;
   }
 

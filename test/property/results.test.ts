@@ -5,6 +5,7 @@ import { NOTES, type NoteKind, ResultMode, TRACKED_ID } from '../../src/message/
 import { writeCommand, writeContinue } from '../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../src/queue/commands/commands.ts';
+import { checkInvariants } from '../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -16,6 +17,7 @@ import {
   settle,
   type Write,
 } from '../harness/queue/shard-driver.ts';
+import { statusOfId } from '../harness/queue/shard-views.ts';
 
 const IDS = 4;
 const WORKER = 1;
@@ -73,7 +75,7 @@ function run(driver: ShardDriver, asked: Action): void {
 
 const answersOf = ({ machine }: ShardDriver) =>
   Array.from({ length: IDS }, (_, i) => [
-    machine.browser.statusOf(QUEUE, idOf(i + 1)),
+    statusOfId(machine, QUEUE, idOf(i + 1)),
     machine.resultOf(QUEUE, idOf(i + 1)),
   ]);
 
@@ -87,7 +89,7 @@ it('results and notes are the same in a replica that was restored after each ent
       for (const asked of actions) {
         for (const driver of drivers) run(driver, asked);
         drivers[1].restore();
-        for (const { machine } of drivers) machine.checkInvariants();
+        for (const { machine } of drivers) checkInvariants(machine);
         expect(answersOf(drivers[1])).toEqual(answersOf(drivers[0]));
       }
       const [whole, restored] = drivers.map(driver => dump(driver.machine, driver.index));

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { begin, Client, gateway } from '../harness/broker/session-client.ts';
+import { shardOverview } from '../harness/queue/shard-views.ts';
 
 const QUEUES = ['a', 'b', 'c'] as const;
 
@@ -121,7 +122,7 @@ class Worker {
     for (let i = 0; i < 3; i++) await client(this).flush();
     this.look();
     if (this.held.length >= this.limit) return;
-    const { queues } = gateway.machine('shard').overview();
+    const { queues } = shardOverview(gateway.machine('shard'));
     for (const { name, ready } of queues) {
       const isConsumed = [...this.consumers.values()].some(one => one.queue === name && !one.isCancelled);
       if (isConsumed)

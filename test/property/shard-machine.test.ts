@@ -4,8 +4,9 @@ import { writeCommand, writeContinue } from '../../src/queue/commands/command-ta
 import { Settlement } from '../../src/queue/commands/commands.ts';
 import { checkBatch } from '../../src/queue/commands/entry-codec.ts';
 import { STEP_SHARES, type StepShares } from '../../src/queue/commands/limits.ts';
-import { ShardMachine } from '../../src/queue/shard-machine.ts';
+import type { ShardMachine } from '../../src/queue/shard-machine.ts';
 import type { Page } from '../../src/raft/checkpoint.ts';
+import { checkInvariants } from '../harness/queue/invariants.ts';
 import { type Action, nodeOf, Slots, type Step, writeOf } from '../harness/queue/shard-actions.ts';
 import { stepArb } from '../harness/queue/shard-arbitraries.ts';
 import {
@@ -18,6 +19,7 @@ import {
   PageStore,
   pagesOf,
   QUEUE,
+  restoreMachine,
   ShardDriver,
   settle,
 } from '../harness/queue/shard-driver.ts';
@@ -70,12 +72,12 @@ describe('a shard under any history of commands', () => {
         for (const [index, payload] of driver.log) {
           straight.apply({ index, term: 1 }, payload);
           for (const machine of restored) machine.apply({ index, term: 1 }, payload);
-          restored.push(ShardMachine.restore(dump(straight, index), { term: 1, index }, shares));
+          restored.push(restoreMachine(dump(straight, index), { term: 1, index }, shares));
         }
         const expected = dump(straight, driver.index);
         for (const machine of restored) {
           expectEqualPages(dump(machine, driver.index), expected);
-          machine.checkInvariants();
+          checkInvariants(machine);
         }
       }),
       { numRuns: 25 },
@@ -148,11 +150,11 @@ describe('work in steps', () => {
         let turns = 0;
         while (driver.machine.continuationWanted) {
           const at = { term: 1, index: driver.index };
-          copies.push(ShardMachine.restore(dump(driver.machine, driver.index), at));
+          copies.push(restoreMachine(dump(driver.machine, driver.index), at));
           driver.lead(writeContinue);
           const payload = driver.log.get(driver.index)!;
           for (const copy of copies) copy.apply({ index: driver.index, term: 1 }, payload);
-          driver.machine.checkInvariants();
+          checkInvariants(driver.machine);
           expect(++turns).toBeLessThan(100);
         }
         expect(turns).toBeGreaterThan(0);
@@ -175,7 +177,7 @@ describe('bytes from another node', () => {
         const check = checkBatch(bytes);
         if (!check.ok) return;
         driver.apply(bytes);
-        driver.machine.checkInvariants();
+        checkInvariants(driver.machine);
       }),
       { numRuns: 60 },
     );

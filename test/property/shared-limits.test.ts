@@ -7,6 +7,7 @@ import { writeEnqueue } from '../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../src/queue/commands/commands.ts';
 import type { ShardEffects } from '../../src/queue/commands/effects.ts';
 import type { QueueConfig } from '../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -84,7 +85,7 @@ class Limited {
   #take(effects: ShardEffects): void {
     const { driver } = this;
     for (const { consumer, number } of driver.deliveries(effects)) this.#held.push({ consumer, number });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     const told = effects.hasNewLimiter ? driver.machine.browser.limitedQueues() : effects.limited;
     for (const id of told) this.#unreported.add(id);
   }

@@ -250,12 +250,10 @@ export class ShardLeaderRole implements ShardLeaderPort {
     const { held, unknown } = this.#missed(request);
     link.attached(request.incarnation, request.attach, lastSequence, unknown);
     for (const list of held) for (let i = 0; i < list.length; i++) pipeline.deliver(list, i, true);
-    for (const view of machine.consumersOf(node, request.incarnation)) {
-      // The node may have missed the notice that the queue was deleted, or that the history ended (R25).
-      if (view.state === 'queue-deleted' || view.state === 'dismissed') {
-        reached('leader.deletion-told-again');
-        pipeline.consumerCancelled(view.consumer);
-      }
+    // The node may have missed the notice that the queue was deleted, or that the history ended (R25).
+    for (const consumer of machine.endedConsumersOf(node, request.incarnation)) {
+      reached('leader.deletion-told-again');
+      pipeline.consumerCancelled(consumer);
     }
     if (lastSequence <= request.answeredThrough) return;
     const outcomes = machine.outcomesAfter(node, request.incarnation, request.answeredThrough);

@@ -2,8 +2,6 @@ import { reached } from '../../lib/reached.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { CommandOf } from '../commands/command-table.ts';
 import { DeadLetterEnd } from '../commands/commands.ts';
-import { LARGE } from '../pages/reference-chunks.ts';
-import type { DeadLetterBox } from '../state/dead-letters.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { closeDeadLetterBox } from './deletion.ts';
@@ -78,9 +76,4 @@ export function forgetDeadLetters(state: ShardState, { source, through }: Comman
     state.tracker.touch(deadLetters);
     deadLetters.addThrough(source, through);
   }
-}
-
-/** The ids of large messages in dead letters, for a recount. */
-export function largeDeadLetters(box: DeadLetterBox): number[] {
-  return [...box.all()].filter(({ shares }) => shares === LARGE).map(({ position }) => position);
 }

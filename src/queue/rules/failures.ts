@@ -105,7 +105,7 @@ export function restoreFailures(state: ShardState, pages: readonly QueueFailures
 }
 
 /** Visits the text numbers of each message. */
-function eachFailure({ messages }: QueueState, visit: (reason: number, worker: number) => void): void {
+export function eachFailure({ messages }: QueueState, visit: (reason: number, worker: number) => void): void {
   for (const { storage, slots } of messages.chunks?.values() ?? []) {
     if (storage?.failures === undefined) continue;
     const { reasons, workers } = storage.failures;
@@ -113,18 +113,4 @@ function eachFailure({ messages }: QueueState, visit: (reason: number, worker: n
       if (storage.states[i] !== ReferenceState.gone) visit(reasons[i]!, workers[i]!);
     }
   }
-}
-
-/** Each text must count the messages that have it. */
-export function checkFailures(queue: QueueState): void {
-  const { failures, id } = queue;
-  if (failures === undefined) return;
-  const reasons = failures.reasons.uses.map(() => 0);
-  const workers = failures.workers.uses.map(() => 0);
-  eachFailure(queue, (reason, worker) => {
-    if (reason > 0) reasons[reason - 1]!++;
-    if (worker > 0) workers[worker - 1]!++;
-  });
-  assert(`${reasons}` === `${failures.reasons.uses}`, () => `queue ${id}: reasons of ${reasons} messages`);
-  assert(`${workers}` === `${failures.workers.uses}`, () => `queue ${id}: workers of ${workers} messages`);
 }

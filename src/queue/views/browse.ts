@@ -2,16 +2,9 @@ import type { Digest } from '../../lib/digest.ts';
 import type { LogIndex, QueueId } from '../../lib/ids.ts';
 import type { BodyReference } from '../commands/effects.ts';
 import { CHUNK_REFERENCES } from '../commands/limits.ts';
-import {
-  type EarlierRecords,
-  type FailedAttemptView,
-  type MessageStatus,
-  markOf,
-  type SavedProgress,
-} from '../commands/message-status.ts';
+import { type EarlierRecords, type FailedAttemptView, markOf, type SavedProgress } from '../commands/message-status.ts';
 import { type PartitionNumbers, partitionNumbers } from '../commands/partition-numbers.ts';
-import type { QueueConfig } from '../commands/queue-config.ts';
-import { keepsLast } from '../commands/queue-config.ts';
+import { keepsLast, type QueueConfig } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { LastPublish } from '../pages/known-publishes.ts';
@@ -93,10 +86,6 @@ export class QueueBrowser {
 
   constructor(state: ShardState) {
     this.#state = state;
-  }
-
-  statusOf(id: QueueId, messageId: Digest): MessageStatus | undefined {
-    return statusOf(this.#state, id, messageId);
   }
 
   pastStatuses(id: QueueId): PastStatuses {

@@ -1,4 +1,4 @@
-import type { ConsumerId, LogIndex, QueueId } from '../../lib/ids.ts';
+import type { LogIndex } from '../../lib/ids.ts';
 import type { LiveReferences } from '../../raft/bodies.ts';
 import { AUDIT_STREAM } from '../commands/audit-stream-id.ts';
 import { DeliveryList } from '../commands/effects.ts';
@@ -7,31 +7,13 @@ import { ReferenceState } from '../pages/chunk-storage.ts';
 import { type Notes, piecesOf } from '../pages/notes.ts';
 import { accountedBytes, LARGE, type ReferenceChunk } from '../pages/reference-chunks.ts';
 import { listDelivery } from '../rules/delivery.ts';
-import { type MessageCounts, type QueueCounts, queueCounts } from '../rules/queue-counts.ts';
-import type { ClientSession } from '../state/client-sessions.ts';
-import type { ConsumerState, QueueConsumer } from '../state/consumers.ts';
+import type { MessageCounts } from '../rules/queue-counts.ts';
+import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import { QueueTotals } from '../state/queue-totals.ts';
-import type { MessageCounters, ShardState } from '../state/shard-state.ts';
+import type { ShardState } from '../state/shard-state.ts';
 
 const NO_TOTALS = new QueueTotals(false);
-
-export interface ConsumerView {
-  readonly consumer: ConsumerId;
-  readonly queue: QueueId;
-  readonly tag: string;
-  readonly state: ConsumerState;
-  readonly isExclusive: boolean;
-  readonly priority: number;
-  readonly prefetch: number;
-  readonly deliverThrough: number;
-  readonly bytesThrough: number;
-  readonly lastDelivery: number;
-  readonly bytesDelivered: number;
-  readonly unsettled: number;
-  /** The next offset that the consumer reads in a stream. Undefined: the queue is not a stream. */
-  readonly cursor: number | undefined;
-}
 
 /** The number of messages that have passed through a queue since it was declared; see `QueueTotals`. */
 export interface QueueTraffic
@@ -41,45 +23,6 @@ export interface QueueTraffic
 
 /** How messages left the queue without an acknowledgement, and how its dead letters ended; see `QueueTotals`. */
 export type QueueEndings = Readonly<ReturnType<typeof queueEndings>>;
-
-export interface QueueOverview extends QueueCounts {
-  readonly id: QueueId;
-  readonly vhost: string;
-  readonly name: string;
-}
-
-export interface ShardOverview {
-  /** Ascending by id, including histories. */
-  readonly queues: readonly QueueOverview[];
-  readonly messages: Readonly<MessageCounters>;
-  readonly timeMs: number;
-  readonly version: number;
-  readonly sessions: number;
-  readonly tombstones: number;
-}
-
-export function consumersOf(session: ClientSession): ConsumerView[] {
-  return [...session.consumers.values()].map(viewOf).sort((a, b) => a.consumer - b.consumer);
-}
-
-function viewOf(consumer: QueueConsumer): ConsumerView {
-  const { address, tag, state, isExclusive, priority, prefetch, deliverThrough, bytesThrough } = consumer;
-  return {
-    consumer: address.consumer,
-    queue: address.queue,
-    tag,
-    state,
-    isExclusive,
-    priority,
-    prefetch,
-    deliverThrough,
-    bytesThrough,
-    lastDelivery: consumer.lastDelivery,
-    bytesDelivered: consumer.bytesDelivered,
-    unsettled: consumer.unsettled.count,
-    cursor: consumer.isReader ? consumer.cursor : undefined,
-  };
-}
 
 export function unsettledAfter(state: ShardState, consumer: QueueConsumer, number: number): DeliveryList {
   const list = new DeliveryList();
@@ -126,25 +69,6 @@ export function queueEndings({ totals = NO_TOTALS }: QueueState) {
   const { deadLettered, cycled, dropped, deduplicated } = totals;
   const given = { expired, maxlen, rejected, deliveryLimit };
   return { moved, purged, cancelled, truncated, ...given, deadLettered, cycled, dropped, deduplicated };
-}
-
-export function overview(state: ShardState): ShardOverview {
-  const queues = [...state.allQueues()]
-    .map(queue => ({
-      id: queue.id,
-      vhost: queue.config.vhost,
-      name: queue.config.name,
-      ...queueCounts(queue),
-    }))
-    .sort((a, b) => a.id - b.id);
-  return {
-    queues,
-    messages: { ...state.counters },
-    timeMs: state.timeMs,
-    version: state.version,
-    sessions: state.sessions.all().length,
-    tombstones: state.tombstones.size + state.departures.size,
-  };
 }
 
 class LiveReferenceList implements LiveReferences {

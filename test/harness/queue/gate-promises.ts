@@ -3,6 +3,7 @@ import { Settlement } from '../../../src/queue/commands/commands.ts';
 import { HELD_GROUPS_MAX } from '../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../src/queue/commands/queue-config.ts';
 import { GateJobs, type Job, NEW, OLD, WAYS, type Way } from './gate-jobs.ts';
+import { checkInvariants } from './invariants.ts';
 import { QUEUE } from './shard-driver.ts';
 
 /** The promises of the manual about deliveries that are held back. They say what a worker may get, and know nothing of the rules. */
@@ -218,7 +219,7 @@ export function gotByNew(holds: readonly Hold[], way: Way, kind: Draw['kind']): 
   else jobs.publish(JOBS, job);
   if (holds[0]?.work === undefined) jobs.ask(NEW, Settlement.settle, JOBS);
   else holds[0].work(jobs);
-  jobs.driver.machine.checkInvariants();
+  checkInvariants(jobs.driver.machine);
   return jobs.got;
 }
 

@@ -3,6 +3,7 @@ import { consumerId, groupId, type QueueId, queueId } from '../../../src/lib/ids
 import type { ProducerSequence } from '../../../src/message/message-block.ts';
 import { writeCommand } from '../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../src/queue/commands/command-writers.ts';
+import { checkInvariants } from './invariants.ts';
 import { ALICE, BOB, message, outcomes, QUEUE, type ShardDriver, type Write } from './shard-driver.ts';
 
 export const OTHER = queueId(8);
@@ -44,8 +45,8 @@ export function move(from: ShardDriver, to: ShardDriver, by = depart): void {
   from.restore();
   deepStrictEqual(outcomes(to.run(ALICE, adopt(stateOf(from)))), []);
   to.restore();
-  from.machine.checkInvariants();
-  to.machine.checkInvariants();
+  checkInvariants(from.machine);
+  checkInvariants(to.machine);
 }
 
 export const NO_CREDIT = { prefetch: 0, deliverThrough: 0, bytesThrough: 0 };

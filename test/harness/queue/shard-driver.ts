@@ -10,6 +10,7 @@ import {
   type QueueId,
   queueId,
 } from '../../../src/lib/ids.ts';
+import { runToEnd } from '../../../src/lib/steps.ts';
 import { NEWEST_VERSION } from '../../../src/lib/versions.ts';
 import { decodeMessageBlock, type MessageFields } from '../../../src/message/message-block.ts';
 import { type CommandOf, writeCommand } from '../../../src/queue/commands/command-table.ts';
@@ -29,6 +30,7 @@ import type { QueueConfig } from '../../../src/queue/commands/queue-config.ts';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../src/queue/state/shard-state.ts';
 import type { CheckpointCut, Page } from '../../../src/raft/checkpoint.ts';
+import type { EntryId } from '../../../src/raft/messages.ts';
 
 /** Writes one command. */
 export type Write = (out: ByteWriter) => void;
@@ -152,7 +154,7 @@ export class ShardDriver {
   /** The replica goes on from a checkpoint of its state. */
   restore(): void {
     const at = { term: 1, index: this.index };
-    this.machine = ShardMachine.restore(dump(this.machine, this.index), at, this.#shares);
+    this.machine = restoreMachine(dump(this.machine, this.index), at, this.#shares);
   }
 
   sender(node: NodeId): SessionState {
@@ -266,6 +268,13 @@ export function dump(machine: ShardMachine, index: number): Page[] {
   const pages = pagesOf(cut);
   cut.completed();
   return pages.sort((a, b) => (keyOf(a) < keyOf(b) ? -1 : 1));
+}
+
+/** Restores a machine from its pages, which may be in any order. Each key must occur once. */
+export function restoreMachine(pages: Iterable<Page>, at: EntryId, shares?: StepShares): ShardMachine {
+  const restoring = ShardMachine.restoring(shares);
+  for (const page of pages) restoring.take(page);
+  return runToEnd(restoring.finish(at));
 }
 
 /** Checkpointed pages as a store keeps them. */

@@ -7,8 +7,10 @@ import type { StepShares } from '../../../src/queue/commands/limits.ts';
 import { compareEffects, compareState } from '../../simulation/shards/model/compare.ts';
 import type { ModelListener } from '../../simulation/shards/model/model-state.ts';
 import { ShardModel } from '../../simulation/shards/model/shard-model.ts';
+import { checkInvariants } from './invariants.ts';
 import { type BatchStep, HISTORY_SLOTS, nodeOf, Slots, type Step, writeOf } from './shard-actions.ts';
 import { enqueue, ShardDriver } from './shard-driver.ts';
+import { pendingNameRemovals } from './shard-views.ts';
 
 const NOBODY_LISTENS: ModelListener = {
   entered: () => {},
@@ -103,7 +105,7 @@ export class ShardRunner {
         driver.isBehindLate = step.isBehindLate;
         return driver.lead(writeContinue);
       case 'name-removed': {
-        const [queue] = driver.machine.pendingNameRemovals();
+        const [queue] = pendingNameRemovals(driver.machine);
         if (queue === undefined) return driver.lead(writeContinue);
         return driver.lead(out =>
           writeCommand(out, { kind: 'name-removed', queue: queue.id, topologyIndex: step.topologyIndex }),
@@ -159,7 +161,7 @@ export class ShardRunner {
 
   #checkState(): void {
     const { driver, model } = this;
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(compareState(model, driver.machine)).toBeUndefined();
     expect(this.#counted()).toEqual([...this.#live].sort(([a], [b]) => a - b));
   }

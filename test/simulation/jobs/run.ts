@@ -6,6 +6,7 @@ import { encodeProperties } from '../../../src/message/properties.ts';
 import { plainPublish } from '../../harness/broker/plain-publish.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
 import { begin, clock, gateway, service } from '../../harness/broker/session-client.ts';
+import { checkInvariants } from '../../harness/queue/invariants.ts';
 import { PermitCarrier } from './permits.ts';
 import { Promises, type QueueView } from './promises.ts';
 import { drawScenario, RECIPES, RUN_SECONDS_MAX, type Scenario, STANDARD } from './scenario.ts';
@@ -110,7 +111,7 @@ export async function runJobs(seed: number) {
     for (const queue of scenario.queues) promises.check(queue, viewOf(queue, processes), isOutage);
   }
   promises.finish(lastSecond);
-  gateway.machine('shard').checkInvariants();
+  checkInvariants(gateway.machine('shard'));
   const { arrivals: _, ...drawn } = scenario;
   return { seed, ...drawn, jobs: promises.jobs.length, seconds: promises.now, violation: promises.violation };
 }

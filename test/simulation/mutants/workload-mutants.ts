@@ -187,7 +187,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
     name: 'notice-of-deletion-not-repeated',
     breaks: 'a consumer whose queue was deleted while its node had no leader waits for ever (R25)',
     file: 'src/cluster/shard/shard-leader-role.ts',
-    find: "reached('leader.deletion-told-again');\n        pipeline.consumerCancelled(view.consumer);",
+    find: "reached('leader.deletion-told-again');\n      pipeline.consumerCancelled(consumer);",
     replace: '',
     runsMax: 800,
   },

@@ -3,6 +3,7 @@ import type { BrokerConnection, ConnectionListener } from '../../../src/broker/p
 import { logInAndConnect } from '../../../src/broker/port/enter.ts';
 import type { NodeSession } from '../../../src/cluster/node-session/node-session.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 import { ShellCluster } from './shell-cluster.ts';
 import type { ShellNode } from './shell-node.ts';
 
@@ -54,7 +55,7 @@ describe('a vhost that is deleted', () => {
       cluster
         .running()
         .flatMap(node => [...node.cluster!.replicas.shards()])
-        .reduce((count, { machine }) => count + machine.overview().queues.length, 0);
+        .reduce((count, { machine }) => count + shardOverview(machine).queues.length, 0);
     await cluster.world.until('the shards have deleted the queues', () => queuesInShards() === 0);
   });
 

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { consumerViews } from '../../harness/queue/shard-views.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 /** More than fits into an entry. */
@@ -360,7 +361,7 @@ describe('a consumer that is cancelled', () => {
       expect(await publisher.count(queue)).toBe(100 - client.received.length);
       const { machine } = cluster.leaderOf(cluster.homeOf(queue))!.cluster!.replicas.shard(cluster.homeOf(queue))!;
       const { node, incarnation } = client.node.cluster!.nodeSession!.self;
-      expect(machine.consumersOf(node, incarnation).filter(view => view.state === 'cancelled')).toEqual([]);
+      expect(consumerViews(machine, node, incarnation).filter(view => view.state === 'cancelled')).toEqual([]);
     }
   });
 });

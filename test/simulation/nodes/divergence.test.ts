@@ -1,6 +1,8 @@
 import { expect, it } from 'vitest';
 import type { LogIndex } from '../../../src/lib/ids.ts';
 import { HASH_MARK_ENTRIES } from '../../../src/queue/commands/limits.ts';
+import { checkInvariants } from '../../harness/queue/invariants.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 import { ShellCluster } from './shell-cluster.ts';
 import type { ShellNode } from './shell-node.ts';
 
@@ -44,8 +46,8 @@ it('fills a replica again that differs from the others, and loses nothing when t
       !replica()!.driver.raft.damaged,
   );
   expect(cluster.log.some(line => line.includes('differs from the others'))).toBe(true);
-  expect(replica()!.machine.overview().messages).toEqual(
-    cluster.node(leader).cluster!.replicas.shard(group)!.machine.overview().messages,
+  expect(shardOverview(replica()!.machine).messages).toEqual(
+    shardOverview(cluster.node(leader).cluster!.replicas.shard(group)!.machine).messages,
   );
 
   // Its vote counts, its state serves: the leader goes, and then the third node's link to it.
@@ -60,7 +62,7 @@ it('fills a replica again that differs from the others, and loses nothing when t
   await consumer.consume('q', 1);
   await cluster.world.until('all arrive', () => consumer.received.length === sent.length + 1);
   expect(consumer.bodies).toEqual(['kept by all', ...sent]);
-  replica()!.machine.checkInvariants();
+  checkInvariants(replica()!.machine);
 });
 
 it('has a leader hand over and be filled again when both others differ from it', async () => {
@@ -79,7 +81,7 @@ it('has a leader hand over and be filled again when both others differ from it',
   await cluster.world.until('it is applied', () =>
     cluster.names.every(
       name =>
-        cluster.node(name).cluster!.replicas.shard(group)!.machine.overview().messages.ready ===
+        shardOverview(cluster.node(name).cluster!.replicas.shard(group)!.machine).messages.ready ===
         (name === wrong ? 0 : 1),
     ),
   );
@@ -93,7 +95,7 @@ it('has a leader hand over and be filled again when both others differ from it',
   const replica = () => cluster.node(wrong).cluster!.replicas.shard(group);
   await cluster.world.until('the outvoted replica has all', () => {
     const now = replica();
-    return now !== undefined && now.machine !== before && now.machine.overview().messages.ready === sent.length + 1;
+    return now !== undefined && now.machine !== before && shardOverview(now.machine).messages.ready === sent.length + 1;
   });
   const consumer = await cluster.client(wrong);
   consumer.onDelivery = received => consumer.settle(received);

@@ -5,6 +5,7 @@ import { groupId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 
 /** Moves the queue to the next shard. */
@@ -92,7 +93,7 @@ it('a queue that is deleted while it has two partitions is deleted in both', asy
   const deleted = await client.answer('an answer', client.session.deleteQueue(request));
   expect(deleted).toMatchObject({ value: { messageCount: 5 } });
   await cluster.world.until('the consumer hears of it', () => consumer.cancelledHandles.length === 1);
-  await cluster.world.until('nothing is left', () => shard.machine.overview().queues.length === 0);
+  await cluster.world.until('nothing is left', () => shardOverview(shard.machine).queues.length === 0);
   await client.declare('q');
   expect(await client.count('q')).toBe(0);
 });

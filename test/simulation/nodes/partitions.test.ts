@@ -4,6 +4,7 @@ import { partitionsOf } from '../../../src/broker/records/topology-records.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import { askAt } from './task-controllers.ts';
 
@@ -238,7 +239,7 @@ it('a deleted queue is deleted in all shards, and its consumers are cancelled on
   expect(consumer.cancelledHandles).toEqual([7]);
   for (const group of [1, 2, 3] as const) {
     const shard = cluster.leaderOf(group as never)!.cluster!.replicas.shard(group as never)!;
-    expect(shard.machine.overview().queues).toEqual([]);
+    expect(shardOverview(shard.machine).queues).toEqual([]);
   }
   await client.declare('q');
   expect(await client.count('q')).toBe(0);

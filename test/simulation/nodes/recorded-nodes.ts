@@ -6,7 +6,8 @@ import { SeededRandom } from '../../../src/lib/random.ts';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import type { Page } from '../../../src/raft/checkpoint.ts';
 import type { EntryId } from '../../../src/raft/messages.ts';
-import { dump } from '../../harness/queue/shard-driver.ts';
+import { checkInvariants } from '../../harness/queue/invariants.ts';
+import { dump, restoreMachine } from '../../harness/queue/shard-driver.ts';
 import { applyAll, readLog } from '../shards/recorded-log.ts';
 import type { ShellCluster } from './shell-cluster.ts';
 import { ShellDisk } from './shell-disk.ts';
@@ -93,11 +94,11 @@ export function statesOf(disk: ShellDisk, { group, at, pages }: RecordedShard): 
     replayed,
     readLog(disk.files, group).filter(({ index }) => index <= at.index),
   );
-  replayed.checkInvariants();
+  checkInvariants(replayed);
   const stored = pages.map(([space, kind, number, bytes]): Page => {
     return { key: { space, kind, number }, bytes: bytesOf(bytes) };
   });
-  const restored = ShardMachine.restore(stored, at);
-  restored.checkInvariants();
+  const restored = restoreMachine(stored, at);
+  checkInvariants(restored);
   return [pagesOf(replayed, at), pagesOf(restored, at)];
 }

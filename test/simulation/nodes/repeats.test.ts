@@ -4,6 +4,7 @@ import type { Publish } from '../../../src/broker/port/broker.ts';
 import type { FieldTable } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 /** A message that is repeated because its outcome is unknown must go to the same queue as before (R23, R29). */
@@ -48,7 +49,7 @@ function countIn(cluster: ShellCluster, names: RegExp): number {
   for (const { cluster: node } of cluster.running()) {
     for (const { leaderRole, machine } of node?.replicas.shards() ?? []) {
       if (!leaderRole.isServing) continue;
-      for (const { name, ready } of machine.overview().queues) if (names.test(name)) count += ready;
+      for (const { name, ready } of shardOverview(machine).queues) if (names.test(name)) count += ready;
     }
   }
   return count;

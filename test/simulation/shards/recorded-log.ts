@@ -4,14 +4,15 @@ import { assert } from '../../../src/lib/assert.ts';
 import { groupId, type LogIndex } from '../../../src/lib/ids.ts';
 import { HASH_MARK_ENTRIES } from '../../../src/queue/commands/limits.ts';
 import type { HashMark } from '../../../src/queue/pages/running-hash.ts';
-import { ShardMachine } from '../../../src/queue/shard-machine.ts';
-import type { ShardOverview } from '../../../src/queue/views/shard-view.ts';
+import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { type Entry, type EntryId, EntryKind } from '../../../src/raft/messages.ts';
 import { readManifest } from '../../../src/storage/checkpoints/checkpoint-codec.ts';
 import { manifestKey } from '../../../src/storage/checkpoints/keyspace.ts';
 import { bytesAt, decodeEntryAt, recoverJournal } from '../../../src/storage/journal/journal-recovery.ts';
 import { segmentFile } from '../../../src/storage/journal/journal-work.ts';
 import type { JournalFiles } from '../../../src/storage/journal/segment-scan.ts';
+import { restoreMachine } from '../../harness/queue/shard-driver.ts';
+import { type ShardOverview, shardOverview } from '../../harness/queue/shard-views.ts';
 import { assembleCheckpoint } from '../../harness/storage/whole-checkpoint.ts';
 
 /** Where recorded logs lie: one folder for each, never changed once a version that wrote it is released. */
@@ -81,10 +82,10 @@ export function restoreRecorded(pairs: RecordedPairs): { readonly machine: Shard
   const stored = pairs.filter(pair => !isHead(pair)).map(([key, value]) => [bytes(key), bytes(value)] as const);
   const checkpoint = assembleCheckpoint(manifest, stored);
   assert(checkpoint !== undefined, 'the checkpoint cannot be read');
-  return { machine: ShardMachine.restore(checkpoint.pages, manifest.at), at: manifest.at };
+  return { machine: restoreMachine(checkpoint.pages, manifest.at), at: manifest.at };
 }
 
 export function stateOf(machine: ShardMachine, lastIndex: LogIndex): ExpectedState {
   assert(machine.latestMark !== undefined, 'the log is too short to have a mark');
-  return { lastIndex, mark: machine.latestMark, overview: machine.overview() };
+  return { lastIndex, mark: machine.latestMark, overview: shardOverview(machine) };
 }

@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
+import { checkInvariants } from '../../harness/queue/invariants.ts';
 import {
   applyAll,
   type ExpectedState,
@@ -23,7 +24,7 @@ describe.each(readdirSync(LOGS))('the recorded log %s', name => {
     const machine = new ShardMachine();
     applyAll(machine, readLog(recordedFiles(folder)));
     expect(stateOf(machine, machine.applied)).toMatchObject(expected);
-    machine.checkInvariants();
+    checkInvariants(machine);
   });
 
   it('reaches it from the checkpoint next to it, too', () => {
@@ -33,6 +34,6 @@ describe.each(readdirSync(LOGS))('the recorded log %s', name => {
       readLog(recordedFiles(folder)).filter(entry => entry.index > at.index),
     );
     expect(stateOf(machine, machine.applied)).toMatchObject(expected);
-    machine.checkInvariants();
+    checkInvariants(machine);
   });
 });

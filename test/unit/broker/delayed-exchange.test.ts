@@ -9,6 +9,8 @@ import { type BasicProperties, decodeProperties, encodeProperties } from '../../
 import { table, text } from '../../harness/broker/metadata.ts';
 import { plainPublish } from '../../harness/broker/plain-publish.ts';
 import { begin, Client, countOf, gateway } from '../../harness/broker/session-client.ts';
+import { checkInvariants } from '../../harness/queue/invariants.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 
 const NO_PAGE = { rows: [], silentNode: undefined, next: undefined };
 
@@ -116,7 +118,7 @@ describe('an exchange of type x-delayed-message', () => {
     expect(await countOf('others')).toBe('0/0');
     await wait(200);
     expect(await countOf('others')).toBe('1/0');
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 0, discarded: 1 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ dead: 0, discarded: 1 });
     expect(gateway.problems).toEqual([]);
   });
 
@@ -172,7 +174,7 @@ describe('an exchange of type x-delayed-message', () => {
     gateway.sendDeadLettersAgain();
     await wait(400);
     expect([await countOf('copies'), await countOf('again')]).toEqual(['1/0', '1/0']);
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 0 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ dead: 0 });
   });
 
   it('takes what still waits along when it is deleted, and a new one of its name knows nothing of it', async () => {
@@ -186,7 +188,10 @@ describe('an exchange of type x-delayed-message', () => {
     await bind('q', 'later');
     await wait(200);
     expect(await countOf('q')).toBe('0/0');
-    expect(gateway.machine('shard').overview()).toMatchObject({ messages: { ready: 0, deleted: 2 }, tombstones: 0 });
+    expect(shardOverview(gateway.machine('shard'))).toMatchObject({
+      messages: { ready: 0, deleted: 2 },
+      tombstones: 0,
+    });
     publish('later', 100);
     await wait(150);
     expect(await countOf('q')).toBe('1/0');
@@ -243,8 +248,8 @@ describe('an exchange of type x-delayed-message', () => {
     expect(await gateway.answer(delays.cancel('/', 'later', 'all'))).toEqual(countOfAll);
     await wait(350);
     expect(await countOf('q')).toBe('0/0');
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, purged: 4 });
-    gateway.machine('shard').checkInvariants();
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, purged: 4 });
+    checkInvariants(gateway.machine('shard'));
     for (const [exchange, id, code] of [
       ['later', '9-1', 'invalid'],
       ['later', 'x', 'invalid'],

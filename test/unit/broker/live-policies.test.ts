@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { PolicyRounds } from '../../../src/cluster/queue-moves/policy-rounds.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
 import { begin, Client, countOf, gateway } from '../../harness/broker/session-client.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 
 let client: Client;
 
@@ -62,11 +63,7 @@ describe('an unused queue', () => {
   }
   const rounds = new PolicyRounds({ changePartitions: () => {}, monotonicMs: () => 0 });
   /** To their home. */
-  const known = () =>
-    gateway
-      .machine('shard')
-      .overview()
-      .queues.map(({ name }) => name);
+  const known = () => shardOverview(gateway.machine('shard')).queues.map(({ name }) => name);
 
   it('ends as a policy says, whether that was there before it or came later', async () => {
     await client.declare('before');

@@ -6,6 +6,7 @@ import { writeEnqueue } from '../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../src/queue/commands/commands.ts';
 import { STEP_SHARES } from '../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -18,6 +19,7 @@ import {
   settle,
   type Write,
 } from '../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../harness/queue/shard-views.ts';
 
 const send =
   (body: string, priority?: number, ttlMs?: number): Write =>
@@ -32,7 +34,7 @@ function queueWith(config: Partial<QueueConfig>, ...writes: readonly Write[]): S
 
 const all = (driver: ShardDriver): string[] => driver.bodies(driver.run(ALICE, consume(1)));
 const sum = ({ bytes }: { readonly bytes: readonly number[] }): number => bytes.reduce((all, one) => all + one, 0);
-const counters = (driver: ShardDriver) => driver.machine.overview().messages;
+const counters = (driver: ShardDriver) => shardOverview(driver.machine).messages;
 
 describe('a queue with priorities', () => {
   it('hands out the highest one first, and within it the message that came first', () => {
@@ -93,11 +95,11 @@ describe('a queue with priorities', () => {
     let released = sum(driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE })).bodiesReleased);
     expect(released).toBeLessThanOrEqual(60 * bytes);
     released += sum(driver.run(ALICE, send('new', 99), send('newer', 99)).bodiesReleased);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.restore();
     while (driver.machine.continuationWanted) released += sum(driver.lead(writeContinue).bodiesReleased);
     expect(released).toBe(added);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(all(driver)).toEqual(['new', 'newer']);
   });
 
@@ -148,7 +150,7 @@ function keepsOrder(seed: number): void {
       waiting = [];
     }
   }
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   const straight = dump(driver.machine, driver.index);
   driver.restore();
   expectEqualPages(dump(driver.machine, driver.index), straight);

@@ -6,14 +6,13 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { MetadataMachine } from '../../../src/cluster/metadata/metadata-machine.ts';
 import { METADATA_GROUP } from '../../../src/lib/ids.ts';
 import { PageKind } from '../../../src/queue/pages/checkpoint-pages.ts';
-import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import type { Page } from '../../../src/raft/checkpoint.ts';
 import { CheckpointStore } from '../../../src/storage/checkpoints/checkpoint-store.ts';
 import { LevelStore } from '../../../src/storage/checkpoints/level-store.ts';
 import { directoryFiles } from '../../../src/storage/journal/disk-journal.ts';
 import { readGroups } from '../../../src/storage/journal/journal-recovery.ts';
 import { pagesOf } from '../../harness/broker/metadata.ts';
-import { dump } from '../../harness/queue/shard-driver.ts';
+import { dump, restoreMachine } from '../../harness/queue/shard-driver.ts';
 import { loadWhole } from '../../harness/storage/whole-checkpoint.ts';
 
 const DIRECTORIES = join(import.meta.dirname, '../../fixtures/data-directories');
@@ -71,7 +70,7 @@ describe.each(RELEASES)('the checkpoints of %s', release => {
       const again =
         group === METADATA_GROUP
           ? pagesOf(new MetadataMachine({ pages, at: at.index }), 'all')
-          : dump(ShardMachine.restore(pages, at), at.index);
+          : dump(restoreMachine(pages, at), at.index);
       expect(byKey(again)).toEqual(byKey(pages));
       if (group !== METADATA_GROUP) queueFormat = Math.max(queueFormat, ...pages.map(formatOf));
     }

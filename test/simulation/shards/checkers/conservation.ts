@@ -1,5 +1,7 @@
 import type { ShardEffects } from '../../../../src/queue/commands/effects.ts';
 import type { ApplyMeta } from '../../../../src/raft/state-machine.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 import type { SimReplica } from '../sim-replica.ts';
 import { Checker } from './checker.ts';
 
@@ -24,8 +26,8 @@ export class ConservationChecker extends Checker {
   }
 
   #check(replica: SimReplica): void {
-    replica.machine.checkInvariants();
-    const { messages, queues } = replica.machine.overview();
+    checkInvariants(replica.machine);
+    const { messages, queues } = shardOverview(replica.machine);
     const { enqueued, ignoredSettlements: _, ...whereabouts } = messages;
     const { ready } = whereabouts;
     const name = `group ${replica.group} on node ${replica.node.id}`;

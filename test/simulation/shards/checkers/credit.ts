@@ -1,7 +1,7 @@
 import type { QueueId } from '../../../../src/lib/ids.ts';
 import type { ConsumerAddress, ShardEffects } from '../../../../src/queue/commands/effects.ts';
-import type { ConsumerView } from '../../../../src/queue/views/shard-view.ts';
 import type { ApplyMeta } from '../../../../src/raft/state-machine.ts';
+import { type ConsumerView, consumerViews } from '../../../harness/queue/shard-views.ts';
 import type { SimReplica } from '../sim-replica.ts';
 import { Checker } from './checker.ts';
 
@@ -70,7 +70,7 @@ export class CreditChecker extends Checker {
 }
 
 const viewOf = ({ machine }: SimReplica, { node, incarnation, consumer }: ConsumerAddress): ConsumerView | undefined =>
-  machine.consumersOf(node, incarnation).find(one => one.consumer === consumer);
+  consumerViews(machine, node, incarnation).find(one => one.consumer === consumer);
 
 const nameOf = ({ node, incarnation, consumer, queue }: ConsumerAddress): string =>
   `consumer ${consumer} of node ${node}.${incarnation} in queue ${queue}`;

@@ -1,6 +1,7 @@
 import { incarnation, type NodeId } from '../../../../src/lib/ids.ts';
 import type { ShardEffects } from '../../../../src/queue/commands/effects.ts';
 import type { ApplyMeta } from '../../../../src/raft/state-machine.ts';
+import { consumerViews } from '../../../harness/queue/shard-views.ts';
 import type { SimReplica } from '../sim-replica.ts';
 import { Checker } from './checker.ts';
 
@@ -55,7 +56,7 @@ export class FencingChecker extends Checker {
           const name = `incarnation ${started} of node ${id}`;
           if (!machine.isFenced(id, incarnation(started)))
             this.fail(`${name} is not fenced in group ${group} on node ${node.id}`);
-          const consumers = machine.consumersOf(id, incarnation(started));
+          const consumers = consumerViews(machine, id, incarnation(started));
           if (consumers.length > 0)
             this.fail(`${name} has ${consumers.length} consumers in group ${group} on node ${node.id}`);
         }

@@ -1,7 +1,8 @@
 import type { GroupId, LogIndex } from '../../../../src/lib/ids.ts';
 import type { ShardEffects } from '../../../../src/queue/commands/effects.ts';
-import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
+import type { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import type { ApplyMeta } from '../../../../src/raft/state-machine.ts';
+import { restoreMachine } from '../../../harness/queue/shard-driver.ts';
 import type { SimReplica } from '../sim-replica.ts';
 import { Checker } from './checker.ts';
 import { hashOf } from './effects.ts';
@@ -52,6 +53,6 @@ export class RebuildingChecker extends Checker {
   }
 
   #rebuild(machine: ShardMachine, index: LogIndex): ShardMachine {
-    return ShardMachine.restore(pagesOf(machine, index), { term: 0, index }, this.cluster.stepShares);
+    return restoreMachine(pagesOf(machine, index), { term: 0, index }, this.cluster.stepShares);
   }
 }

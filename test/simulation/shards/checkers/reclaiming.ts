@@ -1,9 +1,10 @@
 import type { GroupId, LogIndex } from '../../../../src/lib/ids.ts';
-import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
+import type { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import type { GroupWrite } from '../../../../src/raft/log-store.ts';
 import type { StragglerId } from '../../../../src/replication/replica/node-store.ts';
 import { type Manifest, readManifest } from '../../../../src/storage/checkpoints/checkpoint-codec.ts';
 import { manifestKey, pagesOf, stragglerKey } from '../../../../src/storage/checkpoints/keyspace.ts';
+import { restoreMachine } from '../../../harness/queue/shard-driver.ts';
 import { assembleCheckpoint } from '../../../harness/storage/whole-checkpoint.ts';
 import type { SimNode } from '../sim-node.ts';
 import type { SimReplica } from '../sim-replica.ts';
@@ -99,5 +100,5 @@ function restored(values: Values, group: GroupId, generation: number): ShardMach
   const [from, to] = [nameOf(range.from), nameOf(range.to)];
   const pairs = [...values].filter(([name]) => name >= from && name < to).map(([, pair]) => pair);
   const found = assembleCheckpoint(manifest, pairs);
-  return found && ShardMachine.restore(found.pages, manifest.at);
+  return found && restoreMachine(found.pages, manifest.at);
 }

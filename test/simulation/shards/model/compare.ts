@@ -8,7 +8,12 @@ import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
 import type { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { Wish } from '../../../../src/queue/state/permits.ts';
 import type { QueuedMessage, QueuePosition } from '../../../../src/queue/views/browse.ts';
-import type { QueueOverview } from '../../../../src/queue/views/shard-view.ts';
+import {
+  consumerViews,
+  pendingNameRemovals,
+  type QueueOverview,
+  shardOverview,
+} from '../../../harness/queue/shard-views.ts';
 import { countFor } from './model-delays.ts';
 import { placesOf } from './model-notes.ts';
 import { type ModelConsumer, type ModelMessage, type ModelQueue, nameOf } from './model-state.ts';
@@ -54,7 +59,7 @@ const compareFew = (what: string, found: readonly unknown[], expected: readonly 
 
 /** Counts of the whole shard and of each queue. Cheap: for every entry. */
 export function compareCounts(model: ShardModel, machine: ShardMachine): string | undefined {
-  const { messages, queues, tombstones, sessions } = machine.overview();
+  const { messages, queues, tombstones, sessions } = shardOverview(machine);
   for (const name of Object.keys(messages) as (keyof typeof messages)[]) {
     if (messages[name] !== model.counters[name])
       return `${messages[name]} ${name}, but should be ${model.counters[name]}`;
@@ -101,7 +106,7 @@ function comparePermits(model: ShardModel, machine: ShardMachine, queue: ModelQu
 
 /** Everything that can be asked of the machine. */
 export function compareState(model: ShardModel, machine: ShardMachine): string | undefined {
-  const names = machine.pendingNameRemovals().map(({ id }) => id);
+  const names = pendingNameRemovals(machine).map(({ id }) => id);
   const different =
     compareCounts(model, machine) ??
     differs('version', machine.version, model.version) ??
@@ -120,7 +125,7 @@ export function compareState(model: ShardModel, machine: ShardMachine): string |
       differs(`outcomes of the ${name}`, outcomes.map(plainOutcome), session.outcomes.map(plainOutcome)) ??
       differs(
         `consumers of the ${name}`,
-        machine.consumersOf(node, incarnation),
+        consumerViews(machine, node, incarnation),
         [...session.consumers.values()].map(viewOf).sort((a, b) => a.consumer - b.consumer),
       );
     if (wrong !== undefined) return wrong;

@@ -4,6 +4,7 @@ import type { FailedAttempt } from '../../../../src/message/failure-reason.ts';
 import { type PublishId, TRACKED_ID } from '../../../../src/message/message-block.ts';
 import type { MessageEnd, MessageStatus } from '../../../../src/queue/commands/message-status.ts';
 import type { ShardMachine } from '../../../../src/queue/shard-machine.ts';
+import { statusOfId } from '../../../harness/queue/shard-views.ts';
 import type { ModelConsumer, ModelMessage, ModelQueue } from './model-state.ts';
 
 type Status = Omit<MessageStatus, 'knownSinceMs'>;
@@ -136,6 +137,6 @@ export function answersOf(queue: ModelQueue, machine: ShardMachine, timeMs: numb
   if (tracking === undefined) return [];
   const latest = [tracking.living, tracking.ends].flatMap(known => [...known.keys()].slice(-CHECKED_MAX).map(digestIn));
   return [...DIGESTS, ...latest].map(
-    digest => [machine.browser.statusOf(queue.id, digest), statusIn(queue, digest, timeMs)] as const,
+    digest => [statusOfId(machine, queue.id, digest), statusIn(queue, digest, timeMs)] as const,
   );
 }

@@ -4,6 +4,7 @@ import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { groupId } from '../../../../src/lib/ids.ts';
 import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import { begin, Client, countOf, gateway } from '../../../harness/broker/session-client.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 beforeEach(() => begin());
 
@@ -25,7 +26,7 @@ it('finds room for more dead letters than one queue may have, and all of them go
   const waiting = () => [...gateway.machine('shard').deadLetterBoxes()].reduce((sum, { size }) => sum + size, 0);
   expect(waiting()).toBe(deadLetters.length);
   // Nothing is left in the queues that have given them up.
-  expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, dead: deadLetters.length });
+  expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, dead: deadLetters.length });
   const client = await Client.connect();
   await client.declare('found');
   const later = { name: 'later', type: 'fanout', passive: false, durable: true, autoDelete: false, internal: false };

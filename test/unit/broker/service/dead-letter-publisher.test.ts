@@ -5,6 +5,7 @@ import { decodeProperties, encodeProperties } from '../../../../src/message/prop
 import { plainPublish } from '../../../harness/broker/plain-publish.ts';
 import { policySet } from '../../../harness/broker/policy-commands.ts';
 import { begin, Client, countOf, gateway } from '../../../harness/broker/session-client.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 beforeEach(() => begin());
 
@@ -38,7 +39,7 @@ describe('what a queue gives up', () => {
     client.session.settle(1, 1, 2, 'discard');
     await wait(200);
     expect(await countOf('parked')).toBe('2/0');
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 0, deadLettered: 2 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ dead: 0, deadLettered: 2 });
     const deadLetter = await client.get('parked', 2);
     const { exchange, routingKey, properties, body } = decodeMessageBlock(deadLetter!.content);
     const plain = new TextDecoder();
@@ -74,7 +75,7 @@ describe('what a queue gives up', () => {
     await client.declare('b', { arguments: new Map([...deadLettersTo('', 'a'), ttl]) });
     client.publish('a', 'round and round');
     await wait(1_000);
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, dead: 0, cycled: 1 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, dead: 0, cycled: 1 });
     expect(gateway.problems).toEqual([]);
     await client.declare('retry', { arguments: new Map([...deadLettersTo('', 'work'), ttl]) });
     await client.declare('work', { arguments: deadLettersTo('', 'retry') });
@@ -137,7 +138,7 @@ describe('what a queue gives up', () => {
     await client.get('small', 1, true);
     await wait(1_500);
     expect(await countOf('small')).toBe('1/0');
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 0, deadLettered: 1 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ dead: 0, deadLettered: 1 });
   });
 });
 
@@ -154,7 +155,7 @@ describe('the dead letters of a deleted queue', () => {
     await wait(200);
     await gateway.answer(client.session.deleteQueue({ name, ifUnused: false, ifEmpty: false }));
     await wait(3_000);
-    const { dead, discarded } = gateway.machine(kind.exclusive ? 'volatile' : 'shard').overview().messages;
+    const { dead, discarded } = shardOverview(gateway.machine(kind.exclusive ? 'volatile' : 'shard')).messages;
     return { dead, discarded };
   }
 
@@ -170,7 +171,7 @@ describe('the dead letters of a deleted queue', () => {
     await leave('asks', { strategy: 'at-least-once' });
     await gateway.changeParameter(policySet('losses', { 'dead-letter-strategy': 'at-most-once' }));
     await wait(10_000);
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ dead: 1, discarded: 1 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ dead: 1, discarded: 1 });
   });
 
   it('go to the exchange that the policy names now, if the queue had it from a policy', async () => {

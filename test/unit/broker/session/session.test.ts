@@ -3,6 +3,7 @@ import type { ClientEnd, PublishEnd } from '../../../../src/broker/port/broker.t
 import { binding, declareQueueIn, int, table, text } from '../../../harness/broker/metadata.ts';
 import { plainPublish } from '../../../harness/broker/plain-publish.ts';
 import { begin, Client, countOf, gateway, service } from '../../../harness/broker/session-client.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 beforeEach(() => begin());
 
@@ -41,7 +42,7 @@ describe('publishing', () => {
       client.session.publish({ ...plainPublish('', body, { exchange: 'amq.fanout', sequence: 1 }), producerSequence });
       await gateway.settle();
       expect(client.confirms).toEqual(['+1-1']);
-      expect(gateway.machine('shard').overview().messages.ready).toBe(names.length);
+      expect(shardOverview(gateway.machine('shard')).messages.ready).toBe(names.length);
     },
   );
 
@@ -69,7 +70,7 @@ describe('publishing', () => {
     client.publish('', 'x', { exchange: 'amq.fanout' });
     await gateway.settle();
     expect(client.confirms).toEqual(['-1-1']);
-    expect(gateway.machine('shard').overview().messages.ready).toBe(4_999);
+    expect(shardOverview(gateway.machine('shard')).messages.ready).toBe(4_999);
   });
 
   it('is refused when its volatile home is dead: the message is lost', async () => {

@@ -5,6 +5,7 @@ import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { historyId } from '../../../../src/queue/commands/histories.ts';
 import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { ALICE, declare, enqueue, QUEUE, ShardDriver } from '../../../harness/queue/shard-driver.ts';
 
 const SEGMENT_BYTES = 10_000;
@@ -59,7 +60,7 @@ describe('while the disk of a node fills', () => {
     expect(bytes()).toBeGreaterThan(before * 0.895);
     expect(bytes()).toBeLessThan(before * 0.905);
     expect(shards[0]!.machine.queueCounts(QUEUE)).toMatchObject({ ready: MESSAGES });
-    shards[0]!.machine.checkInvariants();
+    checkInvariants(shards[0]!.machine);
   });
 
   it('the log that was kept for standbys gets time to go first', () => {

@@ -21,6 +21,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const LATER = queueId(8);
 
@@ -109,7 +110,7 @@ describe('the leader of a shard with dead letters', () => {
     }
   }
 
-  const messages = () => shard.machine.overview().messages;
+  const messages = () => shardOverview(shard.machine).messages;
 
   it('has the shard forget tens of thousands that come to their end at once, a part in each turn', () => {
     resultOf = () => 'cycle';

@@ -7,6 +7,7 @@ import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 import { ALICE, declare, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 /** A watch over one deadline that a test sets. */
 class Watched {
@@ -122,9 +123,9 @@ it('goes on with the next leader where the last one stopped', () => {
   expect(shard.clock.timerCount).toBe(1);
   shard.clock.advance(100);
   shard.commitAll();
-  expect(shard.machine.overview().messages.expired).toBe(1);
+  expect(shardOverview(shard.machine).messages.expired).toBe(1);
   shard.clock.advance(200);
   shard.commitAll();
-  expect(shard.machine.overview().queues.map(({ id }) => id)).not.toContain(other);
+  expect(shardOverview(shard.machine).queues.map(({ id }) => id)).not.toContain(other);
   expect(shard.clock.timerCount).toBe(0);
 });

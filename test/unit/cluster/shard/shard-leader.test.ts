@@ -6,6 +6,7 @@ import { historyId } from '../../../../src/queue/commands/histories.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
 import { ALICE, consume, declare, ShardDriver, type Write } from '../../../harness/queue/shard-driver.ts';
+import { pendingNameRemovals } from '../../../harness/queue/shard-views.ts';
 
 const QUEUE = queueId(7);
 const silent = {
@@ -44,7 +45,7 @@ it('asks group 0 again to remove a name until it has done so', async () => {
     shard.commitAll();
   }
   expect(asked).toBe(3);
-  expect(shard.machine.pendingNameRemovals()).toEqual([]);
+  expect(pendingNameRemovals(shard.machine)).toEqual([]);
 });
 
 it('asks for one name once at a time, and a new leader asks again', async () => {
@@ -83,7 +84,7 @@ it('asks for a hundred names at a time when thousands of queues go at once', asy
     shard.commitAll();
     shard.leader.reconcile();
   }
-  expect(shard.machine.pendingNameRemovals()).toEqual([]);
+  expect(pendingNameRemovals(shard.machine)).toEqual([]);
   expect(new Set(asked).size).toBe(250);
 });
 

@@ -19,6 +19,7 @@ import { checkBatch, writeLeaderBatch } from '../../../../src/queue/commands/ent
 import { RETIRED_QUEUES_MAX } from '../../../../src/queue/commands/limits.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
 import { ALICE, BOB, encodeCommands, message, QUEUE } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const CONFIG = { vhost: '/', name: 'q', autoDelete: false, exclusive: false, singleActive: false };
 const UNLIMITED = { prefetch: 0, deliverThrough: 2 ** 40, bytesThrough: 2 ** 50 };
@@ -232,7 +233,7 @@ describe('a stream to a shard', () => {
     node.port = shard.leader;
     settleAll();
     expect(node.decided).toEqual([1, 2, 3, 4, 5, 6].map(number => [number, undefined]));
-    expect(shard.machine.overview().messages.enqueued).toBe(6);
+    expect(shardOverview(shard.machine).messages.enqueued).toBe(6);
   });
 
   it('repeats a decision that got lost with its leader', () => {
@@ -248,7 +249,7 @@ describe('a stream to a shard', () => {
     node.turn();
     port.settle();
     expect(node.decided).toEqual([[1, undefined]]);
-    expect(shard.machine.overview().messages.enqueued).toBe(1);
+    expect(shardOverview(shard.machine).messages.enqueued).toBe(1);
   });
 
   it('keeps its consumers when it reaches a deposed leader that has not heard of them', () => {
@@ -447,7 +448,7 @@ describe('a stream to a shard', () => {
       [1, 'moving'],
       [2, undefined],
     ]);
-    expect(shard.machine.overview().queues.map(({ ready }) => ready)).toEqual([1]);
+    expect(shardOverview(shard.machine).queues.map(({ ready }) => ready)).toEqual([1]);
   });
 
   it('refuses a publish to several queues if it could not introduce one of them, though another took it', () => {
@@ -493,12 +494,12 @@ describe('a stream to a shard', () => {
     other.publish('y', queueId(3));
     other.turn();
     shard.commitAll();
-    expect(shard.machine.overview().tombstones).toBe(0);
+    expect(shardOverview(shard.machine).tombstones).toBe(0);
     node.topologyIndex = 90;
     node.port = shard.leader;
     settleAll();
     expect(node.decided).toEqual([[1, 'moving']]);
-    expect(shard.machine.overview().queues.map(({ id }) => id)).toEqual([3]);
+    expect(shardOverview(shard.machine).queues.map(({ id }) => id)).toEqual([3]);
   });
 
   it('that falls silent tells the shard once what it has seen, so that outcomes and tombstones go', () => {
@@ -517,7 +518,7 @@ describe('a stream to a shard', () => {
     shard.commitAll();
     removeName(QUEUE, 90);
     expect(shard.machine.outcomesAfter(ALICE, incarnation(1), 0)).toMatchObject([{ outcome: { kind: 'deleted' } }]);
-    expect(shard.machine.overview().tombstones).toBe(1);
+    expect(shardOverview(shard.machine).tombstones).toBe(1);
 
     for (const one of [node, other]) one.topologyIndex = 90;
     const before = shard.index;
@@ -529,7 +530,7 @@ describe('a stream to a shard', () => {
       shard.commitAll();
     }
     expect(shard.machine.outcomesAfter(ALICE, incarnation(1), 0)).toEqual([]);
-    expect(shard.machine.overview().tombstones).toBe(0);
+    expect(shardOverview(shard.machine).tombstones).toBe(0);
     expect(shard.index).toBe(before + 1);
   });
 
@@ -609,7 +610,7 @@ describe('a stream to a shard', () => {
         const sent = actions.flatMap((what, i) => (what === 'publish' ? [`m${i}`] : []));
         expect(node.received).toEqual(sent);
         expect(node.decided).toEqual(sent.map((_, i) => [i + 1, undefined]));
-        expect(shard.machine.overview().messages).toMatchObject({ enqueued: sent.length, settled });
+        expect(shardOverview(shard.machine).messages).toMatchObject({ enqueued: sent.length, settled });
       }),
       { numRuns: 300 },
     );

@@ -9,6 +9,7 @@ import { NO_DEAD_LETTERS } from '../../../harness/cluster/no-dead-letters.ts';
 import { NO_LIMITS, NO_SETTINGS } from '../../../harness/cluster/no-settings.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 import { ALICE, declare, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const SILENT_LINK = {
   isCongested: false,
@@ -93,7 +94,7 @@ describe('a volatile home', () => {
       turns++;
     } while (wakes === turns);
     expect(turns).toBeGreaterThan(5);
-    expect(shard.machine.overview().messages.enqueued).toBe(99);
+    expect(shardOverview(shard.machine).messages.enqueued).toBe(99);
   });
 });
 

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { queueId } from '../../../../src/lib/ids.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
-import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import {
   ALICE,
   consume,
@@ -10,6 +9,7 @@ import {
   enqueue,
   expectEqualPages,
   pagesOf,
+  restoreMachine,
   ShardDriver,
   settle,
 } from '../../../harness/queue/shard-driver.ts';
@@ -59,7 +59,7 @@ describe('an incremental checkpoint', () => {
     driver.run(ALICE, consume(1), enqueue('c'));
     pages.push(...pagesOf(cut));
     cut.completed();
-    const restored = ShardMachine.restore(pages, at);
+    const restored = restoreMachine(pages, at);
     expectEqualPages(dump(restored, at.index), expected);
   });
 
@@ -79,7 +79,7 @@ describe('an incremental checkpoint', () => {
     fill(2);
     const pages = pagesOf(cut);
     cut.completed();
-    expectEqualPages(dump(ShardMachine.restore(pages, at), at.index), expected);
+    expectEqualPages(dump(restoreMachine(pages, at), at.index), expected);
   });
 
   it('keeps nothing for an idle queue but its header', () => {

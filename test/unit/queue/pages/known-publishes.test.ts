@@ -4,6 +4,7 @@ import { LASTING, type ProducerSequence } from '../../../../src/message/message-
 import { writeAssembledEnqueue, writeEnqueue, writePiece } from '../../../../src/queue/commands/command-writers.ts';
 import { LASTING_PUBLISHERS_MAX, PUBLISHER_RANGES_MAX, PUBLISHERS_MAX } from '../../../../src/queue/commands/limits.ts';
 import { KnownPublishes } from '../../../../src/queue/pages/known-publishes.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -66,7 +67,7 @@ describe('a publish that comes again', () => {
     ];
     shard.run(ALICE, declare(), ...upload(1), ...upload(2));
     expect(readyOf(shard)).toBe(1);
-    shard.machine.checkInvariants();
+    checkInvariants(shard.machine);
   });
 });
 

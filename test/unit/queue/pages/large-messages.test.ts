@@ -4,6 +4,7 @@ import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { writeAssembledEnqueue, writePiece } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { ShardEffects } from '../../../../src/queue/commands/effects.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -55,7 +56,7 @@ describe('a message in pieces', () => {
     driver.run(ALICE, assemble(1, 'a', QUEUE, OTHER));
     expect(released(driver.run(ALICE, settle(Settlement.settle, 1, 1, 1)))).toEqual([]);
     expect(released(driver.run(ALICE, settle(Settlement.settle, 2, 1, 1)))).toEqual([3, 2]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is lost with its node before it is assembled, and its pieces are released', () => {

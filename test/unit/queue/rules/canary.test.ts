@@ -8,6 +8,7 @@ import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -47,7 +48,7 @@ class Fleet {
       this.given.set(release, (this.given.get(release) ?? 0) + 1);
       this.held.push({ consumer, number });
     }
-    if (this.driver.index % 20 === 0) this.driver.machine.checkInvariants();
+    if (this.driver.index % 20 === 0) checkInvariants(this.driver.machine);
   }
 
   start(release: string, workers: number, prefetch = 1, credit = {}): void {

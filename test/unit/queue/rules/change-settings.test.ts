@@ -4,6 +4,7 @@ import { writeCommand, writeContinue } from '../../../../src/queue/commands/comm
 import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/commands.ts';
 import { STEP_SHARES, type StepShares } from '../../../../src/queue/commands/limits.ts';
 import type { LengthLimit, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -17,6 +18,7 @@ import {
   ShardDriver,
   settle,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const DEAD_LETTERS = { exchange: 'letters', routingKey: undefined, atMostOnce: false };
 const atMost = (maxMessages: number): LengthLimit => ({ maxMessages, maxBytes: undefined, overflow: 'drop-head' });
@@ -30,19 +32,19 @@ function queueWith(config: Partial<QueueConfig>, bodies: readonly string[], shar
 
 function change(driver: ShardDriver, revision: number, config: Partial<QueueConfig>): void {
   driver.run(BOB, declare(QUEUE, { revision, ...config }));
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 }
 
 /** The leader has the shard go on until nothing is left over. Returns how many entries that took. */
 function goOn(driver: ShardDriver): number {
   let entries = 0;
   for (; driver.machine.continuationWanted; entries++) driver.lead(writeContinue);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   return entries;
 }
 
 const ready = (driver: ShardDriver): number => driver.machine.queueCounts(QUEUE)!.ready;
-const counters = (driver: ShardDriver) => driver.machine.overview().messages;
+const counters = (driver: ShardDriver) => shardOverview(driver.machine).messages;
 const wait = (driver: ShardDriver, ms: number): void => {
   driver.waitedMs += ms;
   driver.lead(writeContinue);
@@ -84,7 +86,7 @@ describe('settings that change while a queue lives', () => {
     change(driver, 12, { name: 'another', singleActive: false, autoDelete: false });
     driver.run(ALICE, consume(1), consume(2), enqueue('a'), enqueue('b'));
     expect(driver.machine.singleActive(QUEUE)).toMatchObject({ consumer: 1 });
-    expect(driver.machine.overview().queues).toMatchObject([{ name: `queue-${QUEUE}`, unacked: 2 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ name: `queue-${QUEUE}`, unacked: 2 }]);
   });
 
   it('have a long queue drop what is too much in steps, the first messages first', () => {

@@ -4,6 +4,7 @@ import { writeCommand, writeContinue } from '../../../../src/queue/commands/comm
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { failuresIn } from '../../../../src/queue/commands/limits.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -91,7 +92,7 @@ it.each([
   expect(outcomes(driver.run(ALICE, choose(0)))).toMatchObject([{ restsUntilMs: 1_000 }]);
   driver.restore();
   expect(driver.bodies(driver.run(ALICE, end))).toEqual([]);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 0, resting: 1, unacked: 0 });
   driver.waitedMs = 1_000;
   const { deliveries } = driver.lead(writeContinue);

@@ -5,6 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { countOf, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -94,7 +95,7 @@ describe('a message whose consumers save progress', () => {
       driver.run(ALICE, progress(consumer, 1));
       driver.restore();
       driver.run(ALICE, ...end(consumer));
-      driver.machine.checkInvariants();
+      checkInvariants(driver.machine);
     }
   });
 
@@ -128,7 +129,7 @@ it('counts an end for one message only, also if the machine continues it later',
     driver.run(ALICE, consume(consumer, { deliverThrough: count }));
     driver.run(ALICE, ...end(consumer));
     for (; driver.machine.continuationWanted; driver.restore()) driver.lead(writeContinue);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(waiting(driver)).toBe(consumer < 4 ? count : count - 1);
   }
 });

@@ -6,6 +6,7 @@ import { IDS_PER_PAGE } from '../../../../src/queue/commands/limits.ts';
 import type { Deduplication } from '../../../../src/queue/commands/queue-config.ts';
 import { PageKind } from '../../../../src/queue/pages/checkpoint-pages.ts';
 import type { CheckpointCut, Page } from '../../../../src/raft/checkpoint.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   declare,
@@ -59,7 +60,7 @@ describe('a queue that knows ids for some time', () => {
     driver.restore();
     sendMany(driver, 0, 10_001);
     expect([published(driver), duplicates(driver)]).toEqual([10_001, 20_000]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('knows the newest if there are too many, and says for how long', () => {
@@ -134,7 +135,7 @@ describe('a message that was in a queue before', () => {
     driver.restore();
     driver.run(ALICE, publish(1), publish(2), move(2), publish(2));
     expect([published(driver), duplicates(driver)]).toEqual([4, 3]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 });
 
@@ -171,7 +172,7 @@ describe('what a backup tells of ids', () => {
     for (const driver of [late, other]) {
       driver.run(ALICE, out => writeCommand(out, { kind: 'remember-ids', queue: QUEUE, ids: known }));
       expect(pageOf(driver)).toEqual({ ids: [], next: undefined });
-      driver.machine.checkInvariants();
+      checkInvariants(driver.machine);
     }
   });
 });
@@ -183,5 +184,5 @@ it("knows the ids of the queue's messages, and none of those that were purged wh
   driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE }), send(1));
   driver.run(ALICE, settle(Settlement.return, 1, 1, 1), send(1));
   expect([published(driver), duplicates(driver)]).toEqual([2, 2]);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });

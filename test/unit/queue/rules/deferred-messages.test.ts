@@ -5,6 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CHUNK_REFERENCES } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { divide, move } from '../../../harness/queue/moves-driver.ts';
 import {
   ALICE,
@@ -41,7 +42,7 @@ function bodiesAfter(driver: ShardDriver, ms: number): string[] {
   driver.restore();
   driver.waitedMs += ms;
   const delivered = driver.bodies(driver.lead(writeContinue));
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   return delivered;
 }
 

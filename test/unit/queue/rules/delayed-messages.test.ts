@@ -9,6 +9,7 @@ import { countOf, failuresIn, STEP_SHARES } from '../../../../src/queue/commands
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -171,7 +172,7 @@ it('makes messages ready in steps when more are due than one entry may handle, a
   driver.restore();
   expect(step()).toEqual([['c', 'd'], true]);
   expect(step()).toEqual([['e'], false]);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('releases the holders of suspects in an upgrade in the same order after a checkpoint', () => {

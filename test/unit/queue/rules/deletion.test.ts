@@ -3,6 +3,7 @@ import { consumerId, incarnation, queueId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { RETIRED_QUEUES_MAX } from '../../../../src/queue/commands/limits.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -15,6 +16,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { consumerViews, pendingNameRemovals, shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const remove =
   (conditions: { ifUnused?: boolean; ifEmpty?: boolean } = {}): Write =>
@@ -33,7 +35,10 @@ describe('deleting a queue', () => {
     expect(outcomes(effects)).toEqual([{ kind: 'deleted', messages: 1 }]);
     expect(effects.consumersCancelled).toEqual([{ node: ALICE, incarnation: 1, consumer: 1, queue: QUEUE }]);
     expect(effects.queuesDeleted).toEqual([{ id: QUEUE, vhost: '/', name: 'queue-7' }]);
-    expect(driver.machine.overview()).toMatchObject({ queues: [], messages: { deleted: 2, ready: 0, checkedOut: 0 } });
+    expect(shardOverview(driver.machine)).toMatchObject({
+      queues: [],
+      messages: { deleted: 2, ready: 0, checkedOut: 0 },
+    });
     expect(effects.bodiesReleased).toEqual(published.bodiesAdded);
   });
 
@@ -50,7 +55,7 @@ describe('deleting a queue', () => {
     const driver = new ShardDriver();
     driver.run(ALICE, declare(), consume(1), enqueue('a'));
     driver.run(BOB, remove());
-    const views = () => driver.machine.consumersOf(ALICE, incarnation(1));
+    const views = () => consumerViews(driver.machine, ALICE, incarnation(1));
     expect(views()).toMatchObject([{ consumer: 1, state: 'queue-deleted', unsettled: 0 }]);
     driver.run(ALICE, settle(Settlement.settle, 1, 1, 1), out =>
       writeCommand(out, { kind: 'close', consumer: consumerId(1) }),
@@ -71,15 +76,15 @@ describe('deleting a queue', () => {
     const driver = new ShardDriver();
     driver.run(ALICE, declare(), remove());
     driver.run(BOB);
-    expect(driver.machine.pendingNameRemovals()).toEqual([{ id: QUEUE, vhost: '/', name: 'queue-7' }]);
+    expect(pendingNameRemovals(driver.machine)).toEqual([{ id: QUEUE, vhost: '/', name: 'queue-7' }]);
     driver.lead(nameRemoved(50));
-    expect(driver.machine.pendingNameRemovals()).toEqual([]);
+    expect(pendingNameRemovals(driver.machine)).toEqual([]);
     driver.sender(ALICE).topologyIndex = 50;
     driver.run(ALICE);
-    expect(driver.machine.overview().tombstones).toBe(1);
+    expect(shardOverview(driver.machine).tombstones).toBe(1);
     driver.sender(BOB).topologyIndex = 60;
     driver.run(BOB);
-    expect(driver.machine.overview().tombstones).toBe(0);
+    expect(shardOverview(driver.machine).tombstones).toBe(0);
   });
 
   it('is not undone by a node that comes late with an old topology', () => {
@@ -87,7 +92,7 @@ describe('deleting a queue', () => {
     driver.sender(ALICE).topologyIndex = 50;
     driver.run(ALICE, declare(), remove());
     driver.lead(nameRemoved(50));
-    expect(driver.machine.overview().tombstones).toBe(0);
+    expect(shardOverview(driver.machine).tombstones).toBe(0);
     expect(outcomes(driver.run(BOB, declare()))).toEqual([{ kind: 'stale-topology' }]);
     driver.sender(BOB).topologyIndex = 50;
     expect(outcomes(driver.run(BOB, declare(queueId(8))))).toEqual([]);
@@ -120,21 +125,21 @@ describe('an auto-delete queue', () => {
       driver.run(ALICE, autoDelete, consume(1), enqueue('a'));
       driver.run(BOB, consume(1));
       driver.run(BOB, out => writeCommand(out, { kind: 'cancel', consumer: consumerId(1) }));
-      expect(driver.machine.overview().queues.length).toBe(1);
+      expect(shardOverview(driver.machine).queues.length).toBe(1);
       if (end === 'cancel') driver.run(ALICE, out => writeCommand(out, { kind: 'cancel', consumer: consumerId(1) }));
       if (end === 'close') driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(1) }));
       if (end === 'fence')
         driver.lead(out => writeCommand(out, { kind: 'fence', node: ALICE, incarnation: incarnation(1) }));
-      expect(driver.machine.overview().queues).toEqual([]);
-      expect(driver.machine.pendingNameRemovals()).toMatchObject([{ id: QUEUE }]);
-      driver.machine.checkInvariants();
+      expect(shardOverview(driver.machine).queues).toEqual([]);
+      expect(pendingNameRemovals(driver.machine)).toMatchObject([{ id: QUEUE }]);
+      checkInvariants(driver.machine);
     }
   });
 
   it('stays as long as it never had a consumer', () => {
     const driver = new ShardDriver();
     driver.run(ALICE, autoDelete, enqueue('a'));
-    expect(driver.machine.overview().queues).toMatchObject([{ ready: 1 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ ready: 1 }]);
   });
 });
 
@@ -145,7 +150,7 @@ describe('a purge', () => {
     const driver = new ShardDriver();
     driver.run(ALICE, declare(), consume(1, { prefetch: 1 }), enqueue('a'), enqueue('b'), enqueue('c'));
     expect(outcomes(driver.run(ALICE, purge))).toEqual([{ kind: 'purged', messages: 2 }]);
-    expect(driver.machine.overview().messages).toMatchObject({ purged: 2, checkedOut: 1, ready: 0 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ purged: 2, checkedOut: 1, ready: 0 });
   });
 
   it('of a long queue is answered at once; the bodies are released in steps', () => {
@@ -154,10 +159,10 @@ describe('a purge', () => {
     for (let i = 0; i < 30; i++) driver.run(ALICE, ...Array.from({ length: 1_000 }, () => enqueue('a')));
     const effects = driver.run(ALICE, purge, enqueue('after'));
     expect(outcomes(effects)).toEqual([{ kind: 'purged', messages: 30_000 }]);
-    expect(driver.machine.overview().queues).toMatchObject([{ ready: 1 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ ready: 1 }]);
     let released = effects.bodiesReleased.entries.length;
     for (; driver.machine.continuationWanted; released += driver.lead(writeContinue).bodiesReleased.entries.length) {
-      driver.machine.checkInvariants();
+      checkInvariants(driver.machine);
     }
     expect(released).toBeGreaterThanOrEqual(30);
     expect(driver.bodies(driver.run(ALICE, consume(1)))).toEqual(['after']);

@@ -8,6 +8,7 @@ import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import { NEVER } from '../../../../src/queue/commands/shard-time.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -20,10 +21,12 @@ import {
   outcomes,
   publish,
   QUEUE,
+  restoreMachine,
   ShardDriver,
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const OTHER = queueId(8);
 const count: Write = out => writeCommand(out, { kind: 'count', queue: QUEUE });
@@ -40,8 +43,8 @@ function restart(driver: ShardDriver): void {
   driver.restore();
 }
 
-const messages = (driver: ShardDriver) => driver.machine.overview().messages;
-const readyIn = (driver: ShardDriver) => driver.machine.overview().queues.map(queue => queue.ready);
+const messages = (driver: ShardDriver) => shardOverview(driver.machine).messages;
+const readyIn = (driver: ShardDriver) => shardOverview(driver.machine).queues.map(queue => queue.ready);
 
 describe('a message that waited for too long', () => {
   it('is gone by the time of its queue, released and counted', () => {
@@ -54,7 +57,7 @@ describe('a message that waited for too long', () => {
     expect(messages(driver)).toMatchObject({ enqueued: 1, ready: 0, expired: 1 });
     expect(effects.bodiesReleased).toEqual(published.bodiesAdded);
     expect(outcomes(driver.run(ALICE, get(1)))).toEqual([{ kind: 'empty' }]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('goes by its own time if that is shorter, in each of its queues', () => {
@@ -115,7 +118,7 @@ describe('a message that waited for too long', () => {
     driver.run(ALICE, settle(Settlement.return, 2, 1, 2));
     expect(readyIn(driver)).toEqual([2]);
     expect(messages(driver)).toMatchObject({ enqueued: 4, expired: 2 });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('goes on time also if it was held while the others were purged', () => {
@@ -126,7 +129,7 @@ describe('a message that waited for too long', () => {
     driver.run(ALICE, settle(Settlement.return, 1, 1, 9));
     wait(driver, 100);
     expect(readyIn(driver)).toEqual([1]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('waits behind them at the first version, and goes on time when the cluster has gone on', () => {
@@ -137,7 +140,7 @@ describe('a message that waited for too long', () => {
     expect(readyIn(driver)).toEqual([3]);
     driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.deadLetters }));
     expect(readyIn(driver)).toEqual([2]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is not in the count that a purge of the same entry answers', () => {
@@ -175,7 +178,7 @@ describe('a message that waited for too long', () => {
     expect(driver.bodies(effects)).toEqual([]);
     expect(effects.continuationWanted).toBe(true);
     expect(messages(driver).expired).toBe(STEP_SHARES.expiries);
-    const copy = ShardMachine.restore(dump(driver.machine, driver.index), { term: 1, index: driver.index });
+    const copy = restoreMachine(dump(driver.machine, driver.index), { term: 1, index: driver.index });
     driver.lead(writeContinue);
     expect(driver.machine.continuationWanted).toBe(true);
     const last = driver.lead(writeContinue);
@@ -231,7 +234,7 @@ describe('a queue that expires', () => {
     driver.run(ALICE, declare(QUEUE, { expiresMs: 100 }));
     return driver;
   };
-  const exists = (driver: ShardDriver): boolean => driver.machine.overview().queues.length > 0;
+  const exists = (driver: ShardDriver): boolean => shardOverview(driver.machine).queues.length > 0;
 
   it('is deleted with its messages when it is unused for its time, and asks for its name to be removed', () => {
     const driver = begin();
@@ -242,7 +245,7 @@ describe('a queue that expires', () => {
     expect(effects.queuesDeleted).toEqual([{ id: QUEUE, vhost: '/', name: 'queue-7' }]);
     expect(messages(driver)).toMatchObject({ deleted: 2, ready: 0, checkedOut: 0 });
     expect(outcomes(driver.run(BOB, declare(QUEUE, { expiresMs: 100 })))).toEqual([{ kind: 'no-such-queue' }]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it.each<readonly [string, Write]>([

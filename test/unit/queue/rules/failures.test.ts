@@ -7,6 +7,7 @@ import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { FAILURE_TEXTS_MAX } from '../../../../src/queue/state/queue-failures.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -44,7 +45,7 @@ it('remembers the last failed attempt of a message that stays, without numbers a
   driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(1) }));
   const lost = { timeMs: 5_000, worker: 'w1', reason: 'consumer disconnected' };
   expect(failures(driver)).toEqual([lost, lost]);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('knows the most frequent reason of the messages that are still there', () => {
@@ -97,7 +98,7 @@ it('knows a bounded number of reasons, and has room for others when messages hav
   const [delivery] = driver.deliveries(driver.run(ALICE, enqueue('y')));
   driver.run(ALICE, fail(Settlement.postponed, delivery!.number, 'something new'));
   expect(reasons()).toEqual(new Set(['something new']));
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('does not remember lost consumers before the cluster has the version for it', () => {

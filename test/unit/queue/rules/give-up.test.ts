@@ -6,6 +6,7 @@ import { DeadLetterEnd, Settlement } from '../../../../src/queue/commands/comman
 import { DEAD_LETTER_STUCK_MS, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import type { LengthLimit, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -20,12 +21,13 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const deadLetter = { exchange: 'letters', routingKey: undefined, atMostOnce: false };
 const SOURCE = queueId(99);
 const OTHER = queueId(8);
 
-const messages = (driver: ShardDriver) => driver.machine.overview().messages;
+const messages = (driver: ShardDriver) => shardOverview(driver.machine).messages;
 const deadLettersOf = (driver: ShardDriver) =>
   [...driver.machine.deadLetterBoxes()].flatMap(box =>
     [...box.all()].map(letter => ({
@@ -68,7 +70,7 @@ describe('a message that its queue gives up', () => {
     const { bodiesReleased } = driver.lead(done(DeadLetterEnd.delivered, 1, 2), done(DeadLetterEnd.delivered, 1));
     expect(bodiesReleased.bytes.reduce((a, b) => a + b)).toBe(published.bodiesAdded.bytes.reduce((a, b) => a + b));
     expect(messages(driver)).toMatchObject({ dead: 0, deadLettered: 2 });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is not lost with its queue', () => {
@@ -83,7 +85,7 @@ describe('a message that its queue gives up', () => {
     driver.lead(done(DeadLetterEnd.cycle, 1));
     expect([...driver.machine.deadLetterBoxes()]).toEqual([]);
     expect(messages(driver)).toMatchObject({ dead: 0, cycled: 1 });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('lets the queue refuse publishes when too many wait, and others take them', () => {
@@ -95,7 +97,7 @@ describe('a message that its queue gives up', () => {
     expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 0, unacked: 1 });
     driver.lead(done(DeadLetterEnd.delivered, 1));
     expect(outcomes(driver.run(ALICE, enqueue('e')))).toEqual([]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('expires only while there is room; the queue refuses publishes when nothing has moved for a minute', () => {
@@ -110,7 +112,7 @@ describe('a message that its queue gives up', () => {
     expect(outcomes(driver.run(ALICE, enqueue('refused')))).toEqual([{ kind: 'refused' }]);
     driver.lead(done(DeadLetterEnd.delivered, 1, 2, 3));
     expect(messages(driver)).toMatchObject({ dead: 9, ready: 9 });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('holds up no message behind it when it is too much before there is room', () => {
@@ -181,7 +183,7 @@ describe('a queue with a length limit', () => {
     driver.run(ALICE, settle(Settlement.return, 1, 1, 1));
     expect(messages(driver)).toMatchObject({ ready: 2, discarded: 2 });
     expect(driver.bodies(driver.run(ALICE, consume(2)))).toEqual(['c', 'd']);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('refuses what is one too many, but nothing that comes back', () => {
@@ -196,7 +198,7 @@ describe('a queue with a length limit', () => {
     const driver = limited({ maxMessages: 1, overflow: 'reject-publish-dlx' }, { deadLetter });
     expect(outcomes(driver.run(ALICE, enqueue('a'), enqueue('b')))).toEqual([{ kind: 'refused' }]);
     expect(deadLettersOf(driver)).toEqual([{ number: 1, reason: 'maxlen', body: 'b' }]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it.each(['drop-head', 'reject-publish'] as const)('counts only bodies, also after a restore: %s', overflow => {
@@ -208,10 +210,10 @@ describe('a queue with a length limit', () => {
     expect(outcomes(driver.run(ALICE, padded('a'), padded('b')))).toEqual([]);
     driver.restore();
     driver.run(ALICE, padded('c'));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     const kept = overflow === 'drop-head' ? ['b', 'c'] : ['a', 'b'];
     expect(driver.bodies(driver.run(ALICE, consume(1)))).toEqual(kept.map(body => body.repeat(20)));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('counts the whole of a message that arrived before the limit of bytes', () => {
@@ -219,7 +221,7 @@ describe('a queue with a length limit', () => {
     driver.run(ALICE, enqueue('a'.repeat(20)));
     const length = { maxMessages: undefined, maxBytes: 40, overflow: 'drop-head' } as const;
     driver.run(ALICE, declare(QUEUE, { length, revision: 2 }), enqueue('b'.repeat(20)));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(driver.bodies(driver.run(ALICE, consume(1)))).toEqual(['b'.repeat(20)]);
   });
 });

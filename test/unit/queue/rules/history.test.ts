@@ -6,6 +6,7 @@ import { writeAssembledEnqueue, writeEnqueue, writePiece } from '../../../../src
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { historyId } from '../../../../src/queue/commands/histories.ts';
 import type { QueueConfig, Retention } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -19,6 +20,7 @@ import {
   ShardDriver,
   settle,
 } from '../../../harness/queue/shard-driver.ts';
+import { consumerViews } from '../../../harness/queue/shard-views.ts';
 
 const HISTORY = historyId(QUEUE);
 const OTHER = queueId(8);
@@ -39,7 +41,7 @@ const read = (driver: ShardDriver, queue = HISTORY): string[] => {
 };
 const change = (driver: ShardDriver, revision: number, config: Partial<QueueConfig>): void => {
   driver.run(ALICE, declare(QUEUE, { revision, ...config }));
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 };
 const livingBytes = (driver: ShardDriver): number =>
   [...driver.machine.liveReferences(0, Number.MAX_SAFE_INTEGER)]
@@ -57,7 +59,7 @@ describe('the history of a queue', () => {
     expect(read(driver)).toEqual(['a', 'b', 'c']);
     expect(driver.machine.messageCounts).toEqual({ ready: 0, unacked: 0, resting: 0 });
     expect([...driver.machine.queueIds()]).toEqual([QUEUE]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('has a message once that comes back, and not what the queue has refused or had before', () => {
@@ -74,7 +76,7 @@ describe('the history of a queue', () => {
     expect(outcomes(driver.run(ALICE, enqueue('one too many')))).toEqual([{ kind: 'refused' }]);
     driver.run(ALICE, settle(Settlement.return, 1, 1, 1));
     expect(read(driver)).toEqual(['a', 'b']);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('does not have again what comes out of it', () => {
@@ -105,7 +107,7 @@ describe('the history of a queue', () => {
     );
     driver.run(ALICE, get(1, QUEUE, false), settle(Settlement.settle, 1, 1, 1));
     expect(read(driver)).toEqual(['piece']);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.run(ALICE, out =>
       writeCommand(out, { kind: 'delete-queue', queue: QUEUE, ifUnused: false, ifEmpty: false }),
     );
@@ -120,7 +122,7 @@ describe('the history of a queue', () => {
     const driver = keeping(history, 'a', 'b', 'c', 'd');
     expect(read(driver)).toEqual(expected);
     expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 4 });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is for readers alone: no other command can name it', () => {
@@ -157,7 +159,7 @@ describe('the history of a queue', () => {
     expect(effects.queuesDeleted).toMatchObject([{ id: QUEUE }]);
     expect(livingBytes(driver)).toBe(0);
     expect(outcomes(driver.run(BOB, consume(2, { queue: HISTORY })))).toEqual([{ kind: 'no-such-queue' }]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('begins and ends while the queue lives, and goes on behind the offsets that were', () => {
@@ -166,7 +168,7 @@ describe('the history of a queue', () => {
     driver.run(ALICE, enqueue('a'), enqueue('b'));
     driver.run(BOB, consume(1, { queue: HISTORY, offset: { from: 'first' }, deliverThrough: 1 }));
     change(driver, 2, {});
-    expect(driver.machine.consumersOf(BOB, incarnation(1))).toMatchObject([{ state: 'dismissed', unsettled: 1 }]);
+    expect(consumerViews(driver.machine, BOB, incarnation(1))).toMatchObject([{ state: 'dismissed', unsettled: 1 }]);
     expect(outcomes(driver.run(BOB, consume(2, { queue: HISTORY })))).toEqual([{ kind: 'no-such-queue' }]);
     driver.run(ALICE, enqueue('between'));
     driver.restore();
@@ -176,7 +178,7 @@ describe('the history of a queue', () => {
     const effects = driver.run(BOB, consume(3, { queue: HISTORY, offset: { from: 'first' } }));
     expect([driver.bodies(effects), effects.deliveries.offsetAt(0)]).toEqual([['c'], 2]);
     driver.lead(writeContinue);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 5 });
   });
 });

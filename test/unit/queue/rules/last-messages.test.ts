@@ -4,6 +4,7 @@ import { writeCommand, writeContinue } from '../../../../src/queue/commands/comm
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { Deduplication, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -35,7 +36,7 @@ function driverWith(config: Partial<QueueConfig> = {}, more: Partial<Deduplicati
 /** Returns the messages that an entry with these commands hands out. */
 function bodies(driver: ShardDriver, ...writes: Write[]): string[] {
   const found = driver.deliveries(driver.run(ALICE, ...writes)).map(({ body }) => body);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   return found;
 }
 
@@ -133,7 +134,7 @@ it('drops the changes that wait for others first if the queue is too long', () =
   const driver = driverWith({ length: { maxMessages: 1, overflow: 'drop-head' } });
   driver.run(ALICE, send('a1'), send('b1'), consume(1, { prefetch: 2 }));
   driver.run(ALICE, send('b2'), send('c1'));
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 1 });
 });
 

@@ -3,6 +3,7 @@ import { writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -67,7 +68,7 @@ it.each([
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: MANY, behind: MANY, unacked: MANY });
   driver.run(ALICE, limitTo(10, config));
   continueUntil(driver, () => driver.machine.queueCounts(QUEUE)!.ready === 10);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   expect(driver.machine.queueEndings(QUEUE)).toMatchObject({ maxlen: MANY - 10 });
   // The newest messages are left.
   const next = driver.bodies(driver.run(ALICE, settle(Settlement.settle, 1, 1, MANY)));

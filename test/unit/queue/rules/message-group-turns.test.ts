@@ -4,6 +4,7 @@ import { writeCommand, writeContinue } from '../../../../src/queue/commands/comm
 import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -62,7 +63,7 @@ describe('groups with several messages out', () => {
     driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(3) }));
     driver.waitedMs += 60_000;
     driver.lead(writeContinue);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(bodies(driver, consume(4))).toEqual(['a1', 'a2']);
   });
 

@@ -5,6 +5,7 @@ import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/comman
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { groupNumber } from '../../../../src/queue/commands/group-number.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { divide, move } from '../../../harness/queue/moves-driver.ts';
 import {
   ALICE,
@@ -54,7 +55,7 @@ describe('groups of messages', () => {
     expect(bodies(driver, settle(Settlement.settle, 1, 3, 3))).toEqual([]);
     expect(bodies(driver, settle(Settlement.settle, 1, 2, 2))).toEqual(['b2']);
     expect(bodies(driver, settle(Settlement.discard, 1, 1, 1))).toEqual(['a2']);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('keep their order when a message comes back, and over a restart of the replica', () => {
@@ -82,7 +83,7 @@ describe('groups of messages', () => {
     const driver = driverWith();
     driver.run(ALICE, send('a1', 1), send('a2', 1), send('b1', 2), consume(1, { prefetch: 1 }));
     driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE }), send('a3', 1));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(bodies(driver, settle(Settlement.settle, 1, 1, 1))).toEqual(['a3']);
   });
 
@@ -90,7 +91,7 @@ describe('groups of messages', () => {
     const driver = driverWith();
     driver.run(ALICE, send('a1', 1), send('a2', 1), get(1, QUEUE, false, 1), get(1));
     driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE }));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(1) }));
     expect(bodies(driver, consume(2))).toEqual(['a1']);
   });
@@ -121,7 +122,7 @@ describe('rates', () => {
     for (let turn = 0; turn < 100; turn++) {
       count += bodiesAfter(driver, 39).length;
       if (turn % 10 === 0) driver.restore();
-      driver.machine.checkInvariants();
+      checkInvariants(driver.machine);
     }
     expect(count).toBe(40);
   });
@@ -161,7 +162,7 @@ describe('rates', () => {
     const late = { queue: QUEUE, byMs: 100, sentMs: driver.index + driver.waitedMs, groups: [1] };
     driver.lead(out => writeCommand(out, { kind: 'delivered-late', ...late }));
     expect(bodies(driver, consume(2))).toEqual([]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(bodiesAfter(driver, 100)).toEqual(['a1']);
   });
 
@@ -204,7 +205,7 @@ describe.each([{}, { fairTurns: true }])('groups with %j', config => {
     driver.restore();
     expect(bodies(driver, consume(1))).toEqual(['a1', 'b1']);
     expect(bodies(driver, settle(Settlement.settle, 1, 1, 2))).toEqual(['a2']);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it.each([
@@ -224,7 +225,7 @@ describe.each([{}, { fairTurns: true }])('groups with %j', config => {
     to.run(ALICE, send('a2', ONE), send('b1', OTHER), send('c1', 7));
     to.restore();
     expect(bodies(to, consume(1))).toEqual(left === NARROW ? ['c1'] : ['b1', 'c1']);
-    to.machine.checkInvariants();
+    checkInvariants(to.machine);
   });
 
   it('lose their oldest message at a length limit, also if it waits for its group', () => {

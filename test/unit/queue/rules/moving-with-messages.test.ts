@@ -8,6 +8,7 @@ import { HELD_GROUPS_MAX } from '../../../../src/queue/commands/limits.ts';
 import { withPartition } from '../../../../src/queue/commands/partition-numbers.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   adopt,
   count,
@@ -112,7 +113,7 @@ describe('a queue that moves with its messages', () => {
     from.restore();
     from.lead(ended);
     from.restore();
-    from.machine.checkInvariants();
+    checkInvariants(from.machine);
     expect([left(), readyOf(from)]).toEqual([[], undefined]);
     expect(outcomes(from.run(ALICE, enqueue('d')))).toEqual([{ kind: 'moving' }]);
     expect(to.machine.queueTraffic(QUEUE)).toMatchObject({ published: 0, delivered: 1 });
@@ -240,7 +241,7 @@ describe('a queue that moves with its messages', () => {
     expect([readyOf(from), readyOf(to)]).toEqual([2, 0]);
     to.run(ALICE, enqueue('d'));
     to.restore();
-    to.machine.checkInvariants();
+    checkInvariants(to.machine);
   });
 
   describe.each<[string, Partial<QueueConfig>]>([
@@ -254,9 +255,9 @@ describe('a queue that moves with its messages', () => {
         writeEnqueue(out, [QUEUE], { ...message(body), messageGroups: [{ header: 'g', number: messageGroup }] });
     const got = (shard: ShardDriver, ...writes: Write[]): string[] => {
       const bodies = shard.bodies(shard.run(ALICE, ...writes));
-      shard.machine.checkInvariants();
+      checkInvariants(shard.machine);
       shard.restore();
-      shard.machine.checkInvariants();
+      checkInvariants(shard.machine);
       return bodies;
     };
 

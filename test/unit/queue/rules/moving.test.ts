@@ -13,6 +13,7 @@ import { moveNumberOf } from '../../../../src/queue/rules/moving.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   adopt,
   count,
@@ -185,7 +186,7 @@ describe('a queue that moves to another shard', () => {
     expect(outcomes(from.run(ALICE, adopt(stateOf(to)), enqueue('a')))).toEqual([]);
     expect(readyOf(from)).toBe(1);
     from.restore();
-    from.machine.checkInvariants();
+    checkInvariants(from.machine);
   });
 
   it.each([
@@ -204,7 +205,7 @@ describe('a queue that moves to another shard', () => {
     expect(outcomes(to.run(ALICE, publish(1, QUEUE, OTHER), publish(2, OTHER, QUEUE)))).toEqual([]);
     expect([readyOf(to, QUEUE), readyOf(to, OTHER)]).toEqual([1, 2]);
     to.run(ALICE, out => writeCommand(out, { kind: 'letters-over', source: SOURCE, through: 9 }));
-    to.machine.checkInvariants();
+    checkInvariants(to.machine);
   });
 
   describe('and its consumers', () => {
@@ -235,12 +236,12 @@ describe('a queue that moves to another shard', () => {
       const { to } = moved({ ...ttl, length: { maxMessages: 0, maxBytes: undefined, overflow: 'drop-head' } });
       const received = [to.run(BOB, ...follow(2)), to.run(BOB, enqueue('a')), to.run(ALICE, enqueue('b'))];
       to.restore();
-      to.machine.checkInvariants();
+      checkInvariants(to.machine);
       expect(received.flatMap(effects => to.bodies(effects))).toEqual([]);
       // Bob has not asked for the consumer 3: its client has gone while the queue was on its way.
       expect(outcomes(to.run(ALICE, count))).toEqual([{ kind: 'counted', ready: 2, consumers: 2 }]);
       expect(to.bodies(to.run(ALICE, ...follow(1)))).toEqual(['a', 'b']);
-      to.machine.checkInvariants();
+      checkInvariants(to.machine);
       expect(to.machine.nextDeadlineMs).toBe(NEVER);
     });
 
@@ -256,7 +257,7 @@ describe('a queue that moves to another shard', () => {
             : out => writeCommand(out, { kind: 'fence', node: BOB, incarnation: incarnation(1) }),
         );
         expect(to.bodies(effects)).toEqual(['a']);
-        to.machine.checkInvariants();
+        checkInvariants(to.machine);
         to.run(ALICE, consume(4));
         expect(readyOf(to)).toBe(0);
       }
@@ -273,7 +274,7 @@ describe('a queue that moves to another shard', () => {
       from.run(ALICE, credit(5), out => writeCommand(out, { kind: 'close', consumer: consumerId(5) }));
       expect(outcomes(from.run(ALICE, count))).toEqual([{ kind: 'counted', ready: 0, consumers: 1 }]);
       from.run(BOB, out => writeCommand(out, { kind: 'delete-queue', queue: QUEUE, ifUnused: false, ifEmpty: false }));
-      from.machine.checkInvariants();
+      checkInvariants(from.machine);
       expect(outcomes(from.run(ALICE, consume(5, NO_CREDIT)))).toEqual([{ kind: 'no-such-queue' }]);
     });
 

@@ -5,6 +5,7 @@ import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { NOTE_BLOCKS_BYTES_MAX } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import type { Notes } from '../../../../src/queue/pages/notes.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -51,10 +52,10 @@ describe('a note', () => {
     expect(notesOf(driver, 2)).toEqual({ progress: '20', annotations: 'why' });
     const [row] = driver.machine.browser.messages(QUEUE, undefined, { countMax: 1, bytesMax: 1 }).messages;
     expect(row!.progress).toEqual({ percent: 10, timeMs: expect.any(Number) });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.run(ALICE, settle(Settlement.settle, WORKER, 2, 2), enqueue('job'));
     expect(notesOf(driver, 3)).toBeUndefined();
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is refused if the consumer does not have the message any more', () => {
@@ -83,6 +84,6 @@ describe('a note', () => {
     driver.restore();
     const deadLetter = driver.machine.deadLetterBox(QUEUE)!.get(1)!;
     expect(textsOf(driver, deadLetter.notes)).toEqual({ progress: '80', annotations: undefined });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 });

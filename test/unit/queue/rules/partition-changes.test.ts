@@ -6,6 +6,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -60,7 +61,7 @@ describe('a partition that takes over messages from another one', () => {
     expect(bodies(shard, told({ entry: 7, groups: [] }))).toBe(1);
     expect(shard.machine.parts.of(QUEUE).isHolding).toBe(false);
     expect([...shard.machine.parts.holders()]).toEqual([]);
-    shard.machine.checkInvariants();
+    checkInvariants(shard.machine);
   });
 
   it('delivers nothing while any group may have messages in the other partition', () => {
@@ -181,7 +182,7 @@ it.each([{}, { groupConcurrency: 2 }])(
     shard.run(ALICE, told({ groups: [1, 2], entry: 6 }));
     shard.restore();
     expect(shard.bodies(shard.run(ALICE, consume(1)))).toEqual([]);
-    shard.machine.checkInvariants();
+    checkInvariants(shard.machine);
     expect(shard.bodies(shard.run(ALICE, told({ groups: [1], entry: 7 })))).toEqual(['b']);
   },
 );

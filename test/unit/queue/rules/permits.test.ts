@@ -8,6 +8,7 @@ import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts
 import type { LimitUse } from '../../../../src/queue/rules/permits.ts';
 import { Wish } from '../../../../src/queue/state/permits.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -21,6 +22,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const TERM = 5;
 
@@ -38,7 +40,7 @@ function limited(config: Partial<QueueConfig> = {}, ...writes: readonly Write[])
 
 function permit(driver: ShardDriver, count = 1, term = TERM): ShardEffects {
   const effects = driver.run(BOB, command({ kind: 'give-permits', term, to: QUEUE, count }));
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   return effects;
 }
 
@@ -97,7 +99,7 @@ it('refuses permits of an earlier term', () => {
 function wait(driver: ShardDriver, ms: number): void {
   driver.waitedMs += ms;
   driver.run(ALICE);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 }
 
 it('keeps permits for a moment for clients that ask with get, and then frees them for other queues', () => {
@@ -147,7 +149,7 @@ it('lets a message with a TTL of 0 wait half a second for its permit, if a consu
   expect(driver.bodies(permit(driver, 2))).toEqual(['a']);
   driver.run(ALICE, settle(Settlement.settle, 1, 1, 1), enqueue('no permit'));
   wait(driver, 500);
-  expect(driver.machine.overview().messages).toMatchObject({ expired: 2, ready: 0 });
+  expect(shardOverview(driver.machine).messages).toMatchObject({ expired: 2, ready: 0 });
 });
 
 it.each([{ maxMessages: 0 }, { maxBytes: 0 }])('keeps a message for each consumer with room, above %j', limit => {
@@ -158,7 +160,7 @@ it.each([{ maxMessages: 0 }, { maxBytes: 0 }])('keeps a message for each consume
   expect(driver.bodies(permit(driver, 5))).toEqual(['a', 'b']);
   driver.run(ALICE, command({ kind: 'cancel', consumer: consumerId(2) }));
   driver.run(ALICE, enqueue('no room'));
-  expect(driver.machine.overview().messages).toMatchObject({ discarded: 3, ready: 0 });
+  expect(shardOverview(driver.machine).messages).toMatchObject({ discarded: 3, ready: 0 });
 });
 
 it('asks for a permit only when the circuit breaker would deliver', () => {

@@ -5,6 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -45,7 +46,7 @@ class Regrouped {
 
   run(...writes: Write[]): string[] {
     const bodies = this.driver.bodies(this.driver.run(ALICE, ...writes));
-    this.driver.machine.checkInvariants();
+    checkInvariants(this.driver.machine);
     return bodies;
   }
 }

@@ -1,7 +1,9 @@
 import { expect, it } from 'vitest';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import type { KnownEnd } from '../../../../src/queue/commands/message-status.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { ALICE, declare, QUEUE, ShardDriver } from '../../../harness/queue/shard-driver.ts';
+import { statusOfId } from '../../../harness/queue/shard-views.ts';
 
 const HOUR_MS = 3_600_000;
 
@@ -12,7 +14,7 @@ function driverWith(isTracked = true): ShardDriver {
   return driver;
 }
 
-const nowOf = ({ machine }: ShardDriver): number => machine.browser.statusOf(QUEUE, [0, 0, 0])!.knownSinceMs;
+const nowOf = ({ machine }: ShardDriver): number => statusOfId(machine, QUEUE, [0, 0, 0])!.knownSinceMs;
 
 const endOf = (number: number, atMs: number, reason?: string): KnownEnd => ({
   digest: [number * 65_537, number, 1],
@@ -51,7 +53,7 @@ it.each([false, true])(
     for (const page of pagesIn(first, areAttempts)) remember(second, page, areAttempts);
     expect(pagesIn(second, areAttempts).flat()).toEqual(ends);
     expect(pagesIn(second, !areAttempts).flat()).toEqual([]);
-    second.machine.checkInvariants();
+    checkInvariants(second.machine);
   },
 );
 
@@ -60,7 +62,7 @@ it('keeps the time of an end, and forgets it when that time is over', () => {
   const atMs = nowOf(driver) - HOUR_MS / 2;
   const [over, known] = [endOf(1, atMs - HOUR_MS), endOf(2, atMs)];
   remember(driver, [over, known]);
-  const states = () => [over, known].map(({ digest }) => driver.machine.browser.statusOf(QUEUE, digest));
+  const states = () => [over, known].map(({ digest }) => statusOfId(driver.machine, QUEUE, digest));
   expect(states()).toMatchObject([{ state: 'unknown' }, { state: 'done', atMs, knownSinceMs: atMs }]);
   driver.waitedMs += HOUR_MS / 2;
   remember(driver, []);

@@ -4,6 +4,7 @@ import { ResultMode, TRACKED_ID } from '../../../../src/message/message-block.ts
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -15,6 +16,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { statusOfId } from '../../../harness/queue/shard-views.ts';
 
 const HOUR_MS = 3_600_000;
 const WORKER = 1;
@@ -68,9 +70,9 @@ it('stores a result under an id without a message, and gives each write a new ve
   driver.run(ALICE, give(1, ResultMode.kept));
   driver.restore();
   expect(versions(driver, 1, 2, 3)).toEqual([2, 1, undefined]);
-  expect(driver.machine.browser.statusOf(QUEUE, idOf(1))).toMatchObject({ state: 'unknown' });
+  expect(statusOfId(driver.machine, QUEUE, idOf(1))).toMatchObject({ state: 'unknown' });
   expect(driver.machine.messageCounts).toMatchObject({ ready: 0, unacked: 0 });
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('keeps a final result until it is deleted', () => {
@@ -84,7 +86,7 @@ it('keeps a final result until it is deleted', () => {
   expect(versions(driver, 1)).toEqual([undefined]);
   driver.run(ALICE, give(1, ResultMode.kept));
   expect(versions(driver, 1)).toEqual([2]);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('keeps it when a message with its id arrives, or is delivered again', () => {
@@ -92,7 +94,7 @@ it('keeps it when a message with its id arrives, or is delivered again', () => {
   driver.run(ALICE, give(1, ResultMode.kept), consume(WORKER), send(1));
   driver.run(ALICE, settle(Settlement.return, WORKER, 1, 1));
   expect(versions(driver, 1)).toEqual([0]);
-  expect(driver.machine.browser.statusOf(QUEUE, idOf(1))).toMatchObject({ resultAt: 0 });
+  expect(statusOfId(driver.machine, QUEUE, idOf(1))).toMatchObject({ resultAt: 0 });
 });
 
 it('reads and deletes the result of a message, too', () => {
@@ -112,7 +114,7 @@ it('deletes the results that were written longest ago, by their number and by th
   driver.waitedMs += HOUR_MS / 2 + 10;
   driver.lead(writeContinue);
   expect(versions(driver, 1, 2, 3)).toEqual([undefined, undefined, 3]);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('stores no result in a queue without x-track', () => {

@@ -3,6 +3,7 @@ import { consumerId } from '../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -17,6 +18,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 /** `count` messages, all of them with consumer 1 of Alice. */
 function heldByAlice(count: number): ShardDriver {
@@ -40,7 +42,7 @@ function finish(driver: ShardDriver): number {
   let turns = 0;
   for (; driver.machine.continuationWanted; turns++) {
     driver.lead(writeContinue);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   }
   return turns;
 }
@@ -95,7 +97,7 @@ describe('a delivery that has reached no client', () => {
     driver.run(ALICE, declare(), consume(1, { deliverThrough: 3 }));
     publish(driver, 4);
     driver.run(ALICE, withdraw(2, 3));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     const deliveries = driver.deliveries(driver.run(BOB, consume(1)));
     expect(deliveries.map(({ body, redelivered }) => [body, redelivered])).toEqual([
       ['2', false],
@@ -103,7 +105,7 @@ describe('a delivery that has reached no client', () => {
       ['4', false],
     ]);
     driver.run(ALICE, settle(Settlement.settle, 1, 1, 1));
-    expect(driver.machine.overview().messages).toMatchObject({ settled: 1, checkedOut: 3 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ settled: 1, checkedOut: 3 });
   });
 
   it('uses its number up, and with it all credit that was given, so that a later delivery cannot be taken for it', () => {
@@ -164,13 +166,13 @@ describe('settling', () => {
     const driver = heldByAlice(2);
     driver.run(ALICE, settle(Settlement.settle, 1, 1, 1), settle(Settlement.settle, 1, 1, 1));
     driver.run(ALICE, settle(Settlement.settle, 1, 9, 9), settle(Settlement.settle, 4, 1, 1));
-    expect(driver.machine.overview().messages).toMatchObject({ settled: 1, checkedOut: 1, ignoredSettlements: 3 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ settled: 1, checkedOut: 1, ignoredSettlements: 3 });
   });
 
   it('a discarded message is gone and counted as such', () => {
     const driver = heldByAlice(2);
     const effects = driver.run(ALICE, settle(Settlement.discard, 1, 1, 2));
-    expect(driver.machine.overview().messages).toMatchObject({ discarded: 2, checkedOut: 0 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ discarded: 2, checkedOut: 0 });
     expect(effects.bodiesReleased.entries).toEqual([2]);
   });
 
@@ -178,9 +180,12 @@ describe('settling', () => {
     const driver = heldByAlice(2.5 * STEP_SHARES.settlements);
     const effects = driver.run(ALICE, settle(Settlement.settle, 1, 1, 2.5 * STEP_SHARES.settlements));
     expect(effects.continuationWanted).toBe(true);
-    expect(driver.machine.overview().messages.settled).toBe(STEP_SHARES.settlements);
+    expect(shardOverview(driver.machine).messages.settled).toBe(STEP_SHARES.settlements);
     expect(finish(driver)).toBe(2);
-    expect(driver.machine.overview().messages).toMatchObject({ settled: 2.5 * STEP_SHARES.settlements, checkedOut: 0 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({
+      settled: 2.5 * STEP_SHARES.settlements,
+      checkedOut: 0,
+    });
   });
 
   it('is not overtaken by the end of its consumer or of its node', () => {
@@ -194,7 +199,7 @@ describe('settling', () => {
           writeCommand(out, { kind: 'fence', node: ALICE, incarnation: driver.sender(ALICE).incarnation }),
         );
       finish(driver);
-      expect(driver.machine.overview().messages).toMatchObject({ settled: count - 1, ready: 1, checkedOut: 0 });
+      expect(shardOverview(driver.machine).messages).toMatchObject({ settled: count - 1, ready: 1, checkedOut: 0 });
     }
   });
 
@@ -213,9 +218,9 @@ describe('settling', () => {
         driver.lead(writeContinue);
         driver.restore();
       }
-      const { ready, ignoredSettlements } = driver.machine.overview().messages;
+      const { ready, ignoredSettlements } = shardOverview(driver.machine).messages;
       expect([name, ready, ignoredSettlements]).toEqual([name, 4, name === 'close' ? 0 : 1]);
-      driver.machine.checkInvariants();
+      checkInvariants(driver.machine);
     }
   });
 
@@ -227,7 +232,7 @@ describe('settling', () => {
     const { answers } = driver.run(ALICE, writeClose1, get(1));
     expect(answers[0]!.outcomes).toMatchObject([{ outcome: { kind: 'consumer-exists' } }]);
     finish(driver);
-    expect(driver.machine.overview().messages).toMatchObject({ ready: 4, checkedOut: 0 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ ready: 4, checkedOut: 0 });
   });
 
   it('keeps no more than a page for one delivery that is never settled', () => {

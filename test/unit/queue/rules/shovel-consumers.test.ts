@@ -7,6 +7,7 @@ import { writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -75,7 +76,7 @@ it.each([
   const three = ['a', 'b', 'c'].map(body => enqueue(body));
   driver.run(ALICE, declare(QUEUE, config), ...three, consume(1, { tag: SHARED_WEBHOOK_TAG }));
   expect(driver.bodies(driver.run(ALICE, giveBack(Settlement.released, 1, 1, reason)))).toEqual(bodies);
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it.each([

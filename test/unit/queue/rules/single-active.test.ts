@@ -4,6 +4,7 @@ import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import { expectToReach } from '../../../harness/expect-to-reach.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -17,6 +18,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { consumerViews, shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const cancel =
   (consumer: number): Write =>
@@ -40,9 +42,9 @@ function alone(...writes: Write[]): ShardDriver {
 }
 
 const statesOf = (driver: ShardDriver, node: NodeId = ALICE): string[] =>
-  driver.machine
-    .consumersOf(node, driver.sender(node).incarnation)
-    .map(({ consumer, state }) => `${consumer} ${state}`);
+  consumerViews(driver.machine, node, driver.sender(node).incarnation).map(
+    ({ consumer, state }) => `${consumer} ${state}`,
+  );
 const servedBy = (driver: ShardDriver, ...writes: Write[]): number[] =>
   driver.deliveries(driver.run(BOB, ...writes)).map(({ consumer }) => consumer);
 
@@ -56,7 +58,7 @@ describe('a queue with a single active consumer', () => {
   it('holds its messages back when the active one has no credit', () => {
     const driver = alone(consume(1, { prefetch: 1 }), consume(2));
     expect(servedBy(driver, enqueue('a'), enqueue('b'))).toEqual([1]);
-    expect(driver.machine.overview().queues).toMatchObject([{ ready: 1, unacked: 1, consumers: 2 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ ready: 1, unacked: 1, consumers: 2 }]);
   });
 
   it('passes over consumers whose clients are suspended, and takes them up again in their order', () => {
@@ -66,7 +68,7 @@ describe('a queue with a single active consumer', () => {
     expect(statesOf(driver)).toEqual(['1 active', '2 waiting']);
     driver.run(ALICE, consume(3), consume(4));
     expect(statesOf(driver)).toEqual(['1 waiting', '2 waiting', '3 active', '4 waiting']);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.restore();
     driver.run(ALICE, cancel(3));
     expect(statesOf(driver)).toContain('4 active');
@@ -75,7 +77,7 @@ describe('a queue with a single active consumer', () => {
     const room = { prefetch: 0, deliverThrough: 9, bytesThrough: 999 };
     driver.run(ALICE, out => writeCommand(out, { kind: 'credit', consumer: consumerId(2), ...room }));
     expect(servedBy(driver, enqueue('a'))).toEqual([2]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('does not take up a suspended consumer again that has gone and is not removed yet', () => {
@@ -85,11 +87,11 @@ describe('a queue with a single active consumer', () => {
     driver.run(ALICE, declare(QUEUE, { singleActive: true }), consume(1, delayed), consume(2, delayed));
     driver.run(ALICE, declare(other), consume(9, { queue: other }), enqueue('a', other));
     driver.run(ALICE, settle(Settlement.settle, 9, 1, 1), release(1), consume(3));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.lead(goOn);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(statesOf(driver)).toEqual(['2 waiting', '3 active', '9 active']);
-    expect(driver.machine.overview().queues).toMatchObject([{ consumers: 2 }, { consumers: 1 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ consumers: 2 }, { consumers: 1 }]);
   });
 
   it('goes on at once with the next when the active one is cancelled: by priority, then by age', () => {
@@ -111,7 +113,7 @@ describe('a queue with a single active consumer', () => {
   it('leaves with a cancelled consumer what it holds, and gives what it returns to the next', () => {
     const driver = alone(consume(1), consume(2), enqueue('a'), enqueue('b'));
     driver.run(ALICE, cancel(1), enqueue('c'));
-    expect(driver.machine.overview().queues).toMatchObject([{ unacked: 3 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ unacked: 3 }]);
     const returned = driver.deliveries(driver.run(ALICE, settle(Settlement.return, 1, 2, 2)));
     expect(returned).toMatchObject([{ consumer: 2, body: 'b', redelivered: true }]);
     // The end of the first consumer activates no other one.
@@ -150,10 +152,10 @@ describe('a queue with a single active consumer', () => {
     const begun = end(driver);
     expect(begun.deliveries.length).toBe(0);
     expect(begun.continuationWanted).toBe(true);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.restore();
     const bodies = driver.bodies(driver.lead(goOn)).concat(driver.bodies(driver.lead(goOn)));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(bodies).toHaveLength(count + 1);
     expect(bodies.indexOf('new')).toBe(count);
   });
@@ -190,9 +192,9 @@ describe('a queue with a single active consumer', () => {
       { consumers: 2 },
     ]);
     driver.run(ALICE, release(1));
-    expect(driver.machine.overview().queues).toHaveLength(1);
+    expect(shardOverview(driver.machine).queues).toHaveLength(1);
     driver.run(ALICE, release(2));
-    expect(driver.machine.overview().queues).toEqual([]);
+    expect(shardOverview(driver.machine).queues).toEqual([]);
   });
 
   it('tells those who wait, too, when it is deleted', () => {
@@ -201,7 +203,7 @@ describe('a queue with a single active consumer', () => {
       writeCommand(out, { kind: 'delete-queue', queue: QUEUE, ifUnused: false, ifEmpty: false }),
     );
     expect(effects.consumersCancelled.map(({ consumer }) => consumer)).toEqual([1, 2]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('refuses an exclusive consumer, and lets anybody get a message', () => {

@@ -4,6 +4,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { countOf, NEVER_FAILED } from '../../../../src/queue/commands/limits.ts';
 import type { LengthLimit, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -41,7 +42,7 @@ function queueWith(config: Partial<QueueConfig>, ...writes: readonly Write[]): S
 }
 
 const rest = (driver: ShardDriver): string[] => {
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   return driver.bodies(driver.run(BOB, consume(1)));
 };
 
@@ -74,7 +75,7 @@ it('keeps the id of a message that an operator has corrected', () => {
   driver.run(BOB, settle(Settlement.settle, 1, 2, 2));
   driver.run(ALICE, send('a, another job'));
   expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ unacked: 1 });
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('keeps more messages of a backup than its limit allows, until they have left', () => {

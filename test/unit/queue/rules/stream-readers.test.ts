@@ -5,7 +5,7 @@ import { writeCommand, writeContinue } from '../../../../src/queue/commands/comm
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { READERS_MAX, STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
 import type { StreamOffset } from '../../../../src/queue/commands/stream-offset.ts';
-import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   BOB,
@@ -19,10 +19,12 @@ import {
   outcomes,
   publish,
   QUEUE,
+  restoreMachine,
   ShardDriver,
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { consumerViews, shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const FIRST: StreamOffset = { from: 'first' };
 const read = (consumer: number, offset: StreamOffset = FIRST, prefetch = 0): Write =>
@@ -43,7 +45,7 @@ const countOf = (driver: ShardDriver): unknown =>
   outcomes(driver.run(BOB, out => writeCommand(out, { kind: 'count', queue: QUEUE })))[0];
 const kept = (driver: ShardDriver): string[] => driver.bodies(driver.run(ALICE, read(900 + driver.index)));
 const cursorOf = (driver: ShardDriver): (number | undefined)[] =>
-  driver.machine.consumersOf(ALICE, incarnation(1)).map(({ cursor }) => cursor);
+  consumerViews(driver.machine, ALICE, incarnation(1)).map(({ cursor }) => cursor);
 
 describe('a stream', () => {
   it('gives every reader every message, and keeps it whatever they make of it', () => {
@@ -55,7 +57,7 @@ describe('a stream', () => {
     expect(driver.deliveries(driver.run(BOB, enqueue('c'))).map(({ consumer }) => consumer)).toEqual([1, 2]);
     expect(countOf(driver)).toEqual({ kind: 'counted', ready: 3, consumers: 2 });
     expect(kept(driver)).toEqual(['a', 'b', 'c']);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it.each<[string, StreamOffset | undefined, string[]]>([
@@ -120,7 +122,7 @@ describe('a stream', () => {
     const driver = stream({ maxAgeMs: 50 }, 'a', 'b', 'c');
     driver.run(ALICE, read(1, FIRST, 2));
     const pages = dump(driver.machine, driver.index);
-    driver.machine = ShardMachine.restore(pages, { term: 1, index: driver.index });
+    driver.machine = restoreMachine(pages, { term: 1, index: driver.index });
     expectEqualPages(dump(driver.machine, driver.index), pages);
     expect(cursorOf(driver)).toEqual([2]);
     const held = driver.machine.unsettledAfter(ALICE, incarnation(1), consumerId(1), 0)!;
@@ -140,7 +142,7 @@ describe('a stream', () => {
     );
     expect(gone.consumersCancelled).toHaveLength(1);
     expect(gone.bodiesReleased.entries).toHaveLength(1);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 });
 
@@ -156,7 +158,7 @@ describe('what a stream keeps', () => {
     expect(kept(driver)).toEqual(['c', 'd']);
     driver.run(BOB, enqueue('e'.repeat(500)));
     expect(countOf(driver)).toMatchObject({ ready: 1 });
-    expect(driver.machine.overview().messages).toMatchObject({ enqueued: 5, ready: 1, expired: 4 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ enqueued: 5, ready: 1, expired: 4 });
   });
 
   it('is everything without a limit', () => {
@@ -186,7 +188,7 @@ describe('what a stream keeps', () => {
     expect(one.bodiesReleased.entries).toEqual([]);
     const other = driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(2) }));
     expect(other.bodiesReleased.entries).toHaveLength(1);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('passes readers over what they have not read in time', () => {
@@ -206,7 +208,7 @@ describe('what a stream keeps', () => {
     driver.run(BOB, enqueue('c'));
     const next = driver.run(ALICE, settle(Settlement.settle, 1, 1, 1));
     expect([driver.bodies(next), [...next.deliveries.offsets.values()]]).toEqual([['c'], [2]]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 });
 
@@ -217,13 +219,13 @@ describe('what waits for its share of an entry', () => {
     driver.run(BOB, declare(QUEUE, { stream: { maxAgeMs: 1_000 } }));
     driver.run(BOB, ...Array.from({ length: STEP_SHARES.deliveries / 2 }, (_, n) => enqueue(`${n}`)));
     driver.run(ALICE, ...[1, 2, 3].map(id => consume(id, { offset: FIRST })));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     expect(driver.machine.continuationWanted).toBe(true);
     driver.waitedMs += 2_000;
     driver.lead(writeContinue);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
     driver.run(BOB, enqueue('x'));
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('may be too old when another queue had the share', () => {
@@ -235,7 +237,7 @@ describe('what waits for its share of an entry', () => {
     driver.run(ALICE, consume(2, { queue: other }), enqueue('a'));
     driver.waitedMs += 2_000;
     driver.lead(writeContinue);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('may be too old when credit comes with settlements that were left over', () => {
@@ -248,7 +250,7 @@ describe('what waits for its share of an entry', () => {
     driver.run(ALICE, settle(Settlement.settle, 1, 1, STEP_SHARES.deliveries + 1));
     driver.waitedMs += 2_000;
     driver.lead(writeContinue);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 });
 
@@ -261,7 +263,7 @@ describe('readers of a stream', () => {
     const served = driver.deliveries(driver.run(BOB, enqueue('b'), enqueue('c'))).map(({ consumer }) => consumer);
     expect(served.slice(0, 4).sort()).toEqual([1, 2, 3, 4]);
     expect(served.slice(4).sort()).toEqual([1, 2, 3]);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('are no more than there may be', () => {

@@ -6,6 +6,7 @@ import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/comman
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { END_TEXTS_MAX } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -17,6 +18,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { statusOfId } from '../../../harness/queue/shard-views.ts';
 
 const HOUR_MS = 3_600_000;
 const WORKER = 1;
@@ -33,7 +35,7 @@ function driverWith(config: Partial<QueueConfig> = {}): ShardDriver {
   return driver;
 }
 
-const stateOf = ({ machine }: ShardDriver, number: number) => machine.browser.statusOf(QUEUE, idOf(number))!;
+const stateOf = ({ machine }: ShardDriver, number: number) => statusOfId(machine, QUEUE, idOf(number))!;
 
 function cancel(driver: ShardDriver, number: number) {
   const [answer] = outcomes(
@@ -117,7 +119,7 @@ describe('the state of a message by its id', () => {
     expect(attempts()).toEqual([]);
     const earlier = { attempts: failed, ends: [{ state: 'done', attempts: 3, worker: 'pay-2' }] };
     expect(driver.machine.browser.earlierRecords(QUEUE, idOf(1))).toMatchObject(earlier);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is that of the message that came last, whichever of two ends first', () => {
@@ -182,7 +184,7 @@ describe('the result of a message', () => {
     // Celery gives results after the acknowledgement, too.
     driver.run(ALICE, give(BY_ID, 2));
     expect(resultOf(driver, 2)).toBe(1);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is that of the present attempt and the present message', () => {
@@ -239,7 +241,7 @@ describe('the result of a message', () => {
     driver.lead(out => writeCommand(out, { kind: 'cut-histories', through }));
     expect([1, 2].map(number => resultOf(driver, number))).toEqual([undefined, 1]);
     expect(driver.machine.historyBytes).toBe(0);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 
   it('is deleted after the time for which ends are known, and with the queue', () => {
@@ -253,7 +255,7 @@ describe('the result of a message', () => {
     driver.run(ALICE, send(2), give(BY_ID, 2), out =>
       writeCommand(out, { kind: 'delete-queue', queue: QUEUE, ifUnused: false, ifEmpty: false }),
     );
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 });
 
@@ -285,6 +287,6 @@ describe('cancelling', () => {
     driver.run(ALICE, settle(Settlement.return, WORKER, 2, 2));
     expect(stateOf(driver, 1)).toMatchObject({ state: 'cancelled', isCancelled: false });
     expect(driver.machine.queueCounts(QUEUE)).toMatchObject({ ready: 1, unacked: 0 });
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   });
 });

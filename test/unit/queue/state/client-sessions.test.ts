@@ -12,6 +12,7 @@ import {
   ShardDriver,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { consumerViews, shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const count: Write = out => writeCommand(out, { kind: 'count', queue: QUEUE });
 const fence =
@@ -27,7 +28,7 @@ describe('a publisher session', () => {
     const again = driver.apply(batch);
     expect(again.answers).toEqual(first.answers);
     expect(again.answers).toMatchObject([{ node: ALICE, throughSequence: 3 }]);
-    expect(driver.machine.overview().messages.enqueued).toBe(1);
+    expect(shardOverview(driver.machine).messages.enqueued).toBe(1);
   });
 
   it('executes only what is new of a batch that overlaps the last one', () => {
@@ -35,7 +36,7 @@ describe('a publisher session', () => {
     driver.run(ALICE, declare(), enqueue('a'));
     const effects = driver.apply(driver.batchAt(ALICE, 2, [enqueue('a'), enqueue('b')]));
     expect(effects.answers).toMatchObject([{ throughSequence: 3, outcomes: [] }]);
-    expect(driver.machine.overview().messages.enqueued).toBe(2);
+    expect(shardOverview(driver.machine).messages.enqueued).toBe(2);
   });
 
   it('refuses a batch with a gap before it, and tells which sequence it wants', () => {
@@ -44,7 +45,7 @@ describe('a publisher session', () => {
     const effects = driver.apply(driver.batchAt(ALICE, 4, [enqueue('c')]));
     expect(effects.refusals).toEqual([{ reason: 'gap', node: ALICE, incarnation: 1, expectedSequence: 3 }]);
     expect(effects.answers).toEqual([]);
-    expect(driver.machine.overview().messages.enqueued).toBe(1);
+    expect(shardOverview(driver.machine).messages.enqueued).toBe(1);
   });
 
   it('keeps outcomes until the sender has seen them', () => {
@@ -64,7 +65,7 @@ describe('a publisher session', () => {
     );
     const effects = driver.run(ALICE, declare(), enqueue('lost', absent), enqueue('kept', QUEUE, absent));
     expect(effects.answers[0]?.outcomes).toEqual([{ sequence: 2, outcome: { kind: 'no-such-queue' } }]);
-    expect(driver.machine.overview().messages.enqueued).toBe(1);
+    expect(shardOverview(driver.machine).messages.enqueued).toBe(1);
   });
 
   it('refuses a message if the shard knows nothing of one of its queues', () => {
@@ -72,7 +73,7 @@ describe('a publisher session', () => {
     const unknown = 99 as never;
     const effects = driver.run(ALICE, declare(), enqueue('alone', unknown), enqueue('both', QUEUE, unknown));
     expect(effects.answers[0]?.outcomes.map(({ outcome }) => outcome.kind)).toEqual(['moving', 'moving']);
-    expect(driver.machine.overview().messages.enqueued).toBe(0);
+    expect(shardOverview(driver.machine).messages.enqueued).toBe(0);
   });
 
   it('belongs to one incarnation: the next one begins with sequence 1', () => {
@@ -92,8 +93,8 @@ describe('a fenced incarnation', () => {
     driver.run(BOB, consume(1));
     const effects = driver.lead(fence(1));
     expect(driver.deliveries(effects)).toMatchObject([{ node: BOB, body: 'a', redelivered: true }]);
-    expect(driver.machine.consumersOf(ALICE, incarnation(1))).toEqual([]);
-    expect(driver.machine.overview().sessions).toBe(1);
+    expect(consumerViews(driver.machine, ALICE, incarnation(1))).toEqual([]);
+    expect(shardOverview(driver.machine).sessions).toBe(1);
   });
 
   it('is refused for ever, and so are those before it', () => {
@@ -106,6 +107,6 @@ describe('a fenced incarnation', () => {
     expect(driver.run(ALICE, enqueue('late')).refusals).toMatchObject([{ reason: 'fenced' }]);
     driver.restart(ALICE);
     expect(outcomes(driver.run(ALICE, enqueue('new')))).toEqual([]);
-    expect(driver.machine.overview().messages.enqueued).toBe(1);
+    expect(shardOverview(driver.machine).messages.enqueued).toBe(1);
   });
 });

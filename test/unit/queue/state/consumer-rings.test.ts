@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { consumerId } from '../../../../src/lib/ids.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -12,6 +13,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const credit =
   (consumer: number, deliverThrough: number): Write =>
@@ -74,10 +76,10 @@ describe('consumers with priorities', () => {
             expect(priorities.get(consumer)).toBe(Math.max(...free));
             holding.set(consumer, number);
           }
-          driver.machine.checkInvariants();
+          checkInvariants(driver.machine);
         }
         const isAnybodyFree = holding.size < priorities.size;
-        if (isAnybodyFree) expect(driver.machine.overview().queues).toMatchObject([{ ready: 0 }]);
+        if (isAnybodyFree) expect(shardOverview(driver.machine).queues).toMatchObject([{ ready: 0 }]);
       }),
     );
   });

@@ -17,6 +17,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { consumerViews, shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const cancel =
   (consumer: number): Write =>
@@ -127,9 +128,9 @@ describe('consumers', () => {
     const driver = new ShardDriver();
     driver.run(ALICE, declare(), consume(1), enqueue('a'), enqueue('b'));
     driver.run(ALICE, cancel(1), enqueue('c'));
-    expect(driver.machine.overview().queues).toMatchObject([{ ready: 1, unacked: 2, consumers: 0 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ ready: 1, unacked: 2, consumers: 0 }]);
     driver.run(ALICE, settle(Settlement.settle, 1, 1, 1), release(1));
-    expect(driver.machine.consumersOf(ALICE, driver.sender(ALICE).incarnation)).toEqual([]);
+    expect(consumerViews(driver.machine, ALICE, driver.sender(ALICE).incarnation)).toEqual([]);
     const deliveries = driver.deliveries(driver.run(BOB, consume(1)));
     expect(deliveries).toMatchObject([
       { body: 'b', redelivered: true },
@@ -144,9 +145,9 @@ describe('get', () => {
     driver.run(ALICE, declare(), enqueue('a'), enqueue('b'));
     const effects = driver.run(ALICE, get(5));
     expect(outcomes(effects)).toMatchObject([{ kind: 'message', number: 1, deliveryCount: 0, readyLeft: 1 }]);
-    expect(driver.machine.overview().queues).toMatchObject([{ ready: 1, unacked: 1, consumers: 0 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ ready: 1, unacked: 1, consumers: 0 }]);
     driver.run(ALICE, settle(Settlement.settle, 5, 1, 1));
-    expect(driver.machine.overview().queues).toMatchObject([{ ready: 1, unacked: 0 }]);
+    expect(shardOverview(driver.machine).queues).toMatchObject([{ ready: 1, unacked: 0 }]);
   });
 
   it('sees what the same channel published just before', () => {
@@ -161,10 +162,10 @@ describe('get', () => {
     const driver = new ShardDriver();
     driver.run(ALICE, declare(), enqueue('a'));
     driver.run(ALICE, get(5, QUEUE, true));
-    expect(driver.machine.overview().messages).toMatchObject({ checkedOut: 1, settled: 0 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ checkedOut: 1, settled: 0 });
     driver.sender(ALICE).seenThrough = 3;
     driver.run(ALICE);
-    expect(driver.machine.overview().messages).toMatchObject({ checkedOut: 0, settled: 1 });
+    expect(shardOverview(driver.machine).messages).toMatchObject({ checkedOut: 0, settled: 1 });
   });
 
   it('under the id of a consumer, or of a getter of another queue, is refused', () => {

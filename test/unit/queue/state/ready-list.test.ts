@@ -8,6 +8,7 @@ import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CHUNK_REFERENCES } from '../../../../src/queue/commands/limits.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -46,7 +47,7 @@ it('finds the next message at once, however many have come and gone behind the f
       'last',
     ]);
     expect(asked).toBeLessThan(3 * CHUNK_REFERENCES);
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   }
 });
 
@@ -152,7 +153,7 @@ function keepsOrder(seed: number, maxPriority: number | undefined): void {
       driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE }));
       waiting = [];
     }
-    driver.machine.checkInvariants();
+    checkInvariants(driver.machine);
   }
   const straight = dump(driver.machine, driver.index);
   driver.restore();

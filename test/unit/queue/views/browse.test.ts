@@ -16,6 +16,7 @@ import {
   settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
+import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 function queueWith(config: Partial<QueueConfig>, ...writes: readonly Write[]): ShardDriver {
   const driver = new ShardDriver();
@@ -40,9 +41,9 @@ describe('what is in a queue', () => {
     const driver = queueWith({}, ...['a', 'b', 'c', 'd', 'e'].map(body => enqueue(body)));
     driver.run(ALICE, consume(1, { deliverThrough: 3 }));
     driver.run(ALICE, settle(Settlement.settle, 1, 1, 1), settle(Settlement.return, 1, 2, 2));
-    const before = JSON.stringify(driver.machine.overview());
+    const before = JSON.stringify(shardOverview(driver.machine));
     expect(pages(driver, 2)).toEqual(['1 2*', '3 4']);
-    expect(JSON.stringify(driver.machine.overview())).toBe(before);
+    expect(JSON.stringify(shardOverview(driver.machine))).toBe(before);
     const { messages } = driver.machine.browser.messages(QUEUE, undefined, { countMax: 9, bytesMax: 1 });
     expect(messages).toMatchObject([{ position: 1, returns: 1 }]);
   });

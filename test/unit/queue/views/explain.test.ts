@@ -3,6 +3,7 @@ import { consumerId } from '../../../../src/lib/ids.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { adopt, divide, stateOf } from '../../../harness/queue/moves-driver.ts';
 import {
   ALICE,
@@ -17,7 +18,7 @@ import {
 } from '../../../harness/queue/shard-driver.ts';
 
 function explained(driver: ShardDriver) {
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
   const { waiting, consumers } = driver.machine.browser.explain(QUEUE, 10)!;
   return {
     waiting: Object.fromEntries(waiting.map(({ reason, messages }) => [reason, messages])),

@@ -5,6 +5,7 @@ import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/comman
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import type { MessageGroupLengths } from '../../../../src/queue/views/longest-message-groups.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
   consume,
@@ -92,7 +93,7 @@ it('goes on while messages come and go', () => {
       () => void driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE })),
     ]),
   ).toBeDefined();
-  driver.machine.checkInvariants();
+  checkInvariants(driver.machine);
 });
 
 it('says that a queue has none', () => {

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { consumerId, incarnation } from '../../../../src/lib/ids.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { ALICE, BOB, consume, declare, enqueue, ShardDriver, settle } from '../../../harness/queue/shard-driver.ts';
+import { consumerViews } from '../../../harness/queue/shard-views.ts';
 
 const STARTED = incarnation(1);
 
@@ -15,7 +16,9 @@ describe('what a new leader reads', () => {
       [2, 'b'],
       [4, 'd'],
     ]);
-    expect(driver.machine.consumersOf(ALICE, STARTED)).toMatchObject([{ consumer: 1, lastDelivery: 4, unsettled: 3 }]);
+    expect(consumerViews(driver.machine, ALICE, STARTED)).toMatchObject([
+      { consumer: 1, lastDelivery: 4, unsettled: 3 },
+    ]);
   });
 
   it('is that a consumer is unknown', () => {

@@ -5,6 +5,7 @@ import { writeCommand } from '../../../../../src/queue/commands/command-table.ts
 import { int, table } from '../../../../harness/broker/metadata.ts';
 import { plainPublish } from '../../../../harness/broker/plain-publish.ts';
 import { begin, Client, clock, countOf, gateway, service } from '../../../../harness/broker/session-client.ts';
+import { consumerViews } from '../../../../harness/queue/shard-views.ts';
 
 beforeEach(() => begin({ aheadBytesFirst: 100_000 }));
 
@@ -229,7 +230,7 @@ it('a cancelled consumer leaves nothing behind in the prefetch of its channel', 
   await client.declare('plain');
   await client.consume('plain', 2);
   // The shard applies the prefetch of a channel that has a single consumer.
-  expect(gateway.machine('shard').consumersOf(gateway.self.node, gateway.self.incarnation)).toMatchObject([
+  expect(consumerViews(gateway.machine('shard'), gateway.self.node, gateway.self.incarnation)).toMatchObject([
     { prefetch: 5 },
   ]);
 });

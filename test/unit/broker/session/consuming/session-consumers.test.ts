@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { begin, Client, clock, countOf, gateway } from '../../../../harness/broker/session-client.ts';
+import { consumerViews, shardOverview } from '../../../../harness/queue/shard-views.ts';
 
 beforeEach(() => begin());
 
@@ -55,9 +56,9 @@ describe('consuming', () => {
     const client = await Client.connect();
     await fill(client, 5);
     await client.consume('q', 1, { autoAck: true });
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ checkedOut: 5, settled: 0 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ checkedOut: 5, settled: 0 });
     await client.flush();
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ checkedOut: 0, settled: 5 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ checkedOut: 0, settled: 5 });
   });
 
   it('holds a prefetch, changed or not, until something is settled', async () => {
@@ -283,7 +284,7 @@ describe('consuming', () => {
     await gateway.settle();
     expect(await countOf('q')).toBe('2/0');
     expect(client.taken).toHaveLength(2);
-    expect(gateway.machine('shard').consumersOf(gateway.self.node, gateway.self.incarnation)).toEqual([]);
+    expect(consumerViews(gateway.machine('shard'), gateway.self.node, gateway.self.incarnation)).toEqual([]);
   });
 
   it('leaves nothing behind when a consumer with automatic acknowledgement is cancelled before its last flush', async () => {
@@ -294,7 +295,7 @@ describe('consuming', () => {
     await client.flush();
     await gateway.settle();
     expect(await countOf('q')).toBe('0/0');
-    expect(gateway.machine('shard').consumersOf(gateway.self.node, gateway.self.incarnation)).toEqual([]);
+    expect(consumerViews(gateway.machine('shard'), gateway.self.node, gateway.self.incarnation)).toEqual([]);
   });
 
   it('is cancelled with its queue, once', async () => {
@@ -397,6 +398,6 @@ describe('a queue for replies', () => {
     expect(server.publish(queue, 'too late')).toBe(how === 'close' ? 'unroutable' : 'routed');
     await gateway.settle();
     expect(client.taken).toEqual([]);
-    expect(gateway.machine('volatile').overview().queues).toEqual([]);
+    expect(shardOverview(gateway.machine('volatile')).queues).toEqual([]);
   });
 });

@@ -6,6 +6,7 @@ import { assert } from '../../../../../src/lib/assert.ts';
 import { type ConsumerId, incarnation, nodeId, type QueueId } from '../../../../../src/lib/ids.ts';
 import { LocalGateway } from '../../../../harness/broker/local-gateway.ts';
 import { begin, Client, countOf, gateway } from '../../../../harness/broker/session-client.ts';
+import { shardOverview } from '../../../../harness/queue/shard-views.ts';
 
 beforeEach(() => begin());
 
@@ -125,10 +126,10 @@ describe('getting one message', () => {
       client.session.settle(9, got!.number, got!.number, 'settle');
     }
     await gateway.settle();
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, checkedOut: 1 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, checkedOut: 1 });
     client.session.settle(9, held!.number, held!.number, 'settle');
     await gateway.settle();
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, checkedOut: 0 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, checkedOut: 0 });
   });
 
   it('hands it out until it is settled, returned or discarded', async () => {
@@ -147,7 +148,7 @@ describe('getting one message', () => {
     expect(second).toMatchObject({ body: 'b', redelivered: false });
     client.session.settle(9, second!.number, second!.number, 'settle');
     await gateway.settle();
-    expect(gateway.machine('shard').overview().messages).toMatchObject({
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({
       ready: 0,
       checkedOut: 0,
       discarded: 1,
@@ -176,7 +177,7 @@ describe('getting one message', () => {
     const got = await client.get('q', 9);
     client.session.settle(8, got!.number, got!.number, 'settle');
     await gateway.settle();
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ checkedOut: 1, settled: 0 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ checkedOut: 1, settled: 0 });
   });
 
   it('settles by itself, if asked to, and needs no further command for it', async () => {
@@ -186,7 +187,7 @@ describe('getting one message', () => {
     await gateway.settle();
     await client.get('q', 9, true);
     await gateway.settle();
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ checkedOut: 0, settled: 1 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ checkedOut: 0, settled: 1 });
     await client.get('q', 9, true);
     expect(await client.get('q', 9)).toBeUndefined();
     await gateway.answer(client.connection.close());

@@ -3,6 +3,7 @@ import { SeededRandom } from '../../../../../src/lib/random.ts';
 import type { FieldTable } from '../../../../../src/message/field-table.ts';
 import { Settlements } from '../../../../../src/protocols/socket/settlements.ts';
 import { begin, Client, clock, gateway, service } from '../../../../harness/broker/session-client.ts';
+import { shardOverview } from '../../../../harness/queue/shard-views.ts';
 
 const PREFETCH = 2;
 
@@ -44,7 +45,7 @@ const places = (of: Client): number[] => of.taken.map(({ body }) => Number(body.
 const upTo = (count: number): number[] => Array.from({ length: count }, (_, i) => i);
 /** With this consumer, but not with its client. */
 const parked = (kind: 'shard' | 'volatile' = 'shard'): number =>
-  gateway.machine(kind).overview().messages.checkedOut - (client.taken.length - settled);
+  shardOverview(gateway.machine(kind)).messages.checkedOut - (client.taken.length - settled);
 
 describe('a client that acknowledges fast', () => {
   it('gets its next messages at once, in order, and never more than its prefetch', async () => {
@@ -141,13 +142,13 @@ describe('a client that acknowledges fast', () => {
     const other = await Client.connect();
     const purged = await gateway.answer(other.session.purgeQueue('q'));
     expect(purged).toEqual({ ok: true, value: { messageCount: 300 - client.taken.length } });
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, checkedOut: PREFETCH });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, checkedOut: PREFETCH });
   });
 
   it('has part of a queue, which is not empty for a client that deletes it if empty', async () => {
     await fill(125);
     await client.consume('q', 1, { window: PREFETCH });
-    while (gateway.machine('shard').overview().messages.ready > 0) await work(1, 1);
+    while (shardOverview(gateway.machine('shard')).messages.ready > 0) await work(1, 1);
     expect(parked()).toBeGreaterThan(0);
     const other = await Client.connect();
     const deleted = await gateway.answer(other.session.deleteQueue({ name: 'q', ifUnused: false, ifEmpty: true }));
@@ -214,7 +215,7 @@ describe('a client that acknowledges fast', () => {
     void act();
     await client.flush();
     const isReturned = client.taken.at(-1)!.redelivered;
-    expect(gateway.machine('shard').overview().messages.checkedOut).toBe(PREFETCH);
+    expect(shardOverview(gateway.machine('shard')).messages.checkedOut).toBe(PREFETCH);
     const seen = places(client);
     expect(isReturned ? seen.slice(0, -1) : seen).toEqual(upTo(isReturned ? seen.length - 1 : seen.length));
   });
@@ -244,7 +245,7 @@ describe('a client that acknowledges fast', () => {
       clock.advance(1);
       await client.flush();
     }
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ ready: 0, checkedOut: 0 });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, checkedOut: 0 });
   });
 
   it.each([8, 17, 128])('gets all messages when consumers share a prefetch in the middle, seed %i', async seed => {
@@ -279,7 +280,7 @@ describe('a client that acknowledges fast', () => {
     await client.consume('q', 1, { window: PREFETCH });
     await work(60, 1);
     await gateway.answer(client.connection.close());
-    expect(gateway.machine('shard').overview().messages).toMatchObject({ checkedOut: 0, ready: 300 - settled });
+    expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ checkedOut: 0, ready: 300 - settled });
     clock.advance(100);
     expect(clock.timerCount).toBe(0);
   });

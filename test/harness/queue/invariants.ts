@@ -1,23 +1,26 @@
-import { assert } from '../../lib/assert.ts';
-import { getOrCreate } from '../../lib/maps.ts';
-import { VERSIONS } from '../../lib/versions.ts';
-import { hasGroup } from '../commands/group-number.ts';
-import { historyId } from '../commands/histories.ts';
-import { NEVER } from '../commands/shard-time.ts';
-import { ReferenceState } from '../pages/chunk-storage.ts';
-import { LARGE } from '../pages/reference-chunks.ts';
-import { largeDeadLetters } from '../rules/dead-letters.ts';
-import { checkFailures } from '../rules/failures.ts';
-import { deadlineMsOf, firstExpiryMs, heldUntilMs, mayExpire } from '../rules/next-deadline.ts';
-import { consumersInOrder } from '../state/consumer-rings.ts';
-import { isBefore } from '../state/deadlines.ts';
-import type { QueueState } from '../state/queue-state.ts';
-import type { ShardState } from '../state/shard-state.ts';
-import type { MessageGroupTurn, TurnList } from '../state/turn-list.ts';
-import { explain } from './explain.ts';
+import { assert } from '../../../src/lib/assert.ts';
+import { getOrCreate } from '../../../src/lib/maps.ts';
+import { VERSIONS } from '../../../src/lib/versions.ts';
+import { hasGroup } from '../../../src/queue/commands/group-number.ts';
+import { historyId } from '../../../src/queue/commands/histories.ts';
+import { NEVER } from '../../../src/queue/commands/shard-time.ts';
+import { ReferenceState } from '../../../src/queue/pages/chunk-storage.ts';
+import { LARGE } from '../../../src/queue/pages/reference-chunks.ts';
+import { eachFailure } from '../../../src/queue/rules/failures.ts';
+import { deadlineMsOf, firstExpiryMs, heldUntilMs, mayExpire } from '../../../src/queue/rules/next-deadline.ts';
+import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
+import { consumersInOrder } from '../../../src/queue/state/consumer-rings.ts';
+import type { DeadLetterBox } from '../../../src/queue/state/dead-letters.ts';
+import { isBefore } from '../../../src/queue/state/deadlines.ts';
+import type { QueueState } from '../../../src/queue/state/queue-state.ts';
+import type { ShardState } from '../../../src/queue/state/shard-state.ts';
+import type { MessageGroupTurn, TurnList } from '../../../src/queue/state/turn-list.ts';
+import { explain } from '../../../src/queue/views/explain.ts';
+import { shardState } from './shard-views.ts';
 
 /** Recounts the state from its references, and compares the result with the counters. Visits every message. */
-export function checkInvariants(state: ShardState): void {
+export function checkInvariants(machine: ShardMachine): void {
+  const state = shardState(machine);
   const { counters } = state;
   let ready = 0;
   let checkedOut = 0;
@@ -101,6 +104,25 @@ function checkIds({ id, messages, queuedIds, tracking }: QueueState): void {
     }
     assert((table?.size ?? 0) === known, () => `queue ${id} knows ${table?.size} ids, has ${known}`);
   }
+}
+
+/** The ids of large messages in dead letters. */
+function largeDeadLetters(box: DeadLetterBox): number[] {
+  return [...box.all()].filter(({ shares }) => shares === LARGE).map(({ position }) => position);
+}
+
+/** Each text must count the messages that have it. */
+function checkFailures(queue: QueueState): void {
+  const { failures, id } = queue;
+  if (failures === undefined) return;
+  const reasons = failures.reasons.uses.map(() => 0);
+  const workers = failures.workers.uses.map(() => 0);
+  eachFailure(queue, (reason, worker) => {
+    if (reason > 0) reasons[reason - 1]!++;
+    if (worker > 0) workers[worker - 1]!++;
+  });
+  assert(`${reasons}` === `${failures.reasons.uses}`, () => `queue ${id}: reasons of ${reasons} messages`);
+  assert(`${workers}` === `${failures.workers.uses}`, () => `queue ${id}: workers of ${workers} messages`);
 }
 
 interface Count {
