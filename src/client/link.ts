@@ -140,7 +140,7 @@ export class Link {
   async api<Answer>(method: 'GET' | 'POST' | 'DELETE', path: string, body?: object, waitMs = 0): Promise<Answer> {
     const text = body === undefined ? '' : JSON.stringify(body);
     const request = create(CALL_API.input, { method, path, body: Buffer.from(text) });
-    return JSON.parse(await this.#repeat(client => this.#askApi(client, request, waitMs))) as Answer;
+    return JSON.parse(await this.#repeat(client => this.#askApi(client, request, waitMs), waitMs)) as Answer;
   }
 
   /** Yields the parts of an answer as they come. Ends early when the node or the connection fails; the next call then uses another node. */
@@ -164,13 +164,16 @@ export class Link {
     }
   }
 
-  async #repeat<Answer>(ask: (client: Client) => Promise<Answer | ServiceError>): Promise<Answer> {
-    const giveUpMs = this.#clock.monotonicMs() + this.#options.timeoutMs;
+  /** The first `waitMs` of each attempt do not count towards the timeout. */
+  async #repeat<Answer>(ask: (client: Client) => Promise<Answer | ServiceError>, waitMs = 0): Promise<Answer> {
+    let giveUpMs = this.#clock.monotonicMs() + this.#options.timeoutMs;
     for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(pauseMs * 2, PAUSE_MAX_MS)) {
       const client = await this.#withinTime(giveUpMs);
       if (this.#isOutdated(client)) continue;
+      const askedMs = this.#clock.monotonicMs();
       const answer = await ask(client);
       if (!(answer instanceof Error)) return answer;
+      giveUpMs += Math.min(waitMs, this.#clock.monotonicMs() - askedMs);
       if (!isPassing(answer) || this.#clock.monotonicMs() + pauseMs > giveUpMs) throw toWarrenError(answer);
       await this.failed(client, answer);
       await this.pause(pauseMs);

@@ -1,0 +1,42 @@
+import { create } from '@bufbuild/protobuf';
+import { Server, ServerCredentials, type ServerWritableStream, status } from '@grpc/grpc-js';
+import { expect, it, onTestFinished } from 'vitest';
+import { Link } from '../../../src/client/link.ts';
+import { AdminService, type CallApiRequest, type CallApiResponse } from '../../../src/gen/warren/v1/admin_pb.ts';
+import { SystemClock } from '../../../src/lib/clock.ts';
+import { grpcMethod } from '../../../src/protocols/grpc/service-methods.ts';
+
+const { callApi } = AdminService.method;
+
+/** A link with a timeout of five seconds, to a node that keeps the first request for nine seconds and then fails. */
+async function linkToFailingNode(): Promise<Link> {
+  let aheadMs = 0;
+  const clock = new (class extends SystemClock {
+    override monotonicMs = (): number => super.monotonicMs() + aheadMs;
+  })();
+  const server = new Server();
+  const answer = (call: ServerWritableStream<CallApiRequest, CallApiResponse>): void => {
+    if (aheadMs === 0) call.emit('error', { code: status.UNAVAILABLE });
+    else call.write(create(callApi.output, { body: Buffer.from('"done"') }), () => call.end());
+    aheadMs = 9_000;
+  };
+  server.addService({ answer: grpcMethod(callApi) }, { answer });
+  const port = await new Promise(resolve =>
+    server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (_, bound) => resolve(bound)),
+  );
+  const options = { login: 'guest:guest', vhost: '/', name: undefined, tls: undefined, timeoutMs: 5_000 };
+  const link = new Link({ ...options, addresses: [`127.0.0.1:${port}`] }, clock);
+  onTestFinished(() => {
+    link.close();
+    server.forceShutdown();
+  });
+  return link;
+}
+
+it('repeats a long poll that fails after the timeout', async () => {
+  expect(await (await linkToFailingNode()).api('GET', 'result', undefined, 10_000)).toBe('done');
+});
+
+it('repeats no other request after the timeout', async () => {
+  await expect((await linkToFailingNode()).api('GET', 'result')).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+});
