@@ -37,6 +37,7 @@ export const MOVE_REFUSALS = {
     'groups still have messages in their partitions from before the last change, or a partition that is removed has more than 5,000 groups',
   delayed:
     'more than 5,000 groups would leave delayed messages behind, and new messages of all groups would wait until these are due',
+  deferred: 'it has groups and deferred messages, which would be delivered beside newer messages of their groups',
   known: 'a partition knows too many ids or publishers',
 } as const;
 

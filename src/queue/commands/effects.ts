@@ -176,6 +176,7 @@ export type DepartureRefusal =
   | 'ttl'
   | 'rate'
   | 'delayed'
+  | 'deferred'
   | 'parts';
 
 /** This replica's running hash differs from the leader's. The replica must stop and be restored (R22). */

@@ -18,7 +18,7 @@ import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
  * - When it is due, it becomes a delayed message whose delay is over.
  * - Groups and `drop-head` go by positions, so a message that these concern then gets a new position at the end of the queue. Other messages
  *   keep theirs, and do not wait for a backlog.
- * - The old shard of a queue that has moved has no new positions (R33), and delivers the message without a group.
+ * - The old shard of a queue that has moved has no new positions (R33). So a queue with groups leaves no deferred message there.
  */
 
 /** The queue's time to live for an arriving message that is due at `dueMs`. Consumers need a moment to get it. */

@@ -57,6 +57,7 @@ import { reviveQueue } from './restore.ts';
  *   before consumers come to the new shard.
  * - A queue whose rate an operator has set: only the shard knows that rate.
  * - A queue in which more than 5,000 groups have delayed messages: the new shard would deliver nothing until they are due.
+ * - A queue with groups and deferred messages: these would join their groups in the old shard, and the new one would not wait for them.
  *
  * Priorities, and a length limit that drops messages, apply to each partition alone. Such a queue leaves messages behind
  * only if its consumers take them within a second, at the rate of the last seconds. A limit that refuses publishes
@@ -187,6 +188,7 @@ function whyIndivisible(queue: QueueState, version: number): DepartureRefusal | 
   // The new shard does not know the ids of the messages in the old one.
   if (deduplication !== undefined && deduplication.window === undefined) return 'ids';
   if (version >= VERSIONS.v0_5_0 && hasManyDelayedGroups(queue)) return 'delayed';
+  if (queue.grouped !== undefined && queue.messages.deferred > 0) return 'deferred';
   return messageTtlMs < DIVIDED_TTL_MS_MIN ? 'ttl' : undefined;
 }
 

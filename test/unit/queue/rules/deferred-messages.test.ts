@@ -68,12 +68,14 @@ describe.each([{}, { fairTurns: true }])('a deferred message of a group (%o)', t
     expect(bodies(driver, settle(Settlement.settle, 1, 1, 1))).toEqual(['reminder']);
   });
 
-  it('holds up no other after its queue has moved, and is delivered by the old shard', () => {
-    const [from, to] = [driverWith(config, send('reminder', { ...ACME, ...LATER })), new ShardDriver()];
-    move(from, to, divide);
-    expect(bodies(to, send('a', ACME), consume(1))).toEqual(['a']);
-    bodiesAfter(from, HOUR);
-    expect(bodies(from, consume(1))).toEqual(['reminder']);
+  it('keeps its queue in the shard until it has joined its group', () => {
+    const driver = driverWith(config, send('reminder', { ...ACME, ...LATER }));
+    expect(divide(driver, ALICE)).toEqual([{ queue: QUEUE, obstacle: 'deferred' }]);
+    bodiesAfter(driver, HOUR);
+    const to = new ShardDriver();
+    move(driver, to, divide);
+    expect(bodies(to, send('a', ACME), consume(1))).toEqual([]);
+    expect(bodies(driver, consume(1))).toEqual(['reminder']);
   });
 
   it('moves to another chunk, and keeps its body', () => {
@@ -122,6 +124,15 @@ it.each([{}, { maxPriority: 3 }])('is the newest message for drop-head when it i
   const driver = driverWith({ length, ...config }, send('deferred', LATER), send('a'), send('b'));
   bodiesAfter(driver, HOUR);
   expect(bodies(driver, consume(1))).toEqual(['b', 'deferred']);
+});
+
+it('is delivered by the old shard of a queue without groups that has moved', () => {
+  const from = driverWith({ length: { maxMessages: 1_000, overflow: 'drop-head' } }, send('reminder', LATER));
+  move(from, new ShardDriver(), divide);
+  const end = from.machine.browser.partitionEnd(QUEUE);
+  from.run(ALICE, consume(1));
+  expect(bodiesAfter(from, HOUR)).toEqual(['reminder']);
+  expect(from.machine.browser.partitionEnd(QUEUE)).toBe(end);
 });
 
 it('counts for reject-publish', () => {
