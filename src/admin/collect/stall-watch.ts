@@ -131,6 +131,6 @@ function isExplained(work: DueWork, { problems, nodes, shards, standbys }: Clust
   const arePublishesStopped =
     nodes.some(({ diskAlarm, memoryAlarm }) => diskAlarm || memoryAlarm) ||
     shards.some(({ leader }) => leader === undefined) ||
-    standbys.some(({ isHandedOver }) => isHandedOver);
+    standbys.some(({ isPrepared, isHandedOver }) => isPrepared || isHandedOver);
   return isNamed || (arePublishesStopped && work.kind !== 'deliveries');
 }

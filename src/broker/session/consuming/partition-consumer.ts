@@ -217,8 +217,9 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     this.home.settle(this.id, Settlement.unseen, ranges);
   }
 
-  /** Stops and resumes the messages of the consumer. */
+  /** Stops and resumes the messages of the consumer. A switchover would wait for those that the client does not get. */
   setSuspended(isSuspended: boolean): void {
+    if (isSuspended) this.returnRefused();
     if (this.credit.isYielding === isSuspended) return;
     this.credit.isYielding = isSuspended;
     if (this.#hasEnded) return;
