@@ -111,9 +111,9 @@ class Scene {
   }
 
   /** Lets the last node report that it runs this outbox, whose table is empty. Nodes of 0.4.0 do not say when they counted. */
-  reportOutbox(name: string, countedMs?: number): void {
+  reportOutbox(name: string, counted: { readonly countedMs?: number } = {}): void {
     const consent = this.client.gateway.parameters.get(shovelConsent.key({ vhost: '/', name }))!.value;
-    this.watched.reported.shovels.push({ ...OUTBOX, name, consent, outbox: { ...EMPTY_TABLE, countedMs } });
+    this.watched.reported.shovels.push({ ...OUTBOX, name, consent, outbox: { ...EMPTY_TABLE, ...counted } });
   }
 
   /** Defines the links of these exchanges, which no simulated node runs. Returns their ids. */
@@ -214,7 +214,7 @@ const FREEZES: Record<string, (scene: Scene) => Promise<void>> = {
   [`shovel unclaimed ${NO_PROGRESS}: no node runs it`]: scene => scene.outbox('unclaimed'),
   [`shovel uncounted ${NO_PROGRESS}`]: async scene => {
     await scene.outbox('uncounted');
-    scene.reportOutbox('uncounted', 1);
+    scene.reportOutbox('uncounted', { countedMs: 1 });
   },
   [`the federation link of exchange linked from upstream east ${NO_PROGRESS}`]: async scene => {
     const [name] = await scene.links('linked');
