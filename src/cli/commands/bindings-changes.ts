@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { at, CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import type { Given, Grammar } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
@@ -41,10 +41,7 @@ function namedBy({ positionals: [source, destination, key = ''], flags }: Given)
 
 function add(given: Given): Promise<number> {
   const { path, binding } = namedBy(given);
-  return withAdmin(given.flags, async client => {
-    await client.api('POST', path, binding);
-    return EXIT_OK;
-  });
+  return sendRequest(given.flags, 'POST', path, binding);
 }
 
 function remove(given: Given): Promise<number> {

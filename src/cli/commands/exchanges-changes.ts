@@ -1,5 +1,5 @@
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
-import { type Command, EXIT_OK } from '../lib/command.ts';
+import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import type { Command } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
 import { exchangeInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
@@ -30,10 +30,7 @@ export const EXCHANGE_CHANGE_COMMANDS: readonly Command[] = [
         internal: flags.has('internal'),
         arguments: objectIn(flags, 'arguments'),
       };
-      return withAdmin(flags, async client => {
-        await client.api('PUT', at`exchanges/${vhostIn(flags)}/${exchangeInPath(name!)}`, exchange);
-        return EXIT_OK;
-      });
+      return sendRequest(flags, 'PUT', at`exchanges/${vhostIn(flags)}/${exchangeInPath(name!)}`, exchange);
     },
   },
   {
@@ -45,11 +42,9 @@ export const EXCHANGE_CHANGE_COMMANDS: readonly Command[] = [
       ...CONNECTION_FLAGS,
     ],
     help: 'Delete an exchange, its bindings, and the messages that it delays',
-    run: ({ positionals: [name], flags }) =>
-      withAdmin(flags, async client => {
-        const path = at`exchanges/${vhostIn(flags)}/${exchangeInPath(name!)}`;
-        await client.api('DELETE', flags.has('if-unused') ? `${path}?if-unused=true` : path);
-        return EXIT_OK;
-      }),
+    run: ({ positionals: [name], flags }) => {
+      const path = at`exchanges/${vhostIn(flags)}/${exchangeInPath(name!)}`;
+      return sendRequest(flags, 'DELETE', flags.has('if-unused') ? `${path}?if-unused=true` : path);
+    },
   },
 ];

@@ -1,5 +1,5 @@
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
-import { type Command, EXIT_OK } from '../lib/command.ts';
+import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
@@ -26,10 +26,7 @@ const changeCommand = (word: string, help: string, change: 'pause' | 'resume'): 
   flags: [IN_VHOST, ...CONNECTION_FLAGS],
   help,
   run: ({ positionals: [name], flags }) =>
-    withAdmin(flags, async client => {
-      await client.api('PUT', at`federation-upstreams/vhost/${vhostIn(flags)}/${name!}/${change}`);
-      return EXIT_OK;
-    }),
+    sendRequest(flags, 'PUT', at`federation-upstreams/vhost/${vhostIn(flags)}/${name!}/${change}`),
 });
 
 export const FEDERATION_COMMANDS: readonly Command[] = [

@@ -1,8 +1,8 @@
 import { QUEUE_ARGUMENTS } from '../../broker/arguments/queue-arguments.ts';
 import { QUEUE_TYPE } from '../../broker/arguments/queue-type.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
-import { type Command, complain, EXIT_OK } from '../lib/command.ts';
+import { type Command, complain } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
 import { nameInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
@@ -21,9 +21,10 @@ async function declare({ positionals: [name], flags }: Given): Promise<number> {
   if (type !== undefined && (given[QUEUE_TYPE] ?? type) !== type)
     return complain(`--type and the argument ${QUEUE_TYPE} name different types`);
   const queueArguments = type === undefined ? given : { ...given, [QUEUE_TYPE]: type };
-  return withAdmin(flags, async client => {
-    await client.api('PUT', path, { durable: true, auto_delete: flags.has('auto-delete'), arguments: queueArguments });
-    return EXIT_OK;
+  return sendRequest(flags, 'PUT', path, {
+    durable: true,
+    auto_delete: flags.has('auto-delete'),
+    arguments: queueArguments,
   });
 }
 

@@ -3,7 +3,7 @@ import { SystemClock } from '../../lib/clock.ts';
 import { parseSchedule, type ScheduleDefinition } from '../../service-definitions/schedule/definition.ts';
 import { intervalMs } from '../../service-definitions/schedule/due-times.ts';
 import { PROPERTY_NAMES, propertyValue } from '../../service-definitions/shovel/published-properties.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { at, CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
@@ -92,11 +92,7 @@ const changeCommand = (word: string, help: string, method: 'PUT' | 'DELETE', end
   positionals: [NAME],
   flags: [IN_VHOST, ...CONNECTION_FLAGS],
   help,
-  run: given =>
-    withAdmin(given.flags, async client => {
-      await client.api(method, `${pathOf(given)}${ending}`);
-      return EXIT_OK;
-    }),
+  run: given => sendRequest(given.flags, method, `${pathOf(given)}${ending}`),
 });
 
 export const SCHEDULE_COMMANDS: readonly Command[] = [

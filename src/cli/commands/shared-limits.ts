@@ -1,5 +1,5 @@
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
-import { type Command, complain, EXIT_OK } from '../lib/command.ts';
+import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import { type Command, complain } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
@@ -56,10 +56,7 @@ export const SHARED_LIMIT_COMMANDS: readonly Command[] = [
       const given = { per_second: flags.get('per-second'), at_once: flags.get('at-once') };
       if (given.per_second === undefined && given.at_once === undefined)
         return complain('name --per-second, --at-once or both');
-      return withAdmin(flags, async client => {
-        await client.api('PUT', at`warren/shared-limits/${vhostIn(flags)}/${name!}`, given);
-        return EXIT_OK;
-      });
+      return sendRequest(flags, 'PUT', at`warren/shared-limits/${vhostIn(flags)}/${name!}`, given);
     },
   },
   {
@@ -68,9 +65,6 @@ export const SHARED_LIMIT_COMMANDS: readonly Command[] = [
     help: 'Delete a shared limit that no policy and no queue names',
     flags: [IN_VHOST, ...CONNECTION_FLAGS],
     run: ({ positionals: [name], flags }) =>
-      withAdmin(flags, async client => {
-        await client.api('DELETE', at`warren/shared-limits/${vhostIn(flags)}/${name!}`);
-        return EXIT_OK;
-      }),
+      sendRequest(flags, 'DELETE', at`warren/shared-limits/${vhostIn(flags)}/${name!}`),
   },
 ];

@@ -1,5 +1,5 @@
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
-import { type Command, EXIT_OK } from '../lib/command.ts';
+import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { timeCell } from '../lib/shown-messages.ts';
 import type { Task } from '../lib/task-end.ts';
@@ -36,10 +36,6 @@ export const TASK_COMMANDS: readonly Command[] = [
     positionals: [{ name: 'ID', count: 'one' }],
     flags: CONNECTION_FLAGS,
     help: 'Stop a bulk operation, or remove one that has ended from the list',
-    run: ({ positionals: [id], flags }) =>
-      withAdmin(flags, async client => {
-        await client.api('DELETE', at`warren/jobs/${id!}`);
-        return EXIT_OK;
-      }),
+    run: ({ positionals: [id], flags }) => sendRequest(flags, 'DELETE', at`warren/jobs/${id!}`),
   },
 ];

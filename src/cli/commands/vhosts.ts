@@ -1,8 +1,8 @@
 import { splitNames } from '../../lib/typed-values.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { FlagSpec } from '../lib/arguments.ts';
 import { changeCommand } from '../lib/change-command.ts';
-import { type Command, EXIT_OK } from '../lib/command.ts';
+import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
 
@@ -21,11 +21,7 @@ const protectCommand = (word: string, method: 'POST' | 'DELETE', help: string): 
   positionals: [{ name: 'NAME', count: 'one' }],
   flags: CONNECTION_FLAGS,
   help,
-  run: ({ positionals: [name], flags }) =>
-    withAdmin(flags, async client => {
-      await client.api(method, `${at`vhosts/${name!}`}/deletion/protection`);
-      return EXIT_OK;
-    }),
+  run: ({ positionals: [name], flags }) => sendRequest(flags, method, `${at`vhosts/${name!}`}/deletion/protection`),
 });
 
 export const VHOST_COMMANDS: readonly Command[] = [

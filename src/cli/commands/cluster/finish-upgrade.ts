@@ -1,5 +1,5 @@
-import { CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
-import { type Command, EXIT_OK } from '../../lib/command.ts';
+import { CONNECTION_FLAGS, sendRequest } from '../../lib/admin-client.ts';
+import type { Command } from '../../lib/command.ts';
 
 export const FINISH_UPGRADE_COMMAND: Command = {
   name: 'cluster finish-upgrade',
@@ -7,9 +7,5 @@ export const FINISH_UPGRADE_COMMAND: Command = {
   details:
     'Until then, each node can go back to the earlier release. The cluster does this by itself one day after the last node was upgraded; warren status shows what it is waiting for.',
   flags: CONNECTION_FLAGS,
-  run: ({ flags }) =>
-    withAdmin(flags, async client => {
-      await client.api('POST', 'warren/finish-upgrade');
-      return EXIT_OK;
-    }),
+  run: ({ flags }) => sendRequest(flags, 'POST', 'warren/finish-upgrade'),
 };
