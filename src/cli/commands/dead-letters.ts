@@ -1,7 +1,7 @@
 import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { JSON_FLAG, listCommand } from '../lib/list-command.ts';
-import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
+import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 /** The dead letters of one deleted queue, in the answer to `GET /api/warren/dead-letters`. */
 interface Left {
@@ -29,8 +29,7 @@ export const DEAD_LETTER_COMMANDS: readonly Command[] = [
     ],
     order: ['vhost', 'queue', 'since'],
     pages: async function* (client, { flags }) {
-      const vhost = flags.get('vhost');
-      const path = vhost === undefined ? 'warren/dead-letters' : at`warren/dead-letters/${vhost}`;
+      const path = listPath('warren/dead-letters', flags);
       const { queues, complete } = await client.api<{ queues: readonly Left[]; complete: boolean }>('GET', path);
       yield { rows: queues, ...(!complete && { remark: `only ${queues.length} queues are listed: there are more` }) };
     },

@@ -1,7 +1,7 @@
 import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { Command } from '../lib/command.ts';
-import { listCommand } from '../lib/list-command.ts';
-import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
+import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 /** Fields of `GET /api/federation-links`. */
 interface Link {
@@ -49,11 +49,7 @@ export const FEDERATION_COMMANDS: readonly Command[] = [
       { name: 'reason', value: ({ error }) => error },
     ],
     order: ['vhost', 'type', 'name', 'upstream'],
-    pages: async function* (client, { flags }) {
-      const vhost = flags.get('vhost');
-      const path = vhost === undefined ? 'federation-links' : at`federation-links/${vhost}`;
-      yield { rows: await client.api<readonly Link[]>('GET', path) };
-    },
+    pages: (client, { flags }) => rowsAt(client, listPath('federation-links', flags)),
   }),
   changeCommand('pause', 'Stop the links of an upstream until it is resumed', 'pause'),
   changeCommand('resume', 'Start the links of an upstream that was paused, stored or imported', 'resume'),

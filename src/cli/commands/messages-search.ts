@@ -1,9 +1,9 @@
-import { type AdminClient, at } from '../lib/admin-client.ts';
+import type { AdminClient } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { CONTENT_COLUMNS, SHOWN_FLAGS, type ShownMessage, shownPages } from '../lib/shown-messages.ts';
-import { VHOST_FLAG } from '../lib/vhost-option.ts';
+import { listPath, VHOST_FLAG } from '../lib/vhost-option.ts';
 
 interface Found extends ShownMessage {
   readonly in: 'failed' | 'queue' | 'delayed' | 'past';
@@ -20,8 +20,7 @@ interface SearchPage {
 }
 
 async function* foundIn(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<Found>> {
-  const vhost = flags.get('vhost');
-  const path = vhost === undefined ? 'warren/find' : at`warren/find/${vhost}`;
+  const path = listPath('warren/find', flags);
   let silent = 0;
   yield* shownPages(flags, async page => {
     const answer = await client.api<SearchPage>('POST', path, {

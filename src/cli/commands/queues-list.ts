@@ -8,7 +8,7 @@ import { type Command, EXIT_OK, print } from '../lib/command.ts';
 import { checkVhost, listCommand, OBJECT_FLAG } from '../lib/list-command.ts';
 import { type Cell, type Column, jsonRow, textRow, textTable, usualColumns } from '../lib/table.ts';
 import { nameInPath } from '../lib/topology-names.ts';
-import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
+import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 /** A queue in the list of the HTTP API. */
 interface Queue extends JsonObject {
@@ -89,9 +89,8 @@ export const QUEUE_LIST_COMMAND: Command = listCommand<Queue>({
   expendable: ['arguments', 'home', 'durable', 'leader', 'type'],
   order: ['vhost', 'name'],
   pages: async function* (client, { flags }) {
-    const vhost = flags.get('vhost');
-    await checkVhost(client, vhost);
-    const path = vhost === undefined ? 'queues' : at`queues/${vhost}`;
+    await checkVhost(client, flags.get('vhost'));
+    const path = listPath('queues', flags);
     const rows = await client.api<readonly Queue[]>('GET', `${path}?every-vhost=true&columns=${FIELDS.join()}`);
     yield { rows };
   },

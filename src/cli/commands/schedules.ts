@@ -7,9 +7,9 @@ import { at, CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-clien
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
-import { listCommand } from '../lib/list-command.ts';
+import { listCommand, rowsAt } from '../lib/list-command.ts';
 import { pairsOf } from '../lib/request-fields.ts';
-import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
+import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 interface Schedule {
   readonly vhost: string;
@@ -113,10 +113,7 @@ export const SCHEDULE_COMMANDS: readonly Command[] = [
       { name: 'reason', value: ({ reason = '' }) => reason },
     ],
     order: ['vhost', 'name'],
-    pages: async function* (client, { flags }) {
-      const vhost = flags.get('vhost');
-      yield { rows: await client.api<Schedule[]>('GET', vhost === undefined ? 'schedules' : at`schedules/${vhost}`) };
-    },
+    pages: (client, { flags }) => rowsAt(client, listPath('schedules', flags)),
   }),
   {
     name: 'schedules set',

@@ -1,7 +1,7 @@
 import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import { type Command, complain } from '../lib/command.ts';
-import { listCommand } from '../lib/list-command.ts';
-import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
+import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 interface SharedLimit {
   readonly vhost: string;
@@ -33,11 +33,7 @@ export const SHARED_LIMIT_COMMANDS: readonly Command[] = [
       },
     ],
     order: ['vhost', 'name'],
-    pages: async function* (client, { flags }) {
-      const vhost = flags.get('vhost');
-      const path = vhost === undefined ? 'warren/shared-limits' : at`warren/shared-limits/${vhost}`;
-      yield { rows: await client.api<SharedLimit[]>('GET', path) };
-    },
+    pages: (client, { flags }) => rowsAt(client, listPath('warren/shared-limits', flags)),
   }),
   {
     name: 'shared-limits set',

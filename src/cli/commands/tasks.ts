@@ -1,6 +1,6 @@
 import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { Command } from '../lib/command.ts';
-import { listCommand } from '../lib/list-command.ts';
+import { listCommand, rowsAt } from '../lib/list-command.ts';
 import { timeCell } from '../lib/shown-messages.ts';
 import type { Task } from '../lib/task-end.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
@@ -26,10 +26,7 @@ export const TASK_COMMANDS: readonly Command[] = [
       { name: 'reason', value: ({ reason, remarks }) => [reason ?? [], remarks].flat().join('; ') || undefined },
     ],
     order: ['started', 'id'],
-    pages: async function* (client, { flags }) {
-      const [tasks, vhost] = [await client.api<readonly Task[]>('GET', 'warren/jobs'), flags.get('vhost')];
-      yield { rows: tasks.filter(task => vhost === undefined || task.vhost === vhost) };
-    },
+    pages: (client, { flags }) => rowsAt(client, 'warren/jobs', ({ vhost }) => vhost === (flags.get('vhost') ?? vhost)),
   }),
   {
     name: 'tasks stop',

@@ -43,7 +43,6 @@ export function listCommand<Row>(spec: ListSpec<Row>): Command {
     help,
     positionals: spec.positionals ?? [],
     details: `${spec.details === undefined ? '' : `${spec.details}\n\n`}${known}`,
-    ...(spec.positionals && { positionals: spec.positionals }),
     flags: [...(spec.flags ?? []), COLUMNS_FLAG, JSON_FLAG, ...CONNECTION_FLAGS],
     run: given => runList(spec, given),
   };

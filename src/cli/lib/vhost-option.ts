@@ -7,3 +7,7 @@ export const VHOST_FLAG: FlagSpec = { name: 'vhost', value: 'VHOST', help: 'only
 export const IN_VHOST: FlagSpec = { name: 'vhost', value: 'VHOST', help: 'virtual host (default /)' };
 
 export const vhostIn = (flags: ReadonlyMap<string, string>): string => flags.get('vhost') ?? '/';
+
+/** Returns the path of a list in the HTTP API: that of the virtual host in `VHOST_FLAG`, or else that of all. */
+export const listPath = (list: string, flags: ReadonlyMap<string, string>): string =>
+  flags.has('vhost') ? `${list}/${encodeURIComponent(vhostIn(flags))}` : list;
