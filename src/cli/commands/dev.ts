@@ -34,11 +34,8 @@ function devOptions(flags: ReadonlyMap<string, string>): DevOptions | string {
   const hasTls = flags.has('tls');
   const offsetMax = hasTls ? TLS_OFFSET_MAX : OFFSET_MAX;
   const offset = wholeNumber('port-offset', flags.get('port-offset') ?? '0', 0, offsetMax);
-  if (typeof offset === 'string') return offset;
   const after = wholeNumber('restart-after', flags.get('restart-after') ?? '0', 0, 3_600_000);
-  if (typeof after === 'string') return after;
   const nodes = wholeNumber('nodes', flags.get('nodes') ?? String(NODES_MAX), 1, NODES_MAX);
-  if (typeof nodes === 'string') return nodes;
   if (nodes === 2) return '--nodes must be 1 or 3: two nodes stop when one of them fails';
   const host = flags.get('host') ?? '127.0.0.1';
   if (isIP(host) === 0) return `--host must be an IP address, not ${host}`;

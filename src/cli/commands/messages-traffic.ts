@@ -74,7 +74,6 @@ async function createQueue(client: AdminClient, vhost: string, name: string): Pr
 
 async function get({ positionals: [queue], flags }: Given): Promise<number> {
   const count = wholeNumber('count', flags.get('count') ?? '1', 1, COUNT_MAX);
-  if (typeof count === 'string') throw new AdminError(count);
   return withAdmin(flags, async client => {
     const request = { count, ackmode: 'ack_requeue_false', encoding: 'auto' };
     const taken = await client.api<TakenMessage[]>('POST', at`queues/${vhostIn(flags)}/${queue!}/get`, request);

@@ -63,11 +63,7 @@ async function runPerf({ flags }: Given): Promise<number> {
 
 function workloadOf(flags: ReadonlyMap<string, string>): Workload {
   const numbers = Object.fromEntries(
-    NUMBERS.map(([name, , , usual, min, max]) => {
-      const number = wholeNumber(name, flags.get(name) ?? String(usual), min, max);
-      if (typeof number === 'string') throw new WrongInput(number);
-      return [name, number];
-    }),
+    NUMBERS.map(([name, , , usual, min, max]) => [name, wholeNumber(name, flags.get(name) ?? String(usual), min, max)]),
   ) as Record<NumberName, number>;
   const type = flags.get('type') ?? 'quorum';
   if (type !== 'quorum' && type !== 'classic')

@@ -43,7 +43,6 @@ function placeOf(text: string) {
 
 async function showTopology({ flags }: Given): Promise<number> {
   const depth = wholeNumber('depth', flags.get('depth') ?? String(DEPTH), 0, DEPTH_MAX);
-  if (typeof depth === 'string') throw new AdminError(depth);
   const around = flags.get('around');
   const query = new URLSearchParams({
     vhost: vhostIn(flags),

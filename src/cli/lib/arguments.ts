@@ -1,4 +1,5 @@
 import { isOneEditApart } from '../../lib/near-names.ts';
+import { AdminError } from './admin-error.ts';
 
 /** Options of a command line: `--name value`, `--name=value`, `--switch`. */
 export interface FlagSpec {
@@ -88,12 +89,11 @@ function unknownFlag(flag: string, flags: readonly FlagSpec[]): string {
   return ` does not know ${flag}; ${near === undefined ? `it knows ${known.join(', ')}` : `did you mean ${near}?`}`;
 }
 
-/** Returns the whole number in an option, or an error text. */
-export function wholeNumber(flag: string, text: string, min: number, max: number): number | string {
+/** Returns the whole number in an option. Throws an `AdminError` for any other text. */
+export function wholeNumber(flag: string, text: string, min: number, max: number): number {
   const value = Number(text);
-  return /^\d+$/.test(text) && value >= min && value <= max
-    ? value
-    : `--${flag} is "${text}"; it must be a whole number from ${min} to ${max}`;
+  if (/^\d+$/.test(text) && value >= min && value <= max) return value;
+  throw new AdminError(`--${flag} is "${text}"; it must be a whole number from ${min} to ${max}`);
 }
 
 export function splitOnce(text: string, separator: string): [string, string | undefined] {

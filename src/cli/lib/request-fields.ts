@@ -28,11 +28,8 @@ export const asText = (_: string, text: string): string => text;
 /** Reads a whole number from 1 to `max`. */
 export const wholeUpTo =
   (max: number) =>
-  (flag: string, text: string): number => {
-    const number = wholeNumber(flag, text, 1, max);
-    if (typeof number === 'string') throw new AdminError(number);
-    return number;
-  };
+  (flag: string, text: string): number =>
+    wholeNumber(flag, text, 1, max);
 
 /** Reads a repeated option with `NAME=VALUE`. */
 export const pairsOf = (flags: Given['flags'], flag: string): [string, string][] =>

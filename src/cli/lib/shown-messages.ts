@@ -3,9 +3,8 @@ import { FAILURE_REASON } from '../../message/death-headers.ts';
 import { isDeathHeader } from '../../message/first-life.ts';
 import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
 import { AdminError } from './admin-error.ts';
-import type { FlagSpec } from './arguments.ts';
+import { type FlagSpec, wholeNumber } from './arguments.ts';
 import type { ListedPage } from './list-command.ts';
-import { wholeUpTo } from './request-fields.ts';
 import type { Cell, Column } from './table.ts';
 import { IN_VHOST } from './vhost-option.ts';
 
@@ -56,7 +55,7 @@ export const SHOWN_FLAGS: readonly FlagSpec[] = [
 ];
 
 export const numberOf = (flags: ReadonlyMap<string, string>, name: string, usual: number, max: number): number =>
-  wholeUpTo(max)(name, flags.get(name) ?? String(usual));
+  wholeNumber(name, flags.get(name) ?? String(usual), 1, max);
 
 const shownCount = (flags: ReadonlyMap<string, string>): number => numberOf(flags, 'count', COUNT, COUNT_MAX);
 

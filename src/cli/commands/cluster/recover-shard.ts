@@ -6,7 +6,6 @@ import { complain, EXIT_OK, print } from '../../lib/command.ts';
 /** `warren cluster recover --shard`, which asks a running node. */
 export async function recoverShard(flags: ReadonlyMap<string, string>, isForReal: boolean): Promise<number> {
   const shard = wholeNumber('shard', flags.get('shard')!, 1, 2 ** 31 - 1);
-  if (typeof shard === 'string') return complain(shard);
   if (flags.has('config') || flags.has('instance'))
     return complain('--shard asks the running cluster: name a node with --address, not with --config or --instance');
   return withAdmin(flags, async client => {

@@ -49,7 +49,8 @@ describe('options', () => {
 
   it('hold whole numbers within their bounds', () => {
     expect(wholeNumber('n', '12', 0, 20)).toBe(12);
-    for (const text of ['21', '-1', '1.5', 'x', '']) expect(typeof wholeNumber('n', text, 0, 20)).toBe('string');
+    for (const text of ['21', '-1', '1.5', 'x', ''])
+      expect(() => wholeNumber('n', text, 0, 20)).toThrow(`--n is "${text}"; it must be a whole number from 0 to 20`);
   });
 });
 
