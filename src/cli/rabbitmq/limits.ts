@@ -67,7 +67,6 @@ export const LIMIT_TOOLS: Tools = {
       const value = checkLimits(OF_VHOSTS, parsed(definition!));
       await checkVhost(node, vhost);
       await node.ask('PUT', at`/parameters/vhost-limits/${vhost}/limits`, { body: { value } });
-      return undefined;
     },
   },
   clear_vhost_limits: {
@@ -75,7 +74,6 @@ export const LIMIT_TOOLS: Tools = {
     run: async (node, { vhost }) => {
       const path = at`/parameters/vhost-limits/${vhost}/limits`;
       await orMissing(node.ask('DELETE', path), EXIT.unavailable, 'Parameter does not exist');
-      return undefined;
     },
   },
   list_user_limits: {
@@ -101,7 +99,6 @@ export const LIMIT_TOOLS: Tools = {
         const path = at`/user-limits/${user!}/${name}`;
         await orMissing(node.ask('PUT', path, { body: { value } }), EXIT.unavailable, noUser(user!));
       }
-      return undefined;
     },
   },
   clear_user_limits: {
@@ -113,7 +110,6 @@ export const LIMIT_TOOLS: Tools = {
         const path = at`/user-limits/${user!}/${name}`;
         await orMissing(node.ask('DELETE', path), EXIT.unavailable, noUser(user!));
       }
-      return undefined;
     },
   },
 };

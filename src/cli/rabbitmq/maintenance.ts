@@ -47,7 +47,6 @@ const memberTool = (method: 'POST' | 'DELETE', word: 'add' | 'delete'): Tool => 
   run: async (node, { rest: [queue, member], vhost }) => {
     const path = `${at`/queues/quorum/${vhost}/${queue!}`}/replicas/${word}`;
     await orMissing(node.ask(method, path, { body: { node: member } }), EXIT.unavailable, 'not_found');
-    return undefined;
   },
 });
 
@@ -58,7 +57,6 @@ const nodeTool = (method: 'POST' | 'DELETE', word: 'grow' | 'shrink', usage: str
   run: async (node, { rest: [member] }) => {
     const path = `${at`/queues/quorum/replicas/on/${member!}`}/${word}`;
     await orMissing(node.ask(method, path, { body: {} }), EXIT.unavailable, `there is no node ${member}`);
-    return undefined;
   },
 });
 

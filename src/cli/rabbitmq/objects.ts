@@ -24,7 +24,6 @@ const shovelTool = (verb: string, ending: string): Tool => ({
   run: async (node, { rest: [name], vhost }) => {
     const missing = `there is no shovel ${name} in vhost ${vhost}`;
     await orMissing(node.ask('DELETE', `${at`/shovels/vhost/${vhost}/${name!}`}${ending}`), EXIT.unavailable, missing);
-    return undefined;
   },
 });
 
@@ -34,7 +33,6 @@ const RESTART_LINK: Tool = {
   run: async (node, { rest: [id], vhost }) => {
     const path = `${at`/federation-links/vhost/${vhost}/${id!}/${node.name}`}/restart`;
     await orMissing(node.ask('DELETE', path), EXIT.unavailable, `there is no federation link ${id} in vhost ${vhost}`);
-    return undefined;
   },
 };
 
@@ -49,7 +47,6 @@ export const OBJECT_TOOLS: Tools = {
     run: async (node, { rest: [queue], vhost }) => {
       const path = `${at`/queues/${vhost}/${queue!}`}/contents`;
       await orMissing(node.ask('DELETE', path), EXIT.unavailable, 'not_found');
-      return undefined;
     },
   },
   delete_queue: {
@@ -70,7 +67,6 @@ export const OBJECT_TOOLS: Tools = {
     run: async (node, { rest: [name, reason] }) => {
       const asked = node.ask('DELETE', at`/connections/${name!}`, { headers: { 'x-reason': reason! } });
       await orMissing(asked, EXIT.unavailable, `there is no connection ${name}`);
-      return undefined;
     },
   },
   close_all_connections: {
@@ -104,7 +100,6 @@ export const OBJECT_TOOLS: Tools = {
     run: async (node, { rest: [flag] }) => {
       const missing = `This feature flag is not supported by node ${node.name}`;
       await orMissing(node.ask('PUT', `${at`/feature-flags/${flag!}`}/enable`, { body: {} }), EXIT.usage, missing);
-      return undefined;
     },
   },
   set_cluster_name: {
@@ -112,7 +107,6 @@ export const OBJECT_TOOLS: Tools = {
     heading: ({ rest: [name] }) => `Setting cluster name to ${name} ...`,
     run: async (node, { rest: [name] }) => {
       await node.ask('PUT', '/cluster-name', { body: { name } });
-      return undefined;
     },
   },
   export_definitions: {

@@ -30,7 +30,6 @@ const clearing = (
   ...(heading && { heading }),
   run: async (node, words) => {
     await orMissing(node.ask('DELETE', path(words)), EXIT.unavailable, MISSING);
-    return undefined;
   },
 });
 
@@ -54,7 +53,6 @@ function policyTools(
         };
         await checkVhost(node, vhost);
         await node.ask('PUT', at`/${path}/${vhost}/${name!}`, { body });
-        return undefined;
       },
     },
     [`clear_${kind}`]: clearing(
@@ -89,7 +87,6 @@ export const PARAMETER_TOOLS: Tools = {
       const body = { value: parsed(value!) };
       await checkVhost(node, vhost);
       await node.ask('PUT', at`/parameters/${component!}/${vhost}/${name!}`, { body });
-      return undefined;
     },
   },
   clear_parameter: clearing(
@@ -112,7 +109,6 @@ export const PARAMETER_TOOLS: Tools = {
     heading: ({ rest: [name, value] }) => `Setting global runtime parameter "${name}" to "${value}" ...`,
     run: async (node, { rest: [name, value] }) => {
       await node.ask('PUT', at`/global-parameters/${name!}`, { body: { value: parsed(value!) } });
-      return undefined;
     },
   },
   clear_global_parameter: clearing(

@@ -40,7 +40,6 @@ export const PERMISSION_TOOLS: Tools = {
     run: async (node, { rest: [user, configure, write, read], vhost }) => {
       await checkUserAndVhost(node, user!, vhost);
       await node.ask('PUT', at`/permissions/${vhost}/${user!}`, { body: { configure, write, read } });
-      return undefined;
     },
   },
   clear_permissions: {
@@ -49,7 +48,6 @@ export const PERMISSION_TOOLS: Tools = {
     run: async (node, { rest: [user], vhost }) => {
       await checkUserAndVhost(node, user!, vhost);
       await orNothing(node.ask('DELETE', at`/permissions/${vhost}/${user!}`));
-      return undefined;
     },
   },
   list_topic_permissions: {
@@ -70,7 +68,6 @@ export const PERMISSION_TOOLS: Tools = {
     run: async (node, { rest: [user, exchange, write, read], vhost }) => {
       await checkUserAndVhost(node, user!, vhost);
       await node.ask('PUT', at`/topic-permissions/${vhost}/${user!}`, { body: { exchange, write, read } });
-      return undefined;
     },
   },
   clear_topic_permissions: {
@@ -81,7 +78,6 @@ export const PERMISSION_TOOLS: Tools = {
       await checkUserAndVhost(node, user!, vhost);
       const all = at`/topic-permissions/${vhost}/${user!}`;
       await orNothing(node.ask('DELETE', exchange === undefined ? all : `${all}/${encodeURIComponent(exchange)}`));
-      return undefined;
     },
   },
 };

@@ -97,7 +97,7 @@ async function run(
     print(`${tool.heading(words, node)}\n`);
   }
   const text = await tool.run(node, words);
-  if (text !== undefined) print(text);
+  if (typeof text === 'string') print(text);
   for (const warning of node.warnings) complain(`Warning: ${warning}\n`);
 }
 

@@ -13,8 +13,8 @@ export interface Tool {
   readonly options?: readonly string[];
   /** Returns the first line of the output, which `--quiet` leaves out. */
   readonly heading?: (words: Words, node: OwnNode) => string;
-  /** Resolves with the rest of the output. Rejects with a `Fault` if the command fails. */
-  readonly run: (node: OwnNode, words: Words) => Promise<string | undefined>;
+  /** Resolves with the rest of the output, if there is any. Rejects with a `Fault` if the command fails. */
+  readonly run: (node: OwnNode, words: Words) => Promise<string | undefined> | Promise<void>;
 }
 
 export type Tools = Readonly<Record<string, Tool>>;

@@ -80,7 +80,6 @@ export const USER_TOOLS: Tools = {
     heading: ({ rest: [user] }) => `Deleting user "${user}" ...`,
     run: async (node, { rest: [user] }) => {
       await orMissing(node.ask('DELETE', at`/users/${user!}`), EXIT.noUser, noUser(user!));
-      return undefined;
     },
   },
   authenticate_user: {

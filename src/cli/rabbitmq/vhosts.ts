@@ -30,7 +30,6 @@ const protection = (isOn: boolean): Tool => ({
   run: async (node, { rest: [vhost] }) => {
     const path = `${at`/vhosts/${vhost!}`}/deletion/protection`;
     await orMissing(node.ask(isOn ? 'POST' : 'DELETE', path), EXIT.data, `Virtual host '${vhost}' does not exist`);
-    return undefined;
   },
 });
 
@@ -55,7 +54,6 @@ export const VHOST_TOOLS: Tools = {
         options.get(name),
       ]);
       await addVhost(node, vhost!, Object.fromEntries(given));
-      return undefined;
     },
   },
   delete_vhost: {
@@ -64,7 +62,6 @@ export const VHOST_TOOLS: Tools = {
     run: async (node, { rest: [vhost] }) => {
       const missing = `Virtual host '${vhost}' does not exist`;
       await orMissing(node.ask('DELETE', at`/vhosts/${vhost!}`), EXIT.data, missing);
-      return undefined;
     },
   },
   set_vhost_tags: {
@@ -74,7 +71,6 @@ export const VHOST_TOOLS: Tools = {
       const missing = `Virtual host "${vhost}" does not exist`;
       await orMissing(node.ask('GET', at`/vhosts/${vhost!}`), EXIT.data, missing);
       await node.ask('PUT', at`/vhosts/${vhost!}`, { body: { tags: tags.join(',') } });
-      return undefined;
     },
   },
   enable_vhost_protection_from_deletion: protection(true),
