@@ -1,3 +1,4 @@
+import { buffer } from 'node:stream/consumers';
 import { status } from '@grpc/grpc-js';
 import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
 import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
@@ -29,12 +30,6 @@ function printBody({ payload, payload_encoding: encoding }: TakenMessage): void 
   }
 }
 
-async function standardInput(): Promise<string> {
-  const parts: Buffer[] = [];
-  for await (const part of process.stdin) parts.push(part as Buffer);
-  return Buffer.concat(parts).toString('base64');
-}
-
 async function publish({ positionals: [key, text], flags }: Given): Promise<number> {
   const [vhost, exchange, id] = [vhostIn(flags), flags.get('exchange') ?? '', flags.get('id')];
   if (exchange !== '' && flags.has('create'))
@@ -43,7 +38,7 @@ async function publish({ positionals: [key, text], flags }: Given): Promise<numb
   const properties = { delivery_mode: PERSISTENT, message_id: id, ...(Object.keys(headers).length > 0 && { headers }) };
   const body =
     text === undefined
-      ? { payload: await standardInput(), payload_encoding: 'base64' }
+      ? { payload: (await buffer(process.stdin)).toString('base64'), payload_encoding: 'base64' }
       : { payload: text, payload_encoding: 'string' };
   return withAdmin(flags, async client => {
     if (flags.has('create')) await createQueue(client, vhost, key!);

@@ -1,5 +1,6 @@
 import { request as requestPlain } from 'node:http';
 import { type RequestOptions, request as requestSecurely } from 'node:https';
+import { buffer } from 'node:stream/consumers';
 import { attempt } from '../../lib/attempt.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
@@ -28,7 +29,7 @@ export class HttpApi {
 
   /** `address` belongs to the same broker. It has the login and the TLS settings. */
   static at(text: string, address: RemoteAddress): HttpApi | string {
-    const url = parsedUrl(text);
+    const url = attempt(() => new URL(text));
     if (url === undefined || !/^https?:$/.test(url.protocol))
       return '--management needs a URL such as http://HOST:15672';
     if (url.username !== '' || url.password !== '') {
@@ -81,15 +82,8 @@ export class HttpApi {
           headers: body === undefined ? {} : { 'content-type': 'application/json' },
           signal: AbortSignal.timeout(ANSWER_TIMEOUT_MS),
         },
-        async response => {
-          const pieces: Buffer[] = [];
-          try {
-            for await (const piece of response) pieces.push(piece as Buffer);
-            resolve({ status: response.statusCode!, text: Buffer.concat(pieces).toString() });
-          } catch (error) {
-            reject(error);
-          }
-        },
+        response =>
+          buffer(response).then(bytes => resolve({ status: response.statusCode!, text: bytes.toString() }), reject),
       );
       asked.on('error', reject);
       asked.end(body);
@@ -114,8 +108,6 @@ export class HttpApi {
       : `user '${user}' cannot log in at ${this.url} (${reason ?? 'no reason'}): check the name and the password`;
   }
 }
-
-const parsedUrl = (text: string): URL | undefined => attempt(() => new URL(text));
 
 function reasonIn({ text }: HttpAnswer): string | undefined {
   const reason = attempt(() => (JSON.parse(text) as { readonly reason?: unknown }).reason);

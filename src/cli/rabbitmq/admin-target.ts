@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { request as requestPlain } from 'node:http';
 import { type RequestOptions, request as requestSecured } from 'node:https';
+import { buffer } from 'node:stream/consumers';
 import type { AdminOptions } from './admin-options.ts';
 import { readInstalledConfig } from './installed-node.ts';
 import { OwnNode } from './own-node.ts';
@@ -91,9 +92,7 @@ export class AdminTarget {
       request.on('error', error => reject(new Fault(1, `Could not connect: ${error.message}`)));
       request.on('response', async response => {
         try {
-          const chunks: Buffer[] = [];
-          for await (const chunk of response) chunks.push(chunk as Buffer);
-          resolve({ status: response.statusCode!, text: Buffer.concat(chunks).toString() });
+          resolve({ status: response.statusCode!, text: (await buffer(response)).toString() });
         } catch (error) {
           reject(new Fault(1, `Could not connect: ${(error as Error).message}`));
         }
