@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto';
 import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
+import { isSame } from '../../lib/same.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import type { BridgeMode } from '../../service-definitions/shovel/definition.ts';
 import { BRIDGE_PREFIX, type KeptMove, MOVE, parseMove } from '../../service-definitions/shovel/move.ts';
@@ -52,7 +53,7 @@ export async function putBridge(
     'src-uri': other.uriOf(vhost),
   });
   const stored = bridges.find(bridge => bridge.vhost === vhost && bridge.name === name);
-  if (stored !== undefined && isSame(stored.value, value)) {
+  if (stored !== undefined && isSame(parseJson(stored.value), parseJson(value))) {
     if (stored.isPaused) await sendChange(client, { kind: 'shovel', vhost, name, change: 'resume' });
     return;
   }
@@ -91,14 +92,6 @@ export async function keepMove(client: AdminClient, { other, to, vhost }: Wanted
 
 export async function forgetMove(client: AdminClient): Promise<void> {
   if ((await keptMove(client)) !== undefined) await sendChange(client, { kind: 'parameter', name: MOVE.name });
-}
-
-/** Compares two JSON objects, in which fields may have any order. */
-function isSame(a: string, b: string): boolean {
-  const [one, other] = [parseJson(a), parseJson(b)];
-  if (!isJsonObject(one) || !isJsonObject(other)) return false;
-  const names = Object.keys(one);
-  return names.length === Object.keys(other).length && names.every(name => one[name] === other[name]);
 }
 
 export async function deleteBridge(client: AdminClient, { vhost, name }: StoredBridge): Promise<void> {

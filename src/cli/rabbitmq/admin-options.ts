@@ -1,10 +1,9 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import type { Environment } from '../../node/config/environment.ts';
 import { readTextFile } from '../../node/config/text-input.ts';
 import { EXIT, Fault } from './tool.ts';
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 /** The options of both versions of `rabbitmqadmin`, in the form of `parseArgs`. */
 export const ADMIN_OPTIONS = {

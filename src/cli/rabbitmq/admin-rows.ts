@@ -1,3 +1,4 @@
+import { isObject } from '../../broker/records/json-arguments.ts';
 import type { AdminOptions } from './admin-options.ts';
 import { Fault } from './tool.ts';
 
@@ -10,8 +11,6 @@ const place = (column: string): number => {
   const at = FIRST.indexOf(column);
   return at < 0 ? FIRST.length : at;
 };
-
-const isObject = (value: unknown): value is Row => typeof value === 'object' && value !== null && !Array.isArray(value);
 
 /** Texts of values as in `rabbitmqadmin`, which Python writes. */
 function textOf(value: unknown): string {

@@ -2,12 +2,11 @@ import { readFileSync } from 'node:fs';
 import { request as requestPlain } from 'node:http';
 import { type RequestOptions, request as requestSecured } from 'node:https';
 import { buffer } from 'node:stream/consumers';
+import type { Environment } from '../../node/config/environment.ts';
 import type { AdminOptions } from './admin-options.ts';
 import { readInstalledConfig } from './installed-node.ts';
 import { OwnNode } from './own-node.ts';
 import { EXIT, Fault } from './tool.ts';
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 const TIMEOUT_SECONDS = '120';
 

@@ -1,4 +1,4 @@
-import { connect } from 'node:net';
+import { isReachable } from '../lib/reachable.ts';
 import { unlessQuiet } from './output.ts';
 import type { OwnNode } from './own-node.ts';
 import { EXIT, Fault, type Tool, type Tools, untilCheckPasses } from './tool.ts';
@@ -42,19 +42,9 @@ const checkRunning: Tool = {
   },
 };
 
-const canConnect = (host: string, port: number): Promise<boolean> =>
-  new Promise(resolve => {
-    const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS });
-    const done = (isOpen: boolean) => () => {
-      socket.destroy();
-      resolve(isOpen);
-    };
-    socket.once('connect', done(true)).once('error', done(false)).once('timeout', done(false));
-  });
-
 async function checkPorts(node: OwnNode, ports: readonly number[]): Promise<void> {
   for (const port of ports) {
-    if (await canConnect(node.host, port)) continue;
+    if (await isReachable(`${node.host}:${port}`, CONNECT_TIMEOUT_MS)) continue;
     throw new Fault(EXIT.unavailable, `port ${port} of node ${node.name} takes no connections`);
   }
 }

@@ -1,13 +1,12 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ConfigResult } from '../../node/config/config.ts';
+import type { Environment } from '../../node/config/environment.ts';
 import { readTextFile } from '../../node/config/text-input.ts';
 import { readConfig } from '../lib/configuration.ts';
 
 /** The directory of a node's configuration in images and in `deploy/systemd`. */
 export const INSTALLED_DIRECTORY = '/etc/warren';
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 /** Returns the configuration of the node on this machine or in this container. The environment overrides the files. */
 export function readInstalledConfig(environment: Environment, directory = INSTALLED_DIRECTORY): ConfigResult {

@@ -6,7 +6,7 @@ import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { parseJson } from '../../broker/policies/json-value.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
-import { withoutLineBreak } from '../../node/config/environment.ts';
+import { type Environment, withoutLineBreak } from '../../node/config/environment.ts';
 import { parseAddress, type SocketAddress } from '../../node/tls/node-links.ts';
 import { rabbitName } from '../../protocols/http/rows/node-names.ts';
 import { TLS_SCHEME } from '../lib/node-address.ts';
@@ -41,8 +41,6 @@ export class ApiFault extends Fault {
     this.error = error;
   }
 }
-
-type Environment = Readonly<Record<string, string | undefined>>;
 
 /**
  * The local node, found through its own environment, as probes in containers do. `WARREN_ADDRESS` selects another node, as for `warren`:

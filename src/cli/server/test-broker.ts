@@ -74,10 +74,10 @@ export class TestBroker {
 
   /** Resolves when everything that is due within this time has happened. */
   async advance(ms: number): Promise<void> {
-    if (ms < JUMP_MS) await this.#pause(ms);
+    if (ms < JUMP_MS) await pause(this.#clock, ms);
     else this.#clock.advance(ms + LATE_MS);
     const reachedMs = this.#clock.wallMs() - LATE_MS;
-    while (!this.#node.hasEnded(reachedMs)) await this.#pause(CHECK_MS);
+    while (!this.#node.hasEnded(reachedMs)) await pause(this.#clock, CHECK_MS);
   }
 
   /** Deletes everything except for virtual hosts, users and exclusive queues. */
@@ -119,10 +119,6 @@ export class TestBroker {
     const text = await answer.text();
     if (!answer.ok && answer.status !== 404) throw new Error(`${method} ${path}: ${text}`);
     return text === '' ? undefined : JSON.parse(text);
-  }
-
-  #pause(ms: number): Promise<void> {
-    return pause(this.#clock, ms);
   }
 }
 
