@@ -15,7 +15,7 @@ import { action, type Call, type Endpoints, type HttpResponse, ok } from '../req
 import { fields, optional, text, usually, whole } from '../requests/fields.ts';
 import type { JsonObject } from '../requests/json.ts';
 import { badRequest, notAuthorised, notFound, type Refusal, refusalOf } from '../requests/refusal.ts';
-import { SEARCH_FIELDS, type Sought, searchOrder } from '../requests/search-fields.ts';
+import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { deathJson, payloadJson, progressJson, propertiesJson } from '../rows/message-row.ts';
 import { stateJson } from '../rows/message-state.ts';
 import { findQueue } from './queues.ts';
@@ -26,12 +26,6 @@ const GROUP_COUNT = 20;
 const BODY_BYTES = 64 * 1024;
 /** The default number of bytes of each body in the answer. */
 const SHOWN_BYTES = 1_024;
-
-interface Page {
-  readonly after: string | undefined;
-  readonly count: number;
-  readonly truncate: number;
-}
 
 /** The queue in the path, if the caller can read it. */
 export function readableQueue(call: Call): QueueRecord {
@@ -80,7 +74,7 @@ const browse = action('management', async (call: Call) => {
 /** Returns the matches among the next thousands of messages. A client that needs more continues with `after`. */
 const find = action(
   'user',
-  async (call: Call<Sought & Page>) => {
+  async call => {
     const { vhost, name: queue } = shownQueue(call);
     const { after, count, truncate } = call.body;
     const from = after === undefined ? undefined : positionOf(after);

@@ -2,7 +2,7 @@ import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
 import { fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
-import { KEPT_FIELDS, type KeptFields, keptOrder } from '../requests/kept-fields.ts';
+import { KEPT_FIELDS, keptOrder } from '../requests/kept-fields.ts';
 import { refusalOf } from '../requests/refusal.ts';
 import { time } from '../requests/search-fields.ts';
 import { bodyOf, bytesToRead, messageJson, numberOf, readableQueue, shownQueue } from './browsing.ts';
@@ -27,17 +27,10 @@ const timeLine = action('management', async (call: Call) => {
   });
 });
 
-interface FindFields extends KeptFields {
-  readonly after: number | undefined;
-  readonly count: number;
-  readonly truncate: number;
-  readonly newest_first: boolean;
-}
-
 /** Returns the matches among the next thousands of messages. A client that needs more continues with `after`. */
 const find = action(
   'management',
-  async (call: Call<FindFields>) => {
+  async call => {
     const { vhost, name: queue } = shownQueue(call);
     const { after: from, count, truncate, newest_first: isNewestFirst } = call.body;
     const request = { vhost, queue, from, count, bodyBytesMax: bytesToRead(truncate), isNewestFirst };
@@ -58,17 +51,10 @@ const downloadBody = action('management', (call: Call) => {
   return bodyOf(call, orRefuse(call.management.kept.streamOf(vhost, name)));
 });
 
-interface ReplayFields extends KeptFields {
-  readonly to: string | undefined;
-  readonly rate: number | undefined;
-  readonly dry_run: boolean;
-  readonly after: number | undefined;
-}
-
 /** Starts a task and answers with it. A dry run counts the next thousands of messages, and continues with `after`. */
 const replay = action(
   'management',
-  async (call: Call<ReplayFields>) => {
+  async call => {
     const { management, caller, body } = call;
     const { vhost, name: queue } = readableQueue(call);
     const { to, rate, dry_run: isDry, after: from } = body;

@@ -9,7 +9,7 @@ import { type BasicProperties, decodeProperties } from '../../../message/propert
 import { encodeSentBack } from '../../../message/sent-back.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { type Action, action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
-import { fields, flag, object, optional, text, usually } from '../requests/fields.ts';
+import { type FieldValues, fields, flag, object, optional, text, usually } from '../requests/fields.ts';
 import { fieldJson, type JsonObject, toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed } from '../requests/vhost-scope.ts';
@@ -56,13 +56,15 @@ async function draftOf(call: Call, queue: QueueRecord): Promise<JsonObject> {
   };
 }
 
-interface Changed {
-  readonly exchange: string;
-  readonly routing_key: string;
-  readonly properties: Readonly<Record<string, unknown>>;
+const CHANGED = {
+  exchange: text,
+  routing_key: text,
+  properties: object,
   /** Undefined keeps the body. */
-  readonly payload: string | undefined;
-}
+  payload: optional(text),
+} as const;
+
+type Changed = FieldValues<typeof CHANGED>;
 
 async function sendAgain(call: Call<Changed>, queue: QueueRecord, replaces?: MessageOrigin): Promise<boolean> {
   const { exchange, routing_key: routingKey, properties: given, payload } = call.body;
@@ -107,13 +109,6 @@ function typedLike(before: FieldValue | undefined, value: FieldValue): FieldValu
   if (before.type === 'bytes' && value.type === 'string') return { type: 'bytes', value: utf8Encode(value.value) };
   return value;
 }
-
-const CHANGED = {
-  exchange: text,
-  routing_key: text,
-  properties: object,
-  payload: optional(text),
-} as const;
 
 /**
  * Replaces a message by a changed one. No consumer gets the original meanwhile. It returns to its place if the changed one is not stored.

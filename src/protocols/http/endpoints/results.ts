@@ -69,7 +69,7 @@ async function readOne(call: Call): Promise<HttpResponse> {
 
 const readMany = action(
   'user',
-  async (call: Call<{ ids: readonly string[] }>) => {
+  async call => {
     const { ids } = call.body;
     if (ids.length > IDS_MAX) throw badRequest(`ids has ${ids.length} entries; at most ${IDS_MAX} can be read at once`);
     return answerWith(ids, orRefuse(await call.management.results.read(queueOf(call), ids)));
@@ -77,16 +77,9 @@ const readMany = action(
   fields({ ids: texts }),
 );
 
-interface Written {
-  readonly content_type: string | undefined;
-  readonly payload: string;
-  readonly payload_encoding: 'string' | 'base64';
-  readonly final: boolean;
-}
-
 const write = action(
   'user',
-  async (call: Call<Written>) => {
+  async call => {
     const { management, path } = call;
     const { content_type: contentType, payload, payload_encoding: encoding, final } = call.body;
     if (Buffer.byteLength(contentType ?? '') > CONTENT_TYPE_BYTES_MAX) {

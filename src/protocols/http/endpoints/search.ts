@@ -9,7 +9,7 @@ import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
 import { fields, optional, text, usually, whole } from '../requests/fields.ts';
 import type { JsonObject } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
-import { SEARCH_FIELDS, type Sought, searchOrder } from '../requests/search-fields.ts';
+import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { bytesToRead, messageJson, refusalToSee } from './browsing.ts';
 
@@ -17,18 +17,12 @@ const COUNT = 50;
 /** The default number of bytes of each body in the answer. */
 const SHOWN_BYTES = 1_024;
 
-interface Page {
-  readonly after: string | undefined;
-  readonly count: number;
-  readonly truncate: number;
-}
-
 const { where, key, text: part, match } = SEARCH_FIELDS;
 
 /** Searches all messages that the caller can see. Each answer takes about half a second; a client continues with `after`. */
 const search = action(
   'management',
-  async (call: Call<Pick<Sought, 'where' | 'key' | 'text' | 'match'> & Page>) => {
+  async call => {
     const { after, count, truncate, ...sought } = call.body;
     const from = after === undefined ? undefined : parseSearchCursor(after);
     if (after !== undefined && from === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);

@@ -5,10 +5,10 @@ import { type BrokerError, brokerErrorText } from '../../../broker/port/broker-e
 import type { ClearingKind } from '../../../service-definitions/requests/clearing-request.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import { fields, flag, optional, text, texts, usually, whole } from '../requests/fields.ts';
+import { type FieldValues, fields, flag, optional, text, texts, usually, whole } from '../requests/fields.ts';
 import { type JsonObject, toJsonText } from '../requests/json.ts';
 import { notFound, refusalOf } from '../requests/refusal.ts';
-import { SEARCH_FIELDS, type Sought, searchOrder } from '../requests/search-fields.ts';
+import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { findQueue } from './queues.ts';
 
@@ -51,14 +51,7 @@ const CHOICE = {
   rate: optional(whole(1, 1_000_000)),
 } as const;
 
-interface Wanted extends Sought {
-  readonly count: number | undefined;
-  readonly positions: readonly string[] | undefined;
-}
-
-interface Chosen extends Wanted {
-  readonly rate: number | undefined;
-}
+type Chosen = FieldValues<typeof CHOICE>;
 
 /** Builds the order for a task. The caller needs permission to read the queue and to publish to the target. */
 function orderOf<To extends string | undefined>(
@@ -89,7 +82,7 @@ export async function begun(
 
 const redrive = action(
   'management',
-  async (call: Call<Chosen & { readonly to: string | undefined; readonly without_expiration: boolean }>) => {
+  async call => {
     const order = { ...orderOf(call), withoutExpiration: call.body.without_expiration };
     return begun(call, orRefuse(await call.management.redrives.redrive(order)));
   },
@@ -99,7 +92,7 @@ const redrive = action(
 /** With `wait`, answers when the messages are moved or the time limit is reached. Otherwise starts a task and answers with it. */
 const move = action(
   'management',
-  async (call: Call<Chosen & { readonly to: string; readonly wait: boolean }>) => {
+  async call => {
     const { redrives } = call.management;
     const order = orderOf(call);
     if (!call.body.wait) return begun(call, orRefuse(await redrives.move(order)));
@@ -113,7 +106,7 @@ const move = action(
 /** Deleting messages requires the same permission as consuming them. */
 const remove = action(
   'management',
-  async (call: Call<Wanted>) => {
+  async call => {
     const { management, caller, body } = call;
     const { vhost, name: queue } = findQueue(call);
     const refused = management.accessOf(caller.identity, vhost).queue('read', queue);
@@ -129,7 +122,7 @@ const remove = action(
 const clear = (kind: ClearingKind, permission: 'configure' | 'read') =>
   action(
     'management',
-    async (call: Call<{ readonly queues: readonly string[] }>) => {
+    async call => {
       const { management, caller, body } = call;
       const vhost = vhostOf(call);
       const access = management.accessOf(caller.identity, vhost);

@@ -140,10 +140,13 @@ export const usually = <Value>(usual: Value, field: Field<Value>): Field<Value> 
 export const condition = (query: Readonly<Record<string, string>>, name: string): boolean =>
   usually(false, flag)(query[name], name);
 
+type Shape = Readonly<Record<string, Field<unknown>>>;
+
+/** The values that the fields of a body have after their checks. */
+export type FieldValues<Of extends Shape> = { readonly [Name in keyof Of]: ReturnType<Of[Name]> };
+
 /** Checks the fields of a body. Unknown fields are ignored, because tools repeat parts of the path there. */
-export const fields = <Shape extends Readonly<Record<string, Field<unknown>>>>(
-  shape: Shape,
-): BodyCheck<{ readonly [Name in keyof Shape]: ReturnType<Shape[Name]> }> => ({
+export const fields = <Of extends Shape>(shape: Of): BodyCheck<FieldValues<Of>> => ({
   read: body => {
     if (!isObject(body)) throw badRequest('not_json');
     const read = Object.entries(shape).map(([name, field]) => [
@@ -155,7 +158,7 @@ export const fields = <Shape extends Readonly<Record<string, Field<unknown>>>>(
   schema: schemaOf(shape),
 });
 
-function schemaOf(shape: Readonly<Record<string, Field<unknown>>>): JsonObject {
+function schemaOf(shape: Shape): JsonObject {
   const required = Object.keys(shape).filter(name => shape[name]!.isOptional !== true);
   const properties = Object.fromEntries(Object.entries(shape).map(([name, { schema = {} }]) => [name, schema]));
   return { type: 'object', properties, ...(required.length > 0 && { required }) };

@@ -2,7 +2,7 @@ import type { KeptOrder } from '../../../admin/messages/kept-messages.ts';
 import { parseOffsets } from '../../../admin/messages/queued-message.ts';
 import type { MessageState } from '../../../broker/operators/message-status.ts';
 import type { StreamRange } from '../../../broker/operators/stream-search.ts';
-import { type Field, flag, optional, text, texts } from './fields.ts';
+import { type Field, type FieldValues, flag, optional, text, texts } from './fields.ts';
 import { badRequest } from './refusal.ts';
 import { SEARCH_FIELDS } from './search-fields.ts';
 import { statesNamed } from './state-names.ts';
@@ -33,28 +33,15 @@ export const KEPT_FIELDS = {
   done_by: optional(text),
 } as const;
 
-export type KeptFields = { readonly [Name in keyof typeof KEPT_FIELDS]: ReturnType<(typeof KEPT_FIELDS)[Name]> };
-
-export const keptOrder = ({
-  since,
-  until,
-  offsets: ranges,
-  key,
-  where,
-  text: part,
-  match,
-  not_done: notDone,
-  states: wanted,
-  done_by: doneBy,
-}: KeptFields): KeptOrder => ({
-  sinceMs: since,
-  untilMs: until,
-  offsets: ranges,
-  key,
-  where,
-  text: part,
-  match,
-  notDone: notDone || undefined,
-  states: wanted,
-  doneBy,
+export const keptOrder = (body: FieldValues<typeof KEPT_FIELDS>): KeptOrder => ({
+  sinceMs: body.since,
+  untilMs: body.until,
+  offsets: body.offsets,
+  key: body.key,
+  where: body.where,
+  text: body.text,
+  match: body.match,
+  notDone: body.not_done || undefined,
+  states: body.states,
+  doneBy: body.done_by,
 });

@@ -1,6 +1,6 @@
 import { parseInstant } from '../../../admin/messages/instant.ts';
 import type { SearchOrder } from '../../../admin/messages/search-order.ts';
-import { type Field, number, object, oneOf, optional, text, usually } from './fields.ts';
+import { type Field, type FieldValues, number, object, oneOf, optional, text, usually } from './fields.ts';
 import { badRequest } from './refusal.ts';
 
 const SECOND_MS = 1_000;
@@ -46,7 +46,7 @@ export const SEARCH_FIELDS = {
   failed_in: optional(text),
 } as const;
 
-export type Sought = { readonly [Name in keyof typeof SEARCH_FIELDS]: ReturnType<(typeof SEARCH_FIELDS)[Name]> };
+type Sought = FieldValues<typeof SEARCH_FIELDS>;
 
 const milliseconds = (age: number | undefined): number | undefined =>
   age === undefined ? undefined : Math.round(age * SECOND_MS);
