@@ -28,12 +28,12 @@ const DONE: Result<void> = { ok: true, value: undefined };
 /** Work that parameters of one component define. It runs only with an operator's consent. */
 export abstract class AgreedWork {
   /** The component, which also names the work in messages. */
-  readonly #component: string;
+  readonly component: string;
   readonly #consent: Consent;
   readonly #work: AgreedWorkDependencies;
 
   constructor(component: string, consent: Consent, deps: AgreedWorkDependencies) {
-    this.#component = component;
+    this.component = component;
     this.#consent = consent;
     this.#work = deps;
   }
@@ -48,7 +48,7 @@ export abstract class AgreedWork {
 
   /** Defines the work or changes its definition, and starts it. */
   async set({ vhost, name }: NameInVhost, value: JsonValue, setter: Setter): Promise<Result<void>> {
-    const parameter = { vhost, component: this.#component, name, value: jsonText(value) };
+    const parameter = { vhost, component: this.component, name, value: jsonText(value) };
     const refused = this.refusalOf(parameter, setter);
     if (refused !== undefined) return refused;
     const before = this.find({ vhost, name });
@@ -60,7 +60,7 @@ export abstract class AgreedWork {
   /** Changes the definition like `set`, but paused work stays paused. */
   protected async redefine(place: NameInVhost, value: JsonValue, setter: Setter): Promise<Result<void>> {
     if (!this.#isPaused(place)) return this.set(place, value, setter);
-    const parameter = { ...place, component: this.#component, value: jsonText(value) };
+    const parameter = { ...place, component: this.component, value: jsonText(value) };
     return this.refusalOf(parameter, setter) ?? this.#change(parameter);
   }
 
@@ -93,20 +93,20 @@ export abstract class AgreedWork {
   }
 
   #note(event: 'parameter.paused' | 'parameter.resumed', { vhost, name: object }: NameInVhost): void {
-    this.#work.by?.did({ event, vhost, component: this.#component, object });
+    this.#work.by?.did({ event, vhost, component: this.component, object });
   }
 
   async delete(place: NameInVhost): Promise<Result<void>> {
     const before = this.find(place);
     const paused = await this.#withdraw(place);
     if (!paused.ok) return paused;
-    const key = { component: this.#component, ...place };
+    const key = { component: this.component, ...place };
     const cleared = await this.#work.gateway.changeParameter({ kind: 'clear-parameter', ...key });
     return cleared.ok ? this.replaced(before) : cleared;
   }
 
   find(place: NameInVhost): Parameter | undefined {
-    return this.#work.gateway.parameters.get({ component: this.#component, ...place });
+    return this.#work.gateway.parameters.get({ component: this.component, ...place });
   }
 
   /** All definitions, ordered by vhost and name. */
@@ -114,7 +114,7 @@ export abstract class AgreedWork {
     const parameters = this.#work.gateway.parameters.list();
     return parameters.filter(
       (parameter): parameter is Parameter & NameInVhost =>
-        parameter.component === this.#component && parameter.vhost !== undefined,
+        parameter.component === this.component && parameter.vhost !== undefined,
     );
   }
 
@@ -131,6 +131,6 @@ export abstract class AgreedWork {
   }
 
   #notThere(place: NameInVhost): Result<never> {
-    return failed(noSuch(this.#component, place));
+    return failed(noSuch(this.component, place));
   }
 }

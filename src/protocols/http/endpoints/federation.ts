@@ -1,15 +1,12 @@
-import type { Setter } from '../../../admin/parameters/agreed-work.ts';
 import type { LinkStatus } from '../../../admin/parameters/federation-links.ts';
 import { shownState } from '../../../broker/operators/link-row.ts';
-import type { Result } from '../../../broker/port/broker.ts';
-import { noSuch } from '../../../broker/port/broker-error.ts';
-import { UPSTREAM } from '../../../service-definitions/federation/upstream.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
 import { type Action, action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import type { JsonObject } from '../requests/json.ts';
 import { notFound } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { rabbitName } from '../rows/node-names.ts';
+import { changeWork } from './agreed-work.ts';
 import { timestampOf } from './shovels.ts';
 
 /** RabbitMQ's fields, followed by our own. The status of a link that cannot connect is `error`, as in RabbitMQ. */
@@ -62,21 +59,6 @@ const restartLink = action('policymaker', async (call: Call) => {
   return NO_CONTENT;
 });
 
-const change = (
-  run: (
-    upstreams: Call['management']['upstreams'],
-    place: { readonly vhost: string; readonly name: string },
-    setter: Setter,
-  ) => Promise<Result<void>>,
-): Action =>
-  action('policymaker', async (call: Call) => {
-    const place = { vhost: vhostOf(call), name: call.path.name! };
-    if (call.management.parameters.get({ component: UPSTREAM, ...place }) === undefined)
-      throw notFound(noSuch(UPSTREAM, place));
-    orRefuse(await run(call.management.upstreams, place, setterOf(call)));
-    return NO_CONTENT;
-  });
-
 const everyLink = { about: 'The links of [federation](operate/federation.md)', GET: allLinks };
 const brokenLinks = { about: 'The links of federation that are not running', GET: linksDown };
 
@@ -91,10 +73,10 @@ export const FEDERATION: Endpoints = {
   },
   '/federation-upstreams/vhost/:vhost/:name/pause': {
     about: 'Stops the links of an upstream',
-    PUT: change((upstreams, place) => upstreams.pause(place)),
+    PUT: changeWork('upstreams', 'pause'),
   },
   '/federation-upstreams/vhost/:vhost/:name/resume': {
     about: 'Starts the links of an upstream',
-    PUT: change((upstreams, place, setter) => upstreams.resume(place, setter)),
+    PUT: changeWork('upstreams', 'resume'),
   },
 };

@@ -7,6 +7,7 @@ import { answerList } from '../requests/list-answer.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { compareTexts, exchangeNamed } from '../requests/vhost-scope.ts';
 import { findUser, permission } from './users.ts';
+import { findVhost } from './vhosts.ts';
 
 type AnyPermission = PermissionRecord | TopicPermissionRecord;
 
@@ -16,8 +17,7 @@ const permissionJson = ({ kind: _, ...permission }: AnyPermission): JsonObject =
 function answerPermissions<Permission extends AnyPermission>(call: Call, all: readonly Permission[]) {
   const { user, vhost } = call.path;
   if (user !== undefined) findUser(call);
-  if (vhost !== undefined && call.management.administration.view.vhost(vhost) === undefined)
-    throw notFound({ code: 'no-vhost', vhost });
+  if (vhost !== undefined) findVhost(call);
   return answerList(call, {
     items: all.filter(one => (user ?? one.user) === one.user && (vhost ?? one.vhost) === one.vhost),
     rowOf: permissionJson,

@@ -1,16 +1,14 @@
 import { randomUUID } from 'node:crypto';
-import type { Setter } from '../../../admin/parameters/agreed-work.ts';
 import type { ScheduleStatus } from '../../../admin/parameters/schedule-administration.ts';
-import type { Result } from '../../../broker/port/broker.ts';
 import { noSuch } from '../../../broker/port/broker-error.ts';
-import type { NameInVhost } from '../../../service-definitions/consent/consent.ts';
 import { runProperties } from '../../../service-definitions/schedule/run-properties.ts';
-import { orRefuse, setterOf } from '../requests/broker-session.ts';
-import { type Action, action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { orRefuse } from '../requests/broker-session.ts';
+import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
 import type { JsonObject } from '../requests/json.ts';
 import { notFound } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { rabbitName } from '../rows/node-names.ts';
+import { changeWork, findWork } from './agreed-work.ts';
 import { publishMessage } from './messages.ts';
 
 function scheduleJson({ vhost, name, state, reason, definition, next, lastMs, node }: ScheduleStatus): JsonObject {
@@ -37,30 +35,16 @@ const listSchedules = action('monitoring', async (call: Call) => {
   return ok(visible(call, await call.management.schedules.list(vhost)).map(scheduleJson));
 });
 
-function nameInVhostOf(call: Call): NameInVhost {
-  const place = { vhost: vhostOf(call), name: call.path.name! };
-  if (call.management.schedules.find(place) === undefined) throw notFound(noSuch('schedule', place));
-  return place;
-}
-
 const oneSchedule = action('monitoring', async (call: Call) => {
-  const { vhost, name } = nameInVhostOf(call);
+  const { vhost, name } = findWork(call, 'schedules');
   const found = (await call.management.schedules.list(vhost)).find(one => one.name === name);
   if (found === undefined) throw notFound(noSuch('schedule', { vhost, name }));
   return ok(scheduleJson(found));
 });
 
-const change = (
-  run: (schedules: Call['management']['schedules'], place: NameInVhost, setter: Setter) => Promise<Result<void>>,
-): Action =>
-  action('policymaker', async (call: Call) => {
-    orRefuse(await run(call.management.schedules, nameInVhostOf(call), setterOf(call)));
-    return NO_CONTENT;
-  });
-
 /** Publishes the message of the schedule now, as the caller. */
 const runNow = action('policymaker', async (call: Call) => {
-  const place = nameInVhostOf(call);
+  const place = findWork(call, 'schedules');
   const definition = orRefuse(call.management.schedules.definition(place));
   const { exchange, key: routingKey, body } = definition;
   const properties = runProperties(place.name, definition, randomUUID());
@@ -79,15 +63,15 @@ export const SCHEDULES: Endpoints = {
   '/schedules/vhost/:vhost/:name': {
     about: 'A schedule; `DELETE` deletes it',
     GET: oneSchedule,
-    DELETE: change((schedules, place) => schedules.delete(place)),
+    DELETE: changeWork('schedules', 'delete'),
   },
   '/schedules/vhost/:vhost/:name/pause': {
     about: 'Pauses a schedule',
-    PUT: change((schedules, place) => schedules.pause(place)),
+    PUT: changeWork('schedules', 'pause'),
   },
   '/schedules/vhost/:vhost/:name/resume': {
     about: 'Resumes a schedule',
-    PUT: change((schedules, place, setter) => schedules.resume(place, setter)),
+    PUT: changeWork('schedules', 'resume'),
   },
   '/schedules/vhost/:vhost/:name/run': { about: 'Publishes the message of a schedule now', POST: runNow },
 };

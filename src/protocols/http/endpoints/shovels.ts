@@ -1,17 +1,15 @@
-import type { Setter } from '../../../admin/parameters/agreed-work.ts';
 import type { ShovelStatus } from '../../../admin/parameters/shovel-administration.ts';
 import type { WebhookCounts } from '../../../broker/operators/shovel-row.ts';
-import type { Result } from '../../../broker/port/broker.ts';
 import { noSuch } from '../../../broker/port/broker-error.ts';
-import type { NameInVhost } from '../../../service-definitions/consent/consent.ts';
 import { SHOVEL } from '../../../service-definitions/shovel/consent.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
-import { type Action, action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
 import { fields, flag, optional, text, usually } from '../requests/fields.ts';
 import type { JsonObject } from '../requests/json.ts';
 import { notFound } from '../requests/refusal.ts';
-import { vhostOf, visible } from '../requests/vhost-scope.ts';
+import { visible } from '../requests/vhost-scope.ts';
 import { rabbitName } from '../rows/node-names.ts';
+import { changeWork, findWork } from './agreed-work.ts';
 
 /** The states that RabbitMQ's tools know. */
 const RABBITMQ_STATES = {
@@ -82,28 +80,12 @@ const listShovels = action('monitoring', async (call: Call) =>
   ok(visible(call, await shovelsFor(call)).map(one => shovelJson(nodeOf(call), one))),
 );
 
-function nameInVhostOf(call: Call): NameInVhost {
-  const place = { vhost: vhostOf(call), name: call.path.name! };
-  if (call.management.parameters.get({ component: SHOVEL, ...place }) === undefined)
-    throw notFound(noSuch(SHOVEL, place));
-  return place;
-}
-
 const oneShovel = action('monitoring', async (call: Call) => {
-  const { vhost, name } = nameInVhostOf(call);
+  const { vhost, name } = findWork(call, 'shovels');
   const found = (await shovelsFor(call)).find(one => one.vhost === vhost && one.name === name);
   if (found === undefined) throw notFound(noSuch(SHOVEL, { vhost, name }));
   return ok(shovelJson(nodeOf(call), found));
 });
-
-/** Requires the same tag as defining a shovel. In RabbitMQ, `monitoring` is enough to delete one. */
-const change = (
-  run: (shovels: Call['management']['shovels'], place: NameInVhost, setter: Setter) => Promise<Result<void>>,
-): Action =>
-  action('policymaker', async (call: Call) => {
-    orRefuse(await run(call.management.shovels, nameInVhostOf(call), setterOf(call)));
-    return NO_CONTENT;
-  });
 
 /** The answer contains a secret, which the definition shows to the same users. */
 const secret = action(
@@ -111,7 +93,7 @@ const secret = action(
   async (call: Call<{ endpoint: string | undefined; key: string | undefined; renew: boolean }>) => {
     const { endpoint, key, renew: isRenewed } = call.body;
     const found = await call.management.shovels.secret(
-      nameInVhostOf(call),
+      findWork(call, 'shovels'),
       { endpoint, key, isRenewed },
       setterOf(call),
     );
@@ -120,7 +102,7 @@ const secret = action(
   fields({ endpoint: optional(text), key: optional(text), renew: usually(false, flag) }),
 );
 
-const resume = change((shovels, place, setter) => shovels.resume(place, setter));
+const resume = changeWork('shovels', 'resume');
 
 const allShovels = { about: '[Shovels](operate/shovels.md) and their states', GET: listShovels };
 
@@ -130,12 +112,12 @@ export const SHOVELS: Endpoints = {
   '/shovels/vhost/:vhost/:name': {
     about: 'A shovel; `DELETE` deletes it',
     GET: oneShovel,
-    DELETE: change((shovels, place) => shovels.delete(place)),
+    DELETE: changeWork('shovels', 'delete'),
   },
   '/shovels/vhost/:vhost/:name/restart': { about: 'Restarts a shovel', DELETE: resume },
   '/shovels/vhost/:vhost/:name/pause': {
     about: 'Pauses a shovel',
-    PUT: change((shovels, place) => shovels.pause(place)),
+    PUT: changeWork('shovels', 'pause'),
   },
   '/shovels/vhost/:vhost/:name/resume': { about: 'Resumes a shovel', PUT: resume },
   '/warren/shovels/:vhost/:name/secret': {

@@ -67,9 +67,14 @@ const listVhosts = action('management', async (call: Call) => {
   });
 });
 
+export function findVhost({ management, path }: Call): VhostRecord {
+  const record = management.administration.view.vhost(path.vhost!);
+  if (record === undefined) throw notFound({ code: 'no-vhost', vhost: path.vhost! });
+  return record;
+}
+
 const showVhost = action('administrator', async (call: Call) => {
-  const record = call.management.administration.view.vhost(call.path.vhost!);
-  if (record === undefined) throw notFound({ code: 'no-vhost', vhost: call.path.vhost! });
+  const record = findVhost(call);
   return ok(vhostJson(call, record, await vhostContext(call, record.vhost)));
 });
 
@@ -104,18 +109,14 @@ const putVhost = action(
   }),
 );
 
-const deleteVhost = action('administrator', async ({ management, path }: Call) => {
-  const { administration } = management;
-  if (administration.view.vhost(path.vhost!) === undefined) throw notFound({ code: 'no-vhost', vhost: path.vhost! });
-  orRefuse(await administration.deleteVhost(path.vhost!));
+const deleteVhost = action('administrator', async (call: Call) => {
+  orRefuse(await call.management.administration.deleteVhost(findVhost(call).vhost));
   return NO_CONTENT;
 });
 
 const protect = (isOn: boolean) =>
-  action('administrator', async ({ management, path }: Call) => {
-    if (management.administration.view.vhost(path.vhost!) === undefined)
-      throw notFound({ code: 'no-vhost', vhost: path.vhost! });
-    orRefuse(await management.parameters.setProtected(path.vhost!, isOn));
+  action('administrator', async (call: Call) => {
+    orRefuse(await call.management.parameters.setProtected(findVhost(call).vhost, isOn));
     return NO_CONTENT;
   });
 
