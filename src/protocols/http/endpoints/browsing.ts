@@ -2,7 +2,7 @@ import { connectionId } from '../../../admin/lists/connection-id.ts';
 import { BROWSED_BODY_BYTES_MAX } from '../../../admin/messages/messages.ts';
 import { bodyBytesOf, parseMessagePosition, positionText } from '../../../admin/messages/queued-message.ts';
 import type { SessionAccess } from '../../../broker/access/session-access.ts';
-import type { QueuedMessageRow, QueuePosition } from '../../../broker/operators/queued-message.ts';
+import type { QueuedMessageRow } from '../../../broker/operators/queued-message.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { lastDeathOf } from '../../../message/first-life.ts';
@@ -20,12 +20,13 @@ import { deathJson, payloadJson, progressJson, propertiesJson } from '../rows/me
 import { stateJson } from '../rows/message-state.ts';
 import { findQueue } from './queues.ts';
 
-const COUNT = 50;
+/** The default number of messages in the answer. */
+export const SHOWN_COUNT = 50;
 const COUNT_MAX = 1_000;
 const GROUP_COUNT = 20;
 const BODY_BYTES = 64 * 1024;
 /** The default number of bytes of each body in the answer. */
-const SHOWN_BYTES = 1_024;
+export const SHOWN_BYTES = 1_024;
 
 /** The queue in the path, if the caller can read it. */
 export function readableQueue(call: Call): QueueRecord {
@@ -60,8 +61,8 @@ export function refusalToSee(
 const browse = action('management', async (call: Call) => {
   const { management, query } = call;
   const { vhost, name } = shownQueue(call);
-  const from = query.after === undefined ? undefined : positionOf(query.after);
-  const count = numberOf(query, 'count', COUNT, COUNT_MAX);
+  const from = cursorIn(query.after, parseMessagePosition);
+  const count = numberOf(query, 'count', SHOWN_COUNT, COUNT_MAX);
   const truncate = numberOf(query, 'truncate', BODY_BYTES, BROWSED_BODY_BYTES_MAX);
   const bodyBytesMax = bytesToRead(truncate);
   const page = orRefuse(await management.messages.browse({ vhost, queue: name, from, count, bodyBytesMax }));
@@ -77,7 +78,7 @@ const find = action(
   async call => {
     const { vhost, name: queue } = shownQueue(call);
     const { after, count, truncate } = call.body;
-    const from = after === undefined ? undefined : positionOf(after);
+    const from = cursorIn(after, parseMessagePosition);
     const request = { vhost, queue, from, count, bodyBytesMax: bytesToRead(truncate) };
     const page = orRefuse(await call.management.messages.find(request, searchOrder(call.body)));
     const { rows, free, held, looked, next } = page;
@@ -92,7 +93,7 @@ const find = action(
   fields({
     ...SEARCH_FIELDS,
     after: optional(text),
-    count: usually(COUNT, whole(0)),
+    count: usually(SHOWN_COUNT, whole(0)),
     truncate: usually(SHOWN_BYTES, whole(0)),
   }),
 );
@@ -100,7 +101,7 @@ const find = action(
 /** Groups the next thousands of messages by the reason of their failure. A client continues with `after`, and adds the groups up. */
 const listFailures = action('management', async (call: Call) => {
   const { vhost, name } = shownQueue(call);
-  const from = call.query.after === undefined ? undefined : positionOf(call.query.after);
+  const from = cursorIn(call.query.after, parseMessagePosition);
   const { groups, looked, next } = orRefuse(await call.management.messages.failures(vhost, name, from));
   return ok({
     groups: groups.map(({ queue, reason, messages, firstMs, lastMs, isRetried }) => ({
@@ -155,10 +156,15 @@ export async function bodyOf(
   return { status: 200, body: body.pieces, headers };
 }
 
-function positionOf(after: string): QueuePosition {
-  const place = parseMessagePosition(after);
-  if (place === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
-  return place;
+/** Reads `after`, the position at which a client continues a list. */
+export function cursorIn<Cursor>(
+  after: string | undefined,
+  parse: (text: string) => Cursor | undefined,
+): Cursor | undefined {
+  if (after === undefined) return undefined;
+  const cursor = parse(after);
+  if (cursor === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
+  return cursor;
 }
 
 export function numberOf(query: Call['query'], name: string, usual: number, max: number): number {

@@ -6,15 +6,13 @@ import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
 import { fields, optional, texts } from '../requests/fields.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed, vhostOf } from '../requests/vhost-scope.ts';
-import { bodyOf, refusalToSee } from './browsing.ts';
+import { bodyOf, cursorIn, refusalToSee } from './browsing.ts';
 
 /** Pages of several nodes are combined until an answer has at least this many messages, because many nodes have none. */
 const DELAYED_MIN = 100;
 
 const listDelayed = action('administrator', async (call: Call) => {
-  const { after } = call.query;
-  let next = after === undefined ? undefined : parseDelayedCursor(after);
-  if (after !== undefined && next === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
+  let next = cursorIn(call.query.after, parseDelayedCursor);
   const [vhost, exchange] = [vhostOf(call), exchangeNamed(call.path.exchange!)];
   const rows: DelayedRow[] = [];
   const silentNodes: string[] = [];

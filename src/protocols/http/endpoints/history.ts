@@ -5,12 +5,18 @@ import { fields, flag, optional, text, usually, whole } from '../requests/fields
 import { KEPT_FIELDS, keptOrder } from '../requests/kept-fields.ts';
 import { refusalOf } from '../requests/refusal.ts';
 import { time } from '../requests/search-fields.ts';
-import { bodyOf, bytesToRead, messageJson, numberOf, readableQueue, shownQueue } from './browsing.ts';
+import {
+  bodyOf,
+  bytesToRead,
+  messageJson,
+  numberOf,
+  readableQueue,
+  SHOWN_BYTES,
+  SHOWN_COUNT,
+  shownQueue,
+} from './browsing.ts';
 import { begun } from './tasks.ts';
 
-const COUNT = 50;
-/** The default number of bytes of each body in the answer. */
-const SHOWN_BYTES = 1_024;
 const PARTS = 60;
 const PARTS_MAX = 500;
 
@@ -40,7 +46,7 @@ const find = action(
   fields({
     ...KEPT_FIELDS,
     after: optional(whole(0)),
-    count: usually(COUNT, whole(1)),
+    count: usually(SHOWN_COUNT, whole(1)),
     truncate: usually(SHOWN_BYTES, whole(0)),
     newest_first: usually(false, flag),
   }),

@@ -8,14 +8,9 @@ import { orRefuse } from '../requests/broker-session.ts';
 import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
 import { fields, optional, text, usually, whole } from '../requests/fields.ts';
 import type { JsonObject } from '../requests/json.ts';
-import { badRequest } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
-import { bytesToRead, messageJson, refusalToSee } from './browsing.ts';
-
-const COUNT = 50;
-/** The default number of bytes of each body in the answer. */
-const SHOWN_BYTES = 1_024;
+import { bytesToRead, cursorIn, messageJson, refusalToSee, SHOWN_BYTES, SHOWN_COUNT } from './browsing.ts';
 
 const { where, key, text: part, match } = SEARCH_FIELDS;
 
@@ -24,8 +19,7 @@ const search = action(
   'management',
   async call => {
     const { after, count, truncate, ...sought } = call.body;
-    const from = after === undefined ? undefined : parseSearchCursor(after);
-    if (after !== undefined && from === undefined) throw badRequest(`after is '${after}', which is not a 'next' value`);
+    const from = cursorIn(after, parseSearchCursor);
     const vhost = call.path.vhost === undefined ? undefined : vhostOf(call);
     const request = { from, vhost, count, bodyBytesMax: bytesToRead(truncate), maySee: sightOf(call) };
     const page = orRefuse(await call.management.everywhere.find(request, searchOrder(sought)));
@@ -46,7 +40,7 @@ const search = action(
     text: part,
     match,
     after: optional(text),
-    count: usually(COUNT, whole(1)),
+    count: usually(SHOWN_COUNT, whole(1)),
     truncate: usually(SHOWN_BYTES, whole(0)),
   }),
 );

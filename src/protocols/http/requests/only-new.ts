@@ -12,7 +12,5 @@ export async function refuseExisting(call: Call, find: Action): Promise<void> {
     if (error instanceof Refusal && error.status === 404) return;
     throw error;
   }
-  throw isThere();
+  throw new Refusal(412, 'precondition_failed', 'it exists already');
 }
-
-const isThere = (): Refusal => new Refusal(412, 'precondition_failed', 'it exists already');
