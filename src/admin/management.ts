@@ -58,7 +58,6 @@ import type {
   ClusterLists,
   ClusterQuestions,
   ExchangeNumbers,
-  LedQueue,
   QueueRow,
 } from './rows/cluster-questions.ts';
 import type { Past } from './rows/past.ts';
@@ -149,7 +148,7 @@ export class Management {
   readonly work: ClusterWork;
   readonly past: ManagementDependencies['past'];
   readonly administration: AccessAdministration;
-  readonly suspendWorker: ClusterLists['suspendWorker'];
+  readonly lists: ClusterLists;
 
   /** See `ManagementDependencies`. Protocols must check it before each change. */
   get refusal(): string | undefined {
@@ -164,7 +163,7 @@ export class Management {
     this.work = deps.work;
     this.past = deps.past;
     this.administration = deps.administration;
-    this.suspendWorker = (name, forMs) => deps.questions.lists.suspendWorker(name, forMs);
+    this.lists = deps.questions.lists;
     const work = { ...deps, nodeName: (node: NodeId) => this.nodeName(node), nowMs: () => deps.clock.wallMs() };
     this.shovels = new ShovelAdministration(work);
     this.upstreams = new UpstreamAdministration(work);
@@ -257,22 +256,13 @@ export class Management {
     return this.#deps.gateway.self.node;
   }
 
-  /** Returns the queues that this node leads, lazily. */
-  ledQueues(): Iterable<LedQueue> {
-    return this.#deps.questions.lists.ledQueues();
-  }
-
-  ledQueueCount(): number {
-    return this.#deps.questions.lists.ledQueueCount();
-  }
-
   /** Returns the state of the cluster with samples of each node's counters. */
   stateWithSamples(range: SampleRange): Promise<ClusterState> {
     return this.#deps.questions.state(range);
   }
 
   nodeName(node: NodeId): string {
-    return this.#deps.questions.lists.nodeName(node) ?? `node ${node}`;
+    return this.lists.nodeName(node) ?? `node ${node}`;
   }
 
   // ---- Lists, in no particular order ----
@@ -298,7 +288,7 @@ export class Management {
   }
 
   async *clients<List extends ClientList>(list: List, vhost?: string): AsyncGenerator<ClientPage<List>> {
-    for await (const { rows, silentNode } of this.#deps.questions.lists.clients(list)) {
+    for await (const { rows, silentNode } of this.lists.clients(list)) {
       yield { rows: vhost === undefined ? rows : rows.filter(row => row.vhost === vhost), silentNode };
     }
   }
@@ -307,7 +297,7 @@ export class Management {
   async *consumers(vhost?: string): AsyncGenerator<ClientPage<'consumers'>> {
     for await (const { rows, silentNode } of this.clients('consumers', vhost)) {
       const queues = new Set(rows.flatMap(({ singleActiveOf }) => singleActiveOf ?? []));
-      const active = queues.size === 0 ? undefined : await this.#deps.questions.lists.singleActive([...queues]);
+      const active = queues.size === 0 ? undefined : await this.lists.singleActive([...queues]);
       const isServed = ({ owner, consumer, singleActiveOf }: ConsumerRow): boolean => {
         if (singleActiveOf === undefined) return true;
         const one = active?.get(singleActiveOf);
@@ -315,11 +305,6 @@ export class Management {
       };
       yield { rows: rows.map(row => ({ ...row, active: row.active && isServed(row) })), silentNode };
     }
-  }
-
-  /** Details of the consumers of a queue. */
-  get workers(): Pick<ClusterLists, 'suspectHolders' | 'workerReleases'> {
-    return this.#deps.questions.lists;
   }
 
   /** Tells why the messages of a queue wait, and why its consumers get none. */
@@ -348,7 +333,7 @@ export class Management {
   /** Returns a row for each partition of a queue with `x-parts`. Other queues have none. */
   async partitionRows(queue: QueueRecord): Promise<readonly QueueRow[]> {
     if (queue.siblings === undefined) return [];
-    const counts = await this.#deps.questions.lists.statisticsOfPartitions(queue);
+    const counts = await this.lists.statisticsOfPartitions(queue);
     return partitionsOf(queue).flatMap((record, i) => {
       // The partition may have left the queue in the meantime.
       if (this.#deps.gateway.topology.queueById(record.id) === undefined) return [];
@@ -360,16 +345,16 @@ export class Management {
   /** Returns samples of these queues' counters. In a long list, only the first queues have some. */
   queueSamples(records: readonly QueueRecord[], range: SampleRange): Promise<ReadonlyMap<QueueId, Samples>> {
     const ids = records.slice(0, SAMPLED_MAX).map(({ id }) => id);
-    return this.#deps.questions.lists.queueSamples(ids, range);
+    return this.lists.queueSamples(ids, range);
   }
 
   /** Returns what clients have published to these exchanges since their nodes started. */
   async exchangeTraffic(records: readonly ExchangeRecord[]): Promise<ReadonlyMap<number, ExchangeNumbers>> {
-    const { questions, nextTurn } = this.#deps;
+    const { nextTurn } = this.#deps;
     const all = new Map<number, ExchangeNumbers>();
     for (let at = 0; at < records.length; at += COUNTED_AT_ONCE) {
       const ids = records.slice(at, at + COUNTED_AT_ONCE).map(({ id }) => id);
-      for (const [id, traffic] of await questions.lists.exchangeTraffic(ids)) all.set(id, traffic);
+      for (const [id, traffic] of await this.lists.exchangeTraffic(ids)) all.set(id, traffic);
       await nextTurn();
     }
     return all;
@@ -451,7 +436,7 @@ export class Management {
     const owner = parseConnectionId(id);
     if (owner === undefined) return 'malformed';
     const reason = given.slice(0, REASON_LENGTH_MAX) || 'closed by an operator';
-    const outcome = await this.#deps.questions.lists.closeConnection(owner, reason);
+    const outcome = await this.lists.closeConnection(owner, reason);
     for (const list of Object.values(this.#answers.clients)) list.forget();
     if (outcome === 'closed') this.operator?.did({ event: 'connection.closed', object: id, reason });
     return outcome;

@@ -156,7 +156,7 @@ export class MonitorServer {
   async *#metrics(): AsyncGenerator<string> {
     const management = this.#deps.management();
     yield* this.#identity('aggregated');
-    yield nodeMetrics(this.#deps, management?.ledQueueCount() ?? 0);
+    yield nodeMetrics(this.#deps, management?.lists.ledQueueCount() ?? 0);
     yield peerMetrics(this.#deps.peers());
     yield linkMetrics(this.#deps.links());
     yield outboxMetrics(this.#deps.shovels(), this.#deps.clock.wallMs());

@@ -136,7 +136,7 @@ async function* queueMetrics(
   vhosts?: readonly string[],
 ): AsyncGenerator<string> {
   const queues: LedQueue[] = [];
-  for (const queue of management.ledQueues()) {
+  for (const queue of management.lists.ledQueues()) {
     if (vhosts === undefined || vhosts.includes(queue.record.vhost)) queues.push(queue);
     if (slices.isOver) await slices.pause();
   }
@@ -145,7 +145,7 @@ async function* queueMetrics(
 
 async function* releaseMetrics({ management, slices }: Making, prefix: string, vhosts?: readonly string[]) {
   const found: (ReleaseCounts & { readonly labels: Labels })[] = [];
-  for (const queue of management.ledQueues()) {
+  for (const queue of management.lists.ledQueues()) {
     const { record, releases = [] } = queue;
     if (vhosts !== undefined && !vhosts.includes(record.vhost)) continue;
     for (const row of releases) found.push({ ...row, labels: { ...labelsOfQueue(queue), release: row.release } });

@@ -88,7 +88,7 @@ const closeOne = action('management', async (call: Call) => {
   }
   const reason = suspendSeconds ? await whyNotSuspended(call, row) : undefined;
   if (suspendSeconds !== undefined && reason === undefined) {
-    await call.management.suspendWorker(nameOfWorker(row), suspendSeconds * 1_000);
+    await call.management.lists.suspendWorker(nameOfWorker(row), suspendSeconds * 1_000);
   }
   await closeConnection(call, row);
   return reason === undefined ? NO_CONTENT : ok({ suspended: false, reason });

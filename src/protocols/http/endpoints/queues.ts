@@ -133,7 +133,7 @@ async function consumersOf(
   const consumers = all.filter(row => row.vhost === vhost && row.queue === name);
   // A suspect, which was lost with its consumer twice, is delivered alone.
   const mayBeAlone = consumers.some(({ unacked, prefetch }) => unacked === 1 && prefetch !== 1);
-  const alone = mayBeAlone ? await call.management.workers.suspectHolders(id) : [];
+  const alone = mayBeAlone ? await call.management.lists.suspectHolders(id) : [];
   const holdsSuspect = ({ owner, consumer }: ConsumerRow): boolean =>
     alone.some(one => one.incarnation === owner.incarnation && one.consumer === consumer);
   const tagOf = (isWanted: (row: ConsumerRow) => boolean): string | null => consumers.find(isWanted)?.tag ?? null;

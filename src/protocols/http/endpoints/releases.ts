@@ -5,7 +5,7 @@ import { findQueue, orderQueue } from './queues.ts';
 
 /** Lists the releases of the workers of a queue, and those that its messages need. */
 const listReleases = action('management', async (call: Call) => {
-  const rows = await call.management.workers.workerReleases(findQueue(call).id);
+  const rows = await call.management.lists.workerReleases(findQueue(call).id);
   const sorted = rows.toSorted((a, b) => a.release.localeCompare(b.release, 'en', { numeric: true }));
   return ok(sorted.map(row => ({ ...row })));
 });

@@ -114,9 +114,7 @@ function typedLike(before: FieldValue | undefined, value: FieldValue): FieldValu
  * Replaces a message by a changed one. No consumer gets the original meanwhile. It returns to its place if the changed one is not stored.
  */
 async function replaceMessage(call: Call<Changed>, queue: QueueRecord): Promise<boolean> {
-  const held = orRefuse(
-    await call.management.messages.hold(queue, parseMessagePosition(call.path.position!) ?? NO_POSITION),
-  );
+  const held = await call.management.messages.hold(queue, parseMessagePosition(call.path.position!) ?? NO_POSITION);
   if (held === undefined) {
     // Throws if the message has left the queue.
     await publishedAt(call, queue);
