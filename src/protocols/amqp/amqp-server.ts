@@ -1,25 +1,12 @@
 import type { Socket } from 'node:net';
-import type { Broker } from '../../broker/port/broker.ts';
-import { FullBroker } from '../../broker/service/full-broker.ts';
 import { assert } from '../../lib/assert.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
-import { ClientConnections, type ClientConnectionsDeps, type OpenConnection } from '../socket/client-connections.ts';
-import type { UploadBudget } from '../socket/upload-budget.ts';
+import { ClientConnections, type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
 import { AmqpConnection, type ConnectionDeps } from './connection.ts';
 import { type AmqpLimits, checkLimits, DEFAULT_LIMITS } from './limits.ts';
 import { ProtocolChoice } from './protocol-choice.ts';
 
-export interface AmqpServerDeps {
-  readonly broker: Broker;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Undefined: large messages do not wait for room. */
-  readonly uploads?: UploadBudget | undefined;
-  readonly room: ConnectionRoom;
-  readonly certificateLogin?: ClientConnectionsDeps['certificateLogin'];
+export interface AmqpServerDeps extends ServerDeps {
   /** Opens the connection of a client that sends the header of AMQP 1.0. */
   readonly openNewer?: OpenConnection;
 }
@@ -41,10 +28,7 @@ export class AmqpServer {
       pool: new OutputPool(),
     };
     const refusing: ConnectionDeps = {
-      ...deps,
-      broker: new FullBroker(others.broker.serverInfo, room.refusal),
-      // `room` logs its refusals itself.
-      logger: { info() {}, warn() {}, error() {} },
+      ...withoutRoom(deps, room.refusal),
       limits: { ...limits, handshakeTimeoutMs: REFUSAL_TIMEOUT_MS, closeTimeoutMs: REFUSAL_TIMEOUT_MS },
     };
     const open: OpenConnection = (stream, peer, hasRoom, onGone) =>

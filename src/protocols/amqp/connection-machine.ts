@@ -6,8 +6,6 @@ import type {
   HoldReason,
   Result,
 } from '../../broker/port/broker.ts';
-import type { ConnectionLink } from '../../broker/port/connection-link.ts';
-import type { CertificateLogin } from '../../broker/port/identity.ts';
 import { assert } from '../../lib/assert.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { readU32, SHORTSTR_BYTES_MAX } from '../../message/primitives.ts';
@@ -15,7 +13,7 @@ import { shortened } from '../../message/text.ts';
 import { type AmqpError, amqpError, clientEnd, isAmqpError, replyCode, replyText } from './amqp-error.ts';
 import type { Waiter } from './channel-context.ts';
 import { AmqpChannel, type ChannelOwner } from './channel-machine.ts';
-import { ConnectionHandshake, unexpectedMethod } from './connection-handshake.ts';
+import { ConnectionHandshake, type HandshakeParts, unexpectedMethod } from './connection-handshake.ts';
 import { ContentMemory } from './content-memory.ts';
 import { refusedConnection, toAmqpError } from './error-text.ts';
 import { FRAME_PROTOCOL_HEADER, type Frame } from './frame-parser.ts';
@@ -55,14 +53,8 @@ export interface ConnectionHost extends Waiter {
   warn(text: string, channel: number): void;
 }
 
-export interface ConnectionParts {
+export interface ConnectionParts extends HandshakeParts {
   readonly broker: Broker;
-  readonly limits: AmqpLimits;
-  readonly peerAddress: string;
-  readonly link?: ConnectionLink;
-  readonly writer: FrameWriter;
-  /** Undefined if clients cannot show a certificate. */
-  readonly certificate?: CertificateLogin;
 }
 
 type State = 'handshake' | 'running' | 'leaving' | 'closing' | 'ended';

@@ -1,11 +1,6 @@
 import type { Management } from '../../admin/management.ts';
-import type { Broker } from '../../broker/port/broker.ts';
-import { FullBroker } from '../../broker/service/full-broker.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
-import type { OpenConnection } from '../socket/client-connections.ts';
-import type { UploadBudget } from '../socket/upload-budget.ts';
+import { type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
 import { Amqp10Connection, type ConnectionDeps } from './connection.ts';
 import { type Amqp10Limits, DEFAULT_LIMITS } from './limits.ts';
 
@@ -16,12 +11,7 @@ export interface Amqp10Options {
   readonly limits?: Partial<Amqp10Limits>;
 }
 
-export interface Amqp10Deps {
-  readonly broker: Broker;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Undefined: large messages do not wait for room. */
-  readonly uploads?: UploadBudget | undefined;
+export interface Amqp10Deps extends Pick<ServerDeps, 'broker' | 'clock' | 'logger' | 'uploads'> {
   /** Undefined while the node has no place in the cluster. */
   readonly management: () => Management | undefined;
   /** The error for clients that exceed the limit of connections. */
@@ -39,12 +29,6 @@ export function amqp10Connections(
     limits: { ...DEFAULT_LIMITS, ...limits },
     pool: new OutputPool(),
   };
-  const silent: Logger = { info() {}, warn() {}, error() {} };
-  return (stream, peer, hasRoom, onGone) => {
-    // `ConnectionRoom` logs its refusals itself.
-    const ofPeer = hasRoom
-      ? deps
-      : { ...deps, logger: silent, broker: new FullBroker(others.broker.serverInfo, refusal()) };
-    return new Amqp10Connection(stream, peer, ofPeer, onGone);
-  };
+  return (stream, peer, hasRoom, onGone) =>
+    new Amqp10Connection(stream, peer, hasRoom ? deps : withoutRoom(deps, refusal()), onGone);
 }

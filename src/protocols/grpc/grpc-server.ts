@@ -1,11 +1,7 @@
 import type { Socket } from 'node:net';
 import { type ConnectionInjector, type handleUnaryCall, Server, ServerCredentials } from '@grpc/grpc-js';
 import type { Management } from '../../admin/management.ts';
-import type { Broker } from '../../broker/port/broker.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
-import type { Logger } from '../../lib/logger.ts';
-import type { UploadBudget } from '../socket/upload-budget.ts';
+import type { ServerDeps } from '../socket/client-connections.ts';
 import { adminServiceDefinition, adminServiceImplementation } from './admin-service.ts';
 import type { OperatorApi } from './api-call.ts';
 import { BrokenStreams } from './broken-streams.ts';
@@ -39,13 +35,7 @@ export interface GrpcLimits {
 
 export const DEFAULT_LIMITS: GrpcLimits = { messageBytesMax: 16 * MIB, closeTimeoutMs: 5_000 };
 
-export interface GrpcServerDeps {
-  readonly broker: Broker;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Undefined: large messages do not wait for room. */
-  readonly uploads?: UploadBudget | undefined;
-  readonly room: ConnectionRoom;
+export interface GrpcServerDeps extends Omit<ServerDeps, 'certificateLogin'> {
   /** Undefined if clients cannot show certificates. */
   readonly certificateLogin?: CallerLoginDeps['certificateLogin'];
   readonly propertyCodec: PropertyCodec;

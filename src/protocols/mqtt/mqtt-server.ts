@@ -1,17 +1,12 @@
 import type { Socket } from 'node:net';
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import { LOGIN_DEFAULTS, type LoginDefaults } from '../../broker/port/login-defaults.ts';
-import { FullBroker } from '../../broker/service/full-broker.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
 import { randomId } from '../../lib/random-id.ts';
 import { PublishNumbers } from '../../message/publish-numbers.ts';
-import { ClientConnections, type ClientConnectionsDeps, type OpenConnection } from '../socket/client-connections.ts';
+import { ClientConnections, type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
 import type { ClientStream } from '../socket/client-socket.ts';
-import type { UploadBudget } from '../socket/upload-budget.ts';
 import { type ConnectionDeps, MqttConnection } from './connection.ts';
 import { DEFAULT_LIMITS, type MqttLimits } from './limits.ts';
 import { CopyMemory } from './messages/copy-memory.ts';
@@ -28,14 +23,8 @@ export interface MqttServerOptions {
   readonly limits?: Partial<MqttLimits>;
 }
 
-export interface MqttServerDeps {
+export interface MqttServerDeps extends ServerDeps {
   readonly broker: InternalBroker;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Undefined: large messages do not wait for room. */
-  readonly uploads?: UploadBudget | undefined;
-  readonly room: ConnectionRoom;
-  readonly certificateLogin?: ClientConnectionsDeps['certificateLogin'];
 }
 
 /** The server for MQTT clients. */
@@ -68,7 +57,7 @@ export class MqttServer {
     const { version } = broker.serverInfo;
     const clients = (): number => this.#connections.size;
     const open: OpenConnection = (stream, peer, hasRoom, onGone) =>
-      new MqttConnection(stream, peer, hasRoom ? this.#deps : refusing(this.#deps, room), onGone);
+      new MqttConnection(stream, peer, hasRoom ? this.#deps : withoutRoom(this.#deps, room.refusal), onGone);
     this.#connections = new ClientConnections({ room, certificateLogin }, open);
     this.#deps = {
       ...others,
@@ -101,10 +90,3 @@ export class MqttServer {
     for (const wills of this.#wills.values()) wills.close();
   }
 }
-
-/** For connections beyond the maximum. The log has one line for all of them, from `ConnectionRoom`. */
-const refusing = (deps: ConnectionDeps, room: ConnectionRoom): ConnectionDeps => ({
-  ...deps,
-  broker: new FullBroker(deps.broker.serverInfo, room.refusal),
-  logger: { info() {}, warn() {}, error() {} },
-});

@@ -1,8 +1,13 @@
 import type { Socket } from 'node:net';
+import type { Broker } from '../../broker/port/broker.ts';
 import { type ConnectionLink, linkOf } from '../../broker/port/connection-link.ts';
 import type { CertificateLogin } from '../../broker/port/identity.ts';
+import { FullBroker } from '../../broker/service/full-broker.ts';
+import type { Clock } from '../../lib/clock.ts';
 import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { ClientStream } from './client-socket.ts';
+import type { UploadBudget } from './upload-budget.ts';
 
 export interface ClientConnection {
   /** Tells the client that the node stops, and closes the connection soon. */
@@ -21,6 +26,22 @@ export interface ClientConnectionsDeps {
   /** The login that a client's certificate proves. Absent if clients cannot send certificates. */
   readonly certificateLogin?: ((socket: Socket) => CertificateLogin) | undefined;
 }
+
+/** What the server of each protocol gets from its node. */
+export interface ServerDeps extends ClientConnectionsDeps {
+  readonly broker: Broker;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Undefined: large messages do not wait for room. */
+  readonly uploads?: UploadBudget | undefined;
+}
+
+/** Returns the dependencies of a connection beyond the maximum. It logs nothing, because `ConnectionRoom` has one line for all of them. */
+export const withoutRoom = <Deps extends Pick<ServerDeps, 'broker' | 'logger'>>(deps: Deps, refusal: string): Deps => ({
+  ...deps,
+  broker: new FullBroker(deps.broker.serverInfo, refusal),
+  logger: { info() {}, warn() {}, error() {} },
+});
 
 /**
  * Opens a connection for a client. Beyond the maximum, it sends the reason and closes. `onGone` is called once, when the stream is closed.

@@ -1,14 +1,8 @@
 import type { Socket } from 'node:net';
-import type { Broker } from '../../broker/port/broker.ts';
 import { LOGIN_DEFAULTS, type LoginDefaults } from '../../broker/port/login-defaults.ts';
-import { FullBroker } from '../../broker/service/full-broker.ts';
-import type { Clock } from '../../lib/clock.ts';
-import type { ConnectionRoom } from '../../lib/connection-room.ts';
-import type { Logger } from '../../lib/logger.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
-import { ClientConnections, type ClientConnectionsDeps } from '../socket/client-connections.ts';
+import { ClientConnections, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
 import type { ClientStream } from '../socket/client-socket.ts';
-import type { UploadBudget } from '../socket/upload-budget.ts';
 import { type ConnectionDeps, StompConnection } from './connection.ts';
 import { DEFAULT_LIMITS, type StompLimits } from './limits.ts';
 
@@ -22,23 +16,13 @@ export interface StompServerOptions {
   readonly limits?: Partial<StompLimits>;
 }
 
-export interface StompServerDeps {
-  readonly broker: Broker;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Undefined: large messages do not wait for room. */
-  readonly uploads?: UploadBudget | undefined;
-  readonly room: ConnectionRoom;
-  readonly certificateLogin?: ClientConnectionsDeps['certificateLogin'];
-}
-
 /** The server for STOMP clients. */
 export class StompServer {
   readonly #connections: ClientConnections;
 
   constructor(
     { trailingLineFeed, login = LOGIN_DEFAULTS, isNackRequeued = true, limits }: StompServerOptions,
-    { room, certificateLogin, ...others }: StompServerDeps,
+    { room, certificateLogin, ...others }: ServerDeps,
   ) {
     const deps: ConnectionDeps = {
       ...others,
@@ -48,12 +32,7 @@ export class StompServer {
       isNackRequeued,
       pool: new OutputPool(),
     };
-    // The log has one line for all refused connections, from `ConnectionRoom`.
-    const refusing: ConnectionDeps = {
-      ...deps,
-      broker: new FullBroker(deps.broker.serverInfo, room.refusal),
-      logger: { info() {}, warn() {}, error() {} },
-    };
+    const refusing = withoutRoom(deps, room.refusal);
     this.#connections = new ClientConnections(
       { room, certificateLogin },
       (stream, peer, hasRoom, onGone) => new StompConnection(stream, peer, hasRoom ? deps : refusing, onGone),
