@@ -1,5 +1,4 @@
-import type { MessageInitShape, MessageShape } from '@bufbuild/protobuf';
-import { create } from '@bufbuild/protobuf';
+import { create, type MessageInitShape, type MessageShape } from '@bufbuild/protobuf';
 import type { BrokerSession, QueueDeclareRequest, Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
 import { NO_EVENTS } from '../../broker/port/no-events.ts';
@@ -92,7 +91,9 @@ const counted = (result: Result<Counts>) =>
     ? { ok: true as const, value: { ...result.value, messageCount: BigInt(result.value.messageCount) } }
     : result;
 
-const removed = (result: Result<{ readonly messageCount: number }>) =>
+/** The result of a call that removes messages. */
+export const removed = (result: Result<{ readonly messageCount: number }>) =>
   result.ok ? { ok: true as const, value: { messageCount: BigInt(result.value.messageCount) } } : result;
 
-const empty = (result: Result<void>) => (result.ok ? { ok: true as const, value: {} } : result);
+/** The result of a call whose response has no fields. */
+export const empty = (result: Result<void>) => (result.ok ? { ok: true as const, value: {} } : result);

@@ -1,6 +1,5 @@
 import { create, type DescMethod, type MessageInitShape, type MessageShape } from '@bufbuild/protobuf';
 import type { Management } from '../../../admin/management.ts';
-import type { Result } from '../../../broker/port/broker.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import type { Identity } from '../../../broker/port/identity.ts';
 import { AdminService } from '../../../gen/warren/v1/admin_pb.ts';
@@ -67,6 +66,3 @@ export function stream<Name extends StreamName>(
 export async function* mapped<From, To>(from: AsyncIterable<From>, map: (item: From) => To): AsyncGenerator<To> {
   for await (const item of from) yield map(item);
 }
-
-export const counted = (result: Result<{ readonly messageCount: number }>) =>
-  result.ok ? { ok: true as const, value: { messageCount: BigInt(result.value.messageCount) } } : result;

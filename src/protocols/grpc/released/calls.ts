@@ -35,10 +35,11 @@ import {
 } from '../../../gen/warren/v1/admin_pb.ts';
 import { utf8Encode } from '../../../lib/bytes.ts';
 import { fromFieldTable } from '../field-mapping.ts';
+import { empty, removed } from '../queue-calls.ts';
 import { callError, fromBrokerError, invalidArgument, RefusedCall } from '../status.ts';
 import { changeAccess } from './access-calls.ts';
 import { readDeadLetters, readMessages, storeMessages } from './backup-calls.ts';
-import { type Calls, call, counted, type Ended, MONITORING, mapped, type Streams, stream } from './call.ts';
+import { type Calls, call, type Ended, MONITORING, mapped, type Streams, stream } from './call.ts';
 import {
   browseMessages,
   countHistory,
@@ -87,12 +88,11 @@ const delayedMessages = ({ rows, silentNode, next }: DelayedPage) => ({
 export const CALLS: Calls = {
   getQueueSettings: call('getQueueSettings', queueSettings, MONITORING),
   purgeQueue: call('purgeQueue', async (management, { vhost, name }) =>
-    counted(await management.purgeQueue(vhost, name)),
+    removed(await management.purgeQueue(vhost, name)),
   ),
-  pauseQueue: call('pauseQueue', async (management, { vhost, name, paused }) => {
-    const result = await management.orderQueue(vhost, name, order('pause', paused));
-    return result.ok ? { ok: true, value: {} } : result;
-  }),
+  pauseQueue: call('pauseQueue', async (management, { vhost, name, paused }) =>
+    empty(await management.orderQueue(vhost, name, order('pause', paused))),
+  ),
   browseMessages: call('browseMessages', browseMessages),
   findMessages: call('findMessages', findMessages),
   listGroups: call('listGroups', listGroups),
@@ -106,12 +106,9 @@ export const CALLS: Calls = {
   stopJob: call('stopJob', stopJob),
   traceRoute: call('traceRoute', async (management, request) => traceRoute(management, request), MONITORING),
   deleteQueue: call('deleteQueue', async (management, { vhost, name, ifUnused, ifEmpty }) =>
-    counted(await management.deleteQueue({ vhost, name, ifUnused, ifEmpty })),
+    removed(await management.deleteQueue({ vhost, name, ifUnused, ifEmpty })),
   ),
-  changeAccess: call('changeAccess', async (management, request) => {
-    const result = await changeAccess(management, request);
-    return result.ok ? { ok: true, value: {} } : result;
-  }),
+  changeAccess: call('changeAccess', async (management, request) => empty(await changeAccess(management, request))),
   changeParameter: call('changeParameter', async (management, request) => {
     const result = await changeParameter(management, request);
     return result.ok ? { ok: true, value: { remarks: [...result.value] } } : result;
@@ -119,8 +116,7 @@ export const CALLS: Calls = {
   changeShovel: call('changeShovel', async ({ shovels }, { vhost, name, change }) => {
     const wanted = SHOVEL_CHANGES.get(change);
     if (wanted === undefined) return { ok: false, error: invalidArgument('change is missing') };
-    const changed = await shovels[wanted]({ vhost, name }, ADMINISTRATOR);
-    return changed.ok ? { ok: true, value: {} } : changed;
+    return empty(await shovels[wanted]({ vhost, name }, ADMINISTRATOR));
   }),
   checkBroker: call('checkBroker', async ({ shovels }, { uri }) => {
     const checked = await shovels.checkBroker(uri);
@@ -141,7 +137,7 @@ export const CALLS: Calls = {
     return listed.ok ? { ok: true, value: delayedMessages(listed.value) } : listed;
   }),
   cancelDelayedMessages: call('cancelDelayedMessages', async (management, { vhost, exchange, ids, all }) =>
-    counted(await management.delays.cancel(vhost, exchange, all ? 'all' : ids)),
+    removed(await management.delays.cancel(vhost, exchange, all ? 'all' : ids)),
   ),
   getTopology: call('getTopology', getTopology, MONITORING),
   listFindings: call('listFindings', listFindings, MONITORING),
@@ -165,8 +161,7 @@ export const CALLS: Calls = {
   changeMember: call('changeMember', async (management, { name, standing }) => {
     const wanted = STANDINGS.get(standing);
     if (wanted === undefined) return { ok: false, error: invalidArgument('standing is missing') };
-    const changed = await management.work.changeMember({ name, standing: wanted });
-    return changed.ok ? { ok: true, value: {} } : changed;
+    return empty(await management.work.changeMember({ name, standing: wanted }));
   }),
 };
 

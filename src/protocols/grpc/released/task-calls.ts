@@ -14,6 +14,7 @@ import type {
   StartRedriveRequest,
   StopJobRequest,
 } from '../../../gen/warren/v1/admin_pb.ts';
+import { empty } from '../queue-calls.ts';
 
 export const numberOf = (value: bigint | undefined): number | undefined =>
   value === undefined ? undefined : Number(value);
@@ -70,10 +71,7 @@ const wanted = (
   positions: positions.length === 0 ? undefined : positions,
 });
 
-export async function stopJob({ tasks }: Management, { id }: StopJobRequest) {
-  const stopped = await tasks.stop(id);
-  return stopped.ok ? { ok: true as const, value: {} } : stopped;
-}
+export const stopJob = async ({ tasks }: Management, { id }: StopJobRequest) => empty(await tasks.stop(id));
 
 export async function* listJobs(
   { tasks }: Management,
