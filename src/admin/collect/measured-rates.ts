@@ -1,5 +1,6 @@
 import type { ClusterState, MemberState } from '../../broker/operators/cluster-state.ts';
 import type { Numbers } from '../../broker/operators/samples.ts';
+import { sumOfCounters } from '../lists/counters.ts';
 
 /** The counters of one node at the last measurement. */
 interface Counters {
@@ -32,13 +33,8 @@ export class MeasuredRates {
     this.#samples = new Map(answered.map(({ name, pid, facts }) => [name, { pid, numbers: facts!.totals.numbers }]));
     this.#checkedMs = nowMs;
     if (!areRatesKnown) return undefined;
-    const sum: Record<string, number> = {};
-    for (const node of answered) {
-      const rates = ratesOf(node, before.get(node.name), seconds);
-      if (rates === undefined) return undefined;
-      for (const [name, rate] of Object.entries(rates)) sum[name] = (sum[name] ?? 0) + rate;
-    }
-    return sum;
+    const rates = answered.map(node => ratesOf(node, before.get(node.name), seconds));
+    return rates.every(known => known !== undefined) ? sumOfCounters(rates) : undefined;
   }
 }
 

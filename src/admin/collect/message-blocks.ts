@@ -57,7 +57,8 @@ export const notesOf = (
     }),
   );
 
-const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString('base64');
+export const base64 = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
+  Buffer.from(buffer, byteOffset, byteLength).toString('base64');
 
 /** The piece with the byte at `skip`, and all later pieces. */
 function piecesFrom(

@@ -20,7 +20,7 @@ import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { QueuedMessage, StreamOffsets } from '../../queue/views/browse.ts';
 import type { PastStatus } from '../../queue/views/past-status.ts';
 import type { Received } from './ask-leader.ts';
-import { notesOf, PAGE_MAX, readBlocks } from './message-blocks.ts';
+import { base64, notesOf, PAGE_MAX, readBlocks } from './message-blocks.ts';
 
 /** After this time, the answer contains the position of the search, because other nodes wait at most a second for it. */
 const SEARCHING_MS = 250;
@@ -251,9 +251,6 @@ function pastFinder(
     return id ? statuses.of(digestOf(id), offset) : undefined;
   };
 }
-
-const base64 = ({ buffer, byteOffset, byteLength }: Uint8Array): string =>
-  Buffer.from(buffer, byteOffset, byteLength).toString('base64');
 
 export const streamOffsets = ({ browser }: ShardMachine, stream: QueueId, timesMs: readonly number[]): StreamOffsets =>
   browser.streamPlaces(stream, timesMs) ?? { first: 0, end: 0, since: timesMs.map(() => 0) };

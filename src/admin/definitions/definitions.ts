@@ -1,4 +1,10 @@
-import type { PasswordHash, UserLimits, VhostLimits } from '../../broker/access/access-records.ts';
+import type {
+  PasswordHash,
+  PermissionRecord,
+  TopicPermissionRecord,
+  UserLimits,
+  VhostLimits,
+} from '../../broker/access/access-records.ts';
 import { isPolicyComponent, type Parameter, POLICY_KINDS } from '../../broker/policies/parameter-records.ts';
 import { isProtection, isTraced, VHOST_SETTINGS } from '../../broker/policies/vhost-settings.ts';
 import type { FieldTable } from '../../message/field-table.ts';
@@ -22,24 +28,11 @@ export type Definition =
       /** Undefined if the document does not mention limits. */
       readonly limits: UserLimits | undefined;
     }
-  | {
-      readonly kind: 'permission';
+  | (PermissionRecord & {
       /** The permission is part of the user's entry, and is ignored if the user exists already. */
       readonly isForNewUser?: true;
-      readonly user: string;
-      readonly vhost: string;
-      readonly configure: string;
-      readonly write: string;
-      readonly read: string;
-    }
-  | {
-      readonly kind: 'topic-permission';
-      readonly user: string;
-      readonly vhost: string;
-      readonly exchange: string;
-      readonly write: string;
-      readonly read: string;
-    }
+    })
+  | TopicPermissionRecord
   | {
       readonly kind: 'exchange';
       readonly vhost: string;

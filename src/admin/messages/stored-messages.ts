@@ -10,13 +10,14 @@ import type {
 } from '../../broker/operators/waiting-dead-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, invalid } from '../../broker/port/broker-error.ts';
-import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
+import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { seemsToNeedRelease } from '../../broker/session/publishing/needed-release.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
 import { isRestoredQueue } from '../../broker/topology/restored-dead-letters.ts';
 import { ByteWriter, utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
+import { isSame } from '../../lib/same.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';
 import { ownTimeOf, validTime } from '../../message/delivery-time.ts';
@@ -365,8 +366,6 @@ function together(rows: readonly WaitingDeadLetterRow[]): WaitingDeadLetterRow[]
   }
   return groups;
 }
-
-const isSame = (one: QueueHome, other: QueueHome): boolean => JSON.stringify(one) === JSON.stringify(other);
 
 /** A due delayed message is restored to its exchange, which routes it at once. */
 function backupLocationOf({ source: { vhost, name, deadLetter, delays } }: WaitingDeadLetterRow): BackupLocation {
