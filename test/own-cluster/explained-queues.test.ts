@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { type Channel, type ConsumeMessage, connect, type Options } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { REASONS } from '../../src/admin/rows/queue-reasons.ts';
+import { OF_CONSUMER, OF_MESSAGES } from '../../src/admin/rows/queue-reasons.ts';
 import { left } from '../harness/clients/left.ts';
 import { RheaClient } from '../harness/clients/rhea-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
@@ -286,7 +286,9 @@ const PASSING = ['ended', 'next'];
 
 it('draws each reason', () => {
   const drawn = Object.values(CASES).flatMap(({ wanted }) => wanted.map(one => one.replace(/^.*: /, '')));
-  expect(new Set([...drawn, ...ELSEWHERE, ...PASSING])).toEqual(new Set(REASONS));
+  expect(new Set([...drawn, ...ELSEWHERE, ...PASSING])).toEqual(
+    new Set([...Object.keys(OF_MESSAGES), ...Object.keys(OF_CONSUMER)]),
+  );
 });
 
 it('tells a user who may only monitor, and warren status says which release is missing', async () => {

@@ -54,12 +54,6 @@ export class DeadLetterRoutes {
     return { names: [...found.values()].slice(0, max), count: found.size };
   }
 
-  /** Returns the queues to which this one sends its dead letters. */
-  targetsOf(queue: QueueRecord): readonly QueueRecord[] {
-    const { deadLetter } = this.#deps.gateway.settings.of(queue);
-    return deadLetter === undefined ? [] : this.#endsOf(queue.vhost, deadLetter);
-  }
-
   async #find(): Promise<Routes> {
     const { nextTurn } = this.#deps;
     const sources = new Map<QueueRecord, (readonly QueueRecord[])[]>();

@@ -52,5 +52,3 @@ export const OF_CONSUMER: Readonly<Record<IdleReason | ClientWait | 'silent-node
   'slow-client': 'its connection has not taken the last messages yet',
   'silent-node': 'its node does not answer',
 };
-
-export const REASONS: readonly string[] = [...new Set([...Object.keys(OF_MESSAGES), ...Object.keys(OF_CONSUMER)])];

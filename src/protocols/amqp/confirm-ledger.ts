@@ -19,14 +19,6 @@ export class ConfirmLedger {
   /** Ranges that arrived after the last flush, as pairs of first and last number. */
   #news: number[] = [];
 
-  get outstanding(): number {
-    return this.#next - this.#first;
-  }
-
-  get hasNews(): boolean {
-    return this.#news.length > 0;
-  }
-
   /** Returns the number of the current publish. */
   take(): number {
     if (this.#next - this.#first === this.#outcomes.length) this.#grow();
