@@ -65,8 +65,7 @@ export class Deletion extends TaskRun<TakenMessage> {
   }
 
   async *#positionsIn(queue: QueueRecord, mark: QueueMark): AsyncGenerator<readonly MessagePosition[]> {
-    const answerTo = <Answer>(ask: () => Promise<Answer | undefined>) => this.answerTo(ask);
-    const deps = { ask: this.#deps.ask, answerTo };
+    const deps = { ask: this.#deps.ask, answerTo: this.answerTo };
     for (const [i, { queue: partition, isPart, request }] of wantedPartitions(queue, mark, this.#request).entries()) {
       for await (const places of wantedPositions({ ...partition, isPart }, request, deps)) {
         yield queue.siblings === undefined

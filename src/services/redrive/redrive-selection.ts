@@ -1,5 +1,4 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { messageMatcher } from '../../broker/operators/message-search.ts';
 import { isPermanent } from '../../broker/operators/permanent-queues.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { withPastDeaths } from '../../message/death-headers.ts';
@@ -41,16 +40,13 @@ export class RedriveSelection {
   readonly #request: RedriveRequest;
   readonly #task: Pick<Task, 'vhost' | 'order'>;
   readonly #gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
-  readonly #isSought: ReturnType<typeof messageMatcher>;
   readonly #staying = new Map<string, number>();
   #missed = 0;
 
   constructor(task: Pick<Task, 'vhost' | 'order'>, gateway: Pick<ClusterGateway, 'topology' | 'settings'>) {
-    const request = task.order.request as unknown as RedriveRequest;
-    this.#request = request;
+    this.#request = task.order.request as unknown as RedriveRequest;
     this.#task = task;
     this.#gateway = gateway;
-    this.#isSought = messageMatcher(request);
   }
 
   get remarks(): string[] {
@@ -61,11 +57,6 @@ export class RedriveSelection {
   /** Called when selected messages have left the queue, or a consumer has them. */
   missed(count = 1): void {
     this.#missed += count;
-  }
-
-  /** Whether the message matches. For messages that were not selected before. */
-  isWanted({ routingKey, properties, body }: PumpedMessage): boolean {
-    return this.#isSought({ routingKey, properties: decodeProperties(properties)!, body });
   }
 
   /** Undefined: the message stays. Restored messages have no failed attempts. */

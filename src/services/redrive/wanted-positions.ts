@@ -1,14 +1,9 @@
-import type { Asked, AskLeader } from '../../broker/operators/leader-questions.ts';
+import type { Asked } from '../../broker/operators/leader-questions.ts';
 import { searchIn } from '../../broker/operators/message-search.ts';
 import type { MessagePosition } from '../../broker/operators/partition-positions.ts';
 import type { FoundPage, SearchRequest } from '../../broker/operators/queued-message.ts';
 import type { PlacedRequest } from '../../service-definitions/requests/redrive-request.ts';
-
-export interface WantedPositionsDependencies {
-  readonly ask: AskLeader;
-  /** Repeats the request until there is an answer. Undefined: the worker must stop. */
-  readonly answerTo: <Answer>(ask: () => Promise<Answer | undefined>) => Promise<Answer | undefined>;
-}
+import type { LeaderRequests } from '../task/task-run.ts';
 
 /** The maximum number of positions in one answer. */
 const FOUND_MAX = 200;
@@ -17,7 +12,7 @@ const FOUND_MAX = 200;
 export async function* wantedPositions(
   queue: Asked,
   { places, through, areReturned, ...wanted }: PlacedRequest & Pick<SearchRequest, 'areReturned'>,
-  { ask, answerTo }: WantedPositionsDependencies,
+  { ask, answerTo }: LeaderRequests,
 ): AsyncGenerator<readonly MessagePosition[]> {
   if (places !== undefined) {
     yield places;

@@ -116,7 +116,7 @@ export class Replay extends TaskRun<KeptMessage> {
       {
         clock,
         openSource: async listener => {
-          this.#source = new StreamSource(options, { ask, clock, answerTo: asked => this.answerTo(asked) }, listener);
+          this.#source = new StreamSource(options, { ask, clock, answerTo: this.answerTo }, listener);
           return { ok: true, end: this.#source };
         },
         openTarget: listener => this.#openTarget(target, listener),

@@ -1,4 +1,3 @@
-import type { AskLeader } from '../../broker/operators/leader-questions.ts';
 import type { MessageSearch } from '../../broker/operators/message-search.ts';
 import type { QueuedMessageRow } from '../../broker/operators/queued-message.ts';
 import type { StreamPage, StreamRange } from '../../broker/operators/stream-search.ts';
@@ -10,6 +9,7 @@ import { replayedProperties } from '../../message/replay-header.ts';
 import { decodeText } from '../../message/text.ts';
 import type { PumpSource, SourceListener, TakenMessage } from '../pump/ends.ts';
 import { RateLimiter } from '../task/rate-limiter.ts';
+import type { LeaderRequests } from '../task/task-run.ts';
 
 /** The maximum number of messages in one page, and the maximum bytes that are read of one message at once. */
 const PAGE = { countMax: 1_000, bytesMax: 512 * 1024 };
@@ -29,11 +29,8 @@ export interface StreamSourceOptions {
   readonly window: () => number;
 }
 
-export interface StreamSourceDependencies {
-  readonly ask: AskLeader;
+export interface StreamSourceDependencies extends LeaderRequests {
   readonly clock: Pick<Clock, 'after' | 'monotonicMs'>;
-  /** Repeats the request until there is an answer. Undefined: the worker must stop. */
-  readonly answerTo: <Answer>(ask: () => Promise<Answer | undefined>) => Promise<Answer | undefined>;
 }
 
 export interface KeptMessage extends TakenMessage {

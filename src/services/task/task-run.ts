@@ -1,4 +1,5 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import type { AskLeader } from '../../broker/operators/leader-questions.ts';
 import type { TaskRow } from '../../broker/operators/task-row.ts';
 import { type Clock, DELAY_MAX_MS, pause } from '../../lib/clock.ts';
 import {
@@ -25,6 +26,13 @@ export interface TaskRunDependencies {
   readonly clock: Clock;
   /** Called when all nodes know that the task has ended. */
   readonly ended: () => void;
+}
+
+/** How the parts of a worker ask the leaders of queues. */
+export interface LeaderRequests {
+  readonly ask: AskLeader;
+  /** Repeats the request until there is an answer. Undefined: the worker must stop. */
+  readonly answerTo: <Answer>(ask: () => Promise<Answer | undefined>) => Promise<Answer | undefined>;
 }
 
 const ASK_AGAIN_MS = 250;
@@ -118,8 +126,8 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
     return true;
   }
 
-  /** Repeats the request until there is an answer. Undefined: the worker must stop. */
-  protected async answerTo<Answer>(ask: () => Promise<Answer | undefined>): Promise<Answer | undefined> {
+  /** See `LeaderRequests`. */
+  protected readonly answerTo: LeaderRequests['answerTo'] = async ask => {
     while (!this.#isOver) {
       const answer = await ask();
       if (this.#isOver) break;
@@ -130,7 +138,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
       await pause(this.clock, ASK_AGAIN_MS);
     }
     return undefined;
-  }
+  };
 
   protected async fail(reason: string): Promise<void> {
     if (this.#isOver) return;
