@@ -4,6 +4,7 @@ import { checkNameLength } from '../../broker/port/names.ts';
 import type { HashedProperty } from '../../broker/port/routable.ts';
 import type { Message } from '../../gen/warren/v1/message_pb.ts';
 import { assert } from '../../lib/assert.ts';
+import { concatBytes } from '../../lib/bytes.ts';
 import { copiesOf } from '../../message/delay-header.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { readU32 } from '../../message/primitives.ts';
@@ -138,17 +139,8 @@ const withGroup = (headers: Message['headers'], group: string): Message['headers
   [GROUP]: newFieldValue({ case: 'string', value: group }),
 });
 
-function joined(first: Uint8Array, more: readonly Uint8Array[]): Uint8Array {
-  if (more.length === 0) return first;
-  const whole = new Uint8Array(more.reduce((bytes, part) => bytes + part.length, first.length));
-  whole.set(first);
-  let at = first.length;
-  for (const part of more) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
-}
+const joined = (first: Uint8Array, more: readonly Uint8Array[]): Uint8Array =>
+  more.length === 0 ? first : concatBytes([first, ...more]);
 
 const isEmpty = (fields: object): boolean => {
   for (const _ in fields) return false;

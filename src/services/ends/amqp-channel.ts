@@ -1,3 +1,4 @@
+import { concatBytes } from '../../lib/bytes.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { withoutSections } from '../../message/properties.ts';
 import { ContentAssembler } from '../../protocols/amqp/content-assembler.ts';
@@ -169,12 +170,7 @@ export class AmqpChannel {
       return;
     }
     const { properties, pieces, bodyBytes } = this.#assembler;
-    const body = new Uint8Array(bodyBytes);
-    let at = 0;
-    for (const piece of pieces) {
-      body.set(piece, at);
-      at += piece.length;
-    }
+    const body = concatBytes(pieces);
     const { exchange, routingKey } = method;
     const message = { exchange, routingKey, properties: properties.slice(), body: [body], bodyBytes };
     this.#assembler.reset();

@@ -1,3 +1,4 @@
+import { concatBytes } from '../../../lib/bytes.ts';
 import { AmqpReader } from '../../../message/primitives.ts';
 import { type Fault, fault } from '../codec/errors.ts';
 import { composite, map, NULL, string, textOf, type Value } from '../codec/value.ts';
@@ -86,11 +87,5 @@ export function encodeResponse({ status, body }: Response, messageId: Value): Ui
     described(Section.applicationProperties, map([[string('http:response'), string('1.1')]])),
     described(Section.value, body),
   ].map(encodeValue);
-  const message = new Uint8Array(sections.reduce((sum, { length }) => sum + length, 0));
-  let at = 0;
-  for (const section of sections) {
-    message.set(section, at);
-    at += section.length;
-  }
-  return message;
+  return concatBytes(sections);
 }

@@ -2,6 +2,7 @@ import { InternalClient } from '../../../broker/internal/internal-client.ts';
 import { LONG_RETAINED_PREFIX, RETAINED_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
 import type { BrokerSession, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
+import { concatBytes } from '../../../lib/bytes.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
 import { decodeProperties } from '../../../message/properties.ts';
@@ -201,7 +202,7 @@ async function readLast(opened: InternalClient, queue: string): Promise<Retained
   return new Promise(resolve => {
     const take = ({ consumer, number, content, more }: Delivery): void => {
       const { properties, body } = decodeMessageBlock(content);
-      resolve({ properties: properties.slice(), payload: joined([body, ...more]) });
+      resolve({ properties: properties.slice(), payload: concatBytes([body, ...more]) });
       opened.session.settle(consumer, number, number, 'settle');
       void opened.cancel(consumer);
     };
@@ -209,16 +210,6 @@ async function readLast(opened: InternalClient, queue: string): Promise<Retained
       if (!consumed.ok) resolve(undefined);
     });
   });
-}
-
-function joined(parts: readonly Uint8Array[]): Uint8Array {
-  const whole = new Uint8Array(parts.reduce((bytes, part) => bytes + part.length, 0));
-  let at = 0;
-  for (const part of parts) {
-    whole.set(part, at);
-    at += part.length;
-  }
-  return whole;
 }
 
 const streamOf = (topic: string): string => nameFor(topic, RETAINED_PREFIX, LONG_RETAINED_PREFIX);
