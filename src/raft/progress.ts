@@ -177,7 +177,7 @@ export class Progress {
    * peer stores entries without acknowledging them (R16). If it is the same one, the next heartbeat response repeats the probe.
    */
   rejected(rejected: LogIndex, next: LogIndex): void {
-    const late = this.#state === 'probe' ? !this.probing || rejected !== this.next - 1 : rejected < this.match;
+    const late = this.#state === 'probe' ? rejected !== this.next - 1 : rejected < this.match;
     if (late || this.#state === 'snapshot' || (this.#state === 'probe' && next === this.next)) {
       reached('raft.rejection-ignored');
       return;

@@ -84,6 +84,15 @@ describe('probe', () => {
     progress.heartbeatAnswered(3);
     expect(progress.probing).toBe(false);
   });
+
+  it('takes a rejection that arrives together with the answer that asks for a repetition', () => {
+    const progress = new Progress(5, 3, 100);
+    progress.sent(0, 0);
+    progress.heartbeatAnswered(0);
+    progress.heartbeatAnswered(0);
+    progress.rejected(4, 1);
+    expect([progress.next, progress.probing]).toEqual([1, false]);
+  });
 });
 
 describe('replicate', () => {
