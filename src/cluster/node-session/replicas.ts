@@ -1,4 +1,5 @@
-import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
+import { shardOf } from '../../broker/records/topology-records.ts';
+import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type QueueId } from '../../lib/ids.ts';
 import { runToEnd } from '../../lib/steps.ts';
 import type { ShardEffects } from '../../queue/commands/effects.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
@@ -341,12 +342,21 @@ export class Replicas {
         machine,
         replicate: this.#replicate(group, start, this.#firstMembers(group), this.#shardOptions(group)),
         version: () => this.metadata.machine.version,
+        removeName: queue => this.#removeName(group, queue),
         diverged: divergence => this.#comparison.differs(group, divergence),
       },
     );
     shard.driver.fence(this.metadata.machine.shards.epochOf(group));
     this.#shards.set(group, shard);
     host.add(shard.replica);
+  }
+
+  /** A recovery can bring back a queue that has moved to another shard. If it expires here, it must not be deleted there. */
+  async #removeName(group: GroupId, queue: QueueId): Promise<number> {
+    const { shards, topology } = this.metadata.machine;
+    const record = shards.epochOf(group) > 0 ? topology.queueById(queue) : undefined;
+    if (record !== undefined && shardOf(record) !== group) throw new Error(`queue ${queue} is in another shard`);
+    return this.#deps.removeName(queue);
   }
 
   /**

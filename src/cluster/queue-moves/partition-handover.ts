@@ -189,9 +189,9 @@ export class PartitionHandover {
   }
 
   #messageGroups({ from, place, partCount }: GroupsAsked): GroupsLeft | undefined {
-    return this.#deps.replacer
-      .ledShard(from)
-      ?.machine.parts.groups(from, messageGroup => partitionOfGroup(messageGroup, partCount) === place);
+    const shard = this.#deps.replacer.ledShard(from);
+    const isMeant = (messageGroup: number): boolean => partitionOfGroup(messageGroup, partCount) === place;
+    return shard && { ...shard.machine.parts.groups(from, isMeant), entry: shard.position };
   }
 }
 

@@ -34,6 +34,7 @@ import type { NodeCalls } from '../peers/node-calls.ts';
 const REPLICA = 'replica-of-shard';
 /** The time for which the command waits for the survivor to lead. */
 const LEADS_WITHIN_MS = 20_000;
+const MOVES_CHECK_MS = 1_000;
 
 /** What one node has of a shard. */
 interface ReplicaFacts {
@@ -74,6 +75,7 @@ function hasMajority(replicas: readonly ReplicaFacts[], epoch: number): boolean 
 /** Recovers shards that have lost their majority. */
 export class LostShards {
   readonly #deps: LostShardsDependencies;
+  #checkedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: LostShardsDependencies) {
     this.#deps = deps;
@@ -136,7 +138,7 @@ export class LostShards {
   }
 
   /** Begins the epochs in which this node is the survivor. */
-  tick(): void {
+  tick(nowMs: number): void {
     const { self, replicas, nodeSession } = this.#deps;
     // Before the incarnation, the shard map may be replayed: the shard may have other replicas by now.
     if (nodeSession() === undefined) return;
@@ -145,6 +147,17 @@ export class LostShards {
       const driver = replicas.shard(group)?.driver;
       if (driver && this.#mustBeginEpoch(group, { node: self, term: driver.raft.term, last: driver.raft.lastId }))
         driver.beginEpoch(epoch);
+    }
+    if (shards.recoveries.size > 0 && nowMs - this.#checkedMs >= MOVES_CHECK_MS) this.#continueMoves(nowMs);
+  }
+
+  /** Only its former shard ends the old partition of a queue that has moved (R33). Until then, consumers need that partition. */
+  #continueMoves(nowMs: number): void {
+    const { replicas } = this.#deps;
+    this.#checkedMs = nowMs;
+    for (const { id, moves, previous } of replicas.metadata.machine.topology.queues()) {
+      const shard = previous && replicas.shard(shardOf(previous)!);
+      if (shard && shard.leaderRole.epoch > 0 && !shard.machine.isSealed(id)) void shard.continueLostMove(id, moves!);
     }
   }
 

@@ -1,6 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, incarnation, METADATA_GROUP, type NodeId, type Term } from '../../lib/ids.ts';
-import { NEWEST_VERSION } from '../../lib/versions.ts';
+import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import { firstTermOf } from '../../raft/epochs.ts';
 import type { GroupWrite, RecoveredGroup } from '../../raft/log-store.ts';
@@ -20,6 +20,7 @@ import {
   type MetadataCommand,
   promoteStandby,
   raiseVersion,
+  recoverShard,
   setShardReplicas,
 } from '../metadata/metadata-commands.ts';
 import { MetadataMachine } from '../metadata/metadata-machine.ts';
@@ -120,7 +121,7 @@ const withoutDamageMark = (found: RecoveredGroup): RecoveredGroup => ({ ...found
  */
 export async function becomeSoleVoter(
   { clusterId, ...recovery }: { readonly clusterId: string } & Omit<Recovery, 'of'>,
-  { self, formation, metadata, whole, absent, rests, checkpoints, recovered }: Survivor,
+  { self, formation, metadata, whole, absent, damaged, rests, checkpoints, recovered }: Survivor,
   store: NodeStore,
   { isEarlier = false, asCopy = false } = {},
 ): Promise<void> {
@@ -136,18 +137,22 @@ export async function becomeSoleVoter(
     );
   const named = [METADATA_GROUP, ...metadata.shards.groups];
   for (const group of [...store.recovered.keys()]) if (!named.includes(group)) await discard(group, store);
-  // A replica from before a recovery of its shard would be fenced.
-  const firstTerm = (group: GroupId): Term => firstTermOf(metadata.shards.epochOf(group));
+  // Except at a recovery point, a shard may have lost numbers that other shards know. So all begin a new epoch (R37).
+  const beginsEpoch = recovery.by === undefined && version >= VERSIONS.v0_5_0;
+  const epoch = metadata.shards.lastEpoch + 1;
+  const firstTerm = (group: GroupId): Term => firstTermOf(beginsEpoch ? epoch : metadata.shards.epochOf(group));
   for (const group of absent) await startEmptyGroup(group, self, store, firstTerm(group));
   for (const group of whole) {
     const beginning = { rest: rests.get(group), at: checkpoints.get(group), firstTerm: firstTerm(group) };
     await continueAlone(recovered.get(group)!, self, store, beginning);
   }
-  const map = metadata.shards
-    .list()
-    .map(({ group }) => setShardReplicas({ group, replicas: [self], preferredLeader: self }));
+  const running = metadata.members.list().map(({ id }) => id);
+  const map = [
+    ...[...absent, ...whole].map(group => recoverShard({ group, epoch, survivor: self, lastIndex: 0, running })),
+    ...damaged.map(group => setShardReplicas({ group, replicas: [self], preferredLeader: self })),
+  ];
   // Group 0 comes last: while it has its former members, the whole procedure can be repeated.
-  const commands = isStandby ? [promoteStandby({ node: self })] : [raiseVersion(NEWEST_VERSION), ...map];
+  const commands = [isStandby ? promoteStandby({ node: self }) : raiseVersion(version), ...(beginsEpoch ? map : [])];
   const command = payloadOf([...commands, ...(isEarlier || asCopy ? pauseCommands(metadata) : [])]);
   await continueAlone(recovered.get(METADATA_GROUP)!, self, store, { command, at: checkpoints.get(METADATA_GROUP) });
   // A later promotion must not return to them.

@@ -8,11 +8,11 @@ import { writeCommand } from '../../queue/commands/command-table.ts';
 import type { Divergence, ShardEffects } from '../../queue/commands/effects.ts';
 import { PAYLOAD_HEADER_BYTES, writeLeaderBatch } from '../../queue/commands/entry-codec.ts';
 import type { StepShares } from '../../queue/commands/limits.ts';
-import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts';
+import { type PartitionNumbers, partitionNumbers } from '../../queue/commands/partition-numbers.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
 import { type RestoringShard, ShardMachine } from '../../queue/shard-machine.ts';
 import type { Departure, LeftPartition } from '../../queue/state/departures.ts';
-import { epochOf } from '../../raft/epochs.ts';
+import { epochOf, firstTermOf } from '../../raft/epochs.ts';
 import type { EntryId } from '../../raft/messages.ts';
 import type { SoftState } from '../../raft/ready.ts';
 import type { GroupDriver, GroupListener } from '../../replication/replica/group-driver.ts';
@@ -119,7 +119,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       isRecovered: () => this.leaderRole.epoch > 0,
       propose: write => this.#propose(write),
       bring: departure => deps.bringQueue(departure, group, machine.isSealed(departure.queue)),
-      endPartition: partition => deps.endPartition(partition, machine.browser.partitionNumbers(partition.queue)),
+      endPartition: partition => deps.endPartition(partition, this.#numbersOf(partition.queue)),
     });
     this.leaderRole = new ShardLeaderRole({
       machine,
@@ -143,6 +143,22 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     if (this.driver.isServing) this.departures.reconcile();
   }
 
+  /** Continues the move of a queue whose partition here is not sealed, because a recovery has lost the move or the whole queue. */
+  async continueLostMove(queue: QueueId, move: number): Promise<void> {
+    // A leader that was replaced may not have applied the move.
+    if (await this.isCurrent()) this.departures.continueLost({ queue, move, left: this.machine.parts.of(queue).left });
+  }
+
+  #numbersOf(queue: QueueId): PartitionNumbers {
+    const { machine, position: entry } = this;
+    if (machine.queueCounts(queue) === undefined) return partitionNumbers({ entry }, []);
+    return { ...machine.browser.partitionNumbers(queue), entry };
+  }
+
+  /** Orders the reports to other shards. Unlike the index of the last applied entry, it does not fall in a recovery (R37). */
+  get position(): number {
+    return firstTermOf(this.leaderRole.epoch) + this.machine.applied;
+  }
   get group(): GroupId {
     return this.#options.group;
   }

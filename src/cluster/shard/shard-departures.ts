@@ -76,6 +76,11 @@ export class ShardDepartures {
     }
   }
 
+  /** Called regularly for a partition that group 0 has, and that this shard may have forgotten in a recovery. */
+  continueLost(partition: LeftPartition): void {
+    if (!this.isLeaving(partition.queue)) this.#askAndPropose(partition.queue, () => this.#endPartition(partition));
+  }
+
   async #bring(departure: Departure): Promise<Step> {
     return { kind: 'departed', topologyIndex: await this.#deps.bring(departure) };
   }
