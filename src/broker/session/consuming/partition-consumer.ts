@@ -161,9 +161,8 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
   /** The message is isolated while it is the only one of this consumer. */
   #admitsIsolated(number: number): boolean {
     const { credit } = this;
-    return (
-      this.autoAck || this.#options.isolated.admits(() => credit.unsettled > 0 && credit.socket.delivered === number)
-    );
+    const isHeld = (): boolean => credit.unsettled > 0 && credit.socket.delivered === number;
+    return this.autoAck || this.#options.isolated.admits(this.queue.id, isHeld);
   }
 
   /** Called when deliveries up to `number`, with `bytes` in total, are in the socket's buffer. Settles automatic ones, renews credit. */

@@ -185,7 +185,11 @@ export class SessionGetters {
     if (outcome?.kind !== 'message' || content === undefined) return outcome ?? { kind: 'no-such-queue' };
     const number = ++this.#lastNumber;
     const { deliveryCount, readyLeft, number: held } = outcome;
-    if (deliveryCount >= ISOLATED && !request.autoAck && !this.#isolated.admits(() => this.#got.has(number))) {
+    if (
+      deliveryCount >= ISOLATED &&
+      !request.autoAck &&
+      !this.#isolated.admits(queue.id, () => this.#got.has(number))
+    ) {
       home.settle(consumer, Settlement.unseen, [held, held]);
       return { empty: true };
     }
