@@ -1,6 +1,12 @@
 import { expect, it } from 'vitest';
 import { runJobs } from '../simulation/jobs/run.ts';
 
-it.each(Array.from({ length: 25 }, (_, i) => i + 1))('the promises about jobs hold with seed %d', async seed => {
-  expect(await runJobs(seed)).toMatchObject({ violation: undefined });
-});
+/** These seeds have found faults. */
+const REGRESSIONS = [7100134, 7100457, 7100500];
+
+it.each([...Array.from({ length: 25 }, (_, i) => i + 1), ...REGRESSIONS])(
+  'the promises about jobs hold with seed %d',
+  async seed => {
+    expect(await runJobs(seed)).toMatchObject({ violation: undefined });
+  },
+);

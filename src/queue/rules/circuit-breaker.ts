@@ -211,8 +211,8 @@ export function moveToBackForProbes(queue: QueueState, taker: QueueConsumer): vo
 
 /**
  * The oldest new message or, while the circuit is open, in turns the newest and the oldest one, because invalid messages often stand together.
- * If there is none: the next one after the last probe, or else the first one. A deferred message is not new here: it may be a retry that
- * a worker has published, and probes would use up the attempts of its job.
+ * If there is none: the next one after the last probe, or else the first one. A deferred message may be a retry that a worker has
+ * published, and probes would use up the attempts of its job. So it is new here only if the last probe was requeued.
  */
 export function nextProbeMessage({ timeMs, version }: ShardState, queue: QueueState): number {
   const { messages, circuit, grouped } = queue;
@@ -221,13 +221,15 @@ export function nextProbeMessage({ timeMs, version }: ShardState, queue: QueueSt
   const isGrouped = grouped !== undefined && version >= VERSIONS.v0_5_0;
   const [head, tail] = [isGrouped ? messages.leastWanted : messages.head, messages.tail];
   const isNewest = isOpen && probes % 2 === 0;
+  const sparesDeferred = !messages.has(lastTried) || !wasTried(queue, lastTried);
   const mayTry = (position: number, isNew: boolean): boolean => {
-    if (!messages.isReady(position) && !(isGrouped && isOpen && isNew && followsFailed(queue, position))) return false;
+    if (!messages.isReady(position) && !(isGrouped && isOpen && followsFailed(queue, position))) return false;
     const chunk = messages.chunkOfHeld(position);
     const { times, counts, deferrals } = chunk.storage!;
     const i = chunk.slotOf(position);
     // Expired messages are still there if there is no room for dead letters.
-    return (times?.[i] ?? NEVER) > timeMs && !(isNew && (counts[i]! > 0 || deferrals?.[i] === WAS_DEFERRED));
+    if ((times?.[i] ?? NEVER) <= timeMs) return false;
+    return !isNew || (counts[i] === 0 && !(sparesDeferred && deferrals?.[i] === WAS_DEFERRED));
   };
   for (let i = 0; i < Math.min(tail - head, SEARCH_MAX); i++) {
     const position = isNewest ? tail - 1 - i : head + i;
@@ -244,14 +246,26 @@ export function nextProbeMessage({ timeMs, version }: ShardState, queue: QueueSt
  * Whether the message waits only because earlier ones of its group, which have all been tried, take the free places. If these are invalid, no
  * other probe could close the circuit.
  */
-function followsFailed({ turns, messages, config, queuedIds }: QueueState, position: number): boolean {
+function followsFailed(queue: QueueState, position: number): boolean {
+  const { turns, messages, config, queuedIds } = queue;
   if (config.groupConcurrency === undefined || !messages.isBehind(position)) return false;
   const chunk = messages.chunkOfHeld(position);
   const i = chunk.slotOf(position);
   const turn = turns!.turnWith(chunk, i);
   if (turn === undefined || chunk.storage!.needAt(i) !== '' || queuedIds?.isFollower(position)) return false;
-  const previous = chunk.storage!.messageGroups!.previous.at(i);
-  const before = messages.chunkOfHeld(previous);
-  const wasTried = before.storage!.counts[before.slotOf(previous)]! > 0;
-  return wasTried && turn.offered.some(other => messages.isReady(other)) && turns!.isOpen(turn, position);
+  if (!turn.offered.some(other => messages.isReady(other)) || !turns!.isOpen(turn, position)) return false;
+  for (let previous = position, step = 0; step < SEARCH_MAX; step++) {
+    const later = messages.chunkOfHeld(previous);
+    previous = later.storage!.messageGroups!.previous.at(later.slotOf(previous));
+    if (wasTried(queue, previous)) return true;
+    // A delayed message takes no place in its group, so later ones pass it.
+    if (!messages.isDelayed(previous)) break;
+  }
+  return false;
+}
+
+/** Whether a consumer has returned the message. */
+function wasTried({ messages }: QueueState, position: number): boolean {
+  const chunk = messages.chunkOfHeld(position);
+  return chunk.storage!.counts[chunk.slotOf(position)]! > 0;
 }

@@ -180,6 +180,27 @@ it('tries the good job of a customer behind more invalid ones than may run at on
   expect([...all.done]).toEqual(['good']);
 });
 
+it.each([
+  ['deferred', { notBeforeMs: 30 * SECOND, isDeferred: true }],
+  ['delayed', { notBeforeMs: HOUR }],
+])('tries the good job of a customer behind invalid ones and a %s one', (_, terms) => {
+  const all = new Workforce(3, TURNS, call => (isInvalid(call) ? failed() : done()));
+  all.publishOf(1, ...jobs(12, 'invalid'));
+  const later = { ...message('invalid-later'), messageGroups: [{ header: 'customer', number: 1 }], ...terms };
+  all.driver.run(ALICE, out => writeEnqueue(out, [QUEUE], later));
+  all.workUntil(MINUTE);
+  all.publishOf(1, 'good');
+  all.workUntil(5 * MINUTE);
+  expect([...all.done]).toEqual(['good']);
+});
+
+it('tries a good job again that has failed in an outage, behind more invalid ones than may run at once', () => {
+  const all = new Workforce(3, TURNS, call => (isInvalid(call) || call.atMs < 5 * MINUTE ? failed() : done()));
+  all.publishOf(1, ...jobs(10, 'invalid'), 'good');
+  all.workUntil(16 * MINUTE);
+  expect([...all.done]).toEqual(['good']);
+});
+
 it('lets each invalid job help to open the circuit only once', () => {
   const all = new Workforce(3, CONFIG, call => (isInvalid(call) ? failed() : done()));
   all.publish(...jobs(10, 'invalid'));
