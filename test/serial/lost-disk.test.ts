@@ -62,6 +62,14 @@ describe('a disk that is lost under load', () => {
     const lost = cluster.nodes.map(({ name }) => name).filter(name => name !== survivor);
     for (const name of lost) rmSync(cluster.dataDirectory(name), { recursive: true });
 
+    for (const name of [survivor, ...lost]) cluster.startNode(name);
+    await eventually('warren status to show the empty disks', async () => {
+      const words = [PROGRAM, 'status', '--address', `127.0.0.1:${cluster.node(survivor).grpc}`];
+      const { stdout } = await promisify(execFile)(process.execPath, words).catch(() => ({ stdout: '' }));
+      return lost.every(name => new RegExp(`^${name} +\\d+ +empty disk `, 'm').test(stdout));
+    });
+    await Promise.all([survivor, ...lost].map(name => cluster.stopNode(name)));
+
     const recover = async (...more: string[]): Promise<string> => {
       const words = ['cluster', 'recover', '--config', join(cluster.directory, `${survivor}.yaml`), ...more];
       return (await promisify(execFile)(process.execPath, [PROGRAM, ...words])).stdout;

@@ -46,6 +46,7 @@ function responseOf(report: ClusterState, found: readonly Problem[], maySeeQueue
     clusterName: cluster.name,
     nodes: nodes.map(({ pid, connections, ...node }) => ({
       ...node,
+      isEmpty: report.lostMajority?.includes(node.name) === true,
       ...(pid === undefined ? {} : { pid }),
       ...(connections === undefined ? {} : { connections }),
     })),
