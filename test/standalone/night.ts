@@ -52,8 +52,9 @@ function allowedGrowth(orders: number): Sizes {
   const memory = Math.ceil((orders * (52 + 75 + 27 + 21)) / MIB);
   // A result and a payment, which are copied out of old segments.
   const disk = Math.ceil((orders * 512) / MIB);
-  // The rest comes and goes: the cached entries of one log, pages that the allocator keeps, one segment, and tables before a compaction.
-  return { held: memory + 8, resident: memory + 32, journal: 64 + 1, 'other files': disk + 8 };
+  // The rest comes and goes: the cached entries of one log, pages that the allocator keeps, one segment, and LevelDB's log
+  // with the four tables of 2 MiB that it collects before a compaction.
+  return { held: memory + 8, resident: memory + 32, journal: 64 + 1, 'other files': disk + 10 };
 }
 
 const random = new SeededRandom(Number(values.seed));
@@ -176,7 +177,7 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
   const startMs = Date.now();
   for (let minute = 1, known: string[] = []; minute <= MINUTES; minute++) {
     const backup = minute % BACKUP_EVERY_MINUTES === 0 ? backUp(cluster, shop, pick(PRIMARY)) : undefined;
-    await delay(random.integer(500, 2_500));
+    await delay(random.integer(300, 1_000));
     await inflict(cluster, round[(minute - 1) % round.length]!);
     await backup;
     await delay(Math.max(0, startMs + minute * MINUTE_MS - Date.now()));
