@@ -9,8 +9,8 @@ export function groupFacts({ replicas }: ClusterNode): GroupFacts[] {
     ...Array.from(replicas.shards(), ({ group, driver }) => ({ group, driver })),
   ];
   return drivers.map(({ group, driver }) => {
-    const { role, term, commit, applied, durable, base, last } = driver.raft.status();
-    return { group, isLeader: role === 'leader', term, commit, applied, durable, base: base.index, last: last.index };
+    const { role, term, commit, applied, durable, base } = driver.raft.status();
+    return { group, isLeader: role === 'leader', term, commit, applied, durable, base: base.index };
   });
 }
 

@@ -462,10 +462,6 @@ class ChannelTable {
   #touched: AmqpChannel[] = [];
   #confirming: AmqpChannel[] = [];
 
-  get count(): number {
-    return this.#count;
-  }
-
   get(number: number): AmqpChannel | undefined {
     return this.#channels[number];
   }

@@ -35,11 +35,6 @@ export class DeliveryLedger {
   /** An empty page for reuse. */
   #spare: Page | undefined;
   #lastTag = 0;
-  #unsettled = 0;
-
-  get unsettled(): number {
-    return this.#unsettled;
-  }
 
   /** Returns the tag of a delivery that needs no acknowledgement. */
   skip(): number {
@@ -55,7 +50,6 @@ export class DeliveryLedger {
     page.consumers[at] = consumer;
     page.numbers[at] = number;
     page.unsettled++;
-    this.#unsettled++;
     return tag;
   }
 
@@ -110,7 +104,6 @@ export class DeliveryLedger {
       page.numbers[at] = number;
       page.low = Math.min(page.low, at);
       page.unsettled++;
-      this.#unsettled++;
     }
     // `settleUpTo` relies on ascending pages.
     const pages = [...this.#pages].sort(([a], [b]) => a - b);
@@ -147,7 +140,6 @@ export class DeliveryLedger {
     const consumer = page.consumers[at]!;
     page.consumers[at] = NOBODY;
     page.unsettled--;
-    this.#unsettled--;
     if (consumer !== GONE_CONSUMER) settled(consumer, page.numbers[at]!, page.firstTag + at);
   }
 

@@ -9,10 +9,6 @@ export class UnsettledDeliveries {
   readonly #numbers = new Map<number, number>();
   #last = 0;
 
-  get count(): number {
-    return this.#numbers.size;
-  }
-
   has(number: number): boolean {
     return this.#numbers.has(number);
   }

@@ -15,7 +15,6 @@ export interface GroupFacts {
   readonly applied: number;
   readonly durable: number;
   readonly base: number;
-  readonly last: number;
 }
 
 /** Another member of the cluster. */

@@ -84,12 +84,12 @@ export class AmqpChannel {
   }
 
   /** Returns false if the properties do not fit into a frame of the other end. */
-  publish({ exchange, routingKey, body, bodyBytes, ...message }: PumpedMessage, mandatory = true): boolean {
+  publish({ exchange, routingKey, body, bodyBytes, ...message }: PumpedMessage): boolean {
     const { output } = this.#carrier;
     const properties = withoutSections(message.properties);
     if (!output.fitsHeader(properties)) return false;
     if (this.#isOver) return true;
-    const method = { name: 'basic.publish', exchange, routingKey, mandatory, immediate: false } as const;
+    const method = { name: 'basic.publish', exchange, routingKey, mandatory: true, immediate: false } as const;
     output.content(this.number, method, properties, body, bodyBytes);
     return true;
   }

@@ -1,4 +1,4 @@
-import { type Condition, type Fault, fault } from './errors.ts';
+import { type Fault, fault } from './errors.ts';
 import { type Entry, textOf, type Value } from './value.ts';
 
 /** Codes of the performatives (part 2, 2.7) and of the frames of SASL (part 5, 5.3.3). */
@@ -175,8 +175,8 @@ class Fields {
     return this.#wrong(place, 'is missing');
   }
 
-  #wrong(place: number, text: string, condition: Condition = 'amqp:decode-error'): undefined {
-    this.fault ??= fault(condition, `field ${place + 1} of '${this.#performative}' ${text}`);
+  #wrong(place: number, text: string): undefined {
+    this.fault ??= fault('amqp:decode-error', `field ${place + 1} of '${this.#performative}' ${text}`);
     return undefined;
   }
 }

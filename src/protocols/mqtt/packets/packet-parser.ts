@@ -44,10 +44,6 @@ export class PacketParser {
     return this.#error;
   }
 
-  get heldBytes(): number {
-    return this.#input.heldBytes;
-  }
-
   get unfinished(): Unfinished {
     return this.#input.unfinished;
   }

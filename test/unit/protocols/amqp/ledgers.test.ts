@@ -136,9 +136,10 @@ describe('delivery tags', () => {
             expect(settled).toEqual(
               hit.filter(({ isGone }) => !isGone).map(({ consumer, number }) => `${consumer}:${number}`),
             );
+            expect(hit.some(({ tag }) => ledger.has(tag))).toBe(false);
             model = model.filter(delivery => !hit.includes(delivery));
           }
-          expect(ledger.unsettled).toBe(model.length);
+          expect(model.every(({ tag }) => ledger.has(tag))).toBe(true);
         }
       }),
       { numRuns: 100 },
@@ -184,10 +185,12 @@ describe('deliveries whose settlement is taken back', () => {
     };
     ledger.settleUpTo(1_100, take);
     ledger.settle(1_150, take);
-    expect(ledger.unsettled).toBe(99);
+    const unsettled = (): number =>
+      Array.from({ length: count }, (_, i) => i + 1).filter(tag => ledger.has(tag)).length;
+    expect(unsettled()).toBe(99);
     const back = settled.splice(0);
     ledger.restore(back);
-    expect(ledger.unsettled).toBe(count);
+    expect(unsettled()).toBe(count);
     expect(ledger.has(1_150)).toBe(true);
     ledger.add(2, 1);
     ledger.settleAll(take);

@@ -24,7 +24,7 @@ describe('unsettled deliveries', () => {
           for (const [from, to] of ranges) for (let number = from; number <= to; number++) taken.push(number);
           expect(taken).toEqual(wanted);
           for (const number of taken) left.delete(number);
-          expect(unsettled.count).toBe(left.size);
+          for (let number = 1; number <= count; number++) expect(unsettled.has(number)).toBe(left.has(number));
         }
       }),
     );

@@ -108,7 +108,7 @@ describe('packets', () => {
             read.push(readEssence(decodePacket(raw, 4)));
           expect(read.slice(1)).toEqual(packets.map(essence));
           parsing.retain();
-          expect(parsing.heldBytes).toBe(0);
+          expect(parsing.unfinished.heldBytes).toBe(0);
         },
       ),
     );
