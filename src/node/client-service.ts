@@ -28,7 +28,6 @@ import type { TokenSource } from './tokens/token-source.ts';
 /** The services of one incarnation of a node, for clients and operators. */
 export interface ClientService {
   readonly service: BrokerService;
-  readonly administration: AccessAdministration;
   readonly management: Management;
 }
 
@@ -124,7 +123,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
     clusterName: config.clusterName,
     version: serverInfo.version,
   });
-  return { service, administration, management };
+  return { service, management };
 }
 
 /** `address` is in the form of the protocol adapters, with or without a port. */

@@ -245,7 +245,7 @@ export class RunningNode {
 
   /** Undefined while the node has no place in the cluster. */
   get administration(): AccessAdministration | undefined {
-    return this.#broker.administration;
+    return this.#management?.administration;
   }
 
   get unformed(): string | undefined {
@@ -377,7 +377,7 @@ export class RunningNode {
   }
 
   #serve(membership: Membership, nodeSession: NodeSession): void {
-    const { service, administration, management } = createClientService(this.#config, {
+    const { service, management } = createClientService(this.#config, {
       serverInfo: this.#broker.serverInfo,
       clock: this.#deps.clock,
       logger: this.#deps.logger,
@@ -392,7 +392,7 @@ export class RunningNode {
     });
     service.hold(this.#hold());
     service.setSuspended(membership.cluster.standbys.clients.areSuspended);
-    this.#broker.serve(service, administration);
+    this.#broker.serve(service);
     this.#management = management;
     const { clock } = this.#deps;
     const { cluster } = membership;

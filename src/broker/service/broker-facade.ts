@@ -1,4 +1,3 @@
-import type { AccessAdministration } from '../access/administration.ts';
 import type {
   AbsentClient,
   BrokerConnection,
@@ -20,7 +19,6 @@ import type { BrokerService } from './broker-service.ts';
 export class BrokerFacade implements InternalBroker {
   readonly serverInfo: ServerInfo;
   #service: BrokerService | undefined;
-  #administration: AccessAdministration | undefined;
 
   constructor(serverInfo: ServerInfo) {
     this.serverInfo = serverInfo;
@@ -30,14 +28,8 @@ export class BrokerFacade implements InternalBroker {
     return this.#service;
   }
 
-  /** Undefined while the node has no place in the cluster. */
-  get administration(): AccessAdministration | undefined {
-    return this.#administration;
-  }
-
-  serve(service: BrokerService | undefined, administration?: AccessAdministration): void {
+  serve(service: BrokerService | undefined): void {
     this.#service = service;
-    this.#administration = administration;
   }
 
   authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
