@@ -68,8 +68,6 @@ interface Fault {
 
 /** The faults of one round, in a random order. */
 function planRound(): Fault[] {
-  const lasting = pick(PRIMARY);
-  tell(`seed ${values.seed}; after the upgrade, ${lasting} is only stalled`);
   const faults = [...PRIMARY, STANDBY].flatMap(name =>
     (name === lasting ? (['stall'] as const) : (['stall', 'kill', 'restart'] as const)).map(kind => ({ kind, name })),
   );
@@ -79,6 +77,7 @@ function planRound(): Fault[] {
     .map(({ fault }) => fault);
 }
 
+const lasting = pick(PRIMARY);
 const round = planRound();
 const memory = new HeldMemory();
 /** The program that each node runs from its next start on, and that of the command line. */
@@ -216,6 +215,7 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
 }
 
 await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`, async () => {
+  tell(`seed ${values.seed}; after the upgrade, ${lasting} is only stalled`);
   const builds = mkdtempSync(join(tmpdir(), 'warren-builds-'));
   process.once('exit', () => rmSync(builds, { recursive: true, force: true }));
   const earlier = buildCommit(builds, PREVIOUS_RELEASE);
@@ -234,7 +234,8 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
   try {
     cluster.addNode('standby: true');
     await standbyCaughtUp(cluster);
-    await shop.open(database);
+    // A worker that knows the lasting node soon stays there, and never loses its connection again.
+    await shop.open(database, [PRIMARY, PRIMARY.filter(name => name !== lasting)]);
     tell(`the shop is open, in ${cluster.directory}; MiB are held/resident/journal/other files of each node`);
     const criteria = await run(cluster, shop);
     hasPassed = criteria.every(({ holds }) => holds);

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { copyFileSync, openSync, writeFileSync } from 'node:fs';
+import { copyFileSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { connect, type Message } from 'amqplib';
@@ -17,7 +17,6 @@ import { below, type Criterion, none, note, progress } from './acceptance.ts';
 const ROOT = join(import.meta.dirname, '../../..');
 const ORDERS_PER_SECOND = 5;
 const CUSTOMERS = 50;
-const WORKERS = 2;
 const INVOICE_SECONDS_MAX = 60;
 const RESULTS_PER_REQUEST = 500;
 /** Each schedule publishes to the queue `reports`. */
@@ -73,7 +72,8 @@ export class NightShop {
     this.#warren = warren;
   }
 
-  async open(database: OwnDatabase): Promise<void> {
+  /** `workers`: the nodes that each Celery worker knows. */
+  async open(database: OwnDatabase, workers: readonly (readonly string[])[]): Promise<void> {
     const warren = this.#warren;
     await warren('users', 'add', 'shop', 'secret', '--preset', 'celery');
     await this.#type(sample('connect.md, The queue'));
@@ -82,7 +82,7 @@ export class NightShop {
     for (const { name, words } of SCHEDULES) await warren('schedules', 'set', name, ...words, '--key', 'reports');
     this.#openedMs = Date.now();
     await this.#startWebhook();
-    this.#startWorkers();
+    this.#startWorkers(workers);
     this.#table = await database.createOutbox();
     await this.#table.query('CREATE TABLE orders (id INTEGER PRIMARY KEY)');
     const outbox = { 'src-uri': database.readerUri, 'src-table': 'warren_outbox', 'dest-uri': 'amqp://' };
@@ -161,17 +161,20 @@ export class NightShop {
     });
   }
 
-  #startWorkers(): void {
-    const { directory, nodes } = this.#cluster;
-    const code = sample('frameworks/celery.md, Worker').replace(
-      /10\.0\.0\.(\d):5672/g,
-      (_, number) => `127.0.0.1:${nodes[number - 1]!.amqp}`,
-    );
-    writeFileSync(join(directory, 'shop.py'), code);
+  #startWorkers(workers: readonly (readonly string[])[]): void {
+    const { directory } = this.#cluster;
     copyFileSync(join(import.meta.dirname, 'night-charge.py'), join(directory, 'charge.py'));
-    const environment = { PYTHONPATH: join(ROOT, 'integrations/celery/src'), PYTHONDONTWRITEBYTECODE: '1' };
-    for (let number = 1; number <= WORKERS; number++) {
-      const name = `worker-${number}`;
+    for (const [at, nodes] of workers.entries()) {
+      const name = `worker-${at + 1}`;
+      const code = sample('frameworks/celery.md, Worker').replace(
+        /10\.0\.0\.(\d):5672/g,
+        (_, number) => `127.0.0.1:${this.#cluster.node(nodes[number % nodes.length]!).amqp}`,
+      );
+      const folder = join(directory, name);
+      mkdirSync(folder);
+      writeFileSync(join(folder, 'shop.py'), code);
+      const PYTHONPATH = [folder, directory, join(ROOT, 'integrations/celery/src')].join(':');
+      const environment = { PYTHONPATH, PYTHONDONTWRITEBYTECODE: '1' };
       const words = ['/usr/bin/python3', '-m', 'celery', '-A', 'shop', 'worker', '-c', '2', '-n', name];
       this.#start(name, words, environment, line => {
         if (!line.startsWith('run ')) return;
