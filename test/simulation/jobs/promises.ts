@@ -22,6 +22,8 @@ export interface Job extends Arrival {
   readonly failures: ('invalid' | 'outage' | 'worker' | number)[];
   /** Failures while the circuit was closed, and stayed so. */
   counted: number;
+  /** Its last delivery found the circuit open. */
+  isProbe: boolean;
   /** How often a process has ended while it held the job. */
   interruptions: number;
   /** It is not delivered before. */
@@ -45,6 +47,8 @@ const isIsolated = ({ interruptions, failures }: Job): boolean =>
 /** What has happened to the circuit of a queue. */
 interface CircuitPast {
   isOpen: boolean;
+  /** The probes that have failed since it last opened. */
+  failedProbes: number;
   /** The least number of jobs that have helped to open it while the service worked. */
   helpers: number;
   /** The successes since it first opened, less the failures that they have spared. Undefined: it was never open. */
@@ -71,6 +75,7 @@ export class Promises {
     for (const queue of scenario.queues)
       this.#circuits.set(queue, {
         isOpen: false,
+        failedProbes: 0,
         helpers: 0,
         spare: undefined,
         blockedSince: undefined,
@@ -81,17 +86,18 @@ export class Promises {
 
   published(arrival: Scenario['arrivals'][number]): Job {
     const begun = { state: 'waiting', deliveries: 0, counted: 0, interruptions: 0, neglectedSince: undefined } as const;
-    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], due: arrival.eta ?? this.now });
+    const due = arrival.eta ?? this.now;
+    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], isProbe: false, due });
     return this.jobs.at(-1)!;
   }
 
-  delivered(number: number): Job {
+  delivered(number: number, isProbe: boolean): Job {
     const job = this.jobs[number]!;
     if (job.state !== 'waiting') this.#broken(job, `is delivered while it is ${job.state}`);
     if (this.#isEarly(job)) this.#broken(job, 'is delivered before its time');
     if (this.#isLimitUsed()) this.#broken(job, 'is delivered above the shared limit');
     if (this.#isAlone(job)) this.#lastIsolated.set(job.queue, this.now);
-    Object.assign(job, { state: 'held', deliveries: job.deliveries + 1, neglectedSince: undefined });
+    Object.assign(job, { state: 'held', deliveries: job.deliveries + 1, isProbe, neglectedSince: undefined });
     return job;
   }
 
@@ -102,6 +108,7 @@ export class Promises {
       if (circuit.spare !== undefined) circuit.spare++;
       return;
     }
+    if (job.isProbe) circuit.failedProbes++;
     job.due = this.now + RETRY_DELAYS[Math.min(job.failures.length, RETRY_DELAYS.length - 1)]!;
     this.#failed(job, cause);
     if (isAcknowledged && cause === 'outage') this.#checkAcknowledged(job);
@@ -164,8 +171,10 @@ export class Promises {
     // reference/retries.md: "If half of the workers are broken, an unlucky job can go to a broken worker every time".
     // Failures before these belong to the outage, and "do not count towards the delivery limit".
     if (job.failures.slice(-ATTEMPTS_MAX).every(cause => cause === 'worker')) return true;
-    // reference/retries.md: failures count "if the outage ends before the circuit has opened". A broken worker can add the rest.
-    if (job.counted >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
+    // reference/retries.md: failures count "if the outage ends before the circuit has opened and two probes have failed".
+    // A broken worker can add the rest.
+    const haveCounted = job.counted >= ATTEMPTS_MAX || this.#circuits.get(job.queue)!.failedProbes < 2;
+    if (haveCounted && job.failures.at(-1) === 'worker') return true;
     const causes = new Set(job.failures.filter(cause => cause !== 'worker'));
     // reference/retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
     if (!causes.has('outage')) return causes.size > 2;
@@ -236,6 +245,7 @@ export class Promises {
     const hasOpened = isOpen && !circuit.isOpen;
     circuit.isOpen = isOpen;
     if (!hasOpened) return;
+    circuit.failedProbes = 0;
     circuit.spare ??= 0;
     const jobs = this.#of(queue);
     if (jobs.some(({ kind, failures }) => kind !== 'invalid' && failures.length > 0)) return;

@@ -85,8 +85,10 @@ export class WorkerProcess {
   }
 
   #take(worker: Worker, delivery: Delivery): void {
-    if (this.workers.includes(worker))
-      worker.held.push({ job: this.#promises.delivered(jobNumberOf(delivery)), number: delivery.number });
+    if (!this.workers.includes(worker)) return;
+    const { circuitOpenSinceMs } = gateway.machine('shard').queueCounts(gateway.topology.queue('/', worker.queue)!.id)!;
+    const job = this.#promises.delivered(jobNumberOf(delivery), circuitOpenSinceMs !== undefined);
+    worker.held.push({ job, number: delivery.number });
   }
 
   /** One second of work. A job takes one second or two. */
