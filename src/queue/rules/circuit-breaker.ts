@@ -93,7 +93,8 @@ export function classifyOutcome(
   const isNew = counts[i] === (pardons?.[i] ?? 0) && !chunk.storage!.hasOpenedCircuit(i);
   const limitedGroup = state.version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, chunk, i) ? 0 : messageGroup;
   if (isNew && row.size < CIRCUIT_ROW_MAX && countOf(row, limitedGroup) < most / 2) {
-    row.set(position, messageGroup);
+    // A failure of the only group keeps its full weight when a second group arrives.
+    row.set(position, limitedGroup);
     const count = (failures.get(consumer.serial) ?? 0) + 1;
     failures.set(consumer.serial, count);
     if (count === most) resetProbes(circuit, state.timeMs + CIRCUIT_PAUSE_MS);

@@ -14,6 +14,8 @@ export class ModelCircuit {
   openSinceMs: number | undefined;
   /** New messages that have failed since the last success; none once it is certain that there is an outage. */
   row: ModelMessage[] = [];
+  /** Those of the row that failed while theirs was the only group. */
+  readonly ofOnlyGroup = new Set<ModelMessage>();
   /** New messages that each consumer has failed since its last success. */
   readonly failures = new Map<ModelConsumer, number>();
   /** How many messages consumers may hold after an outage; 0: as many as they can. */
@@ -56,17 +58,17 @@ export function isHeldBack(queue: ModelQueue, consumer: ModelConsumer): boolean 
   return circuit.openSinceMs !== undefined || isFull || isHalfOpen(queue, consumer);
 }
 
-/** The messages of which any may be a probe. In an open circuit, a new one may overtake those of its group that have all been tried. */
+/** The messages of which any may be a probe. In an open circuit, one may overtake those of its group if it has been tried, or they all have. */
 export function mayBeTried(queue: ModelQueue, timeMs: number, version: number): readonly ModelMessage[] {
   const ready = available(queue, timeMs);
   const isOpen = queue.circuit?.openSinceMs !== undefined;
   if (!isOpen || queue.config.groupConcurrency === undefined || version < VERSIONS.v0_5_0) return ready;
   const isNext = ({ messageGroup, place, attempts, needs, isBarrier }: ModelMessage): boolean =>
-    attempts === 0 &&
     needs === '' &&
     !isBarrier &&
     ready.some(other => other.messageGroup === messageGroup) &&
-    queue.ready.every(other => other.messageGroup !== messageGroup || other.place >= place || other.attempts > 0);
+    (attempts > 0 ||
+      queue.ready.every(other => other.messageGroup !== messageGroup || other.place >= place || other.attempts > 0));
   return [...ready, ...queue.ready.filter(isNext)];
 }
 
@@ -135,12 +137,15 @@ export function judge(
     return Settlement.released;
   }
   const most = config.circuitBreaker!;
+  const isOnly = version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, message, timeMs);
   const ofGroup = (): number =>
-    message.messageGroup === undefined || (version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, message, timeMs))
+    message.messageGroup === undefined || isOnly
       ? 0
-      : circuit.row.filter(({ messageGroup }) => messageGroup === message.messageGroup).length;
+      : circuit.row.filter(one => one.messageGroup === message.messageGroup && !circuit.ofOnlyGroup.has(one)).length;
   if (message.attempts === message.pardons && !message.hasOpened && ofGroup() < most / 2) {
     if (!circuit.row.includes(message)) circuit.row.push(message);
+    if (isOnly) circuit.ofOnlyGroup.add(message);
+    else circuit.ofOnlyGroup.delete(message);
     const count = (circuit.failures.get(consumer) ?? 0) + 1;
     circuit.failures.set(consumer, count);
     if (count === most) beginPauses(circuit, timeMs + CIRCUIT_PAUSE_MS);
