@@ -22,6 +22,8 @@ export interface Job extends Arrival {
   readonly failures: ('invalid' | 'outage' | 'worker' | number)[];
   /** Failures while the circuit was closed, and stayed so. */
   counted: number;
+  /** The number of its failures before probes last confirmed an outage. */
+  forgiven: number;
   /** Its last delivery found the circuit open. */
   isProbe: boolean;
   /** How often a process has ended while it held the job. */
@@ -87,7 +89,7 @@ export class Promises {
   published(arrival: Scenario['arrivals'][number]): Job {
     const begun = { state: 'waiting', deliveries: 0, counted: 0, interruptions: 0, neglectedSince: undefined } as const;
     const due = arrival.eta ?? this.now;
-    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], isProbe: false, due });
+    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], forgiven: 0, isProbe: false, due });
     return this.jobs.at(-1)!;
   }
 
@@ -108,9 +110,10 @@ export class Promises {
       if (circuit.spare !== undefined) circuit.spare++;
       return;
     }
-    if (job.isProbe) circuit.failedProbes++;
     job.due = this.now + RETRY_DELAYS[Math.min(job.failures.length, RETRY_DELAYS.length - 1)]!;
     this.#failed(job, cause);
+    if (job.isProbe && ++circuit.failedProbes >= 2)
+      for (const one of this.#of(job.queue)) one.forgiven = one.failures.length;
     if (isAcknowledged && cause === 'outage') this.#checkAcknowledged(job);
   }
 
@@ -173,8 +176,7 @@ export class Promises {
     if (job.failures.slice(-ATTEMPTS_MAX).every(cause => cause === 'worker')) return true;
     // reference/retries.md: failures count "if the outage ends before the circuit has opened and two probes have failed".
     // A broken worker can add the rest.
-    const haveCounted = job.counted >= ATTEMPTS_MAX || this.#circuits.get(job.queue)!.failedProbes < 2;
-    if (haveCounted && job.failures.at(-1) === 'worker') return true;
+    if (job.failures.length - job.forgiven >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
     const causes = new Set(job.failures.filter(cause => cause !== 'worker'));
     // reference/retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
     if (!causes.has('outage')) return causes.size > 2;
