@@ -84,6 +84,8 @@ const memory = new HeldMemory();
 const programs = new Map<string, string>();
 /** The times in which nodes of the primary were away. */
 const outages: { readonly fromMs: number; readonly untilMs: number }[] = [];
+/** When the last fault of each node began. */
+const faultsMs = new Map<string, number>();
 const backups = { complete: 0, interrupted: 0, wrong: 0 };
 
 async function warrenAt(cluster: ServerCluster, name: string, ...words: readonly string[]): Promise<string> {
@@ -110,6 +112,7 @@ async function inflict(cluster: ServerCluster, { kind, name }: Fault): Promise<v
   const [leastMs, mostMs] = pick(STALLS_MS);
   const awayMs = random.integer(leastMs, mostMs);
   tell(`${kind} of ${names} for ${awayMs} ms`);
+  for (const one of names) faultsMs.set(one, fromMs);
   if (kind === 'stall') {
     for (const one of names) cluster.kill(one, 'SIGSTOP');
     await delay(awayMs);
@@ -122,7 +125,7 @@ async function inflict(cluster: ServerCluster, { kind, name }: Fault): Promise<v
   if (names.some(one => one !== STANDBY)) outages.push({ fromMs, untilMs: Date.now() });
 }
 
-/** A backup has at least the payments of the orders that are a minute old. Only the end of its own node may stop it, without harm to the file. */
+/** A backup has at least the payments of the orders that are a minute old. It may fail only if its own node stops or cannot be reached. */
 async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Promise<void> {
   const file = join(cluster.directory, 'cluster.backup');
   const written = () => statSync(file, { throwIfNoEntry: false })?.mtimeMs;
@@ -132,8 +135,9 @@ async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Pr
   const [outcome, text] = await warrenAt(cluster, name, 'backup', file).then(
     output => [Number.parseInt(output, 10) >= payments ? 'complete' : 'wrong', output] as const,
     ({ code, stderr }) => {
-      const hasEnded = !node.running || node.pid !== pid;
-      return [code === 1 && hasEnded && written() === before ? 'interrupted' : 'wrong', String(stderr)] as const;
+      const isSilent = faultsMs.get(name)! >= startMs && String(stderr).includes('no node answers');
+      const isAway = !node.running || node.pid !== pid || isSilent;
+      return [code === 1 && isAway && written() === before ? 'interrupted' : 'wrong', String(stderr)] as const;
     },
   );
   backups[outcome]++;
@@ -205,7 +209,7 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
     fact('the upgrade is finished', (await cluster.status()).upgrade.version === NEWEST_VERSION),
     ...account,
     note('complete backups', backups.complete),
-    note('backups that ended with their node', backups.interrupted),
+    note('backups whose node was away', backups.interrupted),
     none('backups that failed otherwise, or lack messages', backups.wrong),
     none('errors in warren status at the end of a minute', errors.length),
     none('problems in warren status at the end', left.length),
