@@ -238,6 +238,11 @@ export function nextProbeMessage({ timeMs, version }: ShardState, queue: QueueSt
   }
   // The message after one that has left may be its retry.
   if (version >= VERSIONS.v0_5_0 && !messages.has(lastTried)) return messages.firstReady;
+  // Messages and consumers both take turns, so a good message could meet the same broken consumer in each round. A repeated probe shifts
+  // the rounds. Square numbers have no period that a round could share.
+  const isRepeated =
+    version >= VERSIONS.v0_5_0 && isOpen && probes > FAILED_PROBES && Number.isInteger(Math.sqrt(probes));
+  if (isRepeated && mayTry(lastTried, false)) return lastTried;
   const end = Math.min(tail, lastTried + SEARCH_MAX);
   for (let position = lastTried + 1; position < end; position++) if (mayTry(position, false)) return position;
   return messages.firstReady;

@@ -59,6 +59,9 @@ interface CircuitPast {
   blockedSince: number | undefined;
   /** The bad jobs that have been in the queue since then. */
   readonly bad: Set<Job>;
+  /** The job of the last failed probe, and how often a bad one was chosen twice in a row while a good job waited. */
+  lastProbe: Job | undefined;
+  repeats: number;
   /** The acknowledged failures of the outage, without those that the manual does not count. */
   taken: number;
 }
@@ -82,6 +85,8 @@ export class Promises {
         spare: undefined,
         blockedSince: undefined,
         bad: new Set(),
+        lastProbe: undefined,
+        repeats: 0,
         taken: 0,
       });
   }
@@ -112,9 +117,14 @@ export class Promises {
     }
     job.due = this.now + RETRY_DELAYS[Math.min(job.failures.length, RETRY_DELAYS.length - 1)]!;
     this.#failed(job, cause);
-    if (job.isProbe && ++circuit.failedProbes >= 2)
-      for (const one of this.#of(job.queue)) one.forgiven = one.failures.length;
+    if (job.isProbe) this.#probeFailed(job, circuit);
     if (isAcknowledged && cause === 'outage') this.#checkAcknowledged(job);
+  }
+
+  #probeFailed(job: Job, circuit: CircuitPast): void {
+    if (++circuit.failedProbes >= 2) for (const one of this.#of(job.queue)) one.forgiven = one.failures.length;
+    if (job === circuit.lastProbe && job.kind !== 'good') circuit.repeats++;
+    circuit.lastProbe = job;
   }
 
   interrupted(job: Job, poison: Job | undefined): void {
@@ -266,13 +276,14 @@ export class Promises {
     if (!isNeedless || good === undefined) {
       circuit.blockedSince = undefined;
       circuit.bad.clear();
+      circuit.repeats = 0;
       return;
     }
     circuit.blockedSince ??= this.now;
     const since = circuit.blockedSince;
     // reference/retries.md: "So can each invalid job that is chosen as a probe."
     for (const job of living) if (job.kind !== 'good') circuit.bad.add(job);
-    const minutes = (1 + circuit.bad.size) * (this.#scenario.hasBrokenWorker ? 2 : 1);
+    const minutes = (1 + circuit.bad.size + circuit.repeats) * (this.#scenario.hasBrokenWorker ? 2 : 1);
     if (this.now - since > minutes * MINUTE + SLACK)
       this.#broken(good, `waits at an open circuit since second ${since}`);
   }

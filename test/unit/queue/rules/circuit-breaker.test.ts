@@ -240,6 +240,14 @@ it('tries all messages of a quiet queue in turns', () => {
   expect(all.parked).toBe(2);
 });
 
+it.each([1, 2, 3])('gives the good one of three jobs to a sound consumer if number %d of three is broken', broken => {
+  const isDown = ({ atMs, worker }: Call): boolean => atMs < 10 * MINUTE || worker === broken;
+  const all = new Workforce(3, CONFIG, call => (isDown(call) || isInvalid(call) ? failed() : done()));
+  all.publish('invalid-1', 'invalid-2', 'good');
+  all.workUntil(20 * MINUTE);
+  expect([...all.done]).toEqual(['good']);
+});
+
 it('gives up the messages of a queue in which none has succeeded for a day', () => {
   const all = new Workforce(10, CONFIG, () => failed());
   all.publish(...jobs(20));
