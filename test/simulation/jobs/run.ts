@@ -82,6 +82,9 @@ export async function runJobs(seed: number) {
       const reconnects = processes[0]!.isBroken && !process.isBroken && now % 20 === 0;
       const isIdle = process.workers.every(({ held }) => held.length === 0);
       if (reconnects && isIdle) process.stop('orderly');
+      // retries.md: a job fails "when the consumer crashes or loses its connection before acknowledging it", also one that is on its way.
+      // The promises know only of jobs that have arrived.
+      if (process.workers.some(({ held }) => held[0]?.job.kind === 'poison')) await gateway.settle();
       if (!process.isRunning) await process.start(deploys.filter(second => second <= now).length);
       else process.work(isOutage);
     }
