@@ -44,8 +44,7 @@ export function parseDatabaseAddress(uri: string): DatabaseAddress | WrongAddres
     const tls = mode === 'disable' ? undefined : { ...parameters.tls(), isVerified: mode === 'verify-full' };
     const connectTimeoutMs = parameters.number('connection_timeout') || CONNECT_TIMEOUT_MS;
     const isUnchecked = mode === 'require' && tls?.authorityFile !== undefined;
-    const isOverruled =
-      tls !== undefined && parameters.text('verify') === (tls.isVerified ? 'verify_none' : 'verify_peer');
+    const isOverruled = mode === 'require' && parameters.text('verify') === 'verify_peer';
     return {
       kind,
       host: decodeURIComponent(host.replace(/^\[|\]$/g, '')),

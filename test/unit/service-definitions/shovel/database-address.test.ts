@@ -28,7 +28,7 @@ describe('the URI of a database', () => {
     ['cacertfile=/ca.pem', ['cacertfile']],
     ['sslmode=require&cacertfile=/ca.pem', ['cacertfile']],
     ['sslmode=require&verify=verify_peer', ['verify']],
-    ['sslmode=verify-full&verify=verify_none', ['verify']],
+    ['sslmode=verify-full&verify=verify_none', []],
     ['sslmode=verify-full&verify=verify_peer', []],
     ['sslmode=verify-full&cacertfile=/ca.pem&certfile=/c.pem&keyfile=/k.pem', []],
   ])('names the parameters in ?%s that have no effect', (query, ignored) => {
