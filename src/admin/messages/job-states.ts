@@ -55,7 +55,8 @@ export async function* readJobStates(deps: AskingDependencies, queue: QueueRecor
       const request: JobStatesRequest = { kind, from };
       const page: Result<JobStatePage> = await leaderAnswer(deps, 'job-states', queue, request, TRIES_MAX);
       if (!page.ok) {
-        yield page;
+        // A deleted queue has no job states.
+        if (page.error.code !== 'no-queue') yield page;
         return;
       }
       const { ends = [], results = [], next } = page.value;

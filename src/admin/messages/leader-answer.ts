@@ -1,3 +1,4 @@
+import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { AnswerOf, Asked, LeaderQuestion, RequestOf } from '../../broker/operators/leader-questions.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed } from '../../broker/port/broker-error.ts';
@@ -11,11 +12,13 @@ const PAUSE_MS = 250;
 export interface AskingDependencies {
   readonly questions: Pick<ClusterQuestions, 'ask'>;
   readonly clock: Pick<Clock, 'after'>;
+  /** With it, a queue that was lost with the memory of its node counts as deleted. */
+  readonly gateway?: Pick<ClusterGateway, 'topology'>;
 }
 
 /** Repeats a question while no leader answers, because a new one is soon elected. */
 export async function leaderAnswer<Name extends LeaderQuestion>(
-  { questions, clock }: AskingDependencies,
+  { questions, clock, gateway }: AskingDependencies,
   name: Name,
   of: Asked,
   request: RequestOf<Name>,
@@ -24,6 +27,9 @@ export async function leaderAnswer<Name extends LeaderQuestion>(
   for (let tries = 1; ; tries++) {
     const answer = await questions.ask(name, of, request);
     if (answer !== undefined) return { ok: true, value: answer };
+    const { home, id, vhost = '', name: queue = '' } = of;
+    if (home.kind === 'volatile' && id !== undefined && gateway?.topology.isRemoved(id))
+      return failed({ code: 'no-queue', vhost, name: queue });
     if (tries >= triesMax) break;
     await pause(clock, PAUSE_MS);
   }
