@@ -2,8 +2,10 @@ import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
 import type { CertificateRequest } from '../../src/cli/server/throw-away-authority.ts';
 import { SystemClock } from '../../src/lib/clock.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
+import { parseConfig } from '../../src/node/config/config.ts';
 import { TlsIdentity } from '../../src/node/tls/identity.ts';
 import { linkSecurity } from '../../src/node/tls/node-links.ts';
+import { checkedHost } from '../../src/node/tls/peer-check.ts';
 import { GrpcTransport } from '../../src/replication/transport/grpc-transport.ts';
 import type { TransportListener } from '../../src/replication/transport/transport.ts';
 import { RecordingListener } from '../harness/cluster/recording-listener.ts';
@@ -70,9 +72,9 @@ transportContract('the transport over gRPC with TLS', async () => {
   };
 });
 
-async function start(name: string, nodes: Mode, request: Partial<CertificateRequest> = {}) {
+async function start(name: string, nodes: Mode, request: Partial<CertificateRequest> = {}, host = '127.0.0.1') {
   const port = await freePort();
-  const address = `127.0.0.1:${port}`;
+  const address = `${host}:${port}`;
   const known = { clusterName: 'warren', clusterId: undefined, nodeId: undefined, incarnation: undefined };
   const state = { isDirectoryEmpty: false, clusterState: new Uint8Array(0), newestVersion: 1, wallMs: 0 };
   const listener = new RecordingListener(() => ({ nodeName: name, directoryId: name, address, ...known, ...state }));
@@ -133,4 +135,23 @@ it('refuses callers whose certificate has ended', async () => {
   await a.listener.until(() => a.listener.all('refused').length > 0);
   expect(a.listener.all('refused')[0]!.reason).toMatch(/it does not accept this node's certificate/);
   expect(warnings).toContain('connection refused: its certificate has expired');
+});
+
+it('lets a standby start whose peers open all links, at another address than its own', async () => {
+  const primary = await start('b', 'required');
+  const standby = await start('c', 'required', { hosts: ['127.0.0.1'] }, 'localhost');
+  const address = standby.address.replace('localhost', '127.0.0.1');
+  standby.transport.addPeer({ nodeName: 'b', address: primary.address, isConfigured: true });
+  primary.transport.addPeer({ nodeName: 'c', address, isConfigured: true });
+  await primary.listener.until(() => primary.transport.link('c') !== undefined);
+  await standby.listener.until(() => standby.transport.link('b') !== undefined);
+
+  const hostOf = (nodeName: string, isStandby: boolean): string | undefined => {
+    const listen = { clusterAddress: standby.address };
+    const tls = { ...certificates.tls, nodes: 'required' };
+    const others = { peers: `b=${primary.address}`, secret: 'sixteen characters' };
+    const parsed = parseConfig({ nodeName, standby: isStandby, listen, tls, ...others }, {});
+    return parsed.ok ? checkedHost(parsed.config) : parsed.error;
+  };
+  expect([hostOf('c', true), hostOf('a', true), hostOf('c', false)]).toEqual([undefined, 'localhost', 'localhost']);
 });

@@ -6,9 +6,11 @@ import { parseAddress } from '../../replication/transport/peer-address.ts';
 import type { Config } from '../config/config.ts';
 import { tlsReason } from './error-reasons.ts';
 
-/** Returns the host for which peers check this node's certificate. Undefined if the node has no peers, or never uses TLS with them. */
-export function checkedHost({ nodeName, peers, listen, tls }: Config): string | undefined {
-  if (tls.nodes === 'off' || peers.every(({ name }) => name === nodeName)) return undefined;
+/** Returns the host for which peers check this node's certificate. Undefined if it has no peers, never uses TLS with them, or cannot know the host. */
+export function checkedHost({ nodeName, peers, listen, tls, standby }: Config): string | undefined {
+  // Nodes with lower names open the links, and those of another site may know a standby by another address.
+  if (tls.nodes === 'off' || peers.every(({ name }) => (standby ? name <= nodeName : name === nodeName)))
+    return undefined;
   return parseAddress(peers.find(({ name }) => name === nodeName)?.address ?? listen.clusterAddress)?.host;
 }
 
