@@ -67,7 +67,7 @@ export class StoredMessages {
   async *read(place: BackupLocation): AsyncGenerator<Result<readonly StoredPiece[]>> {
     const found = this.#queuesOf(place);
     if (!found.ok) yield found;
-    else for (const queue of found.value) yield* this.#readQueue(queue);
+    else for (const queue of found.value.flatMap(separatePlaces)) yield* this.#readQueue(queue);
   }
 
   /** Returns the ids that a queue uses for deduplication. */
@@ -174,6 +174,10 @@ export class StoredMessages {
     }
   }
 }
+
+/** The two partitions of a moved queue are read one by one, because their positions can overlap after a recovery (R37). */
+const separatePlaces = (queue: QueueRecord): readonly QueueRecord[] =>
+  queue.previous && !queue.siblings ? placesOf(queue).map(place => ({ ...place, isPart: true })) : [queue];
 
 /** The notes of a message become headers, as in its next delivery. */
 const pieceOf = (

@@ -85,9 +85,8 @@ export class QueueMover {
       const home = gateway.home({ kind: 'shard', group: to });
       if (home === undefined) throw new Error('this node has no place in the cluster');
       const outcome = await ask(home, { kind: 'adopt', queue, state }, state.length + COMMAND_HEAD_BYTES);
-      // The queue was deleted in its new shard, to which an earlier leader had moved it.
-      if (outcome !== undefined && outcome.kind !== 'no-such-queue')
-        throw new Error(`shard ${to} cannot take queue ${queue} now: ${outcome.kind}`);
+      // A tombstone there is no reason to go on: either group 0 removes the name, or the shard forgets a copy from a recovery.
+      if (outcome !== undefined) throw new Error(`shard ${to} cannot take queue ${queue} now: ${outcome.kind}`);
     }
     // If an earlier leader has made the move, this changes nothing. But only the answer shows that the other nodes have applied it (R2).
     const moved = await gateway.changePlaces(moveQueue({ queue, from, to, number, leavesMessages }));

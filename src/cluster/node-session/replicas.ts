@@ -355,8 +355,8 @@ export class Replicas {
   async #removeName(group: GroupId, queue: QueueId): Promise<number> {
     const { shards, topology } = this.metadata.machine;
     const record = shards.epochOf(group) > 0 ? topology.queueById(queue) : undefined;
-    if (record !== undefined && shardOf(record) !== group) throw new Error(`queue ${queue} is in another shard`);
-    return this.#deps.removeName(queue);
+    const isElsewhere = record !== undefined && shardOf(record) !== group;
+    return isElsewhere ? this.metadata.driver.applied.index : this.#deps.removeName(queue);
   }
 
   /**

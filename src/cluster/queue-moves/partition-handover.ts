@@ -99,9 +99,9 @@ export class PartitionHandover {
     });
     // A partition that has message groups of its own would deliver none of them.
     if (wanted < queue.partCount! && given.some(({ left }) => left.groups === undefined)) return 'groups';
-    const told = { from: partition.id, step, partCount: wanted, repeats, timeMs };
+    const told = { from: partition.id, step, partCount: wanted, repeats, timeMs, entry: shard.position };
     const answers = await Promise.all(
-      given.map(({ target, left, ids }) => this.#tell(target, { ...told, ...left }, ids)),
+      given.map(({ target, left, ids }) => this.#tell(target, { ...told, groups: left.groups }, ids)),
     );
     return answers.every(Boolean) ? undefined : 'unreachable';
   }

@@ -146,7 +146,9 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   /** Continues the move of a queue whose partition here is not sealed, because a recovery has lost the move or the whole queue. */
   async continueLostMove(queue: QueueId, move: number): Promise<void> {
     // A leader that was replaced may not have applied the move.
-    if (await this.isCurrent()) this.departures.continueLost({ queue, move, left: this.machine.parts.of(queue).left });
+    if (!(await this.isCurrent())) return;
+    // Dead letters count as messages, because only then does group 0 remember this shard.
+    this.departures.continueLost({ queue, move, left: this.machine.parts.of(queue).left && 'messages' });
   }
 
   #numbersOf(queue: QueueId): PartitionNumbers {
