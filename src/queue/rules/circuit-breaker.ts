@@ -106,9 +106,10 @@ export function classifyOutcome(
     circuit.openSinceMs = state.timeMs;
     resetProbes(circuit, state.timeMs);
   }
-  if (circuit.isOpen && state.version >= VERSIONS.v0_5_0)
-    changeRow(state, queue, (storage, slot) => storage.noteOpenedCircuit(slot));
-  return isTooEarly ? Settlement.released : how;
+  if (!circuit.isOpen || state.version < VERSIONS.v0_5_0) return isTooEarly ? Settlement.released : how;
+  changeRow(state, queue, (storage, slot) => storage.noteOpenedCircuit(slot));
+  // The probes may still confirm an outage, so no message is given up meanwhile, also if it is not in the row.
+  return isLast ? Settlement.released : how;
 }
 
 /**

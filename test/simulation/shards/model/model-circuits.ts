@@ -155,9 +155,9 @@ export function judge(
     circuit.openSinceMs = timeMs;
     beginPauses(circuit, timeMs);
   }
-  if (circuit.openSinceMs !== undefined && version >= VERSIONS.v0_5_0)
-    for (const one of circuit.row) one.hasOpened = true;
-  return isTooEarly ? Settlement.released : how;
+  if (circuit.openSinceMs === undefined || version < VERSIONS.v0_5_0) return isTooEarly ? Settlement.released : how;
+  for (const one of circuit.row) one.hasOpened = true;
+  return isLast ? Settlement.released : how;
 }
 
 /** Whether the group of the message may have several out, and no other message is out or could be handed out. */
