@@ -172,8 +172,13 @@ it('gets back one queue from a copy of the standby, reads a former primary, and 
   };
   empty();
   configure(primary);
+  // A single node joins a new primary that reaches it before it has formed a cluster.
+  await cluster.stopNode(standby, 'SIGTERM');
   cluster.startNode(primary);
+  await cluster.serving(primary);
+  cluster.startNode(standby);
   await ended(primary);
+  await cluster.serving(standby);
   expect(readFileSync(cluster.logFile(primary), 'utf8')).toContain('this node has formed a second cluster');
   empty();
   appendFileSync(configOf(primary), 'standby: true\n');
