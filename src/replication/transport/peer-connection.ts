@@ -148,7 +148,10 @@ export class PeerConnection {
       refused(this.nodeName, turnedAway.reason, turnedAway.isFinal === true);
       return BACKOFF_MAX_MS;
     }
-    for (const { done, reason } of failures) if (done === 'not-secure') notSecure(this.nodeName, reason);
+    // The first attempt after a link broke can meet a process that is stopping. Its reset looks like a refused certificate.
+    const mayBeStopping = this.#mayBeGone && this.#attempts === 1;
+    for (const { done, reason } of failures)
+      if (done === 'not-secure' && !mayBeStopping) notSecure(this.nodeName, reason);
     const saysGone = failures.filter(({ done }) => done !== 'no-way');
     if (saysGone.length > 0 && saysGone.every(({ done }) => done === 'refused')) this.#isGone();
     if (this.#attempts === ATTEMPTS_UNTIL_REPORT) {
