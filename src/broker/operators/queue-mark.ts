@@ -24,6 +24,7 @@ export interface QueueMark {
 }
 
 export interface LeftPartition {
+  /** Only nodes of 0.4.0 read it. */
   readonly ready: number;
   /** The position after its last message. */
   readonly end: number;

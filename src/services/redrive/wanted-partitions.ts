@@ -11,8 +11,6 @@ export interface WantedPartition {
   readonly isPart: boolean;
   /** The shard, if places there must be distinguished from those in other partitions. */
   readonly shard: GroupId | undefined;
-  /** The number of messages that are ready now. */
-  readonly ready: number;
   /** The request with places and a last entry as the shard of the partition counts them. */
   readonly request: PlacedRequest;
 }
@@ -20,7 +18,7 @@ export interface WantedPartition {
 /** The partitions of a queue, in the order in which a task takes their messages. Nearly all queues have one. */
 export function wantedPartitions(
   queue: QueueRecord,
-  { ready, left, parts }: QueueMark,
+  { left }: QueueMark,
   asked: RedriveRequest,
 ): readonly WantedPartition[] {
   const { previous, partCount } = queue;
@@ -28,8 +26,8 @@ export function wantedPartitions(
   const { places, through, throughParts } = request;
   const isDivided = partCount !== undefined;
   if (!isDivided && (left === undefined || previous === undefined))
-    return [{ queue, isPart: false, shard: undefined, ready, request }];
-  const { ready: leftReady = 0, end = 0 } = left ?? {};
+    return [{ queue, isPart: false, shard: undefined, request }];
+  const end = left?.end ?? 0;
   return placesOf(queue).map((partition, i) => {
     const isLeft = partition === previous;
     const own = isDivided
@@ -39,7 +37,6 @@ export function wantedPartitions(
       queue: partition,
       isPart: true,
       shard: isDivided || isLeft ? shardOf(partition) : undefined,
-      ready: isDivided ? (parts?.[i]?.ready ?? 0) : isLeft ? leftReady : ready - leftReady,
       // The last entry of the request belongs to the log of another shard. The one that the queue has left gets no new messages.
       request: { ...request, places: own, through: isLeft ? Number.MAX_SAFE_INTEGER : (throughParts?.[i] ?? through) },
     };

@@ -62,3 +62,9 @@ it('counts chosen messages that are not there, also in parts that do not exist',
     remarks: ['2 had left the queue or were with a consumer'],
   });
 });
+
+it('moves the chosen delayed messages that follow one which has arrived after the start', async () => {
+  const redriven = await Redriven.begin(1, { request: { positions: [MESSAGES - 1, 0, 1, 2] }, hasLateHalf: true });
+  await redriven.cluster.world.until('the bulk operation ends', () => redriven.ended !== undefined);
+  expect(redriven.ended).toMatchObject({ state: 'done', done: 3 });
+});

@@ -9,18 +9,20 @@ import { orderTask, stopTask, type TaskEnd } from '../../../src/service-definiti
 import type { TaskController } from '../../../src/services/task-controller.ts';
 import { table, text } from '../../harness/broker/metadata.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
-import { bodiesIn, endOfTask, PLACE, taskControllers } from './task-controllers.ts';
+import { askAt, bodiesIn, endOfTask, PLACE, taskControllers } from './task-controllers.ts';
 
 export const MESSAGES = 400;
 export const BODIES = Array.from({ length: MESSAGES }, (_, i) => `${i}`);
 /** Each has died in the queue `target`. */
-const properties = encodeProperties({ headers: table({ 'x-first-death-queue': text('target') }) });
+const DIED = { 'x-first-death-queue': text('target') };
 
 interface Options {
   readonly request?: Partial<RedriveRequest>;
   readonly settings?: FieldTable;
   /** Whether the queue has moved with half of the messages, so that it has two partitions. */
   readonly hasMoved?: boolean;
+  /** Whether the second half of the messages arrives after the start of the task. All are delayed then. */
+  readonly hasLateHalf?: boolean;
 }
 
 /** Moves the queue to another shard, without its messages (R33). */
@@ -29,6 +31,12 @@ async function leaveMessages(cluster: ShellCluster, { gateway }: ShellClient): P
   const { members } = cluster.leaderOf()!.cluster!;
   const refusal = await cluster.world.answer('the queue moves', members.queueMoves.relocate(queue().id));
   assert(refusal === undefined && queue().previous !== undefined, () => `the queue has not moved: ${refusal}`);
+}
+
+async function lastEntry(cluster: ShellCluster, client: ShellClient): Promise<number> {
+  await cluster.world.until('all are parked', () => client.unanswered === 0);
+  const queue = client.gateway.topology.queue(DEFAULT_VHOST, 'parked')!;
+  return (await client.answer('the mark', askAt(cluster, 'node-0')('queue-mark', queue, {})))!.entry;
 }
 
 /** A queue has messages in two shards, and the node that moves them to another queue is lost. Returns the fault, if there was one. */
@@ -54,11 +62,20 @@ export class Redriven {
     this.controllers = taskControllers(cluster);
   }
 
-  static async begin(seed: number, { request = {}, settings = table({}), hasMoved }: Options = {}): Promise<Redriven> {
+  static async begin(seed: number, options: Options = {}): Promise<Redriven> {
+    const { request = {}, settings = table({}), hasMoved, hasLateHalf } = options;
     const cluster = await ShellCluster.formed({ seed });
     const client = await cluster.client('node-0');
     for (const name of ['parked', 'target']) await client.declare(name, { arguments: settings });
+    const later = {
+      type: 'int64',
+      value: BigInt(Math.round(cluster.node('node-0').clock.wallMs()) + 3_600_000),
+    } as const;
+    const headers = table({ ...DIED, ...(hasLateHalf && { 'x-opt-delivery-time': later }) });
+    const properties = encodeProperties({ headers });
+    let through = Number.MAX_SAFE_INTEGER;
     for (const [i, body] of BODIES.entries()) {
+      if (hasLateHalf && i === MESSAGES / 2) through = await lastEntry(cluster, client);
       if (hasMoved && i === MESSAGES / 2) await leaveMessages(cluster, client);
       await cluster.world.until('it may publish', () => client.connection.mayPublish);
       client.publish('parked', body, '', { properties });
@@ -79,7 +96,7 @@ export class Redriven {
       request: {
         from,
         asTheyAre: false,
-        through: Number.MAX_SAFE_INTEGER,
+        through,
         leftBefore: 0,
         ...request,
       } as unknown as JsonObject,
