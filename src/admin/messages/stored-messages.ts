@@ -160,13 +160,11 @@ export class StoredMessages {
     for (let through = message.block.length; through < message.length; ) {
       const request = { from: { priority, position }, countMax: 1, skip: through, bytesMax: PIECE_BYTES };
       const page = await leaderAnswer(this.#deps, 'messages', queue, request, TRIES_MAX);
-      if (!page.ok) {
-        yield page;
-        return;
-      }
-      const [row] = page.value.rows;
+      const row = page.ok ? page.value.rows[0] : undefined;
       if (row?.position !== position || row.priority !== priority) {
+        // A backup goes on after a lost queue, and a restore would append the next message to the pieces of this one.
         yield { ok: true, value: GONE };
+        if (!page.ok) yield page;
         return;
       }
       through += row.block.length;
