@@ -62,10 +62,11 @@ class Changing {
   #run(...writes: readonly Write[]): ShardEffects {
     const { driver } = this;
     const effects = writes.length === 0 ? driver.lead(writeContinue) : driver.run(ALICE, ...writes);
-    for (const { consumer, number, redelivered, body: group } of driver.deliveries(effects)) {
+    for (const { consumer, number, redelivered, body } of driver.deliveries(effects)) {
+      const [group = '', release] = body.split(' ');
       const others = this.#held.filter(one => one.group === group).length;
-      // A suspect keeps the place that earlier settings gave it.
-      if (group !== '0' && !redelivered) expect(others).toBeLessThan(this.#config.groupConcurrency ?? 1);
+      // groups.md: "an earlier one, which was requeued or has waited for a release, can still run beside them".
+      if (group !== '0' && !redelivered && !release) expect(others).toBeLessThan(this.#config.groupConcurrency ?? 1);
       this.#held.push({ consumer, number, group });
     }
     checkInvariants(driver.machine);
@@ -82,6 +83,7 @@ class Changing {
   #change(): void {
     this.#config = {
       groupConcurrency: this.#pick(undefined, 2, 4),
+      deliveryLimit: 1_000,
       fairTurns: this.#pick(false, true),
       groupRate: this.#pick(undefined, undefined, undefined, 50),
       retries: this.#pick(undefined, { minMs: 20 }),
@@ -94,13 +96,12 @@ class Changing {
     const number = this.#random.integer(0, 4);
     this.#sent++;
     const fields = {
-      ...message(`${number}`),
       messageGroups: number === 0 ? undefined : [{ header: 'account', number }],
       isBarrier: this.#random.next() < 0.1,
       ttlMs: this.#pick(undefined, undefined, undefined, 0, 30, 500),
       needs: this.#pick(undefined, undefined, { release: '2.0', queue: 0 }),
     };
-    return out => writeEnqueue(out, [QUEUE], fields);
+    return out => writeEnqueue(out, [QUEUE], { ...message(`${number} ${fields.needs?.release ?? ''}`), ...fields });
   }
 
   step(): void {

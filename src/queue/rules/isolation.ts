@@ -23,12 +23,17 @@ import { noteDeadline } from './next-deadline.ts';
  */
 
 /**
- * Whether a suspect is isolated. If not, it is no suspect until its next loss. Without a delivery limit, no message is at risk. `wasOut`: it
- * had a place in its group until now.
+ * Whether a suspect is isolated. If not, it is no suspect until its next loss. `wasOut`: it had a place in its group until now.
+ *
+ * - Without a delivery limit, no message is at risk.
+ * - An open circuit delivers one message at a time anyway. Suspects could fill their group, and no probe would reach the other messages.
+ * - After the concurrency was lowered to 1, consumers can return messages that are not the first ones of their groups.
  */
 export function mayIsolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean) {
-  const isNeeded = queue.config.deliveryLimit !== undefined || state.version < VERSIONS.v0_5_0;
-  if (isNeeded && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
+  const isNeeded = queue.config.deliveryLimit !== undefined && queue.circuit?.isOpen !== true;
+  const isInOrder = queue.config.groupConcurrency !== undefined || (queue.grouped?.isFront(chunk, i) ?? true);
+  const isWanted = (isNeeded && isInOrder) || state.version < VERSIONS.v0_5_0;
+  if (isWanted && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
   state.tracker.touch(chunk);
   chunk.storage!.setLosses(i, SUSPECT_LOSSES - 1);
   return false;

@@ -5,6 +5,7 @@ import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
+import { wake } from './delayed-messages.ts';
 import { noteReturn } from './expiry-tracking.ts';
 import { setReadyTime, updateOffers } from './message-group-turns.ts';
 import { noteDeadline } from './next-deadline.ts';
@@ -46,11 +47,15 @@ export function continueRegroups(state: ShardState): void {
 /** A message of a group waits for others at first, unless it has expired and is about to leave. */
 function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): void {
   const [list, storage, position] = [queue.grouped!, chunk.storage!, chunk.positionAt(i)];
-  const [now, messageGroup] = [storage.states[i], storage.messageGroupOf(i)];
+  const messageGroup = storage.messageGroupOf(i);
+  const isCurrent = chunk.generation === list.generation;
+  // A suspect has a place in its group, which the new concurrency may not have.
+  const isSuspect = storage.states[i] === ReferenceState.suspect && state.version >= VERSIONS.v0_5_0;
+  if (isSuspect && messageGroup !== 0 && isCurrent) wake(state, queue, position);
+  const now = storage.states[i];
   const isOffered = now === ReferenceState.ready || now === ReferenceState.paced || now === ReferenceState.reserved;
   state.tracker.touch(chunk);
-  if (isOffered && messageGroup !== 0 && chunk.generation === list.generation)
-    setReadyTime(state, queue, position, NEVER);
+  if (isOffered && messageGroup !== 0 && isCurrent) setReadyTime(state, queue, position, NEVER);
   if (list.isReady(position)) noteReturn(list, position, storage.times?.[i] ?? NEVER);
   list.adopt(chunk, i);
   if (list.hasTurns) updateOffers(state, queue, list.turnOf(messageGroup));

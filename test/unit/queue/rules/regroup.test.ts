@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
+import { consumerId } from '../../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../../src/lib/random.ts';
-import { writeContinue } from '../../../../src/queue/commands/command-table.ts';
+import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
-import { STEP_SHARES } from '../../../../src/queue/commands/limits.ts';
+import { STEP_SHARES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
@@ -64,6 +65,33 @@ it('speeds up the backlog of a group, and slows it down again without taking any
   expect(queue.run(settle(Settlement.settle, 1, 5, 5))).toEqual([]);
   expect(queue.run(settle(Settlement.settle, 1, 7, 7))).toEqual(['a5']);
 });
+
+it.each([
+  ['before', false],
+  ['after', false],
+  ['before', true],
+  ['after', true],
+])(
+  'runs one job of a group at a time if the concurrency is lowered %s they are isolated (fair: %s)',
+  (when, fairTurns) => {
+    const queue = new Regrouped({ groupConcurrency: 3, deliveryLimit: 20 });
+    const close =
+      (consumer: number): Write =>
+      out =>
+        writeCommand(out, { kind: 'close', consumer: consumerId(consumer) });
+    const lower = (): string[] => queue.change({ deliveryLimit: 20, fairTurns });
+    queue.run(send('a0', 1), send('a1', 1), send('a2', 1), consume(1));
+    expect(queue.run(close(1), consume(2))).toEqual(['a0', 'a1', 'a2']);
+    if (when === 'before') lower();
+    queue.run(close(2));
+    if (when === 'after') lower();
+    queue.driver.waitedMs += SUSPECT_WAIT_MS;
+    queue.driver.lead(writeContinue);
+    expect(queue.run(consume(3))).toEqual(['a0']);
+    expect(queue.run(settle(Settlement.settle, 3, 1, 1))).toEqual(['a1']);
+    expect(queue.run(settle(Settlement.settle, 3, 2, 2))).toEqual(['a2']);
+  },
+);
 
 it('gives small groups their turn when the turns become fair', () => {
   const queue = new Regrouped({ groupConcurrency: 2 });
