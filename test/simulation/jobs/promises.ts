@@ -22,6 +22,8 @@ export interface Job extends Arrival {
   readonly failures: ('invalid' | 'outage' | 'worker' | number)[];
   /** Failures while the circuit was closed, and stayed so. */
   counted: number;
+  /** The second of its last failure. */
+  failedAt?: number;
   /** The number of its failures before probes last confirmed an outage. */
   forgiven: number;
   /** Its last delivery found the circuit open. */
@@ -59,7 +61,7 @@ interface CircuitPast {
   blockedSince: number | undefined;
   /** The bad jobs that have been in the queue since then. */
   readonly bad: Set<Job>;
-  /** The job of the last failed probe, and how often a bad one was chosen twice in a row while a good job waited. */
+  /** The job of the last failed probe, and how often a good one was interrupted, or a bad one chosen twice in a row, while a good job waited. */
   lastProbe: Job | undefined;
   repeats: number;
   /** The acknowledged failures of the outage, without those that the manual does not count. */
@@ -130,6 +132,8 @@ export class Promises {
   interrupted(job: Job, poison: Job | undefined): void {
     job.state = 'waiting';
     job.interruptions++;
+    // reference/retries.md: "each probe whose worker crashes or stops" can add a minute.
+    if (job.isProbe && job.kind === 'good') this.#circuits.get(job.queue)!.repeats++;
     if (poison !== undefined) this.#failed(job, poison.number);
     if (isIsolated(job)) this.#lastIsolated.set(job.queue, this.now);
   }
@@ -153,6 +157,7 @@ export class Promises {
   /** A bad job is dead-lettered after its fifth failure. */
   #failed(job: Job, cause: Job['failures'][number]): void {
     job.failures.push(cause);
+    job.failedAt = this.now;
     if (++job.counted <= ATTEMPTS_MAX) return;
     const circuit = this.#circuits.get(job.queue)!;
     // reference/retries.md: "While the queue ramps up, each success keeps one failure from counting."
@@ -181,9 +186,10 @@ export class Promises {
   }
 
   #mayReachLimit(job: Job): boolean {
-    // reference/retries.md: "If half of the workers are broken, an unlucky job can go to a broken worker every time".
+    // reference/retries.md: "An unlucky job can meet a broken worker or a crash in each attempt". It is isolated after two crashes.
     // Failures before these belong to the outage, and "do not count towards the delivery limit".
-    if (job.failures.slice(-ATTEMPTS_MAX).every(cause => cause === 'worker')) return true;
+    const others = job.failures.slice(-ATTEMPTS_MAX).filter(cause => cause !== 'worker');
+    if (others.length <= 2 && others.every(cause => typeof cause === 'number')) return true;
     // reference/retries.md: failures count "if the outage ends before the circuit has opened and two probes have failed".
     // A broken worker can add the rest.
     if (job.failures.length - job.forgiven >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
@@ -216,6 +222,14 @@ export class Promises {
     if (concurrency === 1) return false;
     // reference/retries.md: "While other groups have jobs that can run, the jobs of one group count for at most half of the number".
     return !jobs.some(({ customer, state, due }) => customer !== job.customer && state !== 'ended' && due <= this.now);
+  }
+
+  /**
+   * Called when a circuit has opened in this second; a success may have closed it at once. reference/retries.md: "The failure that opens the
+   * circuit does not dead-letter its job".
+   */
+  circuitOpened(): void {
+    for (const job of this.jobs) if (job.failedAt === this.now && job.counted === ATTEMPTS_MAX) job.counted--;
   }
 
   /** Called each second. */

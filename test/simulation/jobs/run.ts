@@ -1,5 +1,6 @@
 import type { BrokerSession } from '../../../src/broker/port/broker.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
+import { countReached } from '../../../src/lib/reached.ts';
 import { DEFERRED_TIME } from '../../../src/message/delivery-time.ts';
 import type { FieldTable, FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -13,6 +14,7 @@ import { drawScenario, RECIPES, RUN_SECONDS_MAX, type Scenario, STANDARD } from 
 import { connect, consume, jobNumberOf, openSession, WorkerProcess } from './workers.ts';
 
 const FAILED = 'failed';
+const OPENED = 'shard.circuit-opened';
 /** No burst, deploy or outage begins after this second. */
 const FAULTS_UNTIL = 100;
 
@@ -58,6 +60,7 @@ export async function runJobs(seed: number) {
   const { outage, deploys, hasBrokenWorker } = scenario;
   const promises = new Promises(scenario);
   begin();
+  const marks = countReached();
   const shop = await connect('shop');
   const deadLetters: [number: number, isOverLength: boolean][] = [];
   const session = openSession(shop, deadLetter => {
@@ -74,6 +77,7 @@ export async function runJobs(seed: number) {
 
   for (let now = 0; now < RUN_SECONDS_MAX && promises.violation === undefined; promises.now = ++now) {
     if (now > lastSecond && promises.unfinished(lastSecond) === undefined) break;
+    const openings = marks.get(OPENED);
     for (const one of [clock, gateway.clock]) one.advance(1_000);
     await gateway.settle();
     const isOutage = outage !== undefined && now >= outage.from && now < outage.until;
@@ -111,6 +115,7 @@ export async function runJobs(seed: number) {
       await gateway.settle();
     }
     for (const deadLetter of deadLetters.splice(0)) promises.deadLettered(...deadLetter);
+    if (marks.get(OPENED) !== openings) promises.circuitOpened();
     for (const queue of scenario.queues) promises.check(queue, viewOf(queue, processes), isOutage);
   }
   promises.finish(lastSecond);
