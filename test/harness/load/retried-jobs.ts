@@ -87,9 +87,8 @@ class RetriedJobs {
   /** How often a job was rejected, and how often its consumer was lost with it. */
   readonly #failures: Uint8Array;
   readonly #losses: Uint8Array;
-  /** 1: perhaps the job was on its way to a consumer that was lost, which counts although no client has seen it. */
-  readonly #unseen: Uint8Array;
-  #sentThrough = 0;
+  /** The number of jobs that may still be parked one failure early, because they were on their way to a lost consumer. */
+  #unseen = 0;
   readonly #failedMs: Float64Array;
   /** Published once more because the publisher lost its connection before the confirm: there may be two. */
   readonly #copies: Uint8Array;
@@ -101,7 +100,6 @@ class RetriedJobs {
     this.#hasCome = new Uint8Array(count);
     this.#failures = new Uint8Array(count);
     this.#losses = new Uint8Array(count);
-    this.#unseen = new Uint8Array(count);
     this.#failedMs = new Float64Array(count);
   }
 
@@ -116,7 +114,6 @@ class RetriedJobs {
       const body = Buffer.alloc(4);
       body.writeUInt32BE(job);
       underWay++;
-      this.#sentThrough = Math.max(this.#sentThrough, job);
       channel!.sendToQueue(QUEUE, body, { persistent: true }, error => {
         underWay--;
         if (error === null) return;
@@ -144,7 +141,8 @@ class RetriedJobs {
     const answered: number[] = [];
     channel.once('close', () => {
       for (const job of answered) this.#losses[job]!++;
-      for (let job = 0; job <= this.#sentThrough; job++) this.#unseen[job] = 1 - this.#hasEnded[job]!;
+      // The queue delivers to the consumer until its node is expelled, also jobs that are published later.
+      this.#unseen += PREFETCH;
     });
     await channel.prefetch(PREFETCH);
     await channel.consume(QUEUE, message => {
@@ -171,7 +169,9 @@ class RetriedJobs {
 
   #park(channel: ConfirmChannel, message: ConsumeMessage): void {
     const job = message.content.readUInt32BE(0);
-    if (this.#failures[job]! + this.#losses[job]! + this.#unseen[job]! <= RETRIES) this.faults.misplaced++;
+    const missing = RETRIES + 1 - this.#failures[job]! - this.#losses[job]!;
+    if (missing === 1 && this.#unseen > 0) this.#unseen--;
+    else if (missing > 0) this.faults.misplaced++;
     this.#end(channel, message, job);
   }
 
