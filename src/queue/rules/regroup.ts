@@ -49,9 +49,8 @@ function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChu
   const [list, storage, position] = [queue.grouped!, chunk.storage!, chunk.positionAt(i)];
   const messageGroup = storage.messageGroupOf(i);
   const isCurrent = chunk.generation === list.generation;
-  // A suspect has a place in its group, which the new concurrency may not have.
   const isSuspect = storage.states[i] === ReferenceState.suspect && state.version >= VERSIONS.v0_5_0;
-  if (isSuspect && messageGroup !== 0 && isCurrent) wake(state, queue, position);
+  if (isSuspect && isCurrent && !hasPlaceInGroup(queue, chunk, i)) wake(state, queue, position);
   const now = storage.states[i];
   const isOffered = now === ReferenceState.ready || now === ReferenceState.paced || now === ReferenceState.reserved;
   state.tracker.touch(chunk);
@@ -60,4 +59,10 @@ function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChu
   list.adopt(chunk, i);
   if (list.hasTurns) updateOffers(state, queue, list.turnOf(messageGroup));
   else if (messageGroup !== 0 && list.frontOf(messageGroup) === position) takeTurnOf(state, queue, position);
+}
+
+/** Whether the new concurrency lets a message run beside the earlier ones of its group, which are lined up already. */
+function hasPlaceInGroup({ grouped, config }: QueueState, chunk: ReferenceChunk, i: number): boolean {
+  if (config.groupConcurrency === undefined) return grouped!.isFront(chunk, i);
+  return (grouped!.turnOf(chunk.storage!.messageGroupOf(i))?.out ?? 0) < config.groupConcurrency;
 }

@@ -31,6 +31,11 @@ const send =
       isBarrier,
     });
 
+const close =
+  (consumer: number): Write =>
+  out =>
+    writeCommand(out, { kind: 'close', consumer: consumerId(consumer) });
+
 /** A queue with groups whose settings change again and again. */
 class Regrouped {
   readonly driver = new ShardDriver();
@@ -75,10 +80,6 @@ it.each([
   'runs one job of a group at a time if the concurrency is lowered %s they are isolated (fair: %s)',
   (when, fairTurns) => {
     const queue = new Regrouped({ groupConcurrency: 3, deliveryLimit: 20 });
-    const close =
-      (consumer: number): Write =>
-      out =>
-        writeCommand(out, { kind: 'close', consumer: consumerId(consumer) });
     const lower = (): string[] => queue.change({ deliveryLimit: 20, fairTurns });
     queue.run(send('a0', 1), send('a1', 1), send('a2', 1), consume(1));
     expect(queue.run(close(1), consume(2))).toEqual(['a0', 'a1', 'a2']);
@@ -92,6 +93,22 @@ it.each([
     expect(queue.run(settle(Settlement.settle, 3, 2, 2))).toEqual(['a2']);
   },
 );
+
+it.each<Partial<QueueConfig>>([
+  { groupConcurrency: 20 },
+  { groupConcurrency: 2, fairTurns: true },
+  {},
+  { fairTurns: true },
+])('keeps jobs isolated that have a place in their groups with %o', config => {
+  const queue = new Regrouped({ groupConcurrency: 2, deliveryLimit: 2 });
+  queue.run(send('poison', 1), send('b', 2), send('c', 3), consume(1));
+  expect(queue.run(close(1), consume(2))).toEqual(['poison', 'b', 'c']);
+  queue.run(close(2));
+  queue.change({ deliveryLimit: 2, ...config });
+  expect(queue.run(consume(3))).toEqual(['poison']);
+  expect(queue.run(close(3), consume(4))).toEqual(['b']);
+  expect(queue.run(settle(Settlement.settle, 4, 1, 1))).toEqual(['c']);
+});
 
 it('gives small groups their turn when the turns become fair', () => {
   const queue = new Regrouped({ groupConcurrency: 2 });
