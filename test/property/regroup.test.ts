@@ -66,7 +66,9 @@ class Changing {
       const [group = '', release] = body.split(' ');
       const others = this.#held.filter(one => one.group === group).length;
       // groups.md: "an earlier one, which was requeued or has waited for a release, can still run beside them".
-      if (group !== '0' && !redelivered && !release) expect(others).toBeLessThan(this.#config.groupConcurrency ?? 1);
+      const { groupConcurrency } = this.#config;
+      const mayRunBeside = redelivered || (release && groupConcurrency === undefined);
+      if (group !== '0' && !mayRunBeside) expect(others).toBeLessThan(groupConcurrency ?? 1);
       this.#held.push({ consumer, number, group });
     }
     checkInvariants(driver.machine);

@@ -189,7 +189,8 @@ export class Promises {
     // reference/retries.md: "An unlucky job can meet a broken worker or a crash in each attempt". It is isolated after two crashes.
     // Failures before these belong to the outage, and "do not count towards the delivery limit".
     const others = job.failures.slice(-ATTEMPTS_MAX).filter(cause => cause !== 'worker');
-    if (others.length <= 2 && others.every(cause => typeof cause === 'number')) return true;
+    const hasUsedAttempts = job.failures.length >= ATTEMPTS_MAX;
+    if (hasUsedAttempts && others.length <= 2 && others.every(cause => typeof cause === 'number')) return true;
     // reference/retries.md: failures count "if the outage ends before the circuit has opened and two probes have failed".
     // A broken worker can add the rest.
     if (job.failures.length - job.forgiven >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
