@@ -156,6 +156,8 @@ describe('a node that comes back after the log has gone on without it', () => {
     await publish(await open(cluster, third), backlog.slice(200));
     await cluster.stopNode(third);
     cluster.startNode(leader);
+    // Until then, the other node has no majority, and disconnects its clients if the start takes longer than its lease (R24).
+    await cluster.serving(leader);
     await eventually(`${returning} to lead`, async () => (await cluster.leaderOf(QUEUE)) === returning);
 
     // Its shards may have leaders before it lets clients in.
