@@ -11,7 +11,7 @@ import { changeCircuit, isExempt, isHeldBack, mayBeAlone, mayBeTried, noteProbe,
 import { countFor, firstSuspect, wake } from './model-delays.ts';
 import { changeHistory, named, readable } from './model-histories.ts';
 import { forgetIds, isFollower, remember } from './model-ids.ts';
-import { noteRates, restartTurns, useRate } from './model-message-groups.ts';
+import { fitsBehindEarlier, noteRates, restartTurns, useRate } from './model-message-groups.ts';
 import { nextFor } from './model-needs.ts';
 import { changePermits, givePermits, hasPermit, keepPermit, usePermit } from './model-permits.ts';
 import type { ModelQueues } from './model-queues.ts';
@@ -135,6 +135,9 @@ export class ModelCommands {
     const areTurnsNew =
       groupConcurrency !== config.groupConcurrency || (fairTurns ?? false) !== (config.fairTurns ?? false);
     if (areTurnsNew) restartTurns(queue);
+    if (areTurnsNew && this.#queues.version >= VERSIONS.v0_5_0)
+      for (const suspect of queue.suspects.toSorted((a, b) => a.place - b.place))
+        if (!fitsBehindEarlier(queue, suspect)) wake(queue, suspect, this.#queues.counters);
     queue.ownRate = news.rate;
     useRate(queue);
     const { rate } = queue.config;

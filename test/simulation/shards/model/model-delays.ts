@@ -2,7 +2,7 @@ import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { ISOLATED, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { isFollower } from './model-ids.ts';
-import { drawTurn, hasPlaceAlone } from './model-message-groups.ts';
+import { drawTurn, fitsBehindEarlier, hasPlaceAlone } from './model-message-groups.ts';
 import { suits } from './model-needs.ts';
 import {
   failuresOf,
@@ -25,7 +25,10 @@ export function delay(queue: ModelQueue, message: ModelMessage, untilMs: number,
 
 /** In line with the others, or, if it may have killed its consumers, for one that holds nothing else. */
 export function waits(queue: ModelQueue, message: ModelMessage, timeMs: number, version: number): void {
-  const isNeeded = queue.config.deliveryLimit !== undefined || version < VERSIONS.v0_5_0;
+  // reference/retries.md: "No job is isolated while the circuit is open".
+  const isOpen = queue.circuit?.openSinceMs !== undefined;
+  const isInOrder = queue.config.groupConcurrency !== undefined || fitsBehindEarlier(queue, message);
+  const isNeeded = (queue.config.deliveryLimit !== undefined && !isOpen && isInOrder) || version < VERSIONS.v0_5_0;
   const isSuspect = message.losses >= SUSPECT_LOSSES && message.expiryMs > timeMs;
   if (isSuspect && !(isNeeded && hasPlaceAlone(queue, message))) message.losses = SUSPECT_LOSSES - 1;
   if (!isSuspect || message.losses < SUSPECT_LOSSES) makeReady(queue, message);

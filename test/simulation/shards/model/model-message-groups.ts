@@ -61,6 +61,17 @@ export const hasPlaceAlone = (queue: ModelQueue, { messageGroup }: ModelMessage)
   messageGroup === undefined ||
   outOf(queue, messageGroup) < (queue.config.groupConcurrency ?? Number.POSITIVE_INFINITY);
 
+/** Whether the earlier messages of its group leave a place for this one. A lowered concurrency may have taken it. */
+export function fitsBehindEarlier(queue: ModelQueue, { messageGroup, place }: ModelMessage): boolean {
+  if (messageGroup === undefined) return true;
+  const earlier = membersOf(queue, messageGroup).filter(other => other.place < place);
+  const { groupConcurrency } = queue.config;
+  if (groupConcurrency === undefined) return earlier.length === 0;
+  return (
+    earlier.filter(other => !queue.ready.includes(other) && !queue.delayed.includes(other)).length < groupConcurrency
+  );
+}
+
 /** The turn of a message that comes now. A new group is the last one. */
 export function drawTurn(queue: ModelQueue, messageGroup: number | undefined, version: number): number {
   if (messageGroup === undefined) return ++queue.lastTurn;
