@@ -75,7 +75,8 @@ function makeNpmPackage(folder: string, work: string, version: string): string {
   writeFileSync(join(program, 'package.json'), json(publishedManifest(JSON.parse(read('package.json')), lock())));
   writeFileSync(join(program, 'npm-shrinkwrap.json'), json(shrinkwrap(lock())));
   run(program, 'npm', 'pack', '--silent', '--pack-destination', folder);
-  run(program, 'npm', 'ci', '--ignore-scripts', '--no-audit', '--no-fund');
+  // Copies of the links in `node_modules/.bin` would point into this temporary folder.
+  run(program, 'npm', 'ci', '--ignore-scripts', '--no-bin-links', '--no-audit', '--no-fund');
   return program;
 }
 

@@ -54,7 +54,11 @@ await runAcceptance('installations', async () => {
       return fact(name, hasWorked(output));
     };
     const debian = sample('Debian and Ubuntu');
-    const criteria = [attempt('Debian package', debian)];
+    const listed = system.run('dpkg --contents /files/*.deb', files);
+    const criteria = [
+      fact('no link leaves the package', listed.includes('./usr/bin/warren -> ') && !listed.includes(' -> /')),
+      attempt('Debian package', debian),
+    ];
     if (values.quick) return criteria;
     criteria.push(attempt('archive', `${sample('Other Linux systems')}\n${sample('Other Linux systems 2')}`));
     for (const version of NODE_VERSIONS) {
