@@ -10,9 +10,9 @@ import { SeededRandom } from '../../src/lib/random.ts';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { NightShop } from '../harness/load/night-shop.ts';
-import { buildCommit, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
+import { buildCommit, makeBuild, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';
-import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
+import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { HeldMemory } from '../harness/process/held-memory.ts';
 import { NodeGrowth, type Sizes } from '../harness/process/node-growth.ts';
 import { delay, eventually } from '../harness/waiting.ts';
@@ -21,6 +21,7 @@ import { delay, eventually } from '../harness/waiting.ts';
  * Three nodes and a standby run the shop of `night-shop.ts`. They are upgraded from the previous release, and then get a stall, a kill or a
  * restart in each minute, and a backup just before every third fault. The faults come in the same order every ten minutes, so that the sizes
  * of the nodes can be compared. One node is only stalled: a leak in a process shows there. Growth is judged from 60 minutes on.
+ * Nothing else may fill the disk of the temporary folder meanwhile, or `warren status` warns of it.
  *
  *   npm run long -- night [--minutes 60] [--seed N]
  */
@@ -45,6 +46,12 @@ const STALLS_MS = [
 /** Work that was in flight this long before a fault, or after its end, may be repeated. */
 const NEAR_FAULT_MS = 5_000;
 const MIB = 1024 * 1024;
+/** A backup fills this cache of a shard when a node first leads it. At its real size, that would look like a leak, or hide one. */
+const SMALL_BODY_CACHE = {
+  file: 'node/config/limits.ts',
+  find: 'bodyCacheBytesMax: 4 * 1024 * 1024',
+  replace: 'bodyCacheBytesMax: 512 * 1024',
+};
 
 /** The MiB by which a node may grow while the shop takes this number of orders. */
 function allowedGrowth(orders: number): Sizes {
@@ -145,10 +152,10 @@ async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Pr
 }
 
 /** Follows docs/operate/upgrade.md. */
-async function upgrade(cluster: ServerCluster, shop: NightShop): Promise<void> {
-  programs.set('command', PROGRAM);
+async function upgrade(cluster: ServerCluster, shop: NightShop, program: string): Promise<void> {
+  programs.set('command', program);
   for (const name of [STANDBY, ...PRIMARY]) {
-    programs.set(name, PROGRAM);
+    programs.set(name, program);
     await inflict(cluster, { kind: 'restart', name });
     if (name === STANDBY) await standbyCaughtUp(cluster);
     else {
@@ -173,7 +180,6 @@ const loggedErrors = (cluster: ServerCluster): string[] =>
   );
 
 async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]> {
-  await upgrade(cluster, shop);
   const growth = new NodeGrowth(cluster, memory);
   const errors: string[] = [];
   const orders: number[] = [];
@@ -222,7 +228,8 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
   tell(`seed ${values.seed}; after the upgrade, ${lasting} is only stalled`);
   const builds = mkdtempSync(join(tmpdir(), 'warren-builds-'));
   process.once('exit', () => rmSync(builds, { recursive: true, force: true }));
-  const earlier = buildCommit(builds, PREVIOUS_RELEASE);
+  const earlier = buildCommit(join(builds, 'earlier'), PREVIOUS_RELEASE);
+  const present = makeBuild(join(builds, 'present'), [SMALL_BODY_CACHE]);
   programs.set('command', earlier);
   const database = await OwnDatabase.start('postgresql');
   const cluster = await ServerCluster.start({
@@ -241,6 +248,7 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
     // A worker that knows the lasting node soon stays there, and never loses its connection again.
     await shop.open(database, [PRIMARY, PRIMARY.filter(name => name !== lasting)]);
     tell(`the shop is open, in ${cluster.directory}; MiB are held/resident/journal/other files of each node`);
+    await upgrade(cluster, shop, present);
     const criteria = await run(cluster, shop);
     hasPassed = criteria.every(({ holds }) => holds);
     return criteria;
