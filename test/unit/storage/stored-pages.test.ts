@@ -37,6 +37,7 @@ const QUEUE_FORMATS: Readonly<Record<string, number>> = {
   a874415b: 15,
   '160a5841': 15,
   '0d7a8f7f': 15,
+  cd36649d: 15,
 };
 /** The format follows the queue's id. */
 const formatOf = ({ key, bytes }: Page): number => (key.kind === PageKind.queue ? bytes![6]! : 0);
