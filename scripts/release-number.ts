@@ -14,8 +14,12 @@ export const NUMBERED = [
   'docs/use/test-broker.md',
 ] as const;
 
-/** Other packages may have the same number: in the lock file only the first two places are Warren's. */
-const PLACES: Readonly<Record<string, number>> = { 'package.json': 1, 'package-lock.json': 2 };
+/** In these files, only the first places get the new number. Later ones belong to other packages, or to a sentence about a release. */
+const PLACES: Readonly<Record<string, number>> = {
+  'package.json': 1,
+  'package-lock.json': 2,
+  'deploy/k8s/backup.yaml': 1,
+};
 
 export function renumber(file: string, text: string, before: string, version: string): string {
   const parts = text.split(before);

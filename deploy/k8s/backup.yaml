@@ -53,7 +53,7 @@ spec:
                 - name: WARREN_SECRET
                   valueFrom:
                     secretKeyRef: { name: warren, key: secret }
-                # The first user of a new cluster. Up to release 0.5.0, the command `warren` logs in as this user.
+                # The first user of a new cluster. Up to release 0.4.0, the command `warren` logs in as this user.
                 - name: WARREN_DEFAULT_USER
                   valueFrom:
                     secretKeyRef: { name: warren, key: user }

@@ -20,6 +20,11 @@ describe('the number of a release', () => {
     );
   });
 
+  it('leaves a sentence about that release alone', () => {
+    const manifest = (tag: string) => `image: warren:${tag}\n# Up to release 0.1.0, the command logs in as this user.`;
+    expect(renumber('deploy/k8s/backup.yaml', manifest('0.1.0'), '0.1.0', '0.2.0')).toBe(manifest('0.2.0'));
+  });
+
   it('names what was unreleased', () => {
     const changelog = '# Changelog\n\n## Unreleased\n\n- a\n\n## 0.1.0\n\n- b\n';
     expect(withRelease(changelog, '0.2.0')).toEqual({ text: changelog.replace('Unreleased', '0.2.0') });
