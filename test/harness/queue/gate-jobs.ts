@@ -1,7 +1,7 @@
 import { consumerId } from '../../../src/lib/ids.ts';
 import { type Command, writeCommand } from '../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../src/queue/commands/command-writers.ts';
-import type { Settlement } from '../../../src/queue/commands/commands.ts';
+import { Settlement } from '../../../src/queue/commands/commands.ts';
 import { STEP_SHARES } from '../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../src/queue/commands/queue-config.ts';
 import { divide, move } from './moves-driver.ts';
@@ -129,5 +129,11 @@ export class GateJobs {
     }
     this.#last.set(worker, last);
     return last - first;
+  }
+
+  /** The worker fails the last job that it has kept. */
+  fail(worker: number): void {
+    const last = this.#last.get(worker)!;
+    this.driver.run(ALICE, settle(Settlement.failed, worker, last, last));
   }
 }

@@ -65,6 +65,16 @@ export const LIMITS = {
   },
 } satisfies Record<string, Hold>;
 
+const OUTAGE: Hold = {
+  promise: 'a queue with an open circuit delivers one job at a time as a probe',
+  isKept: got => got.filter(body => body !== 'first').length <= 1,
+  settings: { circuitBreaker: 2 },
+  before: jobs => jobs.publish(2, () => ({ body: 'first' })),
+  // Each worker fails one job, so neither is on probe.
+  begin: jobs => void (jobs.ask(OLD, Settlement.failed) + jobs.ask(NEW, Settlement.failed)),
+  work: jobs => void jobs.ask(NEW, Settlement.spared, JOBS),
+};
+
 export const SITUATIONS = {
   ...LIMITS,
   share: {
@@ -84,14 +94,15 @@ export const SITUATIONS = {
     isKept: most(0),
     job: { needs: '1.3' },
   },
-  outage: {
-    promise: 'a queue with an open circuit delivers one job at a time as a probe',
-    isKept: got => got.filter(body => body !== 'first').length <= 1,
-    settings: { circuitBreaker: 2 },
-    before: jobs => jobs.publish(2, () => ({ body: 'first' })),
-    // Each worker fails one job, so neither is on probe.
-    begin: jobs => void (jobs.ask(OLD, Settlement.failed) + jobs.ask(NEW, Settlement.failed)),
-    work: jobs => void jobs.ask(NEW, Settlement.spared, JOBS),
+  outage: OUTAGE,
+  // An open circuit isolates no job, so here the jobs are lost before it opens.
+  'outage-after-loss': {
+    ...OUTAGE,
+    begin(jobs) {
+      const busy = [OLD, NEW].filter(worker => jobs.ask(worker, undefined) > 0);
+      jobs.lose();
+      for (const worker of busy) jobs.fail(worker);
+    },
   },
   probes: {
     promise: 'a worker that fails while others succeed gets only probes',
