@@ -273,7 +273,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     attached.link.refused({ reason: 'fenced', node, incarnation: attached.incarnation });
   }
 
-  /** Performs the effects of one applied entry. */
+  /** Performs the effects of one applied entry. A delivery on this node can find its lease lost, which stops a volatile home at once. */
   perform(effects: ShardEffects): void {
     if (!this.#isServing) return;
     const { deliveries } = effects;
@@ -294,6 +294,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
       const attached = this.#attached.get(node);
       if (attached?.incarnation === started) attached.pipeline.consumerCancelled(consumer);
     }
+    if (!this.#isServing) return;
     if (effects.queuesDeleted.length > 0) this.#removeNames();
     if (effects.deadLetters.length > 0) this.deadLetters.changed(effects.deadLetters);
     if (effects.givenUp.length + effects.deadLettersEnded.length > 0) this.#deps.deadLetters.heard(effects);

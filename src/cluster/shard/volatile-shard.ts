@@ -116,6 +116,7 @@ export class VolatileShard implements TurnTask {
       const index = this.#log.append(payload);
       const effects = this.machine.apply({ index, term: 1 }, payload);
       this.leaderRole.perform(effects);
+      if (this.#isClosed) return;
       this.#log.account(index, effects.bodiesAdded, effects.bodiesReleased);
     }
   }
