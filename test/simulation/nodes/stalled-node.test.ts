@@ -11,19 +11,27 @@ function publish(client: ShellClient, queue: string): void {
   for (const body of ['a', 'b', 'c']) client.publish(queue, body);
 }
 
-/** Each way returns when the delivery is on its way, but has not arrived. */
-const WAYS: Readonly<Record<string, (client: ShellClient, queue: string) => Promise<void>>> = {
-  async 'a consumer'(client, queue) {
-    await client.consume(queue, 1);
+/** Returns before the first delivery has arrived, with a function that counts the deliveries. */
+type Way = (client: ShellClient, queue: string) => Promise<() => number>;
+
+const consuming =
+  (autoAck: boolean): Way =>
+  async (client, queue) => {
+    await client.consume(queue, 1, { autoAck });
     publish(client, queue);
-  },
-  async 'a consumer without acknowledgements'(client, queue) {
-    await client.consume(queue, 1, { autoAck: true });
-    publish(client, queue);
-  },
+    return () => client.received.length;
+  };
+
+const WAYS: Readonly<Record<string, Way>> = {
+  'a consumer': consuming(false),
+  'a consumer without acknowledgements': consuming(true),
   async 'a get'(client, queue) {
+    let count = 0;
     publish(client, queue);
-    void client.session.get({ queue, autoAck: true, consumer: 1 });
+    void client.session.get({ queue, autoAck: true, consumer: 1 }).then(result => {
+      if (result.ok && !result.value.empty) count++;
+    });
+    return () => count;
   },
 };
 
@@ -38,16 +46,16 @@ describe.each([
       const client = await cluster.client(NODE);
       await client.declare(`q-${events}`, flags);
       await world.until('it may publish', () => client.connection.mayPublish);
-      await WAYS[way]!(client, `q-${events}`);
+      const delivered = await WAYS[way]!(client, `q-${events}`);
       let left = events;
       await world.until('the moment of the stall', () => left-- === 0);
-      const before = client.bodies;
+      const before = delivered();
       world.pause(client.node.life);
       await world.run(STALL_MS);
       world.resume(client.node.life);
       await world.until('the connection is closed', () => client.closedReason !== undefined);
       await cluster.allReady();
-      expect(client.bodies, `stalled after ${events} events`).toEqual(before);
+      expect(delivered(), `stalled after ${events} events`).toBe(before);
     }
   });
 });
