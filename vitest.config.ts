@@ -4,14 +4,13 @@ import { firstErrors } from './test/harness/first-errors.ts';
 
 /** They start other programs, and build the whole installation. */
 const INSTALLATION = ['test/unit/installation.test.ts', 'test/unit/deploy/manifests.test.ts'];
-/** Runs of the simulator that are short, or once found a bug. */
-const RECORDED = [
-  'mutants/mutant-patches',
-  'shards/new-runs',
-  'shards/recorded-logs',
-  'nodes/recorded-nodes',
-  'shards/regressions',
-].map(name => `test/simulation/${name}.test.ts`);
+/** Runs of the simulator that are short. */
+const RECORDED = ['mutants/mutant-patches', 'shards/new-runs', 'shards/recorded-logs', 'nodes/recorded-nodes'].map(
+  name => `test/simulation/${name}.test.ts`,
+);
+
+/** They wait for the real pauses between attempts, or simulate thousands of deployments. */
+const SLOW = ['test/shared-cluster/{push,spans}.test.ts', 'test/unit/queue/state/canary-deployment.test.ts'];
 
 /** It counts turns of event loops, and nodes that wait for a core take more of them. */
 const WORK = ['test/own-cluster/work-per-message.test.ts'];
@@ -55,14 +54,15 @@ export default defineConfig({
     slowTestThreshold: 60_000,
     projects: [
       // `npm test`
-      project('shared-cluster', ['test/shared-cluster/**/*.test.ts']),
+      project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: SLOW }),
       project('recorded', RECORDED),
       project('units', ['test/*.test.ts', 'test/{contract,paper,property,scenario,unit}/**/*.test.ts'], {
-        exclude: INSTALLATION,
+        exclude: [...INSTALLATION, ...SLOW],
       }),
       // `npm run test:ci`
       project('releases', ['test/releases/**/*.test.ts']),
       project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK }),
+      project('slow', SLOW),
       project('work', WORK, { isAlone: true }),
       project('simulated-nodes', ['test/simulation/nodes/**/*.test.ts'], { exclude: RECORDED }),
       project('installation', INSTALLATION),
