@@ -9,8 +9,12 @@ const RECORDED = ['mutants/mutant-patches', 'shards/new-runs', 'shards/recorded-
   name => `test/simulation/${name}.test.ts`,
 );
 
-/** They wait for the real pauses between attempts, or simulate thousands of deployments. */
-const SLOW = ['test/shared-cluster/{push,spans}.test.ts', 'test/unit/queue/state/canary-deployment.test.ts'];
+/** Each takes more than ten seconds. The slow tests of Raft, the storage and the queue machine stay in `npm test`. */
+const SLOW = [
+  'test/shared-cluster/{conversations,job-state,last-input,message-search,outages,push,replay,spans}.test.ts',
+  'test/property/{job-promises,needed-releases}.test.ts',
+  'test/unit/queue/state/canary-deployment.test.ts',
+];
 
 /** It counts turns of event loops, and nodes that wait for a core take more of them. */
 const WORK = ['test/own-cluster/work-per-message.test.ts'];
