@@ -404,7 +404,9 @@ const STEPS: readonly Step[] = [
     async () => {
       await cluster.connect('ada', { name: 'closed' });
       const found = () => http.get<readonly { readonly name: string }[]>('/api/connections?columns=name');
-      return { connection: (await eventually('a connection', async () => (await found())[0])).name };
+      // The connections of a deleted shovel end a moment later.
+      await expect.poll(found).toHaveLength(2);
+      return { connection: (await found())[0]!.name };
     },
     undefined,
     'connection.closed',
