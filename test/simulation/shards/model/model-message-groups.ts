@@ -129,10 +129,16 @@ export const isInTime = ({ nextMs }: ModelQueue, { perSecond, burst }: DeliveryR
 
 /** Messages of the queue left late. */
 export function postpone(queue: ModelQueue, { byMs, sentMs, groups }: CommandOf<'delivered-late'>): void {
-  const { rate, groupRate } = queue.config;
+  const { rate, groupRate, fairTurns, groupConcurrency } = queue.config;
   if (rate !== undefined) queue.nextMs += byMs;
-  if (groupRate !== undefined)
-    for (const messageGroup of groups) queue.pauses.set(messageGroup, sentMs + 1_000 / groupRate);
+  if (groupRate === undefined) return;
+  for (const messageGroup of groups) {
+    // The group may have had another delivery since then. Without turns, a message that already waits for that pause keeps its time.
+    const [first] = membersOf(queue, messageGroup).sort((a, b) => a.place - b.place);
+    const isWaiting = !fairTurns && groupConcurrency === undefined && queue.ready.some(one => one === first);
+    const keptMs = isWaiting ? (queue.pauses.get(messageGroup) ?? 0) : 0;
+    queue.pauses.set(messageGroup, Math.max(keptMs, sentMs + 1_000 / groupRate));
+  }
 }
 
 /** The queue hands the message out. */
