@@ -43,6 +43,8 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     'queue.isRegrouping',
     {
       file: 'src/queue/rules/checkout.ts',
+      // Jobs that need a release have no order at this time, so that the search for the first one would not end.
+      replace: 'queue.isRegrouping && queue.messages.reserved > 0',
       also: [REGROUPING],
     },
   ),

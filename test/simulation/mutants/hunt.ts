@@ -25,6 +25,8 @@ import type { Quarry } from './mutant.ts';
 const HUNTERS = 2;
 /** A build that fails so often without any mutant has to be repaired first. */
 const FAILURES_ELSEWHERE_MAX = 3;
+/** A broken build can loop forever. Its process is ended after this time, and the hunt fails with its name. */
+const PROCESS_MS_MAX = 3_600_000;
 /**
  * Most hunts are over within ten runs. In that time a process spends more on compiling than on running if it compiles as eagerly as
  * for hours: without inlining and at twice the usual use of a function it is a third less, for seven runs.
@@ -135,8 +137,10 @@ async function run(build: string, seed: number, runs: number): Promise<Catch> {
   const options = ['--seed', String(seed), '--runs', String(runs), '--json'];
   const child = spawn(process.execPath, ['--max-semi-space-size=64', ...SHORT_LIVED, build, ...options], {
     stdio: ['ignore', 'pipe', 'pipe'],
+    timeout: PROCESS_MS_MAX,
   });
   const [said, complaints] = await Promise.all([text(child.stdout), text(child.stderr)]);
+  assert(!child.killed, () => `${build} ${options.join(' ')} did not end within ${PROCESS_MS_MAX} ms`);
   assert(said.trim() !== '', () => `the simulation said nothing: ${complaints}`);
   return JSON.parse(said.trim().split('\n').at(-1)!) as Catch;
 }
