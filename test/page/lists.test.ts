@@ -59,7 +59,10 @@ const rowOf = (page: Page, table: string, name: string) =>
 
 it('finds clients by their names, with their queues and what they hold', async () => {
   const page = await test.open('/channels');
+  const other = rowOf(page, 'Channels', 'script');
+  await other.waitFor();
   await page.getByRole('searchbox').fill('payment-worker');
+  await other.waitFor({ state: 'detached' });
   const row = rowOf(page, 'Channels', 'payment-worker');
   await row.getByRole('cell', { name: '20', exact: true }).waitFor();
   await row.getByRole('cell', { name: /^\d+ s$/ }).waitFor();
