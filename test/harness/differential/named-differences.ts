@@ -40,6 +40,8 @@ const inProgram =
 const QUORUM = /"x-queue-type":\["S","quorum"\]/;
 const STREAM = /"x-queue-type":\["S","stream"\]/;
 const SHUTDOWN = /"op":"(channel\.close|disconnect)"/;
+const PREFETCH = /"basic\.qos","count":[1-9]/;
+const SAME_TAG = /"basic\.cancel","consumer":"(\w+)".*"basic\.consume","queue":"[^"]*","consumer":"\1"/;
 const OTHER_MESSAGES = /^events|\.messages differs/;
 const DELIVERY_COUNT = /^field: message\.props\.headers(\.x-delivery-count)? /;
 
@@ -69,6 +71,16 @@ function hasOtherDeadLetterFirst({ rabbit, warren }: Difference): boolean {
   if (at < 0 || a.length !== b.length) return false;
   const queues = [deathQueueOf(a[at]!), deathQueueOf(b[at]!)];
   return !queues.includes(undefined) && queues[0] !== queues[1];
+}
+
+/** Whether both brokers send the same messages, and the first that differ were dropped by the dead-letter queue of a limited queue. */
+function dropsDeadLettersInOtherOrder({ steps, rabbit, warren }: Difference): boolean {
+  const [a, b] = [messagesIn(rabbit), messagesIn(warren)];
+  const bodies = (messages: readonly Step[]): string => String(messages.map(({ body }) => body).sort());
+  const targets = steps.flatMap(({ args }) => (args?.['x-max-length'] && args['x-dead-letter-routing-key']?.[1]) ?? []);
+  const wasDropped = (one: Step): boolean => shows(one, /"maxlen"/) && targets.some(name => name === deathQueueOf(one));
+  const at = a.findIndex((one, index) => one.body !== b[index]?.body);
+  return at >= 0 && bodies(a) === bodies(b) && wasDropped(a[at]!) && wasDropped(b[at]!);
 }
 
 /** Whether a channel has settled a message after the brokers had given its delivery tags to different consumers. */
@@ -160,6 +172,11 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     when: inProgram(/"type":"headers"/, /"h":\["[fdT]",100\]/),
   },
   { row: 'an invalid header `x-opt-delivery-time`', kind: /^stricter: basic\.publish: .*x-opt-delivery-time/ },
+  {
+    row: 'topic permissions for an exchange that is deleted',
+    kind: /^stricter: .* 403: access to topic/,
+    when: inProgram(/"topic-permissions\/.*"exchange\.delete","exchange":"e1~".*"exchange\.declare","exchange":"e1~"/),
+  },
   {
     row: '`expiration` with a sign or leading zeros',
     kind: /^field: .*expiration differs/,
@@ -356,10 +373,19 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
     row: 'a new consumer has the tag of a cancelled one that still holds messages',
     kind: OTHER_MESSAGES,
-    when: inProgram(
-      /"basic\.qos","count":[1-9]/,
-      /"basic\.cancel","consumer":"(\w+)".*"basic\.consume","queue":"[^"]*","consumer":"\1".*"basic\.(ack|nack|reject|recover)"/,
-    ),
+    when: inProgram(PREFETCH, new RegExp(`${SAME_TAG.source}.*"basic\\.(ack|nack|reject|recover)"`)),
+    divides: true,
+  },
+  {
+    row: 'a new consumer has the tag of a cancelled one that still holds messages',
+    kind: OTHER_MESSAGES,
+    when: difference => inProgram(QUORUM, PREFETCH, SAME_TAG)(difference) && hasMoreMessages(difference),
+    divides: true,
+  },
+  {
+    row: 'a channel ends while it holds messages of a full queue and of its full dead-letter queue',
+    kind: /^events/,
+    when: difference => inProgram(SHUTDOWN)(difference) && dropsDeadLettersInOtherOrder(difference),
     divides: true,
   },
 ];

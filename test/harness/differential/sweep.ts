@@ -87,6 +87,8 @@ export function* stories(): Generator<Program> {
     ['a.b', 'b'].map(key => ({ ...publish({ headers: { [name]: ['A', [S(key)]] } }, 'a', 'e1~'), on: 3 })),
   );
   yield [exchange('topic'), ...topics, ...copied];
+  const declaredAgain = [{ op: 'exchange.delete', exchange: 'e1~' }, exchange('topic')];
+  yield [exchange('topic'), ...topics, ...declaredAgain, { ...publish({}, 'b', 'e1~'), on: 3 }];
   yield [exchange('direct'), http('GET', 'bindings/%2F/e/e1~/q/q1~'), http('GET', 'bindings/%2F/e/e2~/e/e1~')];
   yield ['queues/%2F/q1~/bindings', 'exchanges/%2F/e1~/bindings/source', 'exchanges/%2F/e1~/bindings/destination'].map(
     path => http('GET', path),
