@@ -36,6 +36,7 @@ export const REACHED_ELSEWHERE: Readonly<Record<string, string>> = {
   'shard.release-stopped': NO_CANARIES,
   'shard.release-forgotten': 'its operator never forgets a release',
   'shard.rate-set': 'its operator never sets a rate',
+  'shard.deferred-message-moves': 'its publishers defer no message',
   'shard.letter-refused':
     'the queue that gets its dead letters has no dead letters itself, and drops its head when it is full',
   'shard.resting-consumer-passed-over': 'its consumers always begin with credit, so none counts as suspended',

@@ -5,6 +5,7 @@ import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts'
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CHUNK_REFERENCES } from '../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { expectToReach } from '../../../harness/expect-to-reach.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { divide, move } from '../../../harness/queue/moves-driver.ts';
 import {
@@ -50,6 +51,7 @@ describe.each([{}, { fairTurns: true }])('a deferred message of a group (%o)', t
   const config = { groupHeader: 'customer', ...turns };
 
   it('holds up no other, and joins the end of its group when it is due', () => {
+    expectToReach('shard.deferred-message-moves');
     const driver = driverWith(config, send('reminder', { ...ACME, ...LATER }), send('a', ACME), send('b', ACME));
     expect(bodies(driver, consume(1))).toEqual(['a']);
     expect(bodiesAfter(driver, HOUR)).toEqual([]);
