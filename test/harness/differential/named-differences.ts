@@ -40,8 +40,6 @@ const inProgram =
 const QUORUM = /"x-queue-type":\["S","quorum"\]/;
 const STREAM = /"x-queue-type":\["S","stream"\]/;
 const SHUTDOWN = /"op":"(channel\.close|disconnect)"/;
-const PREFETCH = /"basic\.qos","count":[1-9]/;
-const SAME_TAG = /"basic\.cancel","consumer":"(\w+)".*"basic\.consume","queue":"[^"]*","consumer":"\1"/;
 const OTHER_MESSAGES = /^events|\.messages differs/;
 const DELIVERY_COUNT = /^field: message\.props\.headers(\.x-delivery-count)? /;
 
@@ -73,14 +71,53 @@ function hasOtherDeadLetterFirst({ rabbit, warren }: Difference): boolean {
   return !queues.includes(undefined) && queues[0] !== queues[1];
 }
 
-/** Whether both brokers send the same messages, and the first that differ were dropped by the dead-letter queue of a limited queue. */
-function dropsDeadLettersInOtherOrder({ steps, rabbit, warren }: Difference): boolean {
-  const [a, b] = [messagesIn(rabbit), messagesIn(warren)];
-  const bodies = (messages: readonly Step[]): string => String(messages.map(({ body }) => body).sort());
-  const targets = steps.flatMap(({ args }) => (args?.['x-max-length'] && args['x-dead-letter-routing-key']?.[1]) ?? []);
-  const wasDropped = (one: Step): boolean => shows(one, /"maxlen"/) && targets.some(name => name === deathQueueOf(one));
-  const at = a.findIndex((one, index) => one.body !== b[index]?.body);
-  return at >= 0 && bodies(a) === bodies(b) && wasDropped(a[at]!) && wasDropped(b[at]!);
+/** Whether a channel has ended after deliveries from a limited queue and its dead-letter queue, and only the latter's drops change places. */
+function dropsDeadLettersInOtherOrder({ steps, earlier, rabbit, warren }: Difference): boolean {
+  const texts = (events: readonly Step[]): string[] =>
+    events.map(({ op, consumer, body }) => `${op} ${consumer} ${body}`);
+  const [a, b] = [texts(rabbit), texts(warren)];
+  const moved = rabbit.filter((_, index) => a[index] !== b[index]);
+  if (moved.length === 0 || String(a.toSorted()) !== String(b.toSorted())) return false;
+  const end = earlier.findLastIndex(({ step }) => shows(step, SHUTDOWN));
+  const wasRead = (queue: unknown): boolean =>
+    earlier.some(
+      ({ step }, index) => index < end && /^basic\.(get|consume)$/.test(step.op) && step.queue === queue && !step.noAck,
+    );
+  return steps.some(({ queue, args }) => {
+    const target = args?.['x-max-length'] && args['x-dead-letter-routing-key']?.[1];
+    return (
+      wasRead(queue) && wasRead(target) && moved.every(one => shows(one, /"maxlen"/) && deathQueueOf(one) === target)
+    );
+  });
+}
+
+/** Whether only Warren delivers, within the prefetch, to a consumer of a quorum queue whose tag had messages before it was cancelled. */
+function hasOwnPrefetch({ steps, earlier, rabbit, warren }: Difference): boolean {
+  const extra = messagesIn(warren).filter(({ body }) => !rabbit.some(other => other.body === body));
+  if (extra.length === 0 || warren.length !== rabbit.length + extra.length) return false;
+  const { on, consumer } = extra[0]!;
+  const isIts = (one: Step): boolean => (one.on ?? 0) === on && one.consumer === consumer;
+  const cancelled = earlier.findLastIndex(({ step }) => step.op === 'basic.cancel' && isIts(step));
+  const queue = steps.findLast(step => step.op === 'basic.consume' && isIts(step))?.queue;
+  const prefetch = steps.findLast(step => step.op === 'basic.qos' && (step.on ?? 0) === on)?.count;
+  return (
+    extra.every(isIts) &&
+    extra.length <= Number(prefetch) &&
+    steps.some(step => step.queue === queue && shows(step, QUORUM)) &&
+    earlier.some((turn, index) => index < cancelled && messagesIn(turn.rabbit).some(isIts))
+  );
+}
+
+/** Whether Warren refuses a key that a topic permission forbids, and the exchange was deleted after that permission was set. */
+function keepsTopicPermission({ steps, earlier, warren }: Difference): boolean {
+  const set = earlier.findLastIndex(({ step }) => shows(step.path ?? '', /topic-permissions/));
+  const [, key = '', exchange] = /access to topic '(.*?)' in exchange '(.*?)'/.exec(JSON.stringify(warren)) ?? [];
+  const permission = earlier[set]?.step.json as Record<'exchange' | 'write' | 'read', string> | undefined;
+  if (permission === undefined || permission.exchange !== exchange) return false;
+  const pattern = permission[steps.at(-1)!.op === 'basic.publish' ? 'write' : 'read'] || '^$';
+  const deletes = ({ step, rabbit }: Turn): boolean =>
+    step.op === 'exchange.delete' && step.exchange === exchange && !shows(rabbit, /\.close"/);
+  return !new RegExp(pattern).test(key) && earlier.slice(set).some(deletes);
 }
 
 /** Whether a channel has settled a message after the brokers had given its delivery tags to different consumers. */
@@ -175,7 +212,7 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
     row: 'topic permissions for an exchange that is deleted',
     kind: /^stricter: .* 403: access to topic/,
-    when: inProgram(/"topic-permissions\/.*"exchange\.delete","exchange":"e1~".*"exchange\.declare","exchange":"e1~"/),
+    when: keepsTopicPermission,
   },
   {
     row: '`expiration` with a sign or leading zeros',
@@ -373,19 +410,22 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
     row: 'a new consumer has the tag of a cancelled one that still holds messages',
     kind: OTHER_MESSAGES,
-    when: inProgram(PREFETCH, new RegExp(`${SAME_TAG.source}.*"basic\\.(ack|nack|reject|recover)"`)),
+    when: inProgram(
+      /"basic\.qos","count":[1-9]/,
+      /"basic\.cancel","consumer":"(\w+)".*"basic\.consume","queue":"[^"]*","consumer":"\1".*"basic\.(ack|nack|reject|recover)"/,
+    ),
     divides: true,
   },
   {
     row: 'a new consumer has the tag of a cancelled one that still holds messages',
     kind: OTHER_MESSAGES,
-    when: difference => inProgram(QUORUM, PREFETCH, SAME_TAG)(difference) && hasMoreMessages(difference),
+    when: hasOwnPrefetch,
     divides: true,
   },
   {
     row: 'a channel ends while it holds messages of a full queue and of its full dead-letter queue',
     kind: /^events/,
-    when: difference => inProgram(SHUTDOWN)(difference) && dropsDeadLettersInOtherOrder(difference),
+    when: dropsDeadLettersInOtherOrder,
     divides: true,
   },
 ];
