@@ -141,9 +141,10 @@ export interface ModelQueue {
   permits: ModelPermits | undefined;
   /** The results of its messages. Undefined: there was none. */
   results: ModelQueue | undefined;
-  /** When the next message would follow at the rate of the queue; and by group, when it may have another one. */
+  /** When the next message would follow at the rate of the queue. */
   nextMs: number;
-  readonly pauses: Map<number, number>;
+  /** The times until which the rate of groups holds back a group, or a single message. */
+  readonly pauses: Map<number | ModelMessage, number>;
   /** By group: when it was served last, or came, counted in turns. */
   readonly turns: Map<number, number>;
   lastTurn: number;
