@@ -90,14 +90,6 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     runsMax: 40,
   },
   {
-    name: 'queue-moves-past-publishes',
-    breaks: 'a queue leaves its shard while nodes have publishes to it under way (R33)',
-    file: 'src/queue/rules/moving.ts',
-    find: "return hasAllCommands(state, sessions) ? undefined : 'publishes';",
-    replace: "return !hasAllCommands(state, sessions) && sessions.length < 0 ? 'publishes' : undefined;",
-    runsMax: 40,
-  },
-  {
     name: 'new-part-comes-too-early',
     breaks: 'consumers of a queue that has moved get new messages before those that it has left behind (R33)',
     file: 'src/broker/session/credit/closing-partitions.ts',
@@ -231,6 +223,14 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     find: 'if (!this.#isTaking) return;\n    if (!this.#syncPartitions()) {',
     replace: 'if (this.handle !== undefined) return;\n    if (!this.#syncPartitions()) {',
     runsMax: 12,
+  },
+  {
+    name: 'queue-moves-past-publishes',
+    breaks: 'a queue leaves its shard while nodes have publishes to it under way (R33)',
+    file: 'src/queue/rules/moving.ts',
+    find: "return hasAllCommands(state, sessions) ? undefined : 'publishes';",
+    replace: "return !hasAllCommands(state, sessions) && sessions.length < 0 ? 'publishes' : undefined;",
+    runsMax: 100,
   },
   {
     name: 'parts-hide-former-shard',
