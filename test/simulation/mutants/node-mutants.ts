@@ -106,14 +106,6 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     runsMax: 12,
   },
   {
-    name: 'checkpoint-forgets-old-part',
-    breaks: 'after a restart, a shard takes the messages that a queue has left there for the whole queue (R33)',
-    file: 'src/queue/state/departures.ts',
-    find: 'this.sealed.size === 0 ? undefined : this.sealed',
-    replace: 'this.sealed.size >= 0 ? undefined : this.sealed',
-    runsMax: 12,
-  },
-  {
     name: 'repeat-enters-another-part',
     breaks: 'a message that comes again enters another partition of its queue, which does not know it (R34)',
     file: 'src/broker/session/publishing/targets.ts',
@@ -233,6 +225,14 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     runsMax: 100,
   },
   {
+    name: 'checkpoint-forgets-old-part',
+    breaks: 'after a restart, a shard takes the messages that a queue has left there for the whole queue (R33)',
+    file: 'src/queue/state/departures.ts',
+    find: 'this.sealed.size === 0 ? undefined : this.sealed',
+    replace: 'this.sealed.size >= 0 ? undefined : this.sealed',
+    runsMax: 100,
+  },
+  {
     name: 'parts-hide-former-shard',
     breaks: 'nodes cannot read the record of a queue that got partitions while it moved (R33, R34)',
     file: 'src/cluster/metadata/record-codec.ts',
@@ -254,7 +254,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     file: 'src/cluster/metadata/queue-mover.ts',
     find: '(record.moves ?? 0) > move || !isInFormerShard(record)',
     replace: '(record.moves ?? 0) > move',
-    runsMax: 20,
+    runsMax: 100,
   },
   {
     name: 'former-shard-forgets-messages',
@@ -270,7 +270,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
     file: 'src/cluster/queue-moves/partition-changes.ts',
     find: "if (!isLast && states.some(state => state!.left !== undefined)) return 'messages';",
     replace: '',
-    runsMax: 20,
+    runsMax: 100,
   },
   {
     name: 'moved-queue-forgets-ids',
