@@ -90,6 +90,8 @@ class LimitedRun {
   readonly cluster: ShellCluster;
   readonly random: Random;
   readonly #workers: readonly LimitedWorker[];
+  /** The most deliveries that a replica of each queue has shown. When a leader is killed, its followers may still show fewer. */
+  #used = NAMES.map(() => 0);
   /** The deliveries of all shards so far, at each of the last steps. */
   #totals: number[] = [];
   done = 0;
@@ -111,9 +113,9 @@ class LimitedRun {
   /** Compares the numbers of the shards: a node that was cut off gets its messages later than they were delivered. */
   #checkRate(): void {
     const nodes = this.cluster.running().flatMap(({ cluster }) => cluster ?? []);
-    const used = NAMES.map(name =>
+    this.#used = NAMES.map((name, i) =>
       Math.max(
-        0,
+        this.#used[i]!,
         ...nodes.map(({ replicas }) => {
           const queue = replicas.metadata.machine.topology.queue('/', name);
           const home = queue?.home.kind === 'shard' ? replicas.shard(queue.home.group) : undefined;
@@ -121,7 +123,7 @@ class LimitedRun {
         }),
       ),
     );
-    const total = used.reduce((sum, one) => sum + one, 0);
+    const total = this.#used.reduce((sum, one) => sum + one, 0);
     this.#totals = [...this.#totals.slice(1 - SECOND_STEPS), total];
     this.perSecond = Math.max(this.perSecond, total - this.#totals[0]!);
     if (this.perSecond > LIMIT.perSecond + 1) this.#violate(`${this.perSecond} jobs were delivered within a second`);

@@ -144,6 +144,7 @@ it('a queue that has left the limit does not count, although its leader could no
   await world.until('the second message comes', () => client.bodies.length === 2, 30_000);
 });
 
-it('the limit holds while nodes fail', async () => {
-  expect(await runLimited(1)).toMatchObject({ violation: undefined });
+// In the second run, a leader is killed before its followers have applied its last delivery.
+it.each([1, 1043220590])('the limit holds while nodes fail (seed %i)', async seed => {
+  expect(await runLimited(seed)).toMatchObject({ violation: undefined });
 });
