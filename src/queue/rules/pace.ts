@@ -1,4 +1,5 @@
 import { reached } from '../../lib/reached.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import type { CommandOf } from '../commands/command-table.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
@@ -60,7 +61,9 @@ export function deliveredLate(
   if (config.rate !== undefined) pace.nextMs += byMs;
   if (config.groupRate === undefined) return;
   for (const messageGroup of groups) {
-    pace.pause(messageGroup, state.timeMs, sentMs + stepMsOf(config.groupRate));
+    // The group may have had another delivery since `sentMs`.
+    const keptMs = state.version >= VERSIONS.v0_5_0 ? pace.pauseEndMs(messageGroup) : 0;
+    pace.pause(messageGroup, state.timeMs, Math.max(keptMs, sentMs + stepMsOf(config.groupRate)));
     pauseOffered(state, queue, messageGroup, pace.pauseEndMs(messageGroup));
   }
 }

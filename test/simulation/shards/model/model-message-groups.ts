@@ -28,16 +28,13 @@ export const inOrder = (queue: ModelQueue, found: ModelMessage[]): readonly Mode
 const turnOf = ({ turns }: ModelQueue, { messageGroup, turn }: ModelMessage): number =>
   messageGroup === undefined ? turn : turns.get(messageGroup)!;
 
-const pauseEndMs = ({ pauses }: ModelQueue, messageGroup: number, message: ModelMessage): number =>
-  Math.max(pauses.get(messageGroup) ?? 0, pauses.get(message) ?? 0);
-
 /** Whether the messages of its group let this one go, and the group has had none just now. */
 export function hasTurn(queue: ModelQueue, message: ModelMessage, timeMs: number): boolean {
   const { messageGroup, place, isBarrier } = message;
   if (queue.config.groupHeader === undefined && queue.config.deduplication === undefined) return true;
   if (isFollower(queue, message)) return false;
   if (messageGroup === undefined) return true;
-  if (pauseEndMs(queue, messageGroup, message) > timeMs) return false;
+  if ((queue.pauses.get(messageGroup) ?? 0) > timeMs) return false;
   const earlier = membersOf(queue, messageGroup).filter(other => other.place < place);
   const { groupConcurrency, groupRate } = queue.config;
   if (groupConcurrency === undefined) return earlier.length === 0;
@@ -132,16 +129,11 @@ export const isInTime = ({ nextMs }: ModelQueue, { perSecond, burst }: DeliveryR
 
 /** Messages of the queue left late. */
 export function postpone(queue: ModelQueue, { byMs, sentMs, groups }: CommandOf<'delivered-late'>): void {
-  const { rate, groupRate, fairTurns, groupConcurrency } = queue.config;
+  const { rate, groupRate } = queue.config;
   if (rate !== undefined) queue.nextMs += byMs;
   if (groupRate === undefined) return;
-  for (const messageGroup of groups) {
-    // The group may have had another delivery since then. Without turns, a message that already waits for that pause keeps its time.
-    const [first] = membersOf(queue, messageGroup).sort((a, b) => a.place - b.place);
-    if (first !== undefined && queue.ready.includes(first) && !fairTurns && groupConcurrency === undefined)
-      queue.pauses.set(first, pauseEndMs(queue, messageGroup, first));
-    queue.pauses.set(messageGroup, sentMs + 1_000 / groupRate);
-  }
+  for (const messageGroup of groups)
+    queue.pauses.set(messageGroup, Math.max(queue.pauses.get(messageGroup) ?? 0, sentMs + 1_000 / groupRate));
 }
 
 /** The queue hands the message out. */

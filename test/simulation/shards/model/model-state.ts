@@ -143,8 +143,8 @@ export interface ModelQueue {
   results: ModelQueue | undefined;
   /** When the next message would follow at the rate of the queue. */
   nextMs: number;
-  /** The times until which the rate of groups holds back a group, or a single message. */
-  readonly pauses: Map<number | ModelMessage, number>;
+  /** The times until which the rate of groups holds back each group. */
+  readonly pauses: Map<number, number>;
   /** By group: when it was served last, or came, counted in turns. */
   readonly turns: Map<number, number>;
   lastTurn: number;

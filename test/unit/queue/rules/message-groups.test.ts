@@ -1,10 +1,13 @@
 import { describe, expect, it } from 'vitest';
 import { consumerId } from '../../../../src/lib/ids.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { writeCommand, writeContinue } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { groupNumber } from '../../../../src/queue/commands/group-number.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
+import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { divide, move } from '../../../harness/queue/moves-driver.ts';
 import {
@@ -164,6 +167,22 @@ describe('rates', () => {
     expect(bodies(driver, consume(2))).toEqual([]);
     checkInvariants(driver.machine);
     expect(bodiesAfter(driver, 100)).toEqual(['a1']);
+  });
+
+  it.each([
+    [VERSIONS.v0_4_0, ['a3'], []],
+    [VERSIONS.v0_5_0, [], ['a3']],
+  ])('count from the last delivery if an earlier one is reported late, since 0.5.0 (%i)', (version, early, due) => {
+    const driver = new ShardDriver();
+    driver.machine = new ShardMachine(new ShardState(version));
+    driver.run(ALICE, declare(QUEUE, { groupHeader: 'account', groupRate: 10 }));
+    driver.run(ALICE, send('a1', 1), send('a2', 1), send('a3', 1), consume(1));
+    driver.waitedMs += 100;
+    expect(bodies(driver, settle(Settlement.settle, 1, 1, 1))).toEqual(['a2']);
+    driver.lead(out => writeCommand(out, { kind: 'delivered-late', queue: QUEUE, byMs: 40, sentMs: 40, groups: [1] }));
+    driver.run(ALICE, settle(Settlement.settle, 1, 2, 2));
+    expect(bodiesAfter(driver, 50)).toEqual(early);
+    expect(bodiesAfter(driver, 50)).toEqual(due);
   });
 
   it('do not hold back a message that was lost with its consumers: it goes to who holds nothing else', () => {
