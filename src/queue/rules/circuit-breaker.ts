@@ -58,7 +58,10 @@ export const isHeldBack = ({ circuit, messages }: QueueState): boolean =>
 export const fullWindow = (queue: QueueState): number | undefined =>
   queue.circuit?.isOpen === false && isHeldBack(queue) && queue.messages.ready > 0 ? queue.circuit.window : undefined;
 
-/** Notes the end of a delivery, and returns how it counts for the message. `isLast`: the queue would give the message up. */
+/**
+ * Notes the end of a delivery, and returns how it counts for the message. `isLast`: the queue would give the message up. `isAcknowledged`: the
+ * message leaves the queue; this can be a failure only from `v0_5_0` on.
+ */
 export function classifyOutcome(
   state: ShardState,
   consumer: QueueConsumer,
@@ -66,6 +69,7 @@ export function classifyOutcome(
   i: number,
   how: Settlement,
   isLast: boolean,
+  isAcknowledged: boolean,
 ): Settlement {
   const queue = consumer.queue!;
   const circuit = queue.circuit!;
@@ -90,7 +94,9 @@ export function classifyOutcome(
   const { counts, pardons } = chunk.storage!;
   const most = queue.config.circuitBreaker!;
   const messageGroup = narrowGroup(chunk.storage!.messageGroupOf(i));
-  const isNew = counts[i] === (pardons?.[i] ?? 0) && !chunk.storage!.hasOpenedCircuit(i);
+  // An acknowledged failure cannot repeat, so it joins the row even if an earlier attempt has counted, for example in a crash.
+  const mayJoin = counts[i] === (pardons?.[i] ?? 0) || (isAcknowledged && !row.has(position));
+  const isNew = mayJoin && !chunk.storage!.hasOpenedCircuit(i);
   const limitedGroup = state.version >= VERSIONS.v0_5_0 && isOnlyGroup(queue, chunk, i) ? 0 : messageGroup;
   if (isNew && row.size < CIRCUIT_ROW_MAX && countOf(row, limitedGroup) < most / 2) {
     // A failure of the only group keeps its full weight when a second group arrives.

@@ -221,7 +221,7 @@ function settleOne(
   const failure = isGone && state.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
   const work = failure === undefined ? told : Settlement.failed;
   const judged = isJudged
-    ? classifyOutcome(state, consumer, chunk, i, work, !isGone && isLastReturn(queue, chunk, i, told))
+    ? classifyOutcome(state, consumer, chunk, i, work, !isGone && isLastReturn(queue, chunk, i, told), isGone)
     : told;
   const how = isGone ? told : judged;
   if (queue.canary !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, work);

@@ -114,6 +114,7 @@ export function judge(
   message: ModelMessage,
   how: Settlement,
   isLast: boolean,
+  isAcknowledged: boolean,
   timeMs: number,
   version: number,
 ): Settlement {
@@ -142,7 +143,8 @@ export function judge(
     message.messageGroup === undefined || isOnly
       ? 0
       : circuit.row.filter(one => one.messageGroup === message.messageGroup && !circuit.ofOnlyGroup.has(one)).length;
-  if (message.attempts === message.pardons && !message.hasOpened && ofGroup() < most / 2) {
+  const mayJoin = message.attempts === message.pardons || (isAcknowledged && !circuit.row.includes(message));
+  if (mayJoin && !message.hasOpened && ofGroup() < most / 2) {
     if (!circuit.row.includes(message)) circuit.row.push(message);
     if (isOnly) circuit.ofOnlyGroup.add(message);
     else circuit.ofOnlyGroup.delete(message);

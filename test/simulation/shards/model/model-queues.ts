@@ -225,6 +225,7 @@ export class ModelQueues {
       message,
       failure ? Settlement.failed : told,
       isLast && !isGone,
+      isGone,
       this.timeMs,
       this.version,
     );

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { consumerId } from '../../../../src/lib/ids.ts';
+import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue, writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import {
@@ -11,6 +12,7 @@ import {
   QUEUE,
   ShardDriver,
   settle,
+  type Write,
 } from '../../../harness/queue/shard-driver.ts';
 import { type Call, type CallEnd, jobs, Workforce } from '../../../harness/queue/workforce.ts';
 
@@ -220,6 +222,21 @@ it('counts an acknowledgement with a reason as a failure', () => {
     resting: 0,
     circuitOpenSinceMs: expect.any(Number),
   });
+});
+
+const crash: Write = out => writeCommand(out, { kind: 'close', consumer: consumerId(1) });
+
+it.each([
+  ['after a crash', [crash, consume(2)], 2, ['a', 'b'], true],
+  ['only once in a row', [settle(Settlement.failed, 1, 1, 1)], 1, ['a'], false],
+])('counts a job whose failure is acknowledged %s', (_, first, consumer, bodies, isOpen) => {
+  const driver = new ShardDriver();
+  driver.run(ALICE, declare(QUEUE, { circuitBreaker: 2 }), ...bodies.map(body => enqueue(body)), consume(1));
+  driver.run(ALICE, ...first);
+  const terms = { pauseMs: 0, attempt: { worker: 'shop', reason: 'the bank is closed' } };
+  driver.run(ALICE, out => writeSettle(out, Settlement.settle, consumerId(consumer), [1, 2], terms));
+  const { ready, unacked, circuitOpenSinceMs, consumersOnTrial = 0 } = driver.machine.queueCounts(QUEUE)!;
+  expect([ready, unacked, consumersOnTrial, circuitOpenSinceMs !== undefined]).toEqual([0, 0, 0, isOpen]);
 });
 
 it('gives up a single message as before', () => {
