@@ -42,7 +42,6 @@ interface Message {
   readonly shard: GroupId;
   /** The message is in this entry or an earlier one. */
   readonly entry: EntryId;
-  mayBeLost: boolean;
 }
 
 const isAfter = (a: EntryId, b: EntryId): boolean => a.term > b.term || (a.term === b.term && a.index > b.index);
@@ -83,6 +82,7 @@ class Run {
   readonly #shardOf = new Map<string, GroupId>();
   readonly #acknowledged = new Set<string>();
   readonly #discarded = new Set<string>();
+  readonly #mayBeLost = new Set<string>();
   /** Shards for which the operator has accepted a loss. */
   readonly #recovered = new Set<GroupId>();
   /** The last entry of each shard that any replica has applied. */
@@ -190,8 +190,7 @@ class Run {
     this.#sent.set(client, new Map());
     client.onDecided = number => {
       const { body, shard } = this.#sent.get(client)!.get(number)!;
-      if (client.confirmedNumbers.has(number))
-        this.confirmed.set(body, { shard, entry: this.#lastApplied(shard), mayBeLost: false });
+      if (client.confirmedNumbers.has(number)) this.confirmed.set(body, { shard, entry: this.#lastApplied(shard) });
       else if (!this.#recovered.has(shard) && !client.gateway.isEnded)
         this.violation ??= `a publish to shard ${shard}, which was not recovered, is refused`;
     };
@@ -375,10 +374,10 @@ class Run {
   #excuse(shard: GroupId, { lastEntry }: ShardRecovery): void {
     const last = lastEntry ?? NOTHING;
     const lacksDeadLetters = shard === this.#shardOf.get(FAILED) && isAfter(this.#lastApplied(shard), last);
-    for (const [body, message] of this.confirmed) {
-      const isLater = message.shard === shard && isAfter(message.entry, last);
-      if (isLater || (lacksDeadLetters && this.#discarded.has(body))) message.mayBeLost = true;
-    }
+    for (const [body, message] of this.confirmed)
+      if (message.shard === shard && isAfter(message.entry, last)) this.#mayBeLost.add(body);
+    // A message can become a dead letter before its publisher has the confirm.
+    if (lacksDeadLetters) for (const body of this.#discarded) this.#mayBeLost.add(body);
   }
 
   // ---- The end ----
@@ -392,11 +391,11 @@ class Run {
     await cluster.allReady();
     const reader = await cluster.client('node-0');
     for (const [i, queue] of [...this.#shardOf.keys()].entries()) await reader.consume(queue, i + 1);
-    const missing = (): (readonly [string, Message])[] => {
+    const missing = (): string[] => {
       const found = new Set(reader.bodies);
-      return [...this.confirmed].filter(([body]) => !found.has(body) && !this.#acknowledged.has(body));
+      return [...this.confirmed.keys()].filter(body => !found.has(body) && !this.#acknowledged.has(body));
     };
-    const unannounced = (): string[] => missing().flatMap(([body, { mayBeLost }]) => (mayBeLost ? [] : [body]));
+    const unannounced = (): string[] => missing().filter(body => !this.#mayBeLost.has(body));
     // The messages of a node that has just failed return when its lease ends.
     for (let seconds = 0; seconds === 0 || (seconds < 15 && unannounced().length > 0); seconds++)
       await world.run(1_000);
