@@ -59,12 +59,19 @@ export class LeaderDirectory {
     const isContradicted = shard?.driver.raft.contradictedAt !== undefined;
     if (shard === undefined || isContradicted || (isLeftover && shard.driver.leader === undefined)) {
       const heard = gossip.leaderOf(group);
-      return heard && peers.shardLeader(heard.node, group, heard.term);
+      return heard && this.#remote(heard.node, group, heard.term);
     }
     const { leader, raft, isServing } = shard.driver;
     if (leader === undefined) return undefined;
-    if (leader !== self) return peers.shardLeader(leader, group, raft.term);
+    if (leader !== self) return this.#remote(leader, group, raft.term);
     return isServing ? shard.leaderRole : undefined;
+  }
+
+  /** Until a returning node has an incarnation, group 0 can still decide on a recovery that discards its replica (R37). */
+  #remote(node: NodeId, group: GroupId, term: number): ShardLeaderPort | undefined {
+    const { replicas, peers } = this.#deps;
+    if (replicas().metadata.machine.members.currentIncarnation(node) === undefined) return undefined;
+    return peers.shardLeader(node, group, term);
   }
 
   /** The node that leads the home. */

@@ -44,7 +44,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
     name: 'preferred-leader-taken-for-the-leader',
     breaks: 'a node without a replica of a shard talks to its preferred leader even if another one leads (R25)',
     file: 'src/cluster/peers/leader-directory.ts',
-    find: 'const heard = gossip.leaderOf(group);\n      return heard && peers.shardLeader(heard.node, group, heard.term);',
+    find: 'const heard = gossip.leaderOf(group);\n      return heard && this.#remote(heard.node, group, heard.term);',
     replace:
       'const preferred = replicas().metadata.machine.shards.get(home.group)?.preferredLeader;\n      return preferred === undefined || gossip === undefined ? undefined : peers.shardLeader(preferred, group, 0);',
     runsMax: 20,

@@ -205,8 +205,11 @@ it('is refused until the upgrade is finished', async () => {
   expect(await ask(true)).toMatchObject({ error: { text: expect.stringContaining('finish-upgrade') } });
 });
 
-/** `npm run long -- simulate-lost-shards` runs more. With seed 2004, a node hears of a leader before it knows that member. */
-it.each([3, 2004])('loses only what the command announces, with seed %i', async seed => {
+/**
+ * `npm run long -- simulate-lost-shards` runs more. With seed 2004, a node hears of a leader before it knows that member.
+ * With the last two, the old majority returns with a leader before all nodes know of the recovery.
+ */
+it.each([3, 2004, 1043220323, 1043220374])('loses only what the command announces, with seed %i', async seed => {
   const report = await runLostShards(seed);
   expect(report.violation).toBeUndefined();
   expect(report.recoveries).toBeGreaterThan(0);
