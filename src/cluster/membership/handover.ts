@@ -9,9 +9,9 @@ export type HandedOver = Pick<GroupDriver<unknown>, 'group' | 'raft'>;
 
 /**
  * Transfers the group's leadership to another voter; Raft brings it up to date first. The group's number selects the voter, so that one
- * node does not get all leaderships. Returns false if no voter can take over.
+ * node does not get all leaderships; a later `turn` selects the next one. Returns false if no voter can take over.
  */
-export function handOver({ group, raft }: HandedOver, mayLead: (node: NodeId) => boolean): boolean {
+export function handOver({ group, raft }: HandedOver, mayLead: (node: NodeId) => boolean, turn = 0): boolean {
   const isUnderWay = !raft.acceptsProposals;
   if (isUnderWay) return true;
   const { voters } = raft.membership;
@@ -20,7 +20,7 @@ export function handOver({ group, raft }: HandedOver, mayLead: (node: NodeId) =>
     .peers.filter(({ peer, recentlyActive }) => recentlyActive && voters.includes(peer) && mayLead(peer))
     .sort((a, b) => b.match - a.match);
   const near = heirs.filter(({ match }) => raft.lastId.index - match <= LAG_ENTRIES_MAX);
-  const heir = near[group % near.length] ?? heirs[0];
+  const heir = near[(group + turn) % near.length] ?? heirs[0];
   return heir !== undefined && raft.transferLeadership(heir.peer);
 }
 

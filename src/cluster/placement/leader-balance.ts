@@ -25,8 +25,8 @@ export class LeaderBalance {
   readonly #deps: LeaderBalanceDependencies;
   #lastMs = 0;
   #outsideSinceMs: number | undefined;
-  /** Groups that were transferred without an incarnation: each only once, because the other nodes may have no incarnation either. */
-  readonly #handedOver = new Set<GroupId>();
+  /** The transfers of each group without an incarnation: one for each other voter, because those may have no incarnation either. */
+  readonly #handedOver = new Map<GroupId, number>();
 
   constructor(options: { readonly self: NodeId; readonly afterMs: number }, deps: LeaderBalanceDependencies) {
     this.#options = options;
@@ -61,8 +61,9 @@ export class LeaderBalance {
 
   #handOver(): void {
     for (const { group, driver } of this.#deps.replicas.shards()) {
-      if (!driver.isServing || this.#handedOver.has(group)) continue;
-      if (handOver(driver, node => !this.#deps.isLeaving(node))) this.#handedOver.add(group);
+      const turn = this.#handedOver.get(group) ?? 0;
+      if (!driver.isServing || turn >= driver.raft.membership.voters.length - 1) continue;
+      if (handOver(driver, node => !this.#deps.isLeaving(node), turn)) this.#handedOver.set(group, turn + 1);
     }
   }
 }

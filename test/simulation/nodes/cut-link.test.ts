@@ -134,6 +134,33 @@ describe('a cluster with one link cut, of which no socket tells', () => {
     await cluster.world.run(10_000);
     expect(leading(group)).toBe(friend);
   });
+
+  it.each([0, 1])('lets the only replica lead whose node has kept its lease (follower %i)', async follower => {
+    const cluster = await ShellCluster.formed({ nodes: 7 });
+    const { world, network, names } = cluster;
+    await world.run(10_000);
+    await (await cluster.client('node-3')).declare('q');
+    const group = cluster.homeOf('q');
+    const teller = cluster.leaderOf()!;
+    const { shards, members } = teller.cluster!.replicas.metadata.machine;
+    const holders = shards.get(group)!.replicas.map(id => members.get(id)!.name);
+    const inside = holders.filter(name => name !== cluster.leaderOf(group)!.name)[follower]!;
+    const outside = holders.filter(name => name !== inside);
+    const others = names.filter(name => !holders.includes(name));
+    const between = others.find(name => name !== teller.name);
+    const client = await cluster.client(inside);
+    // outside - inside - between - the leader of group 0
+    for (const other of others) if (other !== between) network.cut(inside, other, NEVER_MS);
+    for (const name of outside) network.cut(name, teller.name, NEVER_MS);
+    await world.run(5_000);
+    for (const name of outside) for (const other of others) network.cut(name, other, NEVER_MS);
+    await world.until('two leases are over', () =>
+      outside.every(name => members.currentIncarnation(cluster.idOf(name)) === undefined),
+    );
+    client.publish('q', 'message');
+    await world.until('the message is confirmed', () => client.confirmedNumbers.size === 1, 10_000);
+    expect(cluster.leaderOf(group)!.name).toBe(inside);
+  });
 });
 
 it('the first publish of a node to a shard is stored although the shard retires another queue before it arrives (R3)', async () => {
