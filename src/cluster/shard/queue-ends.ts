@@ -29,9 +29,13 @@ export class QueueEnds {
 
   serve(): void {
     this.#isServing = true;
-    const { queues, isOver } = this.#deps;
-    for (const queue of queues()) if (isOver(queue)) this.#over.add(queue);
+    this.check(this.#deps.queues());
     this.reconcile();
+  }
+
+  /** Called with new queues, too: the command that creates one can arrive after the deletion. */
+  check(queues: Iterable<QueueId>): void {
+    for (const queue of queues) if (this.#deps.isOver(queue)) this.#over.add(queue);
   }
 
   stop(): void {

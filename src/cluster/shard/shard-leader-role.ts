@@ -301,6 +301,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     if (effects.continuationWanted) this.#propose(writeContinue);
     this.#limits.applied(effects);
     this.#deadlines.check();
+    this.queueEnds.check(effects.queuesCreated);
     this.#settings.check(effects.queuesCreated);
     this.#settings.step();
     this.#compareHashes();

@@ -17,7 +17,7 @@ import { Router } from '../../../src/broker/routing/router.ts';
 import { type DeadLetterProblem, DeadLetterRouter } from '../../../src/broker/service/dead-letter-publisher.ts';
 import type { Span } from '../../../src/broker/spans/span.ts';
 import { Tracer } from '../../../src/broker/spans/tracer.ts';
-import { isDelayOver } from '../../../src/broker/topology/delay-queues.ts';
+import { isDelayOver, isDelayQueue } from '../../../src/broker/topology/delay-queues.ts';
 import type {
   BindRequest,
   ExchangeDeclaration,
@@ -106,7 +106,7 @@ export class LocalGateway implements ClusterGateway {
             router: () => this.#router,
             monotonicMs: () => this.clock.monotonicMs(),
             onProblem: (_, problem) => this.problems.push(problem),
-            isOver: queue => isDelayOver(queue, this.topology),
+            isOver: queue => isDelayQueue(queue) && isDelayOver(queue, this.topology),
             heard: () => {},
           },
           clock: this.clock,

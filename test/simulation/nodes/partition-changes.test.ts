@@ -12,6 +12,7 @@ import { groupId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
+import { keyOf } from './network.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import { askAt, bodiesIn } from './task-controllers.ts';
 
@@ -432,4 +433,20 @@ it.each(['gets parts', 'moves'])('a queue can be deleted at any moment while it 
     await client.answer('it ends', client.session.close());
   }
   expect(cluster.running()).toHaveLength(3);
+});
+
+it('leaves no partition behind that reaches its shard after the queue was deleted', async () => {
+  const cluster = await formed();
+  const { world, network } = cluster;
+  const client = await cluster.client('node-0');
+  await client.declare('q');
+  await (await cluster.client('node-1')).consume('q', 1);
+  network.slowLinks.set(keyOf('node-1', 'node-2'), 300);
+  // The deletion begins before its node knows the new partitions.
+  void cluster.node('node-0').cluster!.members.partitionChanges.change(recordOf(cluster), 6);
+  const deleted = client.session.deleteQueue({ name: 'q', ifUnused: false, ifEmpty: false });
+  expect(await world.answer('the deletion', deleted)).toMatchObject({ ok: true });
+  await world.run(3_000);
+  const shards = cluster.running().flatMap(node => [...node.cluster!.replicas.shards()]);
+  expect(shards.flatMap(({ machine }) => [...machine.queueIds()])).toEqual([]);
 });
