@@ -19,7 +19,9 @@ export function handOver({ group, raft }: HandedOver, mayLead: (node: NodeId) =>
     .status()
     .peers.filter(({ peer, recentlyActive }) => recentlyActive && voters.includes(peer) && mayLead(peer))
     .sort((a, b) => b.match - a.match);
-  const near = heirs.filter(({ match }) => raft.lastId.index - match <= LAG_ENTRIES_MAX);
+  const near = heirs
+    .filter(({ match }) => raft.lastId.index - match <= LAG_ENTRIES_MAX)
+    .sort((a, b) => a.peer - b.peer);
   const heir = near[(group + turn) % near.length] ?? heirs[0];
   return heir !== undefined && raft.transferLeadership(heir.peer);
 }

@@ -62,7 +62,8 @@ export class LeaderBalance {
   #handOver(): void {
     for (const { group, driver } of this.#deps.replicas.shards()) {
       const turn = this.#handedOver.get(group) ?? 0;
-      if (!driver.isServing || turn >= driver.raft.membership.voters.length - 1) continue;
+      if (!driver.isServing || !driver.raft.acceptsProposals || turn >= driver.raft.membership.voters.length - 1)
+        continue;
       if (handOver(driver, node => !this.#deps.isLeaving(node), turn)) this.#handedOver.set(group, turn + 1);
     }
   }
