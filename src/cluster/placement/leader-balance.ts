@@ -7,6 +7,8 @@ import type { Peers } from '../peers/peers.ts';
 const LAG_ENTRIES_MAX = 64;
 /** A node without an incarnation for this time cannot reach a majority of group 0. */
 const OUTSIDE_MS = 2_000;
+/** A node without an incarnation repeats its transfers at this interval, because a voter with one may have been away. */
+const ROUND_MS = 30_000;
 
 export interface LeaderBalanceDependencies {
   readonly replicas: Replicas;
@@ -24,8 +26,8 @@ export class LeaderBalance {
   readonly #options: { readonly self: NodeId; readonly afterMs: number };
   readonly #deps: LeaderBalanceDependencies;
   #lastMs = 0;
-  #outsideSinceMs: number | undefined;
-  /** The transfers of each group without an incarnation: one for each other voter, because those may have no incarnation either. */
+  #roundSinceMs: number | undefined;
+  /** The transfers of each group in this round: one for each other voter, because those may have no incarnation either. */
   readonly #handedOver = new Map<GroupId, number>();
 
   constructor(options: { readonly self: NodeId; readonly afterMs: number }, deps: LeaderBalanceDependencies) {
@@ -40,12 +42,14 @@ export class LeaderBalance {
     this.#lastMs = nowMs;
     const { replicas, peers, hasIncarnation, isLeaving } = this.#deps;
     if (!hasIncarnation()) {
-      this.#outsideSinceMs ??= nowMs;
-      if (nowMs - this.#outsideSinceMs >= OUTSIDE_MS) this.#handOver();
+      if (this.#roundSinceMs === undefined || nowMs - this.#roundSinceMs >= ROUND_MS) {
+        this.#roundSinceMs = nowMs;
+        this.#handedOver.clear();
+      }
+      if (nowMs - this.#roundSinceMs >= OUTSIDE_MS) this.#handOver();
       return;
     }
-    this.#outsideSinceMs = undefined;
-    this.#handedOver.clear();
+    this.#roundSinceMs = undefined;
     const { members, shards } = replicas.metadata.machine;
     for (const { group, driver } of replicas.shards()) {
       const preferred = shards.get(group)?.preferredLeader;

@@ -15,7 +15,7 @@ export interface QueueEndsDependencies {
 
 /**
  * Deletes delay queues whose exchange was deleted, and further partitions of deleted queues (R34). No client asks for it, so the shard's leader
- * looks for them when it begins to lead, and when an exchange or such a queue is deleted.
+ * looks for them when it begins to lead, when it creates a queue, and when an exchange or such a queue is deleted.
  */
 export class QueueEnds {
   readonly #deps: QueueEndsDependencies;

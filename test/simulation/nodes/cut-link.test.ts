@@ -38,6 +38,31 @@ const way = (cluster: ShellCluster, from: string, to: string): string | undefine
   return link && (link.over ?? 'itself');
 };
 
+/** Seven nodes, in which two of the three replicas of the queue `q` have lost their leases. `inside` has the third replica. */
+async function oneReplicaWithLease(follower: number) {
+  const cluster = await ShellCluster.formed({ nodes: 7 });
+  const { world, network, names } = cluster;
+  await world.run(10_000);
+  await (await cluster.client('node-3')).declare('q');
+  const group = cluster.homeOf('q');
+  const teller = cluster.leaderOf()!;
+  const { shards, members } = teller.cluster!.replicas.metadata.machine;
+  const holders = shards.get(group)!.replicas.map(id => members.get(id)!.name);
+  const inside = holders.filter(name => name !== cluster.leaderOf(group)!.name)[follower]!;
+  const outside = holders.filter(name => name !== inside);
+  const others = names.filter(name => !holders.includes(name));
+  const between = others.find(name => name !== teller.name);
+  // outside - inside - between - the leader of group 0
+  for (const other of others) if (other !== between) network.cut(inside, other, NEVER_MS);
+  for (const name of outside) network.cut(name, teller.name, NEVER_MS);
+  await world.run(5_000);
+  for (const name of outside) for (const other of others) network.cut(name, other, NEVER_MS);
+  await world.until('two leases are over', () =>
+    outside.every(name => members.currentIncarnation(cluster.idOf(name)) === undefined),
+  );
+  return { cluster, group, inside };
+}
+
 describe('a cluster with one link cut, of which no socket tells', () => {
   it.each([
     [3, 'node-0', 'node-1'],
@@ -136,29 +161,25 @@ describe('a cluster with one link cut, of which no socket tells', () => {
   });
 
   it.each([0, 1])('lets the only replica lead whose node has kept its lease (follower %i)', async follower => {
-    const cluster = await ShellCluster.formed({ nodes: 7 });
-    const { world, network, names } = cluster;
-    await world.run(10_000);
-    await (await cluster.client('node-3')).declare('q');
-    const group = cluster.homeOf('q');
-    const teller = cluster.leaderOf()!;
-    const { shards, members } = teller.cluster!.replicas.metadata.machine;
-    const holders = shards.get(group)!.replicas.map(id => members.get(id)!.name);
-    const inside = holders.filter(name => name !== cluster.leaderOf(group)!.name)[follower]!;
-    const outside = holders.filter(name => name !== inside);
-    const others = names.filter(name => !holders.includes(name));
-    const between = others.find(name => name !== teller.name);
+    const { cluster, group, inside } = await oneReplicaWithLease(follower);
     const client = await cluster.client(inside);
-    // outside - inside - between - the leader of group 0
-    for (const other of others) if (other !== between) network.cut(inside, other, NEVER_MS);
-    for (const name of outside) network.cut(name, teller.name, NEVER_MS);
-    await world.run(5_000);
-    for (const name of outside) for (const other of others) network.cut(name, other, NEVER_MS);
-    await world.until('two leases are over', () =>
-      outside.every(name => members.currentIncarnation(cluster.idOf(name)) === undefined),
-    );
     client.publish('q', 'message');
-    await world.until('the message is confirmed', () => client.confirmedNumbers.size === 1, 10_000);
+    await cluster.world.until('the message is confirmed', () => client.confirmedNumbers.size === 1, 10_000);
+    expect(cluster.leaderOf(group)!.name).toBe(inside);
+  });
+
+  it('lets the only replica with a lease lead again after its node was down', async () => {
+    const { cluster, group, inside } = await oneReplicaWithLease(0);
+    const { world } = cluster;
+    await world.run(8_000);
+    cluster.kill(inside, 'process');
+    await world.run(10_000);
+    cluster.start(inside);
+    await world.until('the node is ready', () => cluster.node(inside).isReady, 60_000);
+    const client = await cluster.client(inside);
+    await world.until('the client may publish', () => client.connection.mayPublish);
+    client.publish('q', 'message');
+    await world.until('the message is confirmed', () => client.confirmedNumbers.size === 1, 40_000);
     expect(cluster.leaderOf(group)!.name).toBe(inside);
   });
 });
