@@ -168,6 +168,50 @@ function hasMoreMessages({ rabbit, warren }: Difference): boolean {
   return count(warren) > count(rabbit);
 }
 
+const consumeOf = ({ steps }: Difference, { on, consumer }: Step): Step | undefined =>
+  steps.findLast(step => step.op === 'basic.consume' && (step.on ?? 0) === on && step.consumer === consumer);
+const deliveryOf = ({ earlier }: Difference, { body }: Step): Step | undefined =>
+  earlier.flatMap(({ warren }) => messagesIn(warren)).findLast(one => one.body === body);
+const SETTLES = /"op":"basic\.(ack|nack|reject)"/;
+const GLOBAL_PREFETCH = /"count":[1-9],"global":true/;
+
+/** Whether a settlement makes room in a channel's prefetch, and only Warren first serves another queue's consumer that needs no room. */
+function servesOtherQueueFirst(difference: Difference): boolean {
+  const { rabbit, warren } = difference;
+  const split = warren.length - rabbit.length;
+  const texts = (events: readonly Step[]): string => events.map(({ consumer, body }) => `${consumer} ${body}`).join();
+  if (split <= 0 || rabbit.length === 0 || texts(warren.slice(split)) !== texts(rabbit)) return false;
+  const queue = consumeOf(difference, rabbit[0]!)?.queue;
+  return warren.slice(0, split).every(one => {
+    const consume = consumeOf(difference, one);
+    return consume?.noAck && consume.queue !== queue && deliveryOf(difference, one) === undefined;
+  });
+}
+
+/** Whether a settlement lets Warren deliver the same message to another consumer of the same priority that certainly has room. */
+function choosesOtherConsumer(difference: Difference): boolean {
+  const { steps, rabbit, warren } = difference;
+  if (rabbit.length !== 1 || warren.length !== 1 || rabbit[0]!.body !== warren[0]!.body) return false;
+  const [a, b] = [consumeOf(difference, rabbit[0]!), consumeOf(difference, warren[0]!)];
+  if (a === undefined || b === undefined || a.queue !== b.queue || shows(steps, /single-active/)) return false;
+  if (String(a.args?.['x-priority']) !== String(b.args?.['x-priority'])) return false;
+  if (b.noAck) return shows(steps, GLOBAL_PREFETCH);
+  const hasRequeuedIt = warren[0]!.redelivered && deliveryOf(difference, warren[0]!)?.consumer === b.consumer;
+  return Boolean(hasRequeuedIt) && inProgram(QUORUM, /"basic\.qos","count":[1-9]/)(difference);
+}
+
+/** Whether the first dead letters that differ come from different consumers of a channel that has rejected several messages at once. */
+function rejectsForSeveralConsumers(difference: Difference): boolean {
+  const [a, b] = [messagesIn(difference.rabbit), messagesIn(difference.warren)];
+  const at = a.findIndex((one, index) => one.body !== b[index]?.body);
+  if (at < 0 || a.length !== b.length || ![a[at], b[at]].every(one => shows(one, /"rejected"/))) return false;
+  const [one, other] = [deliveryOf(difference, a[at]!), deliveryOf(difference, b[at]!)];
+  if (one === undefined || other === undefined || one.on !== other.on || one.consumer === other.consumer) return false;
+  const rejectsBoth = ({ op, on, multiple }: Step): boolean =>
+    op === 'basic.nack' && (on ?? 0) === one.on && !!multiple;
+  return Number(other.tag) < Number(one.tag) && difference.steps.some(rejectsBoth);
+}
+
 /** The differences that are allowed. Each is as narrow as its row, so that it hides no other. */
 export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
@@ -244,7 +288,7 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
     row: 'a TTL below 3 seconds while the prefetch of a channel (`global`) is used up',
     kind: OTHER_MESSAGES,
-    when: inProgram(/"count":[1-9],"global":true/, /"basic\.consume"/, /"@short"|"x-message-ttl":\["I",0\]/),
+    when: inProgram(GLOBAL_PREFETCH, /"basic\.consume"/, /"@short"|"x-message-ttl":\["I",0\]/),
     divides: true,
   },
   {
@@ -302,6 +346,15 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
   {
     row: 'transactions',
     kind: /^lenient: tx\.commit: connection\.close 506 \/ ok: failed to deliver message: \{not_found/,
+  },
+  {
+    // RabbitMQ has routed the message to the queue that is gone.
+    row: 'transactions',
+    kind: /^lenient: tx\.commit: channel\.close 406 \/ ok: partial tx completion/,
+    when: ({ steps }) => {
+      const begin = steps.slice(0, -1).findLastIndex(({ op, on }) => op.startsWith('tx.') && on === steps.at(-1)!.on);
+      return shows(steps.slice(begin), /"basic\.publish".*"queue\.delete"/) && !shows(steps, /reject-publish/);
+    },
   },
   {
     row: '`x-stream-offset` beyond the end of the stream',
@@ -362,6 +415,22 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     kind: /^(events|field)|unknown delivery tag/,
     when: settlesOtherTag,
     divides: true,
+  },
+  {
+    row: 'the order of messages from different queues',
+    kind: /^events/,
+    when: difference =>
+      inStep(SETTLES)(difference) && inProgram(GLOBAL_PREFETCH)(difference) && servesOtherQueueFirst(difference),
+  },
+  {
+    row: 'the next consumer after a prefetch was used up',
+    kind: /^events/,
+    when: difference => inStep(SETTLES)(difference) && choosesOtherConsumer(difference),
+  },
+  {
+    row: 'one `basic.nack` rejects the messages of several consumers',
+    kind: /^events/,
+    when: rejectsForSeveralConsumers,
   },
   {
     row: 'messages that are requeued together, in a queue with several consumers',
