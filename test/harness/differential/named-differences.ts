@@ -168,27 +168,34 @@ function hasMoreMessages({ rabbit, warren }: Difference): boolean {
   return count(warren) > count(rabbit);
 }
 
-const consumeOf = ({ steps }: Difference, { on, consumer }: Step): Step | undefined =>
-  steps.findLast(step => step.op === 'basic.consume' && (step.on ?? 0) === on && step.consumer === consumer);
+/** The step that has started the consumer of a delivery, unless it was cancelled since. */
+function consumeOf({ steps }: Difference, { on, consumer }: Step): Step | undefined {
+  const last = steps.findLast(
+    step => /^basic\.(consume|cancel)$/.test(step.op) && (step.on ?? 0) === on && step.consumer === consumer,
+  );
+  return last?.op === 'basic.consume' ? last : undefined;
+}
+
 const deliveryOf = ({ earlier }: Difference, { body }: Step): Step | undefined =>
   earlier.flatMap(({ warren }) => messagesIn(warren)).findLast(one => one.body === body);
 const SETTLES = /"op":"basic\.(ack|nack|reject)"/;
 const GLOBAL_PREFETCH = /"count":[1-9],"global":true/;
 
-/** Whether a settlement makes room in a channel's prefetch, and only Warren first serves another queue's consumer that needs no room. */
+/** Whether Warren sends the same as RabbitMQ, but first one new message of another queue to a consumer that needs no prefetch. */
 function servesOtherQueueFirst(difference: Difference): boolean {
   const { rabbit, warren } = difference;
-  const split = warren.length - rabbit.length;
+  const [first, ...rest] = warren;
   const texts = (events: readonly Step[]): string => events.map(({ consumer, body }) => `${consumer} ${body}`).join();
-  if (split <= 0 || rabbit.length === 0 || texts(warren.slice(split)) !== texts(rabbit)) return false;
-  const queue = consumeOf(difference, rabbit[0]!)?.queue;
-  return warren.slice(0, split).every(one => {
-    const consume = consumeOf(difference, one);
-    return consume?.noAck && consume.queue !== queue && deliveryOf(difference, one) === undefined;
-  });
+  if (first === undefined || rabbit.length === 0 || texts(rest) !== texts(rabbit)) return false;
+  const consume = consumeOf(difference, first);
+  return (
+    consume?.noAck === true &&
+    consume.queue !== consumeOf(difference, rabbit[0]!)?.queue &&
+    deliveryOf(difference, first) === undefined
+  );
 }
 
-/** Whether a settlement lets Warren deliver the same message to another consumer of the same priority that certainly has room. */
+/** Whether Warren gives the same message to another consumer of the same priority, which needs no prefetch or has just requeued it. */
 function choosesOtherConsumer(difference: Difference): boolean {
   const { steps, rabbit, warren } = difference;
   if (rabbit.length !== 1 || warren.length !== 1 || rabbit[0]!.body !== warren[0]!.body) return false;
@@ -196,20 +203,29 @@ function choosesOtherConsumer(difference: Difference): boolean {
   if (a === undefined || b === undefined || a.queue !== b.queue || shows(steps, /single-active/)) return false;
   if (String(a.args?.['x-priority']) !== String(b.args?.['x-priority'])) return false;
   if (b.noAck) return shows(steps, GLOBAL_PREFETCH);
-  const hasRequeuedIt = warren[0]!.redelivered && deliveryOf(difference, warren[0]!)?.consumer === b.consumer;
-  return Boolean(hasRequeuedIt) && inProgram(QUORUM, /"basic\.qos","count":[1-9]/)(difference);
+  const { requeue, on = 0 } = steps.at(-1)!;
+  const hasRequeuedIt =
+    requeue === true && on === warren[0]!.on && deliveryOf(difference, warren[0]!)?.consumer === b.consumer;
+  return hasRequeuedIt && inProgram(QUORUM, /"basic\.qos","count":[1-9]/)(difference);
 }
 
-/** Whether the first dead letters that differ come from different consumers of a channel that has rejected several messages at once. */
+/** Whether only dead letters of different consumers change places, after one step has rejected them together. */
 function rejectsForSeveralConsumers(difference: Difference): boolean {
   const [a, b] = [messagesIn(difference.rabbit), messagesIn(difference.warren)];
-  const at = a.findIndex((one, index) => one.body !== b[index]?.body);
-  if (at < 0 || a.length !== b.length || ![a[at], b[at]].every(one => shows(one, /"rejected"/))) return false;
-  const [one, other] = [deliveryOf(difference, a[at]!), deliveryOf(difference, b[at]!)];
-  if (one === undefined || other === undefined || one.on !== other.on || one.consumer === other.consumer) return false;
-  const rejectsBoth = ({ op, on, multiple }: Step): boolean =>
-    op === 'basic.nack' && (on ?? 0) === one.on && !!multiple;
-  return Number(other.tag) < Number(one.tag) && difference.steps.some(rejectsBoth);
+  const byConsumer = (events: readonly Step[]): string =>
+    events
+      .map(one => [String(deliveryOf(difference, one)?.consumer), one.body] as const)
+      .sort(([one], [other]) => one.localeCompare(other))
+      .join();
+  const moved = b.filter((one, index) => one.body !== a[index]?.body);
+  if (moved.length === 0 || byConsumer(a) !== byConsumer(b)) return false;
+  const turns = turnsOf(difference);
+  const nack = turns.findLastIndex(({ step }) => step.op === 'basic.nack' && step.multiple && !step.requeue);
+  const held = turns.slice(0, Math.max(nack, 0)).flatMap(({ warren }) => messagesIn(warren));
+  return moved.every(
+    one =>
+      shows(one, /"rejected"/) && held.some(({ on, body }) => body === one.body && on === (turns[nack]!.step.on ?? 0)),
+  );
 }
 
 /** The differences that are allowed. Each is as narrow as its row, so that it hides no other. */
@@ -423,7 +439,7 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
       inStep(SETTLES)(difference) && inProgram(GLOBAL_PREFETCH)(difference) && servesOtherQueueFirst(difference),
   },
   {
-    row: 'the next consumer after a prefetch was used up',
+    row: 'the consumer that gets the next message after a prefetch was used up',
     kind: /^events/,
     when: difference => inStep(SETTLES)(difference) && choosesOtherConsumer(difference),
   },
