@@ -187,11 +187,7 @@ export class AccessControl {
         const missing = this.#missing(user, vhost);
         if (missing !== undefined) return missing;
         if (exchange !== undefined) this.#remove(topicPermissionKey(user, vhost, exchange));
-        else {
-          for (const { exchange: name } of this.#topicPermissionsOf(user, vhost)) {
-            this.#remove(topicPermissionKey(user, vhost, name));
-          }
-        }
+        else this.#removeAll(this.#topicPermissionsOf(user, vhost).map(keyOf));
         return DONE;
       }
       default:
@@ -209,7 +205,7 @@ export class AccessControl {
       const bucket = keys.reduce((least, key) => Math.min(least, bucketOf(key)), BUCKETS);
       keys = keys.filter(key => bucketOf(key) === bucket);
     }
-    for (const key of keys) this.#remove(key);
+    this.#removeAll(keys);
     return keys.length;
   }
 
@@ -271,7 +267,7 @@ export class AccessControl {
 
   #deleteUser(user: string): Result<void> {
     if (this.user(user) === undefined) return noUser(user);
-    for (const key of [...(this.#dependents.get(userKey(user)) ?? [])]) this.#remove(key);
+    this.#removeAll(this.#dependents.get(userKey(user)) ?? []);
     this.#remove(userKey(user));
     return DONE;
   }
@@ -306,6 +302,11 @@ export class AccessControl {
     records.set(key, record);
     this.#version++;
     return DONE;
+  }
+
+  /** In ascending order of keys, so that a restored replica reports the same changes as the others. */
+  #removeAll(keys: Iterable<string>): void {
+    for (const key of [...keys].sort()) this.#remove(key);
   }
 
   #remove(key: string): void {

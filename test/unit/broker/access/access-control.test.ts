@@ -143,6 +143,28 @@ it('clears topic permissions of one exchange, or of all', () => {
   expect(access.topicPermissions()).toEqual([]);
 });
 
+it.each<[string, (control: AccessControl) => unknown]>([
+  ['a user', control => control.apply({ kind: 'delete-user', user: 'guest' })],
+  ['a vhost', control => control.removePermissionsIn('/', 10)],
+  [
+    'all exchanges',
+    control => control.apply({ kind: 'clear-topic-permissions', user: 'guest', vhost: '/', exchange: undefined }),
+  ],
+])('removes the permissions of %s in one order, whatever the order they came in', (_, remove) => {
+  const removedAfter = (exchanges: readonly string[]) => {
+    const removed: string[] = [];
+    const control = new AccessControl({
+      beforeAccessChange: (_bucket, before) => before?.kind === 'topic-permission' && removed.push(before.exchange),
+    });
+    for (const record of INITIAL_ACCESS) control.put(record);
+    for (const exchange of exchanges) control.apply(topic('guest', exchange));
+    remove(control);
+    return removed;
+  };
+  expect(removedAfter(['x', 'y', 'z'])).toEqual(['x', 'y', 'z']);
+  expect(removedAfter(['z', 'x', 'y'])).toEqual(['x', 'y', 'z']);
+});
+
 it('has another version after every change', () => {
   const seen = new Set([access.version]);
   for (const command of [user('a'), permissions('a'), vhost('v'), { kind: 'delete-user', user: 'a' } as const]) {
