@@ -1,5 +1,6 @@
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
+import type { FieldTable } from '../../message/field-table.ts';
 import { withoutPartitions, withPartitions } from '../arguments/partition-arguments.ts';
 import type { Result } from '../port/broker.ts';
 import { failed } from '../port/broker-error.ts';
@@ -53,7 +54,7 @@ export function afterPartitionStep(
   if (record === undefined || record.partOf !== undefined || (record.partsChange?.step ?? 0) !== after)
     return { ok: true, value: undefined };
   const { name, siblings = [], partsChange } = record;
-  const queue = { ...record, arguments: withPartitions(record.arguments, wanted) };
+  const queue = withArguments(record, withPartitions(record.arguments, wanted));
   const error = checkPartitionable(record, wanted, version);
   if (error) return failed(error);
   const isGivenUp = partsChange?.isHeld === true && !isHeld && partCount === record.partCount;
@@ -63,7 +64,7 @@ export function afterPartitionStep(
   }
   const isOver = wanted === 1 && partCount === 1 && !isHeld && siblings.length === 0;
   if (isOver && version >= VERSIONS.wholeAgain) {
-    const now = { ...withoutSiblings(record), arguments: withoutPartitions(record.arguments) };
+    const now = withArguments(withoutSiblings(record), withoutPartitions(record.arguments));
     return { ok: true, value: { now, nextQueue } };
   }
   const kept = siblings.slice(0, groups.length).map((partition, i) => ({ id: partition.id, group: groups[i]! }));
@@ -72,3 +73,10 @@ export function afterPartitionStep(
   const now = withSiblings(queue, [...kept, ...added], partCount, change);
   return { ok: true, value: { now, nextQueue: queueId(nextQueue + added.length) } };
 }
+
+/** The partition in the former shard has the arguments of its queue, because a checkpoint stores them only once. */
+const withArguments = (record: QueueRecord, table: FieldTable): QueueRecord => ({
+  ...record,
+  arguments: table,
+  ...(record.previous && { previous: { ...record.previous, arguments: table } }),
+});

@@ -349,6 +349,20 @@ describe('queues', () => {
       expect([from!, to!, ...groups].map(group => machine.queuesInShard(group))).toEqual([0, 1, 1, 1]);
   });
 
+  it.each([1, 2])('are the same after a restore when a move ends a hold and %i partitions are wanted', wanted => {
+    const log = formedCluster();
+    log.run(declareQueue({ ...queueNamed('q'), preferredShard: groupId(1) }));
+    const queue = log.machine.topology.queue('/', 'q')!.id;
+    const step = { queue, partCount: 1, groups: [] };
+    log.run(changePartitions({ ...step, after: 0, wanted: 3, isHeld: true }));
+    const after = log.machine.applied;
+    log.run(moveQueue({ queue, from: groupId(1), to: groupId(2), number: 1, leavesMessages: true }));
+    expect(log.run(changePartitions({ ...step, after, wanted, isHeld: false }))).toEqual({ kind: 'done' });
+    const record = log.machine.topology.queueById(queue)!;
+    expect(record.partsChange?.isHeld).not.toBe(true);
+    expect(record).toEqual(restoredFrom(log.machine).topology.queueById(queue));
+  });
+
   it('end with their connection when they are exclusive', () => {
     const log = formedCluster();
     log.run(exclusive('mine', 7));
