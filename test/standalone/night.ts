@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import type { Problem } from '../../src/broker/operators/problem.ts';
+import { NOT_SERVING } from '../../src/broker/port/broker-error.ts';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
@@ -43,6 +44,8 @@ const STALLS_MS = [
   [2_000, 5_000],
   [9_000, 15_000],
 ] as const;
+/** A node keeps its lease for at least this long without a majority. */
+const CUT_OFF_MS = 7_000;
 /** Work that was in flight this long before a fault, or after its end, may be repeated. */
 const NEAR_FAULT_MS = 5_000;
 const MIB = 1024 * 1024;
@@ -132,7 +135,10 @@ async function inflict(cluster: ServerCluster, { kind, name }: Fault): Promise<v
   if (names.some(one => one !== STANDBY)) outages.push({ fromMs, untilMs: Date.now() });
 }
 
-/** A backup has at least the payments of the orders that are a minute old. It may fail only if its own node stops or cannot be reached. */
+/**
+ * A backup has at least the payments of the orders that are a minute old. It may fail only if its own node stops, cannot be reached, or
+ * loses its lease in a long stall of itself or of both other nodes.
+ */
 async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Promise<void> {
   const file = join(cluster.directory, 'cluster.backup');
   const written = () => statSync(file, { throwIfNoEntry: false })?.mtimeMs;
@@ -142,8 +148,11 @@ async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Pr
   const [outcome, text] = await warrenAt(cluster, name, 'backup', file).then(
     output => [Number.parseInt(output, 10) >= payments ? 'complete' : 'wrong', output] as const,
     ({ code, stderr }) => {
-      const isSilent = faultsMs.get(name)! >= startMs && String(stderr).includes('no node answers');
-      const isAway = !node.running || node.pid !== pid || isSilent;
+      const isHit = (one: string) => faultsMs.get(one)! >= startMs;
+      const isSilent = isHit(name) && String(stderr).includes('no node answers');
+      const isAlone = isHit(name) || PRIMARY.every(one => one === name || isHit(one));
+      const isCutOff = isAlone && Date.now() - startMs > CUT_OFF_MS && String(stderr).includes(NOT_SERVING.text);
+      const isAway = !node.running || node.pid !== pid || isSilent || isCutOff;
       return [code === 1 && isAway && written() === before ? 'interrupted' : 'wrong', String(stderr)] as const;
     },
   );
