@@ -195,13 +195,43 @@ function servesOtherQueueFirst(difference: Difference): boolean {
   );
 }
 
+/** RabbitMQ's and Warren's consumer, if the brokers only differ in the consumer of a queue that gets one message. */
+function otherConsumers(difference: Difference): [Step, Step] | undefined {
+  const { steps, rabbit, warren } = difference;
+  const texts = (events: readonly Step[]): string => String(events.map(({ op, body }) => `${op} ${body}`).sort());
+  if (messagesIn(rabbit).length !== 1 || texts(rabbit) !== texts(warren)) return undefined;
+  const [a, b] = [rabbit, warren].map(events => consumeOf(difference, messagesIn(events)[0]!));
+  return a && b && a !== b && a.queue === b.queue && !shows(steps, /single-active/) ? [a, b] : undefined;
+}
+
+const priorityOf = ({ args }: Step): number => Number(args?.['x-priority']?.[1] ?? 0);
+
+/** Whether one of two consumers of a quorum queue, which have the same priority, has the tag of a cancelled one that got messages. */
+function choosesBesideReusedTag(difference: Difference): boolean {
+  const [a, b] = otherConsumers(difference) ?? [];
+  if (a === undefined || b === undefined || priorityOf(a) !== priorityOf(b)) return false;
+  const { steps, earlier } = difference;
+  const hasReusedTag = ({ on = 0, consumer }: Step): boolean => {
+    const isIts = (one: Step): boolean => (one.on ?? 0) === on && one.consumer === consumer;
+    const cancelled = earlier.findLastIndex(({ step }) => step.op === 'basic.cancel' && isIts(step));
+    return earlier.some((turn, index) => index < cancelled && messagesIn(turn.rabbit).some(isIts));
+  };
+  return [a, b].some(hasReusedTag) && steps.some(step => step.queue === a.queue && shows(step, QUORUM));
+}
+
+/** Whether a channel with a prefetch of its own settles, and Warren then serves its consumer with a lower priority. */
+function choosesLowerPriority(difference: Difference): boolean {
+  const [a, b] = otherConsumers(difference) ?? [];
+  if (a === undefined || b === undefined || priorityOf(a) <= priorityOf(b)) return false;
+  const ofChannel = difference.steps.filter(({ on = 0 }) => on === (a.on ?? 0));
+  return [b, difference.steps.at(-1)!].every(step => ofChannel.includes(step)) && shows(ofChannel, GLOBAL_PREFETCH);
+}
+
 /** Whether Warren gives the same message to another consumer of the same priority, which needs no prefetch or has just requeued it. */
 function choosesOtherConsumer(difference: Difference): boolean {
-  const { steps, rabbit, warren } = difference;
-  if (rabbit.length !== 1 || warren.length !== 1 || rabbit[0]!.body !== warren[0]!.body) return false;
-  const [a, b] = [consumeOf(difference, rabbit[0]!), consumeOf(difference, warren[0]!)];
-  if (a === undefined || b === undefined || a.queue !== b.queue || shows(steps, /single-active/)) return false;
-  if (String(a.args?.['x-priority']) !== String(b.args?.['x-priority'])) return false;
+  const { steps, warren } = difference;
+  const [a, b] = otherConsumers(difference) ?? [];
+  if (a === undefined || b === undefined || warren.length !== 1 || priorityOf(a) !== priorityOf(b)) return false;
   if (b.noAck) return shows(steps, GLOBAL_PREFETCH);
   const { requeue, on = 0 } = steps.at(-1)!;
   const hasRequeuedIt =
@@ -506,6 +536,16 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     kind: OTHER_MESSAGES,
     when: hasOwnPrefetch,
     divides: true,
+  },
+  {
+    row: 'a new consumer has the tag of a cancelled one that still holds messages',
+    kind: /^events/,
+    when: choosesBesideReusedTag,
+  },
+  {
+    row: 'consumer priorities on a channel whose prefetch (`global`) was used up',
+    kind: /^events/,
+    when: difference => inStep(SETTLES)(difference) && choosesLowerPriority(difference),
   },
   {
     row: 'a channel ends while it holds messages of a full queue and of its full dead-letter queue',
