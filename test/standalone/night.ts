@@ -94,8 +94,8 @@ const memory = new HeldMemory();
 const programs = new Map<string, string>();
 /** The times in which nodes of the primary were away. */
 const outages: { readonly fromMs: number; readonly untilMs: number }[] = [];
-/** When the last fault of each node began. */
-const faultsMs = new Map<string, number>();
+/** The last fault of each node. */
+const lastFaults = new Map<string, { readonly fromMs: number; readonly awayMs: number }>();
 const backups = { complete: 0, interrupted: 0, wrong: 0 };
 
 async function warrenAt(cluster: ServerCluster, name: string, ...words: readonly string[]): Promise<string> {
@@ -122,7 +122,7 @@ async function inflict(cluster: ServerCluster, { kind, name }: Fault): Promise<v
   const [leastMs, mostMs] = pick(STALLS_MS);
   const awayMs = random.integer(leastMs, mostMs);
   tell(`${kind} of ${names} for ${awayMs} ms`);
-  for (const one of names) faultsMs.set(one, fromMs);
+  for (const one of names) lastFaults.set(one, { fromMs, awayMs });
   if (kind === 'stall') {
     for (const one of names) cluster.kill(one, 'SIGSTOP');
     await delay(awayMs);
@@ -148,10 +148,11 @@ async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Pr
   const [outcome, text] = await warrenAt(cluster, name, 'backup', file).then(
     output => [Number.parseInt(output, 10) >= payments ? 'complete' : 'wrong', output] as const,
     ({ code, stderr }) => {
-      const isHit = (one: string) => faultsMs.get(one)! >= startMs;
+      const isHit = (one: string) => (lastFaults.get(one)?.fromMs ?? 0) >= startMs;
+      const isHitLong = (one: string) => isHit(one) && lastFaults.get(one)!.awayMs > CUT_OFF_MS;
       const isSilent = isHit(name) && String(stderr).includes('no node answers');
-      const isAlone = isHit(name) || PRIMARY.every(one => one === name || isHit(one));
-      const isCutOff = isAlone && Date.now() - startMs > CUT_OFF_MS && String(stderr).includes(NOT_SERVING.text);
+      const isAlone = isHitLong(name) || PRIMARY.every(one => one === name || isHitLong(one));
+      const isCutOff = isAlone && String(stderr).includes(NOT_SERVING.text);
       const isAway = !node.running || node.pid !== pid || isSilent || isCutOff;
       return [code === 1 && isAway && written() === before ? 'interrupted' : 'wrong', String(stderr)] as const;
     },

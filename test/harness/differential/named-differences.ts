@@ -198,7 +198,10 @@ function servesOtherQueueFirst(difference: Difference): boolean {
 /** RabbitMQ's and Warren's consumer, if the brokers only differ in the consumer of a queue that gets one message. */
 function otherConsumers(difference: Difference): [Step, Step] | undefined {
   const { steps, rabbit, warren } = difference;
-  const texts = (events: readonly Step[]): string => String(events.map(({ op, body }) => `${op} ${body}`).sort());
+  const withoutReceiver = (one: Step): Step =>
+    one.op === 'basic.deliver' ? { ...one, on: 0, consumer: '', tag: 0 } : one;
+  const texts = (events: readonly Step[]): string =>
+    String(events.map(one => JSON.stringify(withoutReceiver(one))).sort());
   if (messagesIn(rabbit).length !== 1 || texts(rabbit) !== texts(warren)) return undefined;
   const [a, b] = [rabbit, warren].map(events => consumeOf(difference, messagesIn(events)[0]!));
   return a && b && a !== b && a.queue === b.queue && !shows(steps, /single-active/) ? [a, b] : undefined;
@@ -206,25 +209,48 @@ function otherConsumers(difference: Difference): [Step, Step] | undefined {
 
 const priorityOf = ({ args }: Step): number => Number(args?.['x-priority']?.[1] ?? 0);
 
-/** Whether one of two consumers of a quorum queue, which have the same priority, has the tag of a cancelled one that got messages. */
-function choosesBesideReusedTag(difference: Difference): boolean {
-  const [a, b] = otherConsumers(difference) ?? [];
-  if (a === undefined || b === undefined || priorityOf(a) !== priorityOf(b)) return false;
-  const { steps, earlier } = difference;
-  const hasReusedTag = ({ on = 0, consumer }: Step): boolean => {
-    const isIts = (one: Step): boolean => (one.on ?? 0) === on && one.consumer === consumer;
-    const cancelled = earlier.findLastIndex(({ step }) => step.op === 'basic.cancel' && isIts(step));
-    return earlier.some((turn, index) => index < cancelled && messagesIn(turn.rabbit).some(isIts));
-  };
-  return [a, b].some(hasReusedTag) && steps.some(step => step.queue === a.queue && shows(step, QUORUM));
+const isOn = (one: Step, other: Step): boolean => (one.on ?? 0) === (other.on ?? 0);
+const isOf = (consume: Step) => (one: Step) => isOn(one, consume) && one.consumer === consume.consumer;
+
+/** Whether a consumer has got fewer messages from Warren than its own prefetch allows. */
+function hasRoom({ earlier }: Difference, consume: Step): boolean {
+  const start = earlier.findLastIndex(({ step }) => step.op === 'basic.consume' && isOf(consume)(step));
+  const qos = earlier
+    .slice(0, start)
+    .findLast(({ step }) => step.op === 'basic.qos' && !step.global && isOn(step, consume));
+  const delivered = earlier
+    .slice(start)
+    .flatMap(({ warren }) => messagesIn(warren))
+    .filter(isOf(consume));
+  return consume.noAck === true || !qos?.step.count || delivered.length < Number(qos.step.count);
 }
 
-/** Whether a channel with a prefetch of its own settles, and Warren then serves its consumer with a lower priority. */
+/** Whether a cancelled consumer with the same tag got a message, and its channel has neither settled nor ended since. */
+function hasTagOfHolder({ earlier }: Difference, consume: Step): boolean {
+  const cancelled = earlier.findLastIndex(({ step }) => step.op === 'basic.cancel' && isOf(consume)(step));
+  const before = earlier.slice(0, Math.max(cancelled, 0));
+  const delivered = before.findLastIndex(({ rabbit }) => messagesIn(rabbit).some(isOf(consume)));
+  const old = before.findLast(({ step }) => step.op === 'basic.consume' && isOf(consume)(step));
+  const releases = ({ step }: Turn): boolean => isOn(step, consume) && (shows(step, SETTLES) || shows(step, SHUTDOWN));
+  return delivered >= 0 && !old?.step.noAck && !earlier.slice(delivered + 1).some(releases);
+}
+
+/** Whether Warren chooses another consumer of a quorum queue, with room and the same priority, while one of the two reuses a tag. */
+function choosesBesideReusedTag(difference: Difference): boolean {
+  const [a, b] = otherConsumers(difference) ?? [];
+  if (a === undefined || b === undefined || priorityOf(a) !== priorityOf(b) || !hasRoom(difference, b)) return false;
+  const isQuorum = difference.steps.some(step => step.queue === a.queue && shows(step, QUORUM));
+  return isQuorum && [a, b].some(consume => hasTagOfHolder(difference, consume));
+}
+
+/** Whether a channel has got as many messages as its prefetch allows, and Warren serves its consumer with a lower priority. */
 function choosesLowerPriority(difference: Difference): boolean {
   const [a, b] = otherConsumers(difference) ?? [];
-  if (a === undefined || b === undefined || priorityOf(a) <= priorityOf(b)) return false;
-  const ofChannel = difference.steps.filter(({ on = 0 }) => on === (a.on ?? 0));
-  return [b, difference.steps.at(-1)!].every(step => ofChannel.includes(step)) && shows(ofChannel, GLOBAL_PREFETCH);
+  if (a === undefined || b === undefined || priorityOf(a) <= priorityOf(b) || !hasRoom(difference, b)) return false;
+  const { steps, earlier } = difference;
+  const count = Number(steps.findLast(step => step.op === 'basic.qos' && step.global && isOn(step, a))?.count);
+  const delivered = earlier.flatMap(({ warren }) => messagesIn(warren)).filter(one => isOn(one, a));
+  return isOn(a, b) && isOn(a, steps.at(-1)!) && count > 0 && delivered.length >= count;
 }
 
 /** Whether Warren gives the same message to another consumer of the same priority, which needs no prefetch or has just requeued it. */
