@@ -12,6 +12,9 @@ const RECORDED = ['mutants/mutant-patches', 'shards/new-runs', 'shards/recorded-
 /** Each takes more than ten seconds. The slow tests of Raft, the storage and the queue machine stay in `npm test`. */
 const SLOW = [
   'test/shared-cluster/{conversations,job-state,last-input,message-search,outages,push,replay,spans}.test.ts',
+];
+/** They block their process for longer than a lease, so they must not share it with the nodes of `RunningCluster.shared`. */
+const SLOW_UNITS = [
   'test/property/{job-promises,needed-releases}.test.ts',
   'test/unit/queue/state/canary-deployment.test.ts',
 ];
@@ -61,12 +64,13 @@ export default defineConfig({
       project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: SLOW }),
       project('recorded', RECORDED),
       project('units', ['test/*.test.ts', 'test/{contract,paper,property,scenario,unit}/**/*.test.ts'], {
-        exclude: [...INSTALLATION, ...SLOW],
+        exclude: [...INSTALLATION, ...SLOW_UNITS],
       }),
       // `npm run test:ci`
       project('releases', ['test/releases/**/*.test.ts']),
       project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK }),
       project('slow', SLOW),
+      project('slow-units', SLOW_UNITS),
       project('work', WORK, { isAlone: true }),
       project('simulated-nodes', ['test/simulation/nodes/**/*.test.ts'], { exclude: RECORDED }),
       project('installation', INSTALLATION),

@@ -34,7 +34,12 @@ const LONGER: Part['steps'] = [
       command: 'vitest run --project simulated-nodes --project installation --project simulated-shards',
     },
   ],
-  [{ name: 'clusters', command: 'vitest run --project own-cluster --project slow --project work' }],
+  [
+    {
+      name: 'clusters',
+      command: 'vitest run --project own-cluster --project slow --project slow-units --project work',
+    },
+  ],
   [{ name: 'earlier releases', command: 'vitest run --project releases' }],
 ];
 const BEFORE_RELEASE: Part['steps'] = [
