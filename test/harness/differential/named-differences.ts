@@ -1,4 +1,4 @@
-import type { Program, Step } from './session.ts';
+import { heldAfter, type Program, type Step } from './session.ts';
 import type { Table } from './wire.ts';
 
 /** A step, and the events that it has caused at each broker. */
@@ -161,11 +161,29 @@ const hasEndedReplyConsumer = (difference: Difference): boolean =>
     /"amq\.rabbitmq\.reply-to".*"(basic\.cancel|channel\.close|connection\.close|disconnect)"/,
   );
 
-/** Whether Warren delivers or counts more messages than RabbitMQ. */
-function hasMoreMessages({ rabbit, warren }: Difference): boolean {
+/** How many more messages Warren delivers or counts than RabbitMQ. */
+function extraMessages({ rabbit, warren }: Difference): number {
   const count = (events: readonly Step[]): number =>
     events.reduce((sum, { messages }) => sum + Number(messages ?? 0), messagesIn(events).length);
-  return count(warren) > count(rabbit);
+  return count(warren) - count(rabbit);
+}
+
+/** Whether a dead-letter queue has more messages at Warren, at most one for each rejection while that queue was deleted. */
+function keepsUnroutableDeadLetters(difference: Difference): boolean {
+  const { steps, earlier } = difference;
+  const target = steps.at(-1)!.queue;
+  if (!target || !steps.some(({ args }) => args?.['x-dead-letter-routing-key']?.[1] === target)) return false;
+  let [isDeleted, rejections] = [false, 0];
+  for (const [index, { step, rabbit }] of earlier.entries()) {
+    if (shows(rabbit, /\.close"/)) continue;
+    // An empty name means the queue that the channel has declared last.
+    const queue =
+      step.queue || steps.slice(0, index + 1).findLast(one => one.op === 'queue.declare' && isOn(one, step))?.queue;
+    if (queue === target && /^queue\.(declare|delete)$/.test(step.op)) isDeleted = step.op === 'queue.delete';
+    if (isDeleted && /^basic\.(nack|reject)$/.test(step.op) && !step.requeue) rejections++;
+  }
+  const extra = extraMessages(difference);
+  return extra > 0 && extra <= rejections;
 }
 
 /** The step that has started the consumer of a delivery, unless it was cancelled since. */
@@ -212,8 +230,8 @@ const priorityOf = ({ args }: Step): number => Number(args?.['x-priority']?.[1] 
 const isOn = (one: Step, other: Step): boolean => (one.on ?? 0) === (other.on ?? 0);
 const isOf = (consume: Step) => (one: Step) => isOn(one, consume) && one.consumer === consume.consumer;
 
-/** Whether a consumer has got fewer messages from Warren than its own prefetch allows. */
-function hasRoom({ earlier }: Difference, consume: Step): boolean {
+/** A consumer's own prefetch, less the messages that it has got from Warren. */
+function roomOf({ earlier }: Difference, consume: Step): number {
   const start = earlier.findLastIndex(({ step }) => step.op === 'basic.consume' && isOf(consume)(step));
   const qos = earlier
     .slice(0, start)
@@ -222,7 +240,7 @@ function hasRoom({ earlier }: Difference, consume: Step): boolean {
     .slice(start)
     .flatMap(({ warren }) => messagesIn(warren))
     .filter(isOf(consume));
-  return consume.noAck === true || !qos?.step.count || delivered.length < Number(qos.step.count);
+  return consume.noAck || !qos?.step.count ? Infinity : Number(qos.step.count) - delivered.length;
 }
 
 /** Whether a cancelled consumer with the same tag got a message, and its channel has neither settled nor ended since. */
@@ -235,22 +253,36 @@ function hasTagOfHolder({ earlier }: Difference, consume: Step): boolean {
   return delivered >= 0 && !old?.step.noAck && !earlier.slice(delivered + 1).some(releases);
 }
 
-/** Whether Warren chooses another consumer of a quorum queue, with room and the same priority, while one of the two reuses a tag. */
+/** Whether RabbitMQ prefers a consumer of a quorum queue that reuses a tag, or passes over one that also has a prefetch. */
 function choosesBesideReusedTag(difference: Difference): boolean {
   const [a, b] = otherConsumers(difference) ?? [];
-  if (a === undefined || b === undefined || priorityOf(a) !== priorityOf(b) || !hasRoom(difference, b)) return false;
+  if (a === undefined || b === undefined || priorityOf(a) !== priorityOf(b) || roomOf(difference, b) <= 0) return false;
   const isQuorum = difference.steps.some(step => step.queue === a.queue && shows(step, QUORUM));
-  return isQuorum && [a, b].some(consume => hasTagOfHolder(difference, consume));
+  const isPassedOver = hasTagOfHolder(difference, b) && roomOf(difference, b) < Infinity;
+  return isQuorum && (hasTagOfHolder(difference, a) || isPassedOver);
 }
 
-/** Whether a channel has got as many messages as its prefetch allows, and Warren serves its consumer with a lower priority. */
+/** The largest number of messages that a consumer's channel has held at once, since it was opened. */
+function heldMax({ earlier }: Difference, consume: Step): number {
+  let held: number[] = [];
+  let most = 0;
+  for (const { step, warren } of earlier) {
+    if (isOn(step, consume)) held = step.op.startsWith('basic.recover') ? [] : heldAfter(step, held);
+    for (const { tag } of messagesIn(warren).filter(one => isOn(one, consume))) {
+      if (tag === 1) [held, most] = [[], 0];
+      most = Math.max(most, held.push(tag as number));
+    }
+  }
+  return most;
+}
+
+/** Whether a channel has held as many messages as its prefetch allows, and Warren serves its consumer with a lower priority. */
 function choosesLowerPriority(difference: Difference): boolean {
   const [a, b] = otherConsumers(difference) ?? [];
-  if (a === undefined || b === undefined || priorityOf(a) <= priorityOf(b) || !hasRoom(difference, b)) return false;
-  const { steps, earlier } = difference;
+  if (a === undefined || b === undefined || priorityOf(a) <= priorityOf(b) || roomOf(difference, b) <= 0) return false;
+  const { steps } = difference;
   const count = Number(steps.findLast(step => step.op === 'basic.qos' && step.global && isOn(step, a))?.count);
-  const delivered = earlier.flatMap(({ warren }) => messagesIn(warren)).filter(one => isOn(one, a));
-  return isOn(a, b) && isOn(a, steps.at(-1)!) && count > 0 && delivered.length >= count;
+  return isOn(a, b) && isOn(a, steps.at(-1)!) && count > 0 && heldMax(difference, a) >= count;
 }
 
 /** Whether Warren gives the same message to another consumer of the same priority, which needs no prefetch or has just requeued it. */
@@ -541,11 +573,13 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     kind: /^events: basic\.publish: (nothing \/ |basic\.ack \/ basic\.ack\+)basic\.return$/,
     when: difference => inStep(/"@reply"/)(difference) && hasEndedReplyConsumer(difference),
   },
+  { row: 'dead letters without a route', kind: OTHER_MESSAGES, when: keepsUnroutableDeadLetters, divides: true },
   {
     // A full queue refuses the dead letter, and Warren sends it again when there is room.
     row: 'dead-lettering',
     kind: OTHER_MESSAGES,
-    when: difference => inProgram(/dead-letter-exchange/, /reject-publish/)(difference) && hasMoreMessages(difference),
+    when: difference =>
+      inProgram(/dead-letter-exchange/, /reject-publish/)(difference) && extraMessages(difference) > 0,
     divides: true,
   },
   {

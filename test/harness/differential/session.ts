@@ -29,6 +29,16 @@ const GOODBYE: Method = { op: 'connection.close', code: 200 };
 /** On a busy machine, RabbitMQ can take a minute to create a queue. */
 const ANSWER_MAX_MS = 180_000;
 
+const tagOf = ({ tag }: Step, held: readonly number[]): number | undefined =>
+  typeof tag === 'string' ? (held.at(tag === 'first' ? 0 : -1) ?? 99) : (tag as number | undefined);
+
+/** The delivery tags of a channel that a step does not settle. */
+export function heldAfter(step: Step, held: number[]): number[] {
+  const tag = tagOf(step, held);
+  if (tag === undefined) return held;
+  return held.filter(one => (step.multiple && step.op !== 'basic.reject' ? tag !== 0 && one > tag : one !== tag));
+}
+
 interface Channel {
   held: number[];
   readonly confirmed: Set<number>;
@@ -180,18 +190,12 @@ export class Session {
   async #send(step: Step): Promise<void> {
     if (step.op === 'wait') return;
     if (step.op === 'http') return this.#request(step);
-    const { on = 0, multiple } = step;
+    const { on = 0 } = step;
     const number = on === 1 ? 2 : 1;
     const connection = await this.#connection(Math.max(on - 1, 0));
     const channel = await connection.channel(number);
-    const tag =
-      typeof step.tag === 'string'
-        ? (channel.held.at(step.tag === 'first' ? 0 : -1) ?? 99)
-        : (step.tag as number | undefined);
-    if (tag !== undefined)
-      channel.held = channel.held.filter(held =>
-        multiple && step.op !== 'basic.reject' ? tag !== 0 && held > tag : held !== tag,
-      );
+    const tag = tagOf(step, channel.held);
+    channel.held = heldAfter(step, channel.held);
     if (step.op === 'disconnect') await connection.call(0, GOODBYE);
     else if (WITHOUT_REPLY.test(step.op) || step.noWait) await connection.cast(number, { ...step, tag });
     else await connection.call(number, step);
