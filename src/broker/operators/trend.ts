@@ -6,10 +6,22 @@ const SAMPLES_MIN = 30;
 /** The minimum share of the changes that a straight line explains. Below it, the number goes up and down. */
 const EXPLAINED_MIN = 0.5;
 
-/** Returns the change of a number per hour, by the method of least squares: 0 if it has no direction, undefined if it is not known yet. */
+/**
+ * Returns the change of a number per hour: 0 if it has no direction, undefined if it is not known yet.
+ * The newer half of the samples limits the result, because growth can end: a new journal grows only until it has its working size.
+ */
 export function trendOf({ timesMs, numbers }: Samples, name: string): number | undefined {
   const values = numbers[name] ?? [];
   if (values.length < SAMPLES_MIN) return undefined;
+  const half = Math.floor(values.length / 2);
+  const whole = lineThrough(timesMs, values);
+  const newer = lineThrough(timesMs.slice(0, half), values.slice(0, half));
+  if (whole.explained < EXPLAINED_MIN || whole.perHour * newer.perHour <= 0) return 0;
+  return Math.abs(newer.perHour) < Math.abs(whole.perHour) ? newer.perHour : whole.perHour;
+}
+
+/** Fits a straight line by the method of least squares. */
+function lineThrough(timesMs: readonly number[], values: readonly number[]): { perHour: number; explained: number } {
   const mean = (all: readonly number[]): number => all.reduce((sum, one) => sum + one, 0) / all.length;
   const [middleMs, middle] = [mean(timesMs), mean(values)];
   let [together, ofTimes, ofValues] = [0, 0, 0];
@@ -19,8 +31,8 @@ export function trendOf({ timesMs, numbers }: Samples, name: string): number | u
     ofTimes += hours * hours;
     ofValues += off * off;
   }
-  if (ofValues === 0 || (together * together) / (ofTimes * ofValues) < EXPLAINED_MIN) return 0;
-  return Math.round(together / ofTimes);
+  const explained = ofValues === 0 ? 0 : (together * together) / (ofTimes * ofValues);
+  return { perHour: Math.round(together / ofTimes), explained };
 }
 
 /** Returns the time until nothing of `left` remains. Undefined if it does not shrink. */
