@@ -55,11 +55,13 @@ it('a dead-letter queue may have only those further messages that were rejected 
   const source = turn({ op: 'queue.declare', queue: 'q', args: { 'x-dead-letter-routing-key': ['S', 'dead'] } });
   const declare = turn({ op: 'queue.declare', queue: 'dead' });
   const remove = turn({ op: 'queue.delete', queue: '' });
+  const get = turn({ op: 'basic.get', queue: 'q' });
   const reject = turn({ op: 'basic.reject', tag: 'last' });
   const counted = (messages: number): Step => ({ op: 'queue.declare-ok', messages });
   const rowWith = (messages: number, ...between: Turn[]) =>
     rowAfter([source, declare, ...between, declare], declare.step, counted(0), counted(messages));
-  expect(rowWith(1, remove, reject)).toBe('dead letters without a route');
-  expect(rowWith(2, remove, reject)).toBeUndefined();
-  expect(rowWith(1, reject, remove)).toBeUndefined();
+  expect(rowWith(1, get, remove, reject)).toBe('dead letters without a route');
+  expect(rowWith(2, get, remove, reject)).toBeUndefined();
+  expect(rowWith(1, remove, reject)).toBeUndefined();
+  expect(rowWith(1, get, reject, remove)).toBeUndefined();
 });

@@ -168,11 +168,15 @@ function extraMessages({ rabbit, warren }: Difference): number {
   return count(warren) - count(rabbit);
 }
 
-/** Whether a dead-letter queue has more messages at Warren, at most one for each rejection while that queue was deleted. */
+/** Whether Warren counts more messages in a dead-letter queue, at most one for each rejection while that queue was deleted. */
 function keepsUnroutableDeadLetters(difference: Difference): boolean {
   const { steps, earlier } = difference;
   const target = steps.at(-1)!.queue;
-  if (!target || !steps.some(({ args }) => args?.['x-dead-letter-routing-key']?.[1] === target)) return false;
+  if (!target || messagesIn(difference.warren).length > 0 || shows(steps, /at-most-once/)) return false;
+  const sources = steps.filter(({ args }) => args?.['x-dead-letter-routing-key']?.[1] === target);
+  const reads = steps.filter(
+    ({ op, queue }) => /^basic\.(get|consume)$/.test(op) && sources.some(one => one.queue === queue),
+  );
   let [isDeleted, rejections] = [false, 0];
   for (const [index, { step, rabbit }] of earlier.entries()) {
     if (shows(rabbit, /\.close"/)) continue;
@@ -180,7 +184,8 @@ function keepsUnroutableDeadLetters(difference: Difference): boolean {
     const queue =
       step.queue || steps.slice(0, index + 1).findLast(one => one.op === 'queue.declare' && isOn(one, step))?.queue;
     if (queue === target && /^queue\.(declare|delete)$/.test(step.op)) isDeleted = step.op === 'queue.delete';
-    if (isDeleted && /^basic\.(nack|reject)$/.test(step.op) && !step.requeue) rejections++;
+    const rejects = /^basic\.(nack|reject)$/.test(step.op) && !step.requeue;
+    if (isDeleted && rejects && reads.some(read => isOn(read, step))) rejections++;
   }
   const extra = extraMessages(difference);
   return extra > 0 && extra <= rejections;
