@@ -38,6 +38,28 @@ it('a lower priority may be served only if the prefetch of the channel was used 
   expect(rowWith(turn({ op: 'basic.ack', tag: 'first' }))).toBeUndefined();
 });
 
+it('a consumer of another channel may be served only if it has room, and a prefetch was used up', () => {
+  const rowWith = (count: number, priority: number, ...before: Turn[]) =>
+    rowAfter(
+      [
+        turn({ op: 'basic.qos', count, global: true }),
+        consume('here'),
+        ...before,
+        turn({ ...consume('there', priority).step, on: 1 }),
+        turn(PUBLISH, delivery('here', 1)),
+        turn(PUBLISH, { ...delivery('there', 1), on: 1 }),
+      ],
+      { op: 'basic.reject', tag: 'last', requeue: true },
+      delivery('here', 2),
+      { ...delivery('there', 2), on: 1 },
+    );
+  expect(rowWith(1, 0)).toMatch(/^the consumer that gets the next message/);
+  expect(rowWith(2, 0)).toBeUndefined();
+  expect(rowWith(1, -1)).toBeUndefined();
+  for (const global of [false, true])
+    expect(rowWith(1, 0, turn({ on: 1, op: 'basic.qos', count: 1, global }))).toBeUndefined();
+});
+
 it('only RabbitMQ may prefer a consumer for the tag of a cancelled one', () => {
   const earlier = [
     turn({ op: 'queue.declare', queue: 'q', args: { 'x-queue-type': ['S', 'quorum'] } }),

@@ -281,21 +281,33 @@ function heldMax({ earlier }: Difference, consume: Step): number {
   return most;
 }
 
-/** Whether a channel has held as many messages as its prefetch allows, and Warren serves its consumer with a lower priority. */
+const globalPrefetchOf = ({ steps }: Difference, consume: Step): number =>
+  Number(steps.findLast(step => step.op === 'basic.qos' && step.global && isOn(step, consume))?.count ?? 0);
+
+/** Whether the last step is on a consumer's channel, which has held as many messages as its prefetch (`global`) allows. */
+function hasUsedUpChannel(difference: Difference, consume: Step): boolean {
+  const count = globalPrefetchOf(difference, consume);
+  return isOn(consume, difference.steps.at(-1)!) && count > 0 && heldMax(difference, consume) >= count;
+}
+
+/** Whether a channel has used up its prefetch, and Warren serves its consumer with a lower priority. */
 function choosesLowerPriority(difference: Difference): boolean {
   const [a, b] = otherConsumers(difference) ?? [];
   if (a === undefined || b === undefined || priorityOf(a) <= priorityOf(b) || roomOf(difference, b) <= 0) return false;
-  const { steps } = difference;
-  const count = Number(steps.findLast(step => step.op === 'basic.qos' && step.global && isOn(step, a))?.count);
-  return isOn(a, b) && isOn(a, steps.at(-1)!) && count > 0 && heldMax(difference, a) >= count;
+  return isOn(a, b) && hasUsedUpChannel(difference, a);
 }
 
-/** Whether Warren gives the same message to another consumer of the same priority, which needs no prefetch or has just requeued it. */
+/**
+ * Whether Warren gives the same message to another consumer of the same priority. That consumer needs no prefetch, has room while the
+ * channel of RabbitMQ's consumer was full, or has just requeued the message.
+ */
 function choosesOtherConsumer(difference: Difference): boolean {
   const { steps, warren } = difference;
   const [a, b] = otherConsumers(difference) ?? [];
   if (a === undefined || b === undefined || warren.length !== 1 || priorityOf(a) !== priorityOf(b)) return false;
   if (b.noAck) return shows(steps, GLOBAL_PREFETCH);
+  const hasRoom = roomOf(difference, b) > 0 && globalPrefetchOf(difference, b) === 0;
+  if (hasRoom && hasUsedUpChannel(difference, a)) return true;
   const { requeue, on = 0 } = steps.at(-1)!;
   const hasRequeuedIt =
     requeue === true && on === warren[0]!.on && deliveryOf(difference, warren[0]!)?.consumer === b.consumer;
