@@ -38,26 +38,33 @@ it('a lower priority may be served only if the prefetch of the channel was used 
   expect(rowWith(turn({ op: 'basic.ack', tag: 'first' }))).toBeUndefined();
 });
 
-it('a consumer of another channel may be served only if it has room, and a prefetch was used up', () => {
-  const rowWith = (count: number, priority: number, ...before: Turn[]) =>
+it('a consumer of another channel may be served only if it has room, and a prefetch is used up', () => {
+  const qos = (count: number, on = 0, global = true): Turn => turn({ on, op: 'basic.qos', count, global });
+  const got = (tag: number, consumer = 'here'): Turn => turn(PUBLISH, delivery(consumer, tag));
+  const here = consume('here');
+  const ack = turn({ op: 'basic.ack', tag: 'first' });
+  const rowWith = (before: Turn[], priority = 0) =>
     rowAfter(
       [
-        turn({ op: 'basic.qos', count, global: true }),
-        consume('here'),
         ...before,
         turn({ ...consume('there', priority).step, on: 1 }),
-        turn(PUBLISH, delivery('here', 1)),
         turn(PUBLISH, { ...delivery('there', 1), on: 1 }),
       ],
       { op: 'basic.reject', tag: 'last', requeue: true },
-      delivery('here', 2),
+      delivery('here', 3),
       { ...delivery('there', 2), on: 1 },
     );
-  expect(rowWith(1, 0)).toMatch(/^the consumer that gets the next message/);
-  expect(rowWith(2, 0)).toBeUndefined();
-  expect(rowWith(1, -1)).toBeUndefined();
-  for (const global of [false, true])
-    expect(rowWith(1, 0, turn({ on: 1, op: 'basic.qos', count: 1, global }))).toBeUndefined();
+  const full = [qos(1), here, got(1)];
+  expect(rowWith(full)).toMatch(/^the consumer that gets the next message/);
+  expect(rowWith([here, got(1), qos(1)])).toBe(rowWith(full));
+  expect(rowWith(full, -1)).toBeUndefined();
+  expect(rowWith([...full, qos(1, 1)])).toBeUndefined();
+  expect(rowWith([...full, qos(1, 1, false)])).toBeUndefined();
+  expect(rowWith([qos(2), here, got(1), got(2), ack])).toBeUndefined();
+  expect(rowWith([here, got(1), got(2), ack, qos(2)])).toBeUndefined();
+  expect(rowWith([qos(1), turn({ op: 'channel.close' }), here, got(1)])).toBeUndefined();
+  const free = turn({ ...consume('free').step, noAck: true });
+  expect(rowWith([qos(2), free, here, got(1, 'free'), got(2)])).toBeUndefined();
 });
 
 it('only RabbitMQ may prefer a consumer for the tag of a cancelled one', () => {

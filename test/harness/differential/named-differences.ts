@@ -267,34 +267,32 @@ function choosesBesideReusedTag(difference: Difference): boolean {
   return isQuorum && (hasTagOfHolder(difference, a) || isPassedOver);
 }
 
-/** The largest number of messages that a consumer's channel has held at once, since it was opened. */
-function heldMax({ earlier }: Difference, consume: Step): number {
+/** For each earlier step since a consumer's channel was opened: whether the channel's prefetch (`global`) was used up afterwards. */
+function usedUpAfterSteps({ earlier }: Difference, consume: Step): boolean[] {
+  const ends = ({ step, warren }: Turn): boolean =>
+    [step, ...warren].some(one => isOn(one, consume) && /\.close$|^disconnect$/.test(one.op));
+  const consumes: Step[] = [];
   let held: number[] = [];
-  let most = 0;
-  for (const { step, warren } of earlier) {
-    if (isOn(step, consume)) held = step.op.startsWith('basic.recover') ? [] : heldAfter(step, held);
-    for (const { tag } of messagesIn(warren).filter(one => isOn(one, consume))) {
-      if (tag === 1) [held, most] = [[], 0];
-      most = Math.max(most, held.push(tag as number));
+  let count = 0;
+  return earlier.slice(earlier.findLastIndex(ends) + 1).map(({ step, warren }) => {
+    if (isOn(step, consume)) {
+      held = step.op.startsWith('basic.recover') ? [] : heldAfter(step, held);
+      if (step.op === 'basic.qos' && step.global) count = Number(step.count);
+      if (step.op === 'basic.consume') consumes.push(step);
     }
-  }
-  return most;
-}
-
-const globalPrefetchOf = ({ steps }: Difference, consume: Step): number =>
-  Number(steps.findLast(step => step.op === 'basic.qos' && step.global && isOn(step, consume))?.count ?? 0);
-
-/** Whether the last step is on a consumer's channel, which has held as many messages as its prefetch (`global`) allows. */
-function hasUsedUpChannel(difference: Difference, consume: Step): boolean {
-  const count = globalPrefetchOf(difference, consume);
-  return isOn(consume, difference.steps.at(-1)!) && count > 0 && heldMax(difference, consume) >= count;
+    for (const message of messagesIn(warren).filter(one => isOn(one, consume))) {
+      if (message.tag === 1) held = [];
+      if (!(consumes.findLast(isOf(message)) ?? step).noAck) held.push(message.tag as number);
+    }
+    return count > 0 && held.length >= count;
+  });
 }
 
 /** Whether a channel has used up its prefetch, and Warren serves its consumer with a lower priority. */
 function choosesLowerPriority(difference: Difference): boolean {
   const [a, b] = otherConsumers(difference) ?? [];
   if (a === undefined || b === undefined || priorityOf(a) <= priorityOf(b) || roomOf(difference, b) <= 0) return false;
-  return isOn(a, b) && hasUsedUpChannel(difference, a);
+  return isOn(a, b) && isOn(a, difference.steps.at(-1)!) && usedUpAfterSteps(difference, a).includes(true);
 }
 
 /**
@@ -306,8 +304,8 @@ function choosesOtherConsumer(difference: Difference): boolean {
   const [a, b] = otherConsumers(difference) ?? [];
   if (a === undefined || b === undefined || warren.length !== 1 || priorityOf(a) !== priorityOf(b)) return false;
   if (b.noAck) return shows(steps, GLOBAL_PREFETCH);
-  const hasRoom = roomOf(difference, b) > 0 && globalPrefetchOf(difference, b) === 0;
-  if (hasRoom && hasUsedUpChannel(difference, a)) return true;
+  const hasRoom = roomOf(difference, b) > 0 && !usedUpAfterSteps(difference, b).at(-1);
+  if (hasRoom && isOn(a, steps.at(-1)!) && usedUpAfterSteps(difference, a).at(-1)) return true;
   const { requeue, on = 0 } = steps.at(-1)!;
   const hasRequeuedIt =
     requeue === true && on === warren[0]!.on && deliveryOf(difference, warren[0]!)?.consumer === b.consumer;
