@@ -1,6 +1,6 @@
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
-import { UNUSED } from '../../queue/rules/queue-counts.ts';
+import { UNUSED } from '../../queue/rules/managing/queue-counts.ts';
 import type { ConsumerAddress, Holders } from './holders.ts';
 
 /** A queue whose circuit is open because all messages fail, or a client of the queue whose messages fail while those of other clients succeed. */

@@ -8,7 +8,7 @@ import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
-import { withShiftedTimes } from '../../queue/rules/remembered-ids.ts';
+import { withShiftedTimes } from '../../queue/rules/moving/remembered-ids.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { LeaderAnswers, Received } from './ask-leader.ts';
 import { AFTER_ALL } from './ask-partitions.ts';

@@ -1,6 +1,6 @@
 import type { QueueNumbers, QueueRates, QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import type { NodeId, QueueId } from '../../lib/ids.ts';
-import { UNUSED } from '../../queue/rules/queue-counts.ts';
+import { UNUSED } from '../../queue/rules/managing/queue-counts.ts';
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../rows/queue-numbers.ts';
 
 type Names = readonly (keyof QueueNumbers)[];

@@ -1,7 +1,7 @@
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { mergeByKey } from '../../lib/maps.ts';
-import type { ReleaseCounts } from '../../queue/rules/needed-releases.ts';
+import type { ReleaseCounts } from '../../queue/rules/waiting/needed-releases.ts';
 
 /** Messages that need a release which no worker has. */
 interface Waiting {

@@ -1,6 +1,6 @@
 import type { ClientWait } from '../../broker/session/credit/partition-credit.ts';
 import type { ConsumerAddress } from '../../queue/commands/effects.ts';
-import type { QueueWait } from '../../queue/rules/gate.ts';
+import type { QueueWait } from '../../queue/rules/delivering/gate.ts';
 import type { IdleConsumer, IdleReason, WaitingMessages, WaitReason } from '../../queue/views/explain.ts';
 
 export type { ConsumerAddress, IdleConsumer, IdleReason, WaitingMessages };

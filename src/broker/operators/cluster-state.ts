@@ -1,4 +1,4 @@
-import type { MessageCounts } from '../../queue/rules/queue-counts.ts';
+import type { MessageCounts } from '../../queue/rules/managing/queue-counts.ts';
 import type { NodeFacts } from './node-facts.ts';
 import type { FoundProblem } from './problem.ts';
 import type { Samples } from './samples.ts';

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../lib/ids.ts';
-import type { QueueCounts } from '../../queue/rules/queue-counts.ts';
+import type { QueueCounts } from '../../queue/rules/managing/queue-counts.ts';
 import type { QueueEndings, QueueTraffic } from '../../queue/views/shard-view.ts';
 
 /** Rates per second, averaged over the last seconds. */

@@ -1,5 +1,5 @@
 import type { MessageStatus, SavedProgress } from '../../queue/commands/message-status.ts';
-import type { PastAttempt } from '../../queue/rules/failures.ts';
+import type { PastAttempt } from '../../queue/rules/failing/failures.ts';
 import type { QueuePosition } from '../../queue/views/browse.ts';
 import type { MessageSearch } from './message-search.ts';
 import type { MessageResult } from './message-status.ts';

@@ -6,7 +6,7 @@ import { shardsAfter } from '../../broker/topology/queue-partitions.ts';
 import { assert } from '../../lib/assert.ts';
 import type { GroupId, LogIndex, QueueId } from '../../lib/ids.ts';
 import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts';
-import { moveNumberOf } from '../../queue/rules/moving.ts';
+import { moveNumberOf } from '../../queue/rules/moving/moving.ts';
 import type { Departure, LeftPartition } from '../../queue/state/departures.ts';
 import type { PartitionEnd } from '../shard/shard-departures.ts';
 import { endPartition, moveQueue, type PlacementChange } from './metadata-commands.ts';

@@ -1,7 +1,7 @@
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import type { ShardEffects } from '../../queue/commands/effects.ts';
-import type { LimitUse } from '../../queue/rules/permits.ts';
+import type { LimitUse } from '../../queue/rules/delivering/permits.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 
 /** What queues of one home use of their shared limits. */

@@ -1,5 +1,5 @@
 import type { SampleRange, Samples } from '../../broker/operators/samples.ts';
-import type { MessageCounts } from '../../queue/rules/queue-counts.ts';
+import type { MessageCounts } from '../../queue/rules/managing/queue-counts.ts';
 import type { QueueTraffic } from '../../queue/views/shard-view.ts';
 
 export interface QueueSample extends QueueTraffic, MessageCounts {

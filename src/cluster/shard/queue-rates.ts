@@ -3,7 +3,7 @@ import type { SampleRange, Samples } from '../../broker/operators/samples.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
-import { UNUSED } from '../../queue/rules/queue-counts.ts';
+import { UNUSED } from '../../queue/rules/managing/queue-counts.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { QueueSample } from './queue-curve.ts';
 import { FIELDS, QueueSamples, type SamplesPage } from './queue-samples.ts';

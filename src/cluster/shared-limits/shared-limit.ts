@@ -1,5 +1,5 @@
 import type { SharedLimitValues } from '../../broker/policies/shared-limits.ts';
-import type { LimitUse } from '../../queue/rules/permits.ts';
+import type { LimitUse } from '../../queue/rules/delivering/permits.ts';
 import { Pace } from '../../queue/state/pace.ts';
 import { Wish } from '../../queue/state/permits.ts';
 

@@ -27,7 +27,7 @@ export class ArrivingMessage {
   notBeforeMs = 0;
   /** Replaces `notBeforeMs` in some queues. */
   notBeforeIn: ReadonlyMap<QueueId, number> | undefined = undefined;
-  /** The message counts as arriving only when it is due: see `rules/deferred-messages.ts`. */
+  /** The message counts as arriving only when it is due: see `rules/waiting/deferred-messages.ts`. */
   isDeferred = false;
   /** The ids by which queues deduplicate. */
   ids: readonly PublishId[] | undefined = undefined;

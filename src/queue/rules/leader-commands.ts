@@ -2,16 +2,16 @@ import { assert } from '../../lib/assert.ts';
 import type { Incarnation, NodeId } from '../../lib/ids.ts';
 import type { Command, CommandOf } from '../commands/command-table.ts';
 import type { ShardState } from '../state/shard-state.ts';
-import { changeSettings } from './change-settings.ts';
-import { deadLettersDone, setDeadLettersAside } from './dead-letters.ts';
-import { keepQueues, pruneTombstones } from './deletion.ts';
-import { dropUpload } from './enqueue.ts';
-import { raiseVersion } from './expiry-tracking.ts';
-import { cutHistories } from './history.ts';
-import { depart, departed, endPartition } from './moving.ts';
-import { deliveredLate } from './pace.ts';
-import { deleteQueueIf } from './queue-commands.ts';
-import { closeConsumer, closeSession } from './settlement.ts';
+import { dropUpload } from './arriving/enqueue.ts';
+import { deliveredLate } from './delivering/pace.ts';
+import { deadLettersDone, setDeadLettersAside } from './leaving/dead-letters.ts';
+import { raiseVersion } from './leaving/expiry-tracking.ts';
+import { changeSettings } from './managing/change-settings.ts';
+import { keepQueues, pruneTombstones } from './managing/deletion.ts';
+import { deleteQueueIf } from './managing/queue-commands.ts';
+import { depart, departed, endPartition } from './moving/moving.ts';
+import { cutHistories } from './remembering/history.ts';
+import { closeConsumer, closeSession } from './settling/settlement.ts';
 
 /** Executes a command that only the shard's leader proposes. It has no client session, and its results are in the effects. */
 export function applyLeaderCommand(state: ShardState, command: Command): void {

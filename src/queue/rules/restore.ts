@@ -31,15 +31,15 @@ import { type KnownRepeats, QueueState } from '../state/queue-state.ts';
 import { QueueTotals } from '../state/queue-totals.ts';
 import type { ReadyList } from '../state/ready-list.ts';
 import { ShardState } from '../state/shard-state.ts';
-import { restoreIds } from './deduplication.ts';
-import { restoreExpiries } from './expiry-tracking.ts';
-import { restoreFailures } from './failures.ts';
-import { restoreHeldMessageGroups } from './held-message-groups.ts';
-import { restoreMessageGroups } from './message-groups.ts';
+import { restoreIds } from './arriving/deduplication.ts';
+import { joinSingleActive } from './delivering/single-active.ts';
+import { restoreFailures } from './failing/failures.ts';
+import { restoreExpiries } from './leaving/expiry-tracking.ts';
+import { restoreHeldMessageGroups } from './moving/held-message-groups.ts';
+import { noteHolder } from './moving/partition-changes.ts';
 import { noteDeadline } from './next-deadline.ts';
-import { noteHolder } from './partition-changes.ts';
-import { joinSingleActive } from './single-active.ts';
-import { restoreTracking } from './tracking.ts';
+import { restoreTracking } from './remembering/tracking.ts';
+import { restoreMessageGroups } from './waiting/message-groups.ts';
 
 interface DecodedQueue {
   readonly queue: QueueState;

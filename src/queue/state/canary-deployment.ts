@@ -26,7 +26,7 @@ interface Comparison {
 const COMPARISON = ['failed', 'othersEnded', 'othersFailed', 'excess', 'variance'] as const;
 const newComparison = (): Comparison => ({ failed: 0, othersEnded: 0, othersFailed: 0, excess: 0, variance: 0 });
 
-/** What a queue knows of a release of its workers. Its rules are in `rules/canary.ts`. */
+/** What a queue knows of a release of its workers. Its rules are in `rules/failing/canary.ts`. */
 export interface CanaryRelease {
   /** Lower for releases that the queue has seen earlier. Not stored. */
   readonly place: number;

@@ -1,7 +1,7 @@
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { NEVER } from '../commands/shard-time.ts';
 
-/** The state of a queue's circuit breaker. The rules are in `rules/circuit-breaker.ts`. */
+/** The state of a queue's circuit breaker. The rules are in `rules/failing/circuit-breaker.ts`. */
 export class Circuit {
   /** Shard time at which the circuit opened. 0: it is not open. */
   openSinceMs = 0;

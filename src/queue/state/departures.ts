@@ -6,7 +6,7 @@ import { PageKind, StatePage } from '../pages/checkpoint-pages.ts';
 import type { RemovedName } from '../pages/tombstones.ts';
 
 const queue = number<QueueId>('u48');
-/** `state`: the complete state of the queue: see `rules/moving.ts`. */
+/** `state`: the complete state of the queue: see `rules/moving/moving.ts`. */
 const departure = record({ queue, to: number<GroupId>('u32'), state: block() });
 /** A queue that is moving to another shard. */
 export type Departure = ValueOf<typeof departure>;

@@ -11,7 +11,7 @@ const HAS_SINCE = 0x80;
 const HAS_ALL_KEPT = 0x40;
 const HAS_RETURNED = 0x20;
 
-/** The permits of a queue with a shared limit. The rules are in `rules/permits.ts`. */
+/** The permits of a queue with a shared limit. The rules are in `rules/delivering/permits.ts`. */
 export class Permits {
   /** The log entry with which the queue came to its limit or to this shard, and the totals began. 0: with its declaration. */
   since = 0;

@@ -45,7 +45,7 @@ interface SetRate {
 /** The size of a `SetRate` on the page, which is more than that of the `Isolation` after it. */
 const SET_RATE_BYTES = 24;
 
-/** The isolation of a queue's suspects. The rules are in `rules/isolation.ts`. */
+/** The isolation of a queue's suspects. The rules are in `rules/failing/isolation.ts`. */
 interface Isolation {
   /** Shard time at which it ends. */
   untilMs: number;

@@ -10,21 +10,21 @@ import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { LastPublish } from '../pages/known-publishes.ts';
 import type { Notes } from '../pages/notes.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
-import { lastFailure, type PastAttempt } from '../rules/failures.ts';
-import { groupsLeft } from '../rules/held-message-groups.ts';
-import { remainingContent } from '../rules/moving.ts';
+import { type LimitUse, limitUse } from '../rules/delivering/permits.ts';
+import { lastFailure, type PastAttempt } from '../rules/failing/failures.ts';
+import { queueCounts } from '../rules/managing/queue-counts.ts';
+import { groupsLeft } from '../rules/moving/held-message-groups.ts';
+import { remainingContent } from '../rules/moving/moving.ts';
+import { knownIds } from '../rules/moving/remembered-ids.ts';
+import { type KnownEndPage, knownEnds } from '../rules/remembering/remembered-ends.ts';
+import { failedAttempts, statusOf } from '../rules/remembering/tracking.ts';
 import {
   type MissingRelease,
   missingRelease,
   type ReleaseCounts,
   releasesOf,
   withoutRelease,
-} from '../rules/needed-releases.ts';
-import { type LimitUse, limitUse } from '../rules/permits.ts';
-import { queueCounts } from '../rules/queue-counts.ts';
-import { type KnownEndPage, knownEnds } from '../rules/remembered-ends.ts';
-import { knownIds } from '../rules/remembered-ids.ts';
-import { failedAttempts, statusOf } from '../rules/tracking.ts';
+} from '../rules/waiting/needed-releases.ts';
 import type { KnownIdPage } from '../state/id-window.ts';
 import type { MessageList } from '../state/message-list.ts';
 import type { QueueState } from '../state/queue-state.ts';

@@ -3,7 +3,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import { ATTEMPTS_MAX, ATTEMPTS_SHOWN_MAX, EARLIER_ENDS_SHOWN_MAX } from '../commands/limits.ts';
 import type { EarlierRecords } from '../commands/message-status.ts';
 import { NOT_FOUND } from '../pages/id-table.ts';
-import { failedAttempts, isLiving, statusOf } from '../rules/tracking.ts';
+import { failedAttempts, isLiving, statusOf } from '../rules/remembering/tracking.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
 /** The records about an id that `statusOf` and `failedAttempts` leave out, such as those of a job before it was sent back. */

@@ -2,11 +2,19 @@ import type { ConsumerAddress } from '../commands/effects.ts';
 import { hasGroup } from '../commands/group-number.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
-import { isHalfOpen } from '../rules/circuit-breaker.ts';
-import { nextPosition } from '../rules/delivery.ts';
-import { blockedReasonOf, breakerWait, KINDS, type QueueWait, takerWait, type Wait, waitFor } from '../rules/gate.ts';
-import { missingRelease, withoutRelease } from '../rules/needed-releases.ts';
-import { rateAllows } from '../rules/pace.ts';
+import { nextPosition } from '../rules/delivering/delivery.ts';
+import {
+  blockedReasonOf,
+  breakerWait,
+  KINDS,
+  type QueueWait,
+  takerWait,
+  type Wait,
+  waitFor,
+} from '../rules/delivering/gate.ts';
+import { rateAllows } from '../rules/delivering/pace.ts';
+import { isHalfOpen } from '../rules/failing/circuit-breaker.ts';
+import { missingRelease, withoutRelease } from '../rules/waiting/needed-releases.ts';
 import { consumersInOrder } from '../state/consumer-rings.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
 import { Wish } from '../state/permits.ts';

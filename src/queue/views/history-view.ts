@@ -2,9 +2,9 @@ import type { LogIndex } from '../../lib/ids.ts';
 import { queueOfHistory } from '../commands/histories.ts';
 import { STEP_SHARES } from '../commands/limits.ts';
 import { TimeOrder } from '../pages/time-order.ts';
-import { historiesIn } from '../rules/history.ts';
-import { entryOf, firstEntryOf } from '../rules/history-copies.ts';
-import { type HistoryCounts, historyCounts } from '../rules/queue-counts.ts';
+import { type HistoryCounts, historyCounts } from '../rules/managing/queue-counts.ts';
+import { historiesIn } from '../rules/remembering/history.ts';
+import { entryOf, firstEntryOf } from '../rules/remembering/history-copies.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
 const HOUR_MS = 60 * 60 * 1_000;

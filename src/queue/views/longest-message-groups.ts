@@ -2,7 +2,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { BodyReference, ConsumerAddress } from '../commands/effects.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
-import { isInMessageGroup } from '../rules/message-groups.ts';
+import { isInMessageGroup } from '../rules/waiting/message-groups.ts';
 import type { GroupedList } from '../state/grouped-list.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';

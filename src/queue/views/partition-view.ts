@@ -2,10 +2,10 @@ import type { QueueId } from '../../lib/ids.ts';
 import type { CommandOf, KnownId, SessionPosition } from '../commands/command-table.ts';
 import { HELD_GROUPS_MAX } from '../commands/limits.ts';
 import type { PartitionNumbers } from '../commands/partition-numbers.ts';
-import { hasManyDelayedGroups } from '../rules/delayed-groups.ts';
-import { hasAllCommands, remainingContent } from '../rules/moving.ts';
-import { encodeRepeats } from '../rules/partition-changes.ts';
-import { allIds } from '../rules/remembered-ids.ts';
+import { hasManyDelayedGroups } from '../rules/moving/delayed-groups.ts';
+import { hasAllCommands, remainingContent } from '../rules/moving/moving.ts';
+import { encodeRepeats } from '../rules/moving/partition-changes.ts';
+import { allIds } from '../rules/moving/remembered-ids.ts';
 import type { HeldMessageGroups } from '../state/queue-totals.ts';
 import type { ShardState } from '../state/shard-state.ts';
 

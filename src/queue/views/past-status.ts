@@ -5,8 +5,8 @@ import { PAST_ENDS_MAX } from '../commands/limits.ts';
 import type { MessageStatus } from '../commands/message-status.ts';
 import { type EndPage, REPLAYED } from '../pages/end-page.ts';
 import { NOT_FOUND } from '../pages/id-table.ts';
-import { arrivalMs, offsetOfCopy } from '../rules/history-copies.ts';
-import { earlierKey, isLiving, lastStatus, statusInQueue } from '../rules/tracking.ts';
+import { arrivalMs, offsetOfCopy } from '../rules/remembering/history-copies.ts';
+import { earlierKey, isLiving, lastStatus, statusInQueue } from '../rules/remembering/tracking.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 

@@ -1,5 +1,5 @@
 import { resultsId } from '../commands/histories.ts';
-import type { ShortWindow } from '../rules/deduplication.ts';
+import type { ShortWindow } from '../rules/arriving/deduplication.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
 /** The queues that forget ends or results before the time of `x-track`, because they have as many as `x-track-max` allows. */

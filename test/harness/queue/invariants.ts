@@ -6,7 +6,7 @@ import { historyId } from '../../../src/queue/commands/histories.ts';
 import { NEVER } from '../../../src/queue/commands/shard-time.ts';
 import { ReferenceState } from '../../../src/queue/pages/chunk-storage.ts';
 import { LARGE } from '../../../src/queue/pages/reference-chunks.ts';
-import { eachFailure } from '../../../src/queue/rules/failures.ts';
+import { eachFailure } from '../../../src/queue/rules/failing/failures.ts';
 import { deadlineMsOf, firstExpiryMs, heldUntilMs, mayExpire } from '../../../src/queue/rules/next-deadline.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import { consumersInOrder } from '../../../src/queue/state/consumer-rings.ts';

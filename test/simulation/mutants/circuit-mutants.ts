@@ -13,7 +13,7 @@ export const CIRCUIT_MUTANTS: readonly Mutant[] = [
   {
     name: 'circuit-counts-outage',
     breaks: 'the failures before the first probes of an outage count',
-    file: 'src/queue/rules/circuit-breaker.ts',
+    file: 'src/queue/rules/failing/circuit-breaker.ts',
     find: '    storage.pardonColumn()[slot] = storage.counts[slot]!;\n',
     replace: '',
     runsMax: 300,

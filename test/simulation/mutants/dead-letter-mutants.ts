@@ -5,7 +5,7 @@ export const DEAD_LETTER_MUTANTS: readonly Mutant[] = [
   {
     name: 'dead-letter-enters-twice',
     breaks: 'a dead letter that another leader has sent before enters its queue once more (R29)',
-    file: 'src/queue/rules/repeats.ts',
+    file: 'src/queue/rules/arriving/repeats.ts',
     find: 'if (!letters.has(repeatId.source, repeatId.number)) return undefined;',
     replace: 'if (repeatId.number > 0) return undefined;',
     runsMax: 300,
@@ -29,7 +29,7 @@ export const DEAD_LETTER_MUTANTS: readonly Mutant[] = [
   {
     name: 'lost-message-uncounted',
     breaks: 'a queue does not count what it gives up without a dead-letter exchange',
-    file: 'src/queue/rules/give-up.ts',
+    file: 'src/queue/rules/leaving/give-up.ts',
     find: 'totals.giveUp(reason);',
     replace: 'if (isKept) totals.giveUp(reason);',
     runsMax: 100,

@@ -13,7 +13,7 @@ export const DEDUPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'acknowledged-id-known',
     breaks: 'a queue that may have only one job of a kind at a time takes none after the first',
-    file: 'src/queue/rules/drop-reference.ts',
+    file: 'src/queue/rules/leaving/drop-reference.ts',
     find: 'if (ids !== undefined) forgetId(state, chunk, i);',
     replace: 'if (ids !== undefined && i > 0) forgetId(state, chunk, i);',
     runsMax: 400,
@@ -21,7 +21,7 @@ export const DEDUPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'last-change-not-awaited',
     breaks: 'two consumers have messages with the same id in a queue that keeps the last one',
-    file: 'src/queue/rules/waiting.ts',
+    file: 'src/queue/rules/waiting/waiting.ts',
     find: 'if (queuedIds?.isFollower(chunk.positionAt(i)) === true) return NEVER;',
     replace: '',
     runsMax: 400,
@@ -29,7 +29,7 @@ export const DEDUPLICATION_MUTANTS: readonly Mutant[] = [
   {
     name: 'last-change-forgotten',
     breaks: 'a change that comes while a consumer has the earlier one is never delivered',
-    file: 'src/queue/rules/waiting.ts',
+    file: 'src/queue/rules/waiting/waiting.ts',
     find: 'if (follower !== undefined) takeTurnOf(state, queue!, follower);',
     replace: '',
     runsMax: 400,

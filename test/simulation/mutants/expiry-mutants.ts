@@ -23,7 +23,7 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
   {
     name: 'expired-handed-out',
     breaks: 'a message whose time was over when it came back is handed out again',
-    file: 'src/queue/rules/checkout.ts',
+    file: 'src/queue/rules/delivering/checkout.ts',
     find: 'const isReady = hasReady(state, queue);',
     replace: 'const isReady = queue.messages.ready > 0;',
     runsMax: 200,

@@ -22,7 +22,7 @@ export const FAILURE_MUTANTS: readonly Mutant[] = [
     name: 'orderly-end-fails-all',
     breaks:
       'a consumer that ends in an orderly manner fails all messages that it has, not only the one that it has had longest',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: '    if (work.how === Settlement.ended) work.how = Settlement.spared;\n',
     replace: '',
     runsMax: 300,

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts';
 
-const GATE = 'src/queue/rules/gate.ts';
+const GATE = 'src/queue/rules/delivering/gate.ts';
 
 /** By default, a build in which a condition of the gate is never true. */
 const without = (name: string, breaks: string, find: string, more: Partial<Mutant> = {}): Mutant => ({
@@ -35,14 +35,14 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   without('ignores-moved-groups', 'a job overtakes those of its group in the former shard', 'queue.isShut'),
   without('ignores-moved-consumers', 'a moved queue does not wait for its consumers', 'queue.waitsUntilMs > WAIT_OVER'),
   without('ignores-moved-rate', 'both shards of a moved queue deliver at its rate', 'leftFor(queue, getter) > 0', {
-    file: 'src/queue/rules/consumer-commands.ts',
+    file: 'src/queue/rules/delivering/consumer-commands.ts',
   }),
   without(
     'consumer-ignores-regrouping',
     'consumers get jobs while their queue lines up its groups',
     'queue.isRegrouping',
     {
-      file: 'src/queue/rules/checkout.ts',
+      file: 'src/queue/rules/delivering/checkout.ts',
       // Jobs that need a release have no order at this time, so that the search for the first one would not end.
       replace: 'queue.isRegrouping && queue.messages.reserved > 0',
       also: [REGROUPING],
@@ -53,7 +53,7 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     'a worker that polls gets jobs while its queue lines up its groups',
     "if (queue.isRegrouping) return 'late';",
     {
-      file: 'src/queue/rules/consumer-commands.ts',
+      file: 'src/queue/rules/delivering/consumer-commands.ts',
       replace: '',
       also: [REGROUPING],
     },
@@ -63,7 +63,7 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     'a second job of a group is delivered',
     'queue.grouped !== undefined || queue.queuedIds !== undefined',
     {
-      file: 'src/queue/rules/enqueue.ts',
+      file: 'src/queue/rules/arriving/enqueue.ts',
     },
   ),
   without('ignores-pause', 'a paused queue delivers', 'queue.pausedMs !== undefined'),

@@ -5,7 +5,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
   {
     name: 'message-missing-in-history',
     breaks: 'now and then a message is in a queue and not in its history',
-    file: 'src/queue/rules/enqueue.ts',
+    file: 'src/queue/rules/arriving/enqueue.ts',
     find: 'if (queue.history !== undefined) {',
     replace: 'if (queue.history !== undefined && length % 7 > 0) {',
     runsMax: 60,
@@ -13,7 +13,7 @@ export const HISTORY_MUTANTS: readonly Mutant[] = [
   {
     name: 'ended-history-goes-on',
     breaks: 'what comes after the end of a history is in it',
-    file: 'src/queue/rules/history.ts',
+    file: 'src/queue/rules/remembering/history.ts',
     find: 'queue.history = undefined;',
     replace: 'queue.history = history;',
     runsMax: 400,

@@ -1,6 +1,6 @@
 import type { Mutant } from './mutant.ts';
 
-const CIRCUIT = 'src/queue/rules/circuit-breaker.ts';
+const CIRCUIT = 'src/queue/rules/failing/circuit-breaker.ts';
 const runsMax = 400;
 
 /** Good jobs are given up for bad ones, or wait for them. */
@@ -8,7 +8,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: 'many-suspects-out',
     breaks: 'the consumers of one process hold several isolated jobs of a queue',
-    file: 'src/queue/rules/isolation.ts',
+    file: 'src/queue/rules/failing/isolation.ts',
     find: 'isolation.holder !== 0',
     replace: 'false',
     also: [
@@ -27,7 +27,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: 'drop-head-keeps-backlog',
     breaks: 'a full queue drops new jobs, and keeps those that wait for their group',
-    file: 'src/queue/rules/length-limit.ts',
+    file: 'src/queue/rules/arriving/length-limit.ts',
     find: '(difference || ready - behind) < 0',
     replace: 'true',
     runsMax,
@@ -35,7 +35,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: 'deferred-job-holds-up-group',
     breaks: "a reminder for tomorrow holds up its customer's jobs of today",
-    file: 'src/queue/rules/enqueue.ts',
+    file: 'src/queue/rules/arriving/enqueue.ts',
     find: 'if (isDeferred && notBeforeMs > state.timeMs)',
     replace: 'if (false)',
     runsMax,
@@ -59,7 +59,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: 'probes-for-oldest-consumer',
     breaks: 'a broken worker gets all probes while the others connect again',
-    file: 'src/queue/rules/checkout.ts',
+    file: 'src/queue/rules/delivering/checkout.ts',
     find: 'probes % Math.max(1, able.length)',
     replace: '0',
     runsMax,
@@ -67,7 +67,7 @@ export const JOB_MUTANTS: readonly Mutant[] = [
   {
     name: 'acknowledged-failure-succeeds',
     breaks: 'an acknowledgement after a reason counts as a success',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: 'failure === undefined ? told : Settlement.failed',
     replace: 'told',
     runsMax,

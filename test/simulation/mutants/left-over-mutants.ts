@@ -5,7 +5,7 @@ export const LEFT_OVER_MUTANTS: readonly Mutant[] = [
   {
     name: 'left-over-settlement-overtaken',
     breaks: 'a consumer is closed before its settlements that were left over: what was settled comes again',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: 'state.pending.returns.push(work);',
     replace:
       "if (work.kind === 'close') state.pending.returns.unshift(work);\n  else state.pending.returns.push(work);",

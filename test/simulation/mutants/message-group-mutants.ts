@@ -5,7 +5,7 @@ export const GROUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'group-out-twice',
     breaks: 'of one group one message is out at a time',
-    file: 'src/queue/rules/waiting.ts',
+    file: 'src/queue/rules/waiting/waiting.ts',
     find: '  return grouped.isFront(chunk, i) ?',
     replace: '  return grouped.isFront(chunk, i) || i % 5 === 4 ?',
     runsMax: 400,
@@ -21,7 +21,7 @@ export const GROUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'group-out-too-often',
     breaks: 'of one group no more messages are out at a time than its queue allows',
-    file: 'src/queue/rules/message-group-turns.ts',
+    file: 'src/queue/rules/waiting/message-group-turns.ts',
     find: '  if (!wasOut) turns.handedOut(turn, chunk.positionAt(i));',
     replace: '  if (!wasOut) turns.handedOut(turn, chunk.positionAt(i));\n  if (turn.out === 2) turn.out--;',
     runsMax: 400,
@@ -53,7 +53,7 @@ export const GROUP_MUTANTS: readonly Mutant[] = [
   {
     name: 'late-messages-not-counted',
     breaks: 'the rate of a queue counts from when a message has left',
-    file: 'src/queue/rules/pace.ts',
+    file: 'src/queue/rules/delivering/pace.ts',
     find: 'if (config.rate !== undefined) pace.nextMs += byMs;',
     replace: '',
     runsMax: 400,

@@ -100,7 +100,7 @@ export const SHELL_MUTANTS: readonly Mutant[] = [
   {
     name: 'held-group-forgotten',
     breaks: 'a queue that has moved delivers messages of a group that has earlier ones in the old shard (R33)',
-    file: 'src/queue/rules/held-message-groups.ts',
+    file: 'src/queue/rules/moving/held-message-groups.ts',
     find: 'grouped.heldGroups = known.length < lists.length ? undefined : new Set(known.flat());',
     replace: 'grouped.heldGroups = known.length < lists.length ? undefined : new Set();',
     runsMax: 12,
@@ -156,7 +156,7 @@ export const LIMIT_MUTANTS: readonly Mutant[] = [
   {
     name: 'permit-of-earlier-term-counts',
     breaks: 'a shard accepts permits of a node that no longer keeps the limits (R36)',
-    file: 'src/queue/rules/permits.ts',
+    file: 'src/queue/rules/delivering/permits.ts',
     find: 'if (term < state.permitTerm) {',
     replace: 'if (term < 0) {',
     runsMax: 20,
@@ -219,7 +219,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'queue-moves-past-publishes',
     breaks: 'a queue leaves its shard while nodes have publishes to it under way (R33)',
-    file: 'src/queue/rules/moving.ts',
+    file: 'src/queue/rules/moving/moving.ts',
     find: "return hasAllCommands(state, sessions) ? undefined : 'publishes';",
     replace: "return !hasAllCommands(state, sessions) && sessions.length < 0 ? 'publishes' : undefined;",
     runsMax: 100,
@@ -275,7 +275,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'moved-queue-forgets-ids',
     breaks: 'a queue that has moved does not know the ids of earlier messages (R33)',
-    file: 'src/queue/rules/moving.ts',
+    file: 'src/queue/rules/moving/moving.ts',
     find: 'ids: allIds(state, queue.id, MOVED_STATE_BYTES_MAX / ID_BYTES),',
     replace: 'ids: allIds(state, queue.id, MOVED_STATE_BYTES_MAX / ID_BYTES).slice(0, 0),',
     runsMax: 20,
@@ -283,7 +283,7 @@ export const MOVE_MUTANTS: readonly Mutant[] = [
   {
     name: 'late-command-brings-queue-back',
     breaks: 'a late command creates a queue again in the shard that it has left (R33)',
-    file: 'src/queue/rules/queue-commands.ts',
+    file: 'src/queue/rules/managing/queue-commands.ts',
     find: "if (departures.has(command.queue)) return { kind: 'moving' };",
     replace: '',
     runsMax: 100,

@@ -21,7 +21,7 @@ export const SETTINGS_MUTANTS: readonly Mutant[] = [
   {
     name: 'urgent-message-dropped',
     breaks: 'a queue that is too long drops a message of the highest priority',
-    file: 'src/queue/rules/length-limit.ts',
+    file: 'src/queue/rules/arriving/length-limit.ts',
     find: ': messages.leastWanted;',
     replace: ': messages.firstReady;',
     runsMax: 800,
@@ -29,7 +29,7 @@ export const SETTINGS_MUTANTS: readonly Mutant[] = [
   {
     name: 'older-settings-win',
     breaks: 'settings that arrive late replace newer ones',
-    file: 'src/queue/rules/change-settings.ts',
+    file: 'src/queue/rules/managing/change-settings.ts',
     find: 'if (revision <= (config.revision ?? 0)) return;',
     replace: 'if (revision === (config.revision ?? 0)) return;',
     runsMax: 300,

@@ -5,7 +5,7 @@ export const STREAM_MUTANTS: readonly Mutant[] = [
   {
     name: 'reader-passed-over',
     breaks: 'now and then a reader does not get a message that the stream has',
-    file: 'src/queue/rules/delivery.ts',
+    file: 'src/queue/rules/delivering/delivery.ts',
     find: 'consumer.cursor = position + 1;',
     replace: 'consumer.cursor = position + (position % 7 === 3 ? 2 : 1);',
     runsMax: 300,
@@ -21,7 +21,7 @@ export const STREAM_MUTANTS: readonly Mutant[] = [
   {
     name: 'held-message-dropped',
     breaks: 'what a reader holds is gone when the stream has dropped it: a new leader cannot send it again (R25)',
-    file: 'src/queue/rules/drop-reference.ts',
+    file: 'src/queue/rules/leaving/drop-reference.ts',
     find: 'if (!queue.messages.isShared(chunk, i)) {',
     replace: 'if (!queue.messages.isShared(chunk, i) || chunk.alive === 3) {',
     runsMax: 200,
@@ -29,7 +29,7 @@ export const STREAM_MUTANTS: readonly Mutant[] = [
   {
     name: 'dropped-message-kept-for-ever',
     breaks: 'what the stream has dropped stays on disk when its last reader lets go (R13)',
-    file: 'src/queue/rules/drop-reference.ts',
+    file: 'src/queue/rules/leaving/drop-reference.ts',
     find: 'if (counts[i]! > 0 || states[i] !== ReferenceState.checkedOut) return;',
     replace: 'if (counts[i]! >= 0 || states[i] !== ReferenceState.checkedOut) return;',
     runsMax: 300,

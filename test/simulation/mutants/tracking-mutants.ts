@@ -21,7 +21,7 @@ export const TRACKING_MUTANTS: readonly Mutant[] = [
   {
     name: 'returned-message-done',
     breaks: 'a message that its consumer has rejected is done',
-    file: 'src/queue/rules/give-up.ts',
+    file: 'src/queue/rules/leaving/give-up.ts',
     find: 'noteEnd(state, queue, chunk, i, reason, attempt,',
     replace: "noteEnd(state, queue, chunk, i, 'done', attempt,",
     runsMax: 400,
@@ -37,7 +37,7 @@ export const TRACKING_MUTANTS: readonly Mutant[] = [
   {
     name: 'result-of-an-earlier-message',
     breaks: 'a new message has the result of an earlier one with its id',
-    file: 'src/queue/rules/results.ts',
+    file: 'src/queue/rules/remembering/results.ts',
     find: 'if (queue.config.track === undefined || state.histories.size === 0) return;',
     replace: 'if (queue.config.track !== undefined) return;',
     runsMax: 600,

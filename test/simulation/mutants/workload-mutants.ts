@@ -41,7 +41,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'redelivered-lost',
     breaks: 'a message that was returned does not say so when it comes again',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: 'Math.min(counts[i]! + 1, DELIVERY_COUNT_MAX)',
     replace: 'Math.min(counts[i]!, DELIVERY_COUNT_MAX)',
     runsMax: 300,
@@ -49,7 +49,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'released-counted',
     breaks: 'a message that its consumer has released counts as failed',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: 'i, countsAsAttempt(config, how));',
     replace: 'i, true);',
     runsMax: 300,
@@ -57,7 +57,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'unseen-marked',
     breaks: 'a message that no client has received is marked as redelivered',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: 'how === Settlement.unseen ? 0 : noteAttempt',
     replace: 'false ? 0 : noteAttempt',
     runsMax: 300,
@@ -73,7 +73,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'returned-forgotten',
     breaks: 'a returned message is not handed out again until something else happens to its queue',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: '  state.counters.ready++;\n  state.pending.touch(queue);',
     replace: '  state.counters.ready++;',
     runsMax: 300,
@@ -90,7 +90,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'credit-lost',
     breaks: 'a consumer that gets credit while messages wait is not looked at',
-    file: 'src/queue/rules/consumer-commands.ts',
+    file: 'src/queue/rules/delivering/consumer-commands.ts',
     find: '  consumer.setCredit(command);\n  offer(state, consumer);',
     replace: '  consumer.setCredit(command);',
     runsMax: 300,
@@ -114,7 +114,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'waiting-consumer-never-active',
     breaks: 'when the active consumer of a queue ends with its connection, no other one takes over',
-    file: 'src/queue/rules/deletion.ts',
+    file: 'src/queue/rules/managing/deletion.ts',
     find: 'queue.consumers = undefined;\n  handOverFrom(state, queue, consumer);',
     replace: 'queue.consumers = undefined;',
     runsMax: 300,
@@ -130,7 +130,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'one-settled-too-many',
     breaks: 'a settlement of several deliveries takes the next one, too',
-    file: 'src/queue/rules/settlement.ts',
+    file: 'src/queue/rules/settling/settlement.ts',
     find: 'how, next: held, last: end, terms }, consumer',
     replace: 'how, next: held, last: end + 1, terms }, consumer',
     runsMax: 300,
@@ -138,7 +138,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'purge-takes-unsettled',
     breaks: 'a purge drops what consumers hold, too',
-    file: 'src/queue/rules/drop-reference.ts',
+    file: 'src/queue/rules/leaving/drop-reference.ts',
     find: 'if (slot !== ReferenceState.ready && !isAside(slot!)) continue;',
     replace: 'if (slot === ReferenceState.gone) continue;',
     runsMax: 300,
@@ -146,7 +146,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'deletion-leaves-consumers',
     breaks: 'a queue is deleted and its consumers are not told',
-    file: 'src/queue/rules/deletion.ts',
+    file: 'src/queue/rules/managing/deletion.ts',
     find: 'if (consumer.isConsuming) state.effects.consumersCancelled.push(consumer.address);',
     replace: '',
     runsMax: 300,

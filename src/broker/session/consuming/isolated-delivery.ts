@@ -7,7 +7,7 @@ const TURN_MS = 10_000;
 const OFFER_WAIT_MS = 3_000;
 
 /**
- * The isolated message of a connection (`queue/rules/isolation.ts`). A crash ends the whole process, so a connection holds at most one over all
+ * The isolated message of a connection (`queue/rules/failing/isolation.ts`). A crash ends the whole process, so a connection holds at most one over all
  * of its queues. These may be in different shards, so only the client's node can keep this rule. A further one returns to its queue unseen.
  * The queue whose message was just settled offers its next one first, so the queues take turns.
  */

@@ -4,7 +4,7 @@ import { historyId } from '../../../../src/queue/commands/histories.ts';
 import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
 import { piecesOf } from '../../../../src/queue/pages/notes.ts';
 import { accountedBytes } from '../../../../src/queue/pages/reference-chunks.ts';
-import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
+import type { PastAttempt } from '../../../../src/queue/rules/failing/failures.ts';
 import type { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { Wish } from '../../../../src/queue/state/permits.ts';
 import type { QueuedMessage, QueuePosition } from '../../../../src/queue/views/browse.ts';

@@ -1,7 +1,7 @@
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { CIRCUIT_OPEN_MAX_MS, CIRCUIT_PAUSE_MAX_MS, CIRCUIT_PAUSE_MS } from '../../../../src/queue/commands/limits.ts';
-import { hasFailed } from '../../../../src/queue/rules/retry-pause.ts';
+import { hasFailed } from '../../../../src/queue/rules/failing/retry-pause.ts';
 import { firstSuspect } from './model-delays.ts';
 import { available } from './model-message-groups.ts';
 import { nextFor, reserved } from './model-needs.ts';

@@ -6,8 +6,8 @@ import type { ConsumerAddress } from '../../../../src/queue/commands/effects.ts'
 import { historyId } from '../../../../src/queue/commands/histories.ts';
 import { FREE_ENDS, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
 import { NO_TERMS, type SettleTerms } from '../../../../src/queue/commands/settle-terms.ts';
-import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
-import { countsAsAttempt, pauseMsOf } from '../../../../src/queue/rules/retry-pause.ts';
+import type { PastAttempt } from '../../../../src/queue/rules/failing/failures.ts';
+import { countsAsAttempt, pauseMsOf } from '../../../../src/queue/rules/failing/retry-pause.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { isHalfOpen, isHeldBack, judge, mayBeAlone, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';

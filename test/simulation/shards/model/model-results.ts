@@ -1,7 +1,7 @@
 import type { ResultOf } from '../../../../src/message/message-block.ts';
 import { resultsId } from '../../../../src/queue/commands/histories.ts';
 import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
-import { resultsConfig } from '../../../../src/queue/rules/results.ts';
+import { resultsConfig } from '../../../../src/queue/rules/remembering/results.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import type { ModelQueues } from './model-queues.ts';
 import {

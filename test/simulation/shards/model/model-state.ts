@@ -5,7 +5,7 @@ import type { SequencedOutcome } from '../../../../src/queue/commands/effects.ts
 import { CHUNK_REFERENCES, countOf, NEVER_FAILED } from '../../../../src/queue/commands/limits.ts';
 import type { DeliveryRate, QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import type { Notes } from '../../../../src/queue/pages/notes.ts';
-import type { PastAttempt } from '../../../../src/queue/rules/failures.ts';
+import type { PastAttempt } from '../../../../src/queue/rules/failing/failures.ts';
 import type { ConsumerState } from '../../../../src/queue/state/consumers.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import type { ModelCircuit } from './model-circuits.ts';

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { sumOfSamples, wholeNumbers, wholeStatistics } from '../../../../src/admin/collect/whole-queues.ts';
 import type { QueueNumbers, QueueStatistics } from '../../../../src/broker/operators/queue-statistics.ts';
 import { nodeId } from '../../../../src/lib/ids.ts';
-import { UNUSED } from '../../../../src/queue/rules/queue-counts.ts';
+import { UNUSED } from '../../../../src/queue/rules/managing/queue-counts.ts';
 
 const NUMBERS: QueueNumbers = { ...UNUSED, capacity: 0, waitingSinceMs: undefined, idleSinceMs: undefined };
 

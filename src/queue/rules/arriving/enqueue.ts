@@ -1,0 +1,521 @@
+import { asserted } from '../../../lib/assert.ts';
+import type { ByteReader } from '../../../lib/bytes.ts';
+import { NO_QUEUE_ID, type QueueId, queueId } from '../../../lib/ids.ts';
+import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import {
+  isLasting,
+  type NeededRelease,
+  type ProducerSequence,
+  type ResultOf,
+  readHeadBytes,
+} from '../../../message/message-block.ts';
+import type { BodyPiece } from '../../../raft/bodies.ts';
+import {
+  BLOCK_CHECKSUM_BYTES,
+  EnqueueFlag,
+  EnqueueTerm,
+  MoreEnqueueFlag,
+  readEnqueueTerms,
+  readMessageGroups,
+  readMoreFlags,
+  readNeeds,
+  readProducerSequence,
+  readPublishedMs,
+  readPublishIds,
+  readResultOf,
+  readStoredAgain,
+} from '../../commands/enqueue-fields.ts';
+import { CREDIT_SEARCH_MAX, CREDIT_WAIT_MS, LARGE_MESSAGE_BYTES_MAX, PERMIT_WAIT_MS } from '../../commands/limits.ts';
+import type { Outcome } from '../../commands/outcomes.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import { NO_PRIORITY } from '../../pages/arriving-message.ts';
+import { NOT_FOUND } from '../../pages/id-table.ts';
+import { accountedBytes, LARGE } from '../../pages/reference-chunks.ts';
+import type { ClientSession, Upload } from '../../state/client-sessions.ts';
+import { Deadline } from '../../state/deadlines.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { serveThenExpire } from '../delivering/checkout.ts';
+import { dropPurgedAtTail } from '../leaving/drop-reference.ts';
+import { noteExpiry } from '../leaving/expiry-tracking.ts';
+import { giveUpReady, isDeadLetterBlocked } from '../leaving/give-up.ts';
+import { noteDeadline } from '../next-deadline.ts';
+import { addNote } from '../remembering/notes.ts';
+import { forgetEarlierLife, resultsFor } from '../remembering/results.ts';
+import { trackArriving } from '../remembering/tracking.ts';
+import { defer, ttlAfterMs } from '../waiting/deferred-messages.ts';
+import { delayNew, waitForTurn } from '../waiting/delayed-messages.ts';
+import { arrivingGroup, joinMessageGroup } from '../waiting/message-groups.ts';
+import { reserve } from '../waiting/waiting.ts';
+import { countDuplicate, isDuplicate, isKnown, rememberId } from './deduplication.ts';
+import { delayedUntilMs, findReplaced, replace } from './last-messages.ts';
+import { exceedsLimit, keepForPermit, shrinkSurplus } from './length-limit.ts';
+import { type RepeatId, recogniseRepeat, rememberRepeat, useRepeat } from './repeats.ts';
+import { continuePast } from './stored-again.ts';
+
+/**
+ * Stores a publish in the queues that it names. The body stays where it is, in the entry of the Raft log; each queue only
+ * records its address (entry, position, length). The journal is told how many of the entry's bytes now live, and keeps them.
+ *
+ * The outcome becomes the publisher's confirm, so the default outcome means that each queue that still exists has the
+ * message, or has recognised it as a duplicate. A queue that may be in another shard makes the outcome `moving`, which is
+ * not a confirm.
+ *
+ * `enqueue` has the common case, one queue with room. Messages in pieces, dead letters, results, and publishes that may be
+ * sent again go through `enqueueWithOptions`.
+ */
+
+const RARE =
+  EnqueueFlag.assembled |
+  EnqueueFlag.letter |
+  EnqueueFlag.checked |
+  EnqueueFlag.sequenced |
+  EnqueueFlag.more |
+  EnqueueFlag.terms;
+const NO_SUCH_QUEUE: Outcome = { kind: 'no-such-queue' };
+const REFUSED: Outcome = { kind: 'refused' };
+const OUTDATED: Outcome = { kind: 'outdated' };
+const MOVING: Outcome = { kind: 'moving' };
+const NO_QUEUES: readonly QueueState[] = [];
+
+/** Reads the fields after the kind in place. Undefined: all targets that exist have stored the message, and there is at least one. */
+export function enqueue(state: ShardState, session: ClientSession, from: ByteReader, end: number): Outcome | undefined {
+  const flags = from.u8();
+  const message = state.arriving;
+  if ((flags & RARE) !== 0) return enqueueWithOptions(state, session, from, end, flags);
+  message.entry = state.applied;
+  message.shares = 1;
+  message.ttlMs = (flags & EnqueueFlag.expires) === 0 ? NEVER : from.u48();
+  message.priority = (flags & EnqueueFlag.priority) === 0 ? NO_PRIORITY : from.u8();
+  const count = from.u16();
+  if (count > 1) {
+    const targets = readTargets(state, from, count);
+    return targets === undefined ? MOVING : store(state, targets, readBlock(state, from, end));
+  }
+  const id = queueId(from.u48());
+  const queue = state.queues.get(id);
+  if (!queue) return mayBeElsewhere(state, id) ? MOVING : NO_SUCH_QUEUE;
+  if (queue.isSealed) return MOVING;
+  const { position } = from;
+  const length = end - position;
+  if (!queue.isPlain) message.headBytes = readHeadBytes(from);
+  if (queue.mayRefuse && hasNoRoom(state, queue, length))
+    return store(state, [queue], { entry: state.applied, position, length });
+  message.position = position;
+  message.length = length;
+  append(state, queue);
+  state.effects.bodiesAdded.add(state.applied, length);
+  if (queue.history !== undefined) {
+    append(state, queue.history);
+    state.effects.bodiesAdded.add(state.applied, length);
+  }
+  return undefined;
+}
+
+/** The rest of the command. */
+const restOf = ({ applied }: ShardState, { position }: ByteReader, end: number): BodyPiece => ({
+  entry: applied,
+  position,
+  length: end - position,
+});
+
+/** The rest of the command, which is the message block. */
+function readBlock(state: ShardState, from: ByteReader, end: number): BodyPiece {
+  const block = restOf(state, from, end);
+  state.arriving.headBytes = readHeadBytes(from);
+  return block;
+}
+
+/** The bytes of the arriving message that the queue does not count. As in RabbitMQ, a limit of bytes counts only bodies. */
+const uncountedBytes = ({ version, arriving }: ShardState, { config }: QueueState): number =>
+  config.length?.maxBytes !== undefined && version >= VERSIONS.v0_5_0 ? arriving.headBytes : 0;
+
+/** Adds the arriving message to the targets that have room. It consists of `head`, and of the pieces that are taken out of `upload`. */
+function store(
+  state: ShardState,
+  targets: readonly QueueState[],
+  head: BodyPiece,
+  upload?: Upload,
+): Outcome | undefined {
+  const length = head.length + (upload?.bytes ?? 0);
+  const { takers, givers, histories, outcome } = admit(state, targets, length);
+  const shares = takers.length + givers.length;
+  if (shares === 0) return outcome ?? NO_SUCH_QUEUE;
+  const message = state.arriving;
+  message.position = head.position;
+  message.length = length;
+  if (upload !== undefined) {
+    state.effects.bodiesAdded.add(head.entry, head.length);
+    message.position = state.large.add(state.tracker, [head, ...upload.pieces.splice(0)], shares + histories.length);
+    message.shares = LARGE;
+  } else if (histories.length > 0) shareBody(state, histories.length);
+  if (histories.length > 0) for (const history of histories) append(state, history);
+  if (upload === undefined) shareBody(state, shares);
+  for (const queue of takers) append(state, queue);
+  if (givers.length === 0) return outcome;
+  message.dropTerms();
+  for (const queue of givers) giveUpReady(state, queue, append(state, queue), 'maxlen');
+  return outcome;
+}
+
+/**
+ * Each queue that stores the arriving message accounts for a part of its bytes. Queues and their histories are counted apart: a message
+ * that has left all queues is still whole in the histories, and the journal must not count half of it as dead.
+ */
+function shareBody({ arriving, applied, effects }: ShardState, shares: number): void {
+  arriving.shares = shares;
+  effects.bodiesAdded.add(applied, accountedBytes(arriving.length, shares) * shares);
+}
+
+/** The fields of an enqueue that say how to store the message. Those of the message itself are in `ShardState.arriving`. */
+interface Options {
+  readonly session: ClientSession;
+  /** See `readTargets`. */
+  readonly addressed: readonly QueueState[] | undefined;
+  /** The part of the message that is in this entry, and the upload with its other pieces. */
+  readonly head: BodyPiece;
+  readonly uploadId: number | undefined;
+  readonly repeatId: RepeatId | undefined;
+  readonly resultOf: ResultOf | undefined;
+  /** The producer sequence, if the publisher lasts and sends a refused message again. */
+  readonly lasting: ProducerSequence | undefined;
+  /** Whether all queues store the message or none does, because it is sent again after a refusal. */
+  readonly isWhole: boolean;
+}
+
+/** Adds a message that has more than a time to live and a priority: reads the command, checks it, and stores the message. */
+function enqueueWithOptions(
+  state: ShardState,
+  session: ClientSession,
+  from: ByteReader,
+  end: number,
+  flags: number,
+): Outcome | undefined {
+  const command = readOptions(state, session, from, end, flags);
+  const { addressed, uploadId, resultOf } = command;
+  let outcome: Outcome | undefined;
+  if (uploadId !== undefined && !session.uploads.has(uploadId)) outcome = { kind: 'no-such-upload' };
+  else if (addressed === undefined) outcome = MOVING;
+  else if (resultOf !== undefined && addressed.length > 0) outcome = addResult(state, addressed[0]!, resultOf, command);
+  else outcome = enqueueOnce(state, addressed, command);
+  // Pieces that are still in the upload were stored by no queue.
+  if (uploadId !== undefined) dropUpload(state, session, uploadId);
+  state.arriving.reset();
+  return outcome;
+}
+
+function readOptions(state: ShardState, session: ClientSession, from: ByteReader, end: number, flags: number): Options {
+  const more = readMoreFlags(from, flags);
+  const terms = readEnqueueTerms(from, flags);
+  const uploadId = (flags & EnqueueFlag.assembled) === 0 ? undefined : from.u32();
+  const message = state.arriving;
+  message.entry = state.applied;
+  message.ttlMs = (flags & EnqueueFlag.expires) === 0 ? NEVER : from.u48();
+  const deadLetter =
+    (flags & EnqueueFlag.letter) === 0 ? undefined : { source: queueId(from.u48()), number: from.u48() };
+  message.priority = (flags & EnqueueFlag.priority) === 0 ? NO_PRIORITY : from.u8();
+  const publish = (flags & EnqueueFlag.sequenced) === 0 ? undefined : readProducerSequence(from);
+  message.notBeforeMs = (more & MoreEnqueueFlag.delayed) === 0 ? 0 : from.u48();
+  message.ids = (more & MoreEnqueueFlag.identified) === 0 ? undefined : readPublishIds(from);
+  message.isMoved = (more & MoreEnqueueFlag.moved) !== 0;
+  message.isReplayed = (more & MoreEnqueueFlag.replayed) !== 0;
+  message.messageGroups = (more & MoreEnqueueFlag.grouped) === 0 ? undefined : readMessageGroups(from);
+  message.isBarrier = (more & MoreEnqueueFlag.barrier) !== 0;
+  const resultOf = (more & MoreEnqueueFlag.result) === 0 ? undefined : readResultOf(from);
+  message.isDeferred = (terms & EnqueueTerm.deferred) !== 0;
+  message.again = readStoredAgain(from, terms);
+  message.needs = readNeeds(from, terms);
+  message.publishedMs = readPublishedMs(from, terms);
+  const times = (more & MoreEnqueueFlag.delayedEach) === 0 ? undefined : new Map<QueueId, number>();
+  message.notBeforeIn = times;
+  const addressed = readTargets(state, from, from.u16(), { times, areStored: resultOf === undefined });
+  if ((flags & EnqueueFlag.checked) !== 0) from.skip(BLOCK_CHECKSUM_BYTES);
+  const head = readBlock(state, from, end);
+  const lasting = publish && isLasting(publish) && state.version >= VERSIONS.lastingPublishers ? publish : undefined;
+  const isWhole = deadLetter !== undefined || lasting !== undefined || (terms & EnqueueTerm.whole) !== 0;
+  return {
+    session,
+    addressed,
+    head,
+    uploadId,
+    repeatId: publish ? { publish } : deadLetter,
+    resultOf,
+    lasting,
+    isWhole,
+  };
+}
+
+/** Stores the result or a note of a message that a consumer of the queue holds. */
+function addResult(state: ShardState, queue: QueueState, resultOf: ResultOf, command: Options): Outcome | undefined {
+  const { session, head, uploadId } = command;
+  // Results and notes are smaller than messages in pieces.
+  if (uploadId !== undefined) return REFUSED;
+  if (resultOf.note !== undefined) return addNote(state, session, queue, resultOf, head) ? undefined : REFUSED;
+  const results = resultsFor(state, session, queue, resultOf);
+  return results === undefined ? REFUSED : store(state, [results], head);
+}
+
+/** A message that may be sent again enters each queue only once. Its result is remembered, unless it was refused as a whole. */
+function enqueueOnce(state: ShardState, addressed: readonly QueueState[], command: Options): Outcome | undefined {
+  const { repeatId, lasting, isWhole } = command;
+  if (repeatId === undefined) return enqueueNew(state, addressed, command);
+  const { known, newcomers } = recogniseRepeat(state, addressed, repeatId);
+  if (known !== undefined && lasting !== undefined) useRepeat(state, addressed, lasting);
+  if (known !== undefined && newcomers.length === 0) return known === 'taken' ? undefined : REFUSED;
+  const outcome = enqueueNew(state, newcomers, command);
+  if (outcome === undefined || (outcome === REFUSED && !isWhole)) {
+    rememberRepeat(state, newcomers, repeatId, outcome === undefined ? 'taken' : 'refused');
+  }
+  return known === undefined || known === 'taken' ? outcome : REFUSED;
+}
+
+/** Stores the message in those of the queues that do not know its ids. */
+function enqueueNew(state: ShardState, named: readonly QueueState[], command: Options): Outcome | undefined {
+  const { session, head, uploadId, repeatId, isWhole } = command;
+  const targets = state.arriving.ids === undefined ? named : withoutDuplicates(state, named);
+  const upload = uploadId === undefined ? undefined : session.uploads.get(uploadId);
+  if (isWhole && admit(state, targets, head.length + (upload?.bytes ?? 0)).outcome !== undefined) {
+    if (repeatId !== undefined && 'source' in repeatId) reached('shard.letter-refused');
+    return REFUSED;
+  }
+  if (targets.length < named.length) {
+    for (const queue of named) if (!targets.includes(queue)) countDuplicate(state, queue);
+    // The publisher of a message that all queues have had before gets a confirm. A message that was in a queue before may stay there.
+    if (targets.length === 0) return state.arriving.again === undefined ? undefined : OUTDATED;
+  }
+  return store(state, targets, head, upload);
+}
+
+/** The queues for which the arriving message is no duplicate. Expired and surplus messages leave them first, with their ids. */
+function withoutDuplicates(state: ShardState, queues: readonly QueueState[]): readonly QueueState[] {
+  if (!queues.some(queue => isKnown(state, queue))) return queues;
+  serveThenExpire(state);
+  return queues.filter(queue => !isDuplicate(state, queue));
+}
+
+interface Admission {
+  readonly takers: readonly QueueState[];
+  /** Queues that refuse the message and dead-letter it. */
+  readonly givers: readonly QueueState[];
+  /** The histories of the takers. */
+  readonly histories: readonly QueueState[];
+  readonly outcome: Outcome | undefined;
+}
+
+/** Decides which queues store a message of this length. */
+function admit(state: ShardState, targets: readonly QueueState[], length: number): Admission {
+  const { again, needs } = state.arriving;
+  if (targets.some(queue => wouldRefuse(state, queue, length))) serveThenExpire(state);
+  const mayRefuse = (queue: QueueState): boolean => queue.mayRefuse || again !== undefined || needs !== undefined;
+  const full = targets.filter(queue => mayRefuse(queue) && hasNoRoom(state, queue, length));
+  if (full.length === 0)
+    return { takers: targets, givers: full, histories: historiesOf(state, targets), outcome: undefined };
+  const takers = targets.filter(queue => !full.includes(queue));
+  return {
+    takers,
+    histories: historiesOf(state, takers),
+    givers: full.filter(
+      ({ config, deadLetters }) =>
+        config.length?.overflow === 'reject-publish-dlx' &&
+        config.deadLetter !== undefined &&
+        deadLetters?.isFull(state) !== true,
+    ),
+    outcome: REFUSED,
+  };
+}
+
+function historiesOf({ histories, arriving }: ShardState, queues: readonly QueueState[]): readonly QueueState[] {
+  if (histories.size === 0 || arriving.isReplayed) return NO_QUEUES;
+  return queues.flatMap(({ history }) => history ?? NO_QUEUES);
+}
+
+/** Whether the queue would refuse the message. Consumers are served before that, because it may make room. */
+function wouldRefuse(state: ShardState, queue: QueueState, length: number): boolean {
+  const { again } = state.arriving;
+  const limit = queue.config.length;
+  if (limit === undefined || again?.isAboveLimit) return false;
+  return (
+    (limit.overflow !== 'drop-head' || again !== undefined) &&
+    exceedsLimit(queue, limit, 1, length - uncountedBytes(state, queue))
+  );
+}
+
+function hasNoRoom(state: ShardState, queue: QueueState, length: number): boolean {
+  const { needs } = state.arriving;
+  if (needs !== undefined && queue.messages.kept?.reserved.hasRoomFor(needs.release) === false) return true;
+  return wouldRefuse(state, queue, length) || isDeadLetterBlocked(state, queue);
+}
+
+/** Stores a piece of a large message. */
+export function addPiece(
+  state: ShardState,
+  session: ClientSession,
+  from: ByteReader,
+  end: number,
+): Outcome | undefined {
+  const uploadId = from.u32();
+  const piece = restOf(state, from, end);
+  const upload = session.uploads.get(uploadId) ?? { pieces: [], bytes: 0 };
+  if (upload.bytes + piece.length > LARGE_MESSAGE_BYTES_MAX) {
+    dropUpload(state, session, uploadId);
+    return { kind: 'too-large' };
+  }
+  session.uploads.set(uploadId, upload);
+  upload.pieces.push(piece);
+  upload.bytes += piece.length;
+  state.effects.bodiesAdded.add(piece.entry, piece.length);
+  return undefined;
+}
+
+export function dropUpload(state: ShardState, session: ClientSession, uploadId: number): void {
+  const upload = session.uploads.get(uploadId);
+  if (!upload) return;
+  session.uploads.delete(uploadId);
+  for (const piece of upload.pieces) state.effects.bodiesReleased.add(piece.entry, piece.length);
+}
+
+/** Whether a queue that the shard does not have may still exist. A message for a deleted queue is confirmed, so that needs its tombstone. */
+const mayBeElsewhere = ({ departures, tombstones, version }: ShardState, id: QueueId): boolean =>
+  departures.has(id) || (version >= VERSIONS.v0_5_0 && id !== NO_QUEUE_ID && !tombstones.has(id));
+
+/**
+ * The targets that exist. Undefined: one may be in another shard, and the others must not store the message without it. `times` receives
+ * the time after each target. `areStored`: notes are allowed for messages that a queue has left here, but no new messages.
+ */
+function readTargets(
+  state: ShardState,
+  from: ByteReader,
+  count: number,
+  { times, areStored = true }: { readonly times?: Map<QueueId, number> | undefined; readonly areStored?: boolean } = {},
+): QueueState[] | undefined {
+  const queues: QueueState[] = [];
+  let isMoving = false;
+  for (let i = 0; i < count; i++) {
+    const id: QueueId = queueId(from.u48());
+    times?.set(id, from.u48());
+    const queue = state.queues.get(id);
+    if (queue !== undefined && !(queue.isSealed && areStored)) queues.push(queue);
+    else isMoving ||= queue !== undefined || mayBeElsewhere(state, id);
+  }
+  return isMoving ? undefined : queues;
+}
+
+/** Adds the arriving message to the queue, which is marked for `serveThenExpire` if it has a consumer. Returns its position. */
+function append(state: ShardState, queue: QueueState): number {
+  const message = state.arriving;
+  state.tracker.touch(queue);
+  if (!queue.isPlain || !message.isPlain) return appendWithTerms(state, queue);
+  message.timeMs = NEVER;
+  const place = appendNew(state, queue);
+  watchExpiry(state, queue, place, NEVER);
+  if (queue.ringFront !== undefined) state.pending.touch(queue);
+  return place;
+}
+
+/**
+ * The steps of `append`, and between them those for the terms of the message and the settings of the queue. The shorter time to live
+ * applies: the message's or the queue's.
+ */
+function appendWithTerms(state: ShardState, queue: QueueState): number {
+  const { messages } = queue;
+  const message = state.arriving;
+  if (queue.config.length !== undefined) shrinkSurplus(queue);
+  if (messages.hasPriorities) dropPurgedAtTail(state, queue, message.priority);
+  // A message of a backup brings its expiry along. It may be older than the TTL of its queue.
+  const isRestored = message.again?.isAboveLimit === true && state.version >= VERSIONS.v0_4_0;
+  const askedMs = message.notBeforeIn?.get(queue.id) ?? message.notBeforeMs;
+  const isDeferred = message.isDeferred && askedMs > state.timeMs && !queue.isStream;
+  const queueTtlMs = isDeferred ? ttlAfterMs(state, queue, askedMs) : queue.messageTtlMs;
+  const ttlMs = lifetimeMs(state, queue, isRestored ? message.ttlMs : Math.min(message.ttlMs, queueTtlMs));
+  const timeMs = messages.timeOf(state.timeMs, ttlMs);
+  message.timeMs = timeMs;
+  const { needs } = message;
+  message.neededRelease = needs === undefined || !isNeededIn(needs, queue) ? '' : needs.release;
+  message.uncountedBytes = uncountedBytes(state, queue);
+  const place = message.ids === undefined ? appendNew(state, queue) : appendWithIds(state, queue);
+  message.uncountedBytes = 0;
+  if (message.again !== undefined) continuePast(state, queue, place);
+  const notBeforeMs = message.ids === undefined ? askedMs : delayedUntilMs(state, queue, place, askedMs);
+  if (isDeferred && notBeforeMs > state.timeMs) defer(state, queue, place);
+  else if (queue.grouped !== undefined)
+    joinMessageGroup(state, queue, place, arrivingGroup(state, queue), message.isBarrier);
+  watchExpiry(state, queue, place, timeMs);
+  // Half-open consumers are not in the service order.
+  const isWanted = queue.ringFront !== undefined || queue.circuit !== undefined;
+  if (isWanted || queue.config.length !== undefined) state.pending.touch(queue);
+  holdBack(state, queue, place, timeMs, notBeforeMs);
+  return place;
+}
+
+function appendNew(state: ShardState, { messages }: QueueState): number {
+  state.counters.enqueued++;
+  state.counters.ready++;
+  return messages.append(state.tracker, state.pool, state.arriving);
+}
+
+/** In a queue that keeps the last message with each id, the message takes the position of the one that it replaces. */
+function appendWithIds(state: ShardState, queue: QueueState): number {
+  const replaced = findReplaced(state, queue);
+  const isNew = replaced === NOT_FOUND;
+  const place = isNew ? appendNew(state, queue) : replaced;
+  if (!isNew) replace(state, queue, place);
+  rememberId(state, queue, place, isNew);
+  trackArriving(state, queue, place);
+  forgetEarlierLife(state, queue);
+  return place;
+}
+
+/** Moves the queue's deadline forward if the arriving message, or its id, expires first. */
+function watchExpiry(state: ShardState, queue: QueueState, place: number, timeMs: number): void {
+  if (timeMs !== NEVER) queue.deadline ??= new Deadline(queue);
+  noteExpiry(state, queue.messages, place, timeMs);
+  const { deadline } = queue;
+  // A deadline before the expiry of this message stays the first one if it is not due yet, unless it is that of the last id.
+  const isEarlier = deadline !== undefined && (timeMs < deadline.atMs || deadline.atMs <= state.timeMs);
+  if (isEarlier || state.arriving.ids !== undefined) noteDeadline(state, queue);
+}
+
+/** Lets the arriving message wait for its delivery time, for the turn of its group or id, for its release, or for a permit. */
+function holdBack(state: ShardState, queue: QueueState, place: number, timeMs: number, notBeforeMs: number): void {
+  const { messages } = queue;
+  const message = state.arriving;
+  if (notBeforeMs > state.timeMs && !queue.isStream) delayNew(state, queue, place, notBeforeMs, timeMs);
+  else if (queue.grouped !== undefined || queue.queuedIds !== undefined) waitForTurn(state, queue, place, timeMs);
+  if (message.neededRelease !== '' && messages.isReady(place)) {
+    const chunk = messages.chunkOfHeld(place);
+    reserve(state, queue, chunk, chunk.slotOf(place));
+  }
+  if (queue.permits !== undefined && message.neededRelease === '' && notBeforeMs <= state.timeMs)
+    keepForPermit(state, queue);
+}
+
+const isNeededIn = ({ queue: only }: NeededRelease, queue: QueueState): boolean =>
+  !queue.isStream && (only === 0 || only === queue.id);
+
+/**
+ * The time to live of an arriving message. Nodes grant credit for some messages at a time, and for more within milliseconds. A message for
+ * which a consumer has room must not expire meanwhile, nor while the queue asks for a permit or lines up its groups.
+ */
+function lifetimeMs({ version }: ShardState, queue: QueueState, ttlMs: number): number {
+  if (ttlMs >= CREDIT_WAIT_MS || queue.consumers === undefined || version < VERSIONS.awaitedCredit) return ttlMs;
+  if (queue.isStream) return ttlMs;
+  if (hasRoom(queue, !queue.isRegrouping)) return CREDIT_WAIT_MS;
+  const needsPermit = queue.permits !== undefined && version >= VERSIONS.v0_4_0;
+  return needsPermit && hasRoom(queue, false) ? Math.max(ttlMs, PERMIT_WAIT_MS) : ttlMs;
+}
+
+/** Whether consumers have room for the next message by their prefetch. `withoutCredit`: and no credit after all messages that wait. */
+function hasRoom({ consumers, messages: { waiting, readyBytes } }: QueueState, withoutCredit: boolean): boolean {
+  let [room, credit, bytes, seen] = [0, 0, 0, 0];
+  for (const consumer of asserted(consumers, 'only a queue with consumers waits for their credit').values()) {
+    if (++seen > CREDIT_SEARCH_MAX) break;
+    const { room: free, deliverThrough, lastDelivery, bytesThrough, bytesDelivered } = consumer;
+    if (free <= 0) continue;
+    room += free;
+    credit += Math.min(free, Math.max(0, deliverThrough - lastDelivery));
+    bytes += Math.max(0, bytesThrough - bytesDelivered);
+    if (credit > waiting && bytes > readyBytes) return !withoutCredit;
+  }
+  return room > waiting;
+}

@@ -1,0 +1,275 @@
+import type { ConsumerId } from '../../../lib/ids.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import type { CommandOf, Credit } from '../../commands/command-table.ts';
+import { DeliveryList } from '../../commands/effects.ts';
+import { READERS_MAX } from '../../commands/limits.ts';
+import type { Outcome } from '../../commands/outcomes.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import type { ClientSession } from '../../state/client-sessions.ts';
+import { type ConsumerOptions, NO_CURSOR, offer, QueueConsumer } from '../../state/consumers.ts';
+import { Wish } from '../../state/permits.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { noteRelease } from '../failing/canary.ts';
+import { hasReady } from '../leaving/expiry.ts';
+import { stopConsumer } from '../managing/deletion.ts';
+import { noteDeadline, noteUse } from '../next-deadline.ts';
+import { closeConsumer, withdrawRange } from '../settling/settlement.ts';
+import { wake } from '../waiting/delayed-messages.ts';
+import { noteCanaryWait } from './checkout.ts';
+import { deliverChosen } from './delivery.ts';
+import { admit, blockedReasonOf, deliverAdmitted, isExempt, kindFor, waitFor } from './gate.ts';
+import { isOnlyLate, rateAllows } from './pace.ts';
+import { takePermitForGet } from './permits.ts';
+import { handOverFrom, joinSingleActive, skipSuspended } from './single-active.ts';
+
+const NO_CREDIT: Credit = { prefetch: 0, deliverThrough: 0, bytesThrough: 0 };
+
+export function consume(state: ShardState, session: ClientSession, command: CommandOf<'consume'>): Outcome | undefined {
+  const queue = state.readable(command.queue);
+  if (!queue) return { kind: 'no-such-queue' };
+  const known = session.consumers.get(command.consumer);
+  if (known?.following === 'expected' && known.queue === queue) {
+    state.tracker.touch(queue);
+    known.following = 'asked';
+    known.tag = command.tag;
+    known.setWorker(command.worker ?? '', state.version);
+    noteRelease(state, queue, known);
+    known.setCredit(command);
+    offer(state, known);
+    skipSuspended(state, queue);
+    return undefined;
+  }
+  if (known !== undefined) return { kind: 'consumer-exists' };
+  const { singleActive } = queue.config;
+  if (queue.exclusiveConsumer !== undefined || (command.exclusive && (queue.consumerCount > 0 || singleActive))) {
+    return { kind: 'exclusive-refused' };
+  }
+  const cursor = queue.messages.cursorFor(state.timeMs, command.offset);
+  const isReader = cursor !== NO_CURSOR;
+  if (isReader && (queue.consumers?.size ?? 0) >= READERS_MAX) return { kind: 'too-many-readers' };
+  const consumer = beginConsumer(state, session, queue, {
+    id: command.consumer,
+    isExclusive: command.exclusive,
+    // Readers do not take messages from each other.
+    priority: isReader ? 0 : command.priority,
+    tag: command.tag,
+    worker: command.worker,
+    cursor,
+    credit: command,
+  });
+  noteRelease(state, queue, consumer);
+  offer(state, consumer);
+  skipSuspended(state, queue);
+  return isReader && state.version >= VERSIONS.streamOffsets ? { kind: 'reading', offset: cursor } : undefined;
+}
+
+/** Adds a consumer that its queue has room for. It is active, or waits for its turn. */
+function beginConsumer(
+  state: ShardState,
+  session: ClientSession,
+  queue: QueueState,
+  added: Omit<NewConsumer, 'state'>,
+): QueueConsumer {
+  const { singleActive } = queue.config;
+  const waits = singleActive && queue.singleActive !== undefined;
+  const consumer = newConsumer(state, session, queue, { ...added, state: waits ? 'waiting' : 'active' });
+  addConsumer(state, consumer);
+  queue.consumerCount++;
+  noteUse(state, queue);
+  if (added.isExclusive) queue.exclusiveConsumer = consumer;
+  if (singleActive) joinSingleActive(queue, consumer);
+  return consumer;
+}
+
+/** Adds a consumer that the queue had in its last shard. It keeps its place until its node requests it here (R33). */
+export function expectConsumer(
+  state: ShardState,
+  session: ClientSession,
+  queue: QueueState,
+  kept: Pick<NewConsumer, 'id' | 'isExclusive' | 'priority'>,
+): void {
+  // The node may not have closed the consumer yet since the queue left this shard.
+  session.consumers.delete(kept.id);
+  const added = { ...kept, tag: '', cursor: NO_CURSOR, credit: NO_CREDIT, following: 'expected' } as const;
+  beginConsumer(state, session, queue, added);
+}
+
+export function setCredit(
+  state: ShardState,
+  session: ClientSession,
+  command: CommandOf<'credit' | 'grant' | 'drain'>,
+): void {
+  const consumer = session.consumer(command.consumer);
+  if (!consumer) return;
+  state.tracker.touch(consumer.queue ?? state.sessions);
+  consumer.setCredit(command);
+  offer(state, consumer);
+  if (consumer.queue !== undefined) skipSuspended(state, consumer.queue);
+}
+
+/** The outcome of a `grant`, after all consumers were served. Credit that is unused for another reason counts like an empty queue. */
+export function creditLeft(
+  state: ShardState,
+  session: ClientSession,
+  { kind, consumer: id, deliverThrough }: CommandOf<'grant' | 'drain'>,
+): Outcome | undefined {
+  const consumer = session.consumer(id);
+  // The queue may have messages in its new shard, where the node tries again.
+  if (consumer?.state === 'queue-moved' && state.version >= VERSIONS.movingConsumers) return { kind: 'moving' };
+  // The queue has more messages in its new shard. The consumer goes on there when it has got all that were ready here.
+  const { queue } = consumer ?? {};
+  if (queue?.isSealed && !state.departures.isKnownBy(queue.id, session.topologyIndex)) return { kind: 'moving' };
+  if (kind === 'drain' && queue !== undefined && consumer!.canTake && queue.messages.waiting > 0) {
+    const needsPermit = queue.permits?.wish === Wish.permit && queue.permits.left === 0;
+    if (queue.isRegrouping || (needsPermit && !takePermitForGet(state, queue))) return { kind: 'late' };
+  }
+  const last = consumer?.lastDelivery ?? deliverThrough;
+  const ready = queue === undefined ? 0 : leftFor(queue, consumer!);
+  if (ready > 0) return { kind: 'credit-held', last, ready };
+  return last < deliverThrough ? { kind: 'credit-left', last } : undefined;
+}
+
+/** The number of messages for this taker that a moved queue has left here. They come before those in the new shard. */
+const leftFor = ({ isSealed, messages: { ready, kept } }: QueueState, { release, unsettled }: QueueConsumer): number =>
+  isSealed ? ready + (kept?.countFor(release, unsettled.count === 0) ?? 0) : 0;
+
+export function withdraw(
+  state: ShardState,
+  session: ClientSession,
+  { consumer: id, first, last }: CommandOf<'withdraw'>,
+): void {
+  const consumer = session.consumer(id);
+  if (!consumer) return;
+  const given = consumer.lastDelivery;
+  state.tracker.touch(consumer.queue ?? state.sessions);
+  consumer.lastDelivery = Math.max(given, last);
+  state.hash.mixWide(consumer.lastDelivery);
+  // A new release need not wait for this consumer any more.
+  if (consumer.queue?.canary !== undefined) state.pending.touch(consumer.queue);
+  withdrawRange(state, consumer, first, given);
+}
+
+export function cancel(state: ShardState, session: ClientSession, command: CommandOf<'cancel'>): void {
+  const consumer = session.consumer(command.consumer);
+  if (!consumer) return;
+  stopConsumer(state, consumer);
+  if (consumer.queue) handOverFrom(state, consumer.queue, consumer);
+}
+
+export function close(state: ShardState, session: ClientSession, command: CommandOf<'close'>): void {
+  const consumer = session.consumer(command.consumer);
+  if (!consumer) return;
+  stopConsumer(state, consumer);
+  closeConsumer(state, consumer);
+}
+
+export function get(state: ShardState, queue: QueueState, session: ClientSession, command: CommandOf<'get'>): Outcome {
+  if (queue.isStream) return { kind: 'no-get' };
+  noteUse(state, queue);
+  const known = session.consumers.get(command.consumer);
+  if (known && (known.queue !== queue || !known.isPseudo || known.isLeaving)) return { kind: 'consumer-exists' };
+  const { consumer: id, position, worker, autoSettle } = command;
+  const areNamed = state.version >= VERSIONS.namedMessages;
+  const role = command.isOperator || (areNamed && position !== undefined) ? 'taker' : 'getter';
+  const plain = { isExclusive: false, priority: 0, tag: '', cursor: NO_CURSOR, credit: NO_CREDIT };
+  const getter = known ?? newConsumer(state, session, queue, { id, state: role, worker, ...plain });
+  const list = new DeliveryList();
+  const restsUntilMs = position === undefined || !areNamed ? undefined : delayEndOf(queue, position);
+  if (position === undefined) {
+    const refusal = getNext(state, queue, getter, list);
+    if (refusal !== undefined) return { kind: refusal };
+  } else {
+    if (queue.pausedMs !== undefined || queue.isShut || !makeChosenReady(state, queue, command))
+      return { kind: 'empty' };
+    addConsumer(state, getter);
+    deliverChosen(state, queue, getter, position, list, restsUntilMs);
+    state.totalsOf(queue).got++;
+  }
+  noteDeadline(state, queue);
+  const message = { number: list.numbers[0]!, body: list.bodyAt(0), deliveryCount: list.deliveryCounts[0]! };
+  const left = { readyLeft: queue.messages.waiting, ...(restsUntilMs !== undefined && { restsUntilMs }) };
+  return { kind: 'message', consumer: id, ...message, ...left, autoSettle };
+}
+
+/**
+ * Delivers the next message to a getter. `late`: a later entry may bring one. `not-empty`: the rate holds back one that a moved queue has left
+ * here, so the node must not ask the new shard, which would deliver at the same rate.
+ */
+function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, list: DeliveryList) {
+  if (queue.isRegrouping) return 'late';
+  const hasShare = queue.canary !== undefined && !isExempt(state, getter);
+  if (hasShare) {
+    // A worker that polls counts for the canary deployment even if it gets nothing. Its message may make room for a consumer.
+    addConsumer(state, getter);
+    noteRelease(state, queue, getter);
+    state.pending.touch(queue);
+  }
+  if (blockedReasonOf(state, queue, getter) !== undefined) return 'empty';
+  if (isOnlyLate(state, queue) && state.version >= VERSIONS.namedMessages) return 'late';
+  const isReady = rateAllows(state, queue) && hasReady(state, queue);
+  // A getter that must wait gets the probe of the circuit breaker, if one is due.
+  const wait = queue.circuit && waitFor(state, queue, getter, kindFor(state, queue, getter, isReady));
+  // As for consumers, suspects come first. Otherwise, they would wait behind a backlog until their isolation ends.
+  const isAlone =
+    queue.isolation !== undefined && !isExempt(state, getter) && !waitFor(state, queue, getter, 'suspects');
+  const isProbe = !isAlone && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
+  const kind = isAlone ? 'suspects' : kindFor(state, queue, getter, isReady, isProbe);
+  const refusal = admit(state, queue, getter, kind, isProbe);
+  if (refusal !== undefined && hasShare) noteCanaryWait(state, queue, getter);
+  if (refusal !== undefined) {
+    noteDeadline(state, queue);
+    const isPaced = !rateAllows(state, queue) && leftFor(queue, getter) > 0 && state.version >= VERSIONS.v0_4_0;
+    return refusal === 'shared-limit' ? 'late' : isPaced ? 'not-empty' : 'empty';
+  }
+  addConsumer(state, getter);
+  deliverAdmitted(state, queue, getter, kind, list, isProbe);
+  return undefined;
+}
+
+/** Shard time until which the message at `position` is delayed. Undefined: it is not, or has left. */
+function delayEndOf({ messages }: QueueState, position: number): number | undefined {
+  if (!messages.isDelayed(position)) return undefined;
+  const chunk = messages.chunkOfHeld(position);
+  return chunk.storage!.dues![chunk.slotOf(position)]!;
+}
+
+/**
+ * Makes the message at `position` ready, whatever it waits for. Returns false if a consumer has it or an earlier one with its id, or if it
+ * has expired or left.
+ */
+function makeChosenReady(
+  state: ShardState,
+  queue: QueueState,
+  { position = 0, entry }: Pick<CommandOf<'get'>, 'position' | 'entry'>,
+): boolean {
+  const { messages } = queue;
+  const isAside = messages.isAside(position);
+  if (!isAside && !messages.isReady(position)) return false;
+  if (queue.queuedIds?.isFollower(position) === true) return false;
+  const chunk = messages.chunkOfHeld(position);
+  const slot = chunk.slotOf(position);
+  if (entry !== undefined && chunk.storage!.entries[slot] !== entry) return false;
+  if ((chunk.storage!.times?.[slot] ?? NEVER) <= state.timeMs) return false;
+  if (isAside) wake(state, queue, position);
+  return true;
+}
+
+interface NewConsumer extends Omit<ConsumerOptions, 'serial' | 'address'> {
+  readonly id: ConsumerId;
+}
+
+/** The consumer has no effect until it is added. */
+function newConsumer(state: ShardState, session: ClientSession, queue: QueueState, added: NewConsumer): QueueConsumer {
+  const address = { node: session.node, incarnation: session.incarnation, consumer: added.id, queue: queue.id };
+  return new QueueConsumer({ serial: state.nextSerial, address, ...added }, session, queue, state.version);
+}
+
+function addConsumer(state: ShardState, consumer: QueueConsumer): void {
+  const queue = consumer.queue!;
+  state.tracker.touch(queue);
+  if (consumer.serial === state.nextSerial) state.nextSerial++;
+  consumer.session.consumers.set(consumer.address.consumer, consumer);
+  queue.consumers ??= new Map();
+  queue.consumers.set(consumer.serial, consumer);
+}

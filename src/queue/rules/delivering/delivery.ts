@@ -1,0 +1,140 @@
+import { assert } from '../../../lib/assert.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import { isWebhookTag } from '../../../message/shovel-tags.ts';
+import type { DeliveryList } from '../../commands/effects.ts';
+import { countOf, ISOLATED, NEVER_FAILED } from '../../commands/limits.ts';
+import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
+import { noteBytes } from '../../pages/notes.ts';
+import { LARGE, type ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { noteSuspectDelivered } from '../failing/isolation.ts';
+import { takeTurn } from '../waiting/message-group-turns.ts';
+import { countForRate } from './pace.ts';
+
+/** Delivers the queue's first ready message to `consumer`, and counts it for the rates. The queue's page must have been touched. */
+export function deliver(state: ShardState, queue: QueueState, consumer: QueueConsumer, list: DeliveryList): void {
+  const position = queue.messages.takeReady();
+  const chunk = queue.messages.chunkOfTaken(position);
+  const { states } = chunk.storage!;
+  const i = chunk.slotOf(position);
+  assert(states[i] === ReferenceState.ready, () => `position ${position} of queue ${queue.id} is not ready`);
+  if (queue.pace !== undefined) countForRate(state, queue, chunk, i);
+  checkOut(state, queue, consumer, chunk, i, list);
+}
+
+/**
+ * Delivers the ready message at `position`, whatever its place. `restsUntilMs`: it was delayed, and is delayed again if it comes back.
+ */
+export function deliverChosen(
+  state: ShardState,
+  queue: QueueState,
+  consumer: QueueConsumer,
+  position: number,
+  list: DeliveryList,
+  restsUntilMs?: number,
+): void {
+  const chunk = queue.messages.chunkOfHeld(position);
+  const slot = chunk.slotOf(position);
+  checkOut(state, queue, consumer, chunk, slot, list);
+  if (restsUntilMs !== undefined) chunk.storage!.dueColumn()[slot] = -restsUntilMs;
+  queue.messages.passOver(position, chunk.priority);
+}
+
+/**
+ * Delivers a message that waited for such a consumer: a reserved one or a suspect. The consumer of a suspect must hold no other message, and
+ * gets none until it has settled the suspect.
+ */
+export function deliverKept(
+  state: ShardState,
+  queue: QueueState,
+  consumer: QueueConsumer,
+  position: number,
+  list: DeliveryList,
+): void {
+  const { messages } = queue;
+  const chunk = messages.chunkOfHeld(position);
+  const i = chunk.slotOf(position);
+  messages.leaveAside(chunk, i);
+  messages.readyBytes += chunk.storage!.sizeAt(i);
+  if (chunk.storage!.states[i] === ReferenceState.suspect) noteSuspectDelivered(state, queue, consumer);
+  checkOut(state, queue, consumer, chunk, i, list);
+}
+
+function checkOut(
+  state: ShardState,
+  queue: QueueState,
+  consumer: QueueConsumer,
+  chunk: ReferenceChunk,
+  i: number,
+  list: DeliveryList,
+): void {
+  const { messages } = queue;
+  state.tracker.touch(chunk);
+  const storage = chunk.storage!;
+  const position = chunk.positionAt(i);
+  const wasSuspect = storage.states[i] === ReferenceState.suspect;
+  storage.states[i] = ReferenceState.checkedOut;
+  if (storage.messageGroupOf(i) !== 0 || storage.tracked !== undefined) storage.dueColumn()[i] = state.timeMs;
+  const size = storage.sizeAt(i);
+  const number = ++consumer.lastDelivery;
+  consumer.bytesDelivered += storage.lengths[i]! + noteBytes(storage.notes?.get(i));
+  consumer.unsettled.add(state, number, position);
+  messages.unacked++;
+  messages.readyBytes -= size;
+  messages.unackedBytes += size;
+  state.counters.ready--;
+  state.counters.checkedOut++;
+  state.hash.mix(number ^ Math.imul(position, 0x85ebca6b));
+  listDelivery(state, chunk, i, consumer, number, list);
+  if (queue.turns !== undefined) takeTurn(state, queue, chunk, i, wasSuspect);
+}
+
+/** The position at which a reader continues; the tail if the stream has no message for it. */
+export const nextPosition = ({ messages }: QueueState, { cursor }: QueueConsumer): number =>
+  Math.max(cursor, messages.head);
+
+/** Delivers the next message to `consumer`. There must be one. It stays in the stream. */
+export function deliverFromStream(
+  state: ShardState,
+  queue: QueueState,
+  consumer: QueueConsumer,
+  list: DeliveryList,
+): void {
+  const position = nextPosition(queue, consumer);
+  consumer.cursor = position + 1;
+  const chunk = queue.messages.chunkOfHeld(position);
+  state.tracker.touch(chunk);
+  const i = chunk.slotOf(position);
+  const storage = chunk.storage!;
+  storage.counts[i]!++;
+  const number = ++consumer.lastDelivery;
+  consumer.bytesDelivered += storage.lengths[i]!;
+  consumer.unsettled.add(state, number, position);
+  state.hash.mix(number ^ Math.imul(position, 0x85ebca6b));
+  listDelivery(state, chunk, i, consumer, number, list);
+}
+
+/** The number that tells consumers how often a message has come back. */
+function countAt({ version }: ShardState, storage: ChunkStorage, i: number): number {
+  if (version < VERSIONS.countedReleases) return storage.failuresAt(i, version >= VERSIONS.releases ? NEVER_FAILED : 1);
+  return storage.pardons === undefined ? storage.counts[i]! : countOf(storage.failuresAt(i, 0), storage.pardons[i]!);
+}
+
+/** Adds a message that the consumer holds to the list of deliveries. */
+export function listDelivery(
+  state: ShardState,
+  chunk: ReferenceChunk,
+  i: number,
+  consumer: QueueConsumer,
+  number: number,
+  list: DeliveryList,
+): void {
+  const { shares, positions, entries, lengths } = chunk.storage!;
+  let count = consumer.isReader ? 0 : countAt(state, chunk.storage!, i);
+  if (consumer.isAlone && state.version >= VERSIONS.v0_5_0) count += ISOLATED;
+  if (consumer.isReader || isWebhookTag(consumer.tag)) list.offsets.set(list.length, chunk.positionAt(i));
+  if (shares[i] === LARGE) list.add(consumer.address, number, state.large.get(positions[i]!), count);
+  else list.addPlain(consumer.address, number, entries[i]!, positions[i]!, lengths[i]!, count);
+}

@@ -1,0 +1,152 @@
+import { VERSIONS } from '../../../lib/versions.ts';
+import { NO_RELEASE, type ReleaseNumber } from '../../../message/worker-release.ts';
+import type { DeliveryList } from '../../commands/effects.ts';
+import type { ConsumerWait, QueueConsumer } from '../../state/consumers.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import { WAIT_OVER } from '../../state/queue-totals.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { legacyCountDelivery, wasAboveCanaryShare } from '../earlier/earlier-canaries.ts';
+import { countCanaryDelivery, isAboveCanaryShare, isStopped } from '../failing/canary.ts';
+import { isHalfOpen, isHeldBack, nextProbeMessage, noteProbe } from '../failing/circuit-breaker.ts';
+import { hasSuspectOut } from '../failing/isolation.ts';
+import { wake } from '../waiting/delayed-messages.ts';
+import { deliver, deliverChosen, deliverKept } from './delivery.ts';
+import { countForRate, holdForRate, rateAllows } from './pace.ts';
+import { isLeftOver, takePermit, takePermitForGet } from './permits.ts';
+
+/**
+ * The gate of a queue. A taker is a consumer, or the pseudo consumer of `get`. `waitFor` decides whether it may have a message, and
+ * `deliverAdmitted` records that it got one. `warren queues explain` shows the same reasons. Only operators who name a message do not pass
+ * here.
+ */
+
+/** Ready messages, and those that only certain consumers may have. */
+export const KINDS = ['ready', 'reserved', 'suspects'] as const;
+export type Kind = (typeof KINDS)[number];
+
+/** `OF_QUEUE` and `OF_CONSUMER` in `admin/rows/queue-reasons.ts` describe the reasons. */
+export type QueueWait = 'moving' | 'regrouping' | 'paused' | 'rate' | 'outage' | 'recovering';
+export type Wait = ConsumerWait | 'trials' | 'stopped-release' | 'share' | 'busy' | 'release' | QueueWait;
+
+/** Why the taker may not have a message of this kind now. `isProbe`: it would be a probe of the circuit breaker. */
+export const waitFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) =>
+  takerWait(state, queue, taker, kind, isProbe) ??
+  blockedReasonOf(state, queue, taker) ??
+  (rateAllows(state, queue) ? undefined : 'rate') ??
+  (queue.circuit === undefined || isExempt(state, taker) ? undefined : breakerWait(state, queue, kind, isProbe));
+
+/** The reasons that concern this taker alone. */
+export function takerWait(
+  state: ShardState,
+  queue: QueueState,
+  taker: QueueConsumer,
+  kind: Kind,
+  isProbe = false,
+): Wait | undefined {
+  if (!isExempt(state, taker)) {
+    const wait = taker.isPseudo ? (taker.isAlone ? 'alone' : undefined) : taker.wait;
+    if (wait !== undefined) return wait;
+    const isFree = isProbe || (kind === 'suspects' && state.version < VERSIONS.v0_4_0);
+    if (!isFree && isHalfOpen(queue, taker)) return 'trials';
+    if (isStopped(queue, taker)) return 'stopped-release';
+    if (kind === 'suspects' && hasSuspectOut(queue)) return 'busy';
+  }
+  if (kind === 'ready') return isLeftToOthers(state, queue, taker, kind, isProbe) ? 'share' : undefined;
+  if (kind === 'suspects' && taker.unsettled.count > 0) return 'busy';
+  if (firstPositionFor(state, queue, taker, kind, isProbe) !== undefined) return undefined;
+  return queue.messages.kept?.[kind].firstFor(taker.release) === undefined ? 'release' : 'share';
+}
+
+/** Why the queue delivers nothing until something changes from outside. A `get` does not wait for the consumers of a moved queue. */
+export function blockedReasonOf({ version }: ShardState, queue: QueueState, taker?: QueueConsumer) {
+  if (queue.isShut || (queue.waitsUntilMs > WAIT_OVER && !taker?.isPseudo)) return 'moving';
+  if (queue.isRegrouping) return 'regrouping';
+  if (queue.pausedMs !== undefined) return 'paused';
+  // In logs of one version, a `get` also waits for the messages in the former shard if an operator has set the rate.
+  const isLater = queue.rateSet !== undefined && (queue.totals?.elsewhere?.ready ?? 0) > 0;
+  return isLater && taker?.isPseudo && version === VERSIONS.rateOfBoth ? 'moving' : undefined;
+}
+
+export function breakerWait({ timeMs }: ShardState, queue: QueueState, kind: Kind, isProbe = false) {
+  const { circuit } = queue;
+  if (circuit === undefined) return undefined;
+  const isHeld = isProbe ? circuit.nextProbeMs > timeMs : kind === 'suspects' ? circuit.isLimiting : isHeldBack(queue);
+  return isHeld ? (circuit.isOpen ? 'outage' : 'recovering') : undefined;
+}
+
+/** Whether circuit breakers and canary deployments ignore the taker, because it works for an operator. */
+export const isExempt = ({ version }: ShardState, { state }: QueueConsumer): boolean =>
+  state === 'taker' || (state === 'getter' && version < VERSIONS.v0_4_0);
+
+/** Whether the taker must leave a message that needs this release to other workers. */
+export function isLeftToOthers(
+  state: ShardState,
+  queue: QueueState,
+  taker: QueueConsumer,
+  kind: Kind,
+  isProbe = false,
+  need: ReleaseNumber = NO_RELEASE,
+): boolean {
+  if (queue.canary === undefined || isExempt(state, taker)) return false;
+  if (state.version >= VERSIONS.v0_4_0) return isAboveCanaryShare(queue, taker, need);
+  return !isProbe && kind !== 'reserved' && wasAboveCanaryShare(queue, taker);
+}
+
+/** The position of the first message of this kind that the release of the taker may have. */
+const firstPositionFor = (state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe: boolean) =>
+  queue.messages.kept?.[kind === 'suspects' ? kind : 'reserved'].firstFor(taker.release, need =>
+    isLeftToOthers(state, queue, taker, kind, isProbe, need),
+  );
+
+/** The kind of the taker's next message, or `suspects` if there is no other. `isReady`: the first ready message has not expired. */
+export function kindFor(state: ShardState, queue: QueueState, taker: QueueConsumer, isReady: boolean, isProbe = false) {
+  const { messages } = queue;
+  const mayBeReady = isReady && !isLeftToOthers(state, queue, taker, 'ready', isProbe);
+  const reserved = messages.reserved === 0 ? undefined : firstPositionFor(state, queue, taker, 'reserved', isProbe);
+  if (reserved === undefined) return mayBeReady ? 'ready' : 'suspects';
+  return mayBeReady && (isProbe || messages.precedes(messages.firstReady, reserved)) ? 'ready' : 'reserved';
+}
+
+/**
+ * Like `waitFor`, and uses a permit of the shared limit. If the answer is undefined, `deliverAdmitted` must follow. `left-over`: this
+ * `apply` has reached its limit.
+ */
+export function admit(state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind, isProbe = false) {
+  const isUngated = !queue.isGated && kind === 'ready' && taker.canTake;
+  const wait = isUngated ? blockedReasonOf(state, queue, taker) : waitFor(state, queue, taker, kind, isProbe);
+  if (taker.isPseudo) return wait ?? (takePermitForGet(state, queue) ? undefined : 'shared-limit');
+  state.tracker.touch(queue);
+  if (wait === 'rate') holdForRate(queue);
+  if (wait !== undefined) return wait;
+  if (isLeftOver(state, queue)) return 'left-over';
+  return takePermit(state, queue) ? undefined : 'shared-limit';
+}
+
+/** Delivers the message for which the taker was admitted, and counts it for every limit. The queue's page must have been touched. */
+export function deliverAdmitted(
+  state: ShardState,
+  queue: QueueState,
+  taker: QueueConsumer,
+  kind: Kind,
+  list: DeliveryList,
+  isProbe = false,
+): void {
+  if (kind === 'ready' && !isProbe) deliver(state, queue, taker, list);
+  else {
+    const position =
+      kind === 'ready' ? nextProbeMessage(state, queue) : firstPositionFor(state, queue, taker, kind, isProbe)!;
+    if (queue.messages.isBehind(position)) wake(state, queue, position);
+    const chunk = queue.messages.chunkOfHeld(position);
+    if (queue.pace !== undefined) countForRate(state, queue, chunk, chunk.slotOf(position));
+    (kind === 'ready' ? deliverChosen : deliverKept)(state, queue, taker, position, list);
+    if (isProbe) noteProbe(state, queue, position);
+  }
+  if (taker.isPseudo) state.totalsOf(queue).got++;
+  else {
+    state.totalsOf(queue).delivered++;
+    state.deliveriesLeft--;
+  }
+  if (queue.canary === undefined || isExempt(state, taker)) return;
+  if (state.version >= VERSIONS.v0_4_0) countCanaryDelivery(queue.canary, taker);
+  else if (!isProbe && kind !== 'suspects') legacyCountDelivery(queue.canary, taker);
+}

@@ -1,0 +1,76 @@
+import { VERSIONS } from '../../../lib/versions.ts';
+import { CANARY_FAILURES_MAX, CANARY_WAIT_MS } from '../../commands/limits.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import { type CanaryDeployment, type CanaryRelease, WAITED, WHOLE } from '../../state/canary-deployment.ts';
+import { consumersInOrder } from '../../state/consumer-rings.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+
+/** Canary deployments before `VERSIONS.v0_4_0`. Only logs of earlier releases need these rules. */
+
+/** Workers without a release, and consumers without a name, count as older than all others. */
+export function legacyNoteRelease(
+  canary: CanaryDeployment,
+  consumer: QueueConsumer,
+  start: number,
+  nowMs: number,
+): void {
+  const isFirst = consumer.releaseName === '' || canary.known.size === 0;
+  canary.add(consumer.releaseName, isFirst ? WHOLE : start, nowMs);
+}
+
+const isActiveWorker = ({ isConsuming, worker, unsettled, lastDelivery, deliverThrough }: QueueConsumer): boolean =>
+  isConsuming && worker !== '' && (unsettled.count > 0 || lastDelivery < deliverThrough);
+
+export function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer: QueueConsumer): boolean {
+  const own = canary!.of(consumer);
+  if (own === undefined || own.share === WHOLE) return false;
+  if (own.isStopped) return true;
+  if (canary!.hasRoom(own) || (own.share > 0 && canary!.waitsUntilMs === WAITED)) return false;
+  for (const other of consumers!.values()) {
+    if (isActiveWorker(other) && (canary!.of(other)?.share ?? WHOLE) === WHOLE) return true;
+  }
+  return false;
+}
+
+export function legacyNoteCanaryWait(state: ShardState, queue: QueueState): void {
+  const { canary, messages } = queue;
+  if (canary!.waitsUntilMs === WAITED || state.version < VERSIONS.hangingWorkers) return;
+  const takers = consumersInOrder(queue).filter(one => canary!.of(one)?.share !== 0);
+  const areWaiting = messages.ready + messages.suspects > 0 && takers.length > 0;
+  const isHeld = areWaiting && takers.every(one => wasAboveCanaryShare(queue, one));
+  if (isHeld === (canary!.waitsUntilMs !== NEVER)) return;
+  state.tracker.touch(queue);
+  canary!.waitsUntilMs = isHeld ? state.timeMs + CANARY_WAIT_MS : NEVER;
+}
+
+export function legacyCountDelivery(canary: CanaryDeployment, consumer: QueueConsumer): void {
+  canary.deliveries++;
+  const own = canary.of(consumer);
+  if (own !== undefined) own.given++;
+  if (own?.share === WHOLE) canary.waitsUntilMs = NEVER;
+}
+
+export function legacyVerdict({ known }: CanaryDeployment, own: CanaryRelease): 'faulty' | 'sound' {
+  let [failed, ended] = [0, 0];
+  for (const other of known.values()) {
+    if (other.share !== WHOLE) continue;
+    failed += other.failed;
+    ended += other.done + other.failed;
+  }
+  const expected = (own.done + own.failed) * (ended === 0 ? 0 : failed / ended);
+  return own.failed - expected >= CANARY_FAILURES_MAX ? 'faulty' : 'sound';
+}
+
+/** Called when the version is reached. More names have a release now, and getters count; these workers were not limited so far. */
+export function readNames(state: ShardState, queue: QueueState): void {
+  const { consumers, canary } = queue;
+  if (consumers === undefined) return;
+  state.tracker.touch(queue);
+  for (const one of consumers.values()) {
+    one.setWorker(one.worker, state.version);
+    if (one.isWorker && canary?.known.has(one.releaseName) === false) canary.add(one.releaseName, WHOLE, state.timeMs);
+  }
+  if (canary !== undefined || queue.messages.kept !== undefined) state.pending.touch(queue);
+}

@@ -1,0 +1,124 @@
+import { getOrCreate } from '../../../lib/maps.ts';
+import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import { isAtLeast, NO_RELEASE, type ReleaseNumber } from '../../../message/worker-release.ts';
+import type { CommandOf } from '../../commands/command-table.ts';
+import { Settlement } from '../../commands/commands.ts';
+import { CANARY_ENDS_MIN, CANARY_MS_MIN, CANARY_STEPS } from '../../commands/limits.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import {
+  type CanaryDeployment,
+  type CanaryRelease,
+  comesBefore,
+  WAITED,
+  WHOLE,
+} from '../../state/canary-deployment.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { legacyNoteRelease, legacyVerdict } from '../earlier/earlier-canaries.ts';
+import { isHalfOpen } from './circuit-breaker.ts';
+
+/**
+ * Canary deployments. In a queue with `x-release-start`, a new release of the workers gets a small share of the messages, which grows while the
+ * release fails no more of them than the others. The share applies while a worker of an earlier release could take the message.
+ */
+
+/** Called for each new consumer and getter. The first release gets all messages, like workers without a release. */
+export function noteRelease(state: ShardState, queue: QueueState, taker: QueueConsumer, start?: number): void {
+  const { canary, config } = queue;
+  if (canary === undefined || canary.of(taker) !== undefined) return;
+  if (state.version < VERSIONS.v0_4_0) legacyNoteRelease(canary, taker, start ?? config.releaseStart!, state.timeMs);
+  else if (taker.isWorker) {
+    const isFirst = taker.releaseName === '' || [...canary.known.values()].every(({ share }) => share === 0);
+    canary.add(taker.releaseName, start ?? (isFirst ? WHOLE : config.releaseStart!), state.timeMs);
+  }
+}
+
+/** Whether an operator has stopped the release of the taker. */
+export const isStopped = ({ canary }: QueueState, taker: QueueConsumer): boolean =>
+  canary !== undefined && canary.of(taker)?.isStopped === true;
+
+/** Whether a worker of an earlier release is connected, is not suspended, and could take a message that needs this release. */
+function hasEarlierWorker(queue: QueueState, own: CanaryRelease, need: ReleaseNumber): boolean {
+  // Outside an outage, workers that get only probes are broken, and a release that works replaces them.
+  const areAllAble = own.share === 0 || queue.circuit?.isOpen !== false;
+  for (const other of queue.consumers?.values() ?? []) {
+    const isThere = other.isWorker && (other.state === 'getter' || (other.isConsuming && !other.isSuspended));
+    if (!isThere || !comesBefore(queue.canary!.of(other), own) || !isAtLeast(other.release, need)) continue;
+    if (areAllAble || !isHalfOpen(queue, other)) return true;
+  }
+  return false;
+}
+
+/** Whether the taker must leave a message that needs this release to earlier releases. */
+export function isAboveCanaryShare(queue: QueueState, taker: QueueConsumer, need: ReleaseNumber): boolean {
+  const canary = queue.canary!;
+  const own = canary.of(taker);
+  if (own === undefined || own.share === WHOLE || !taker.isWorker || canary.hasRoom(own)) return false;
+  if (own.share > 0 && canary.waitsUntilMs === WAITED) return false;
+  if (canary.earlierFound === undefined) return hasEarlierWorker(queue, own, need);
+  const byNeed = getOrCreate(canary.earlierFound, own, () => new Map<ReleaseNumber, boolean>());
+  return getOrCreate(byNeed, need, () => hasEarlierWorker(queue, own, need));
+}
+
+/** Like `find`, but looks for earlier workers once for each release instead of once for each consumer (R21). `mayTake` must change nothing. */
+export function findTaker(
+  { canary }: QueueState,
+  consumers: readonly QueueConsumer[],
+  mayTake: (one: QueueConsumer) => boolean,
+): QueueConsumer | undefined {
+  if (canary === undefined) return consumers.find(mayTake);
+  canary.earlierFound = new Map();
+  const taker = consumers.find(mayTake);
+  canary.earlierFound = undefined;
+  return taker;
+}
+
+/** Called for each delivery. A release need not make up later for deliveries beyond its share. */
+export function countCanaryDelivery(canary: CanaryDeployment, taker: QueueConsumer): void {
+  const own = canary.of(taker);
+  canary.waitsUntilMs = NEVER;
+  if (own !== undefined) own[canary.hasRoom(own) ? 'given' : 'before']++;
+  canary.deliveries++;
+}
+
+const { failed, postponed, discard, lost, settle, taken } = Settlement;
+const FAILURES: ReadonlySet<Settlement> = new Set([failed, postponed, Settlement.return, discard, lost]);
+
+/** Called when a worker has ended its work on a message. Failures during an outage do not count, nor does the loss of its node. */
+export function noteWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
+  const canary = queue.canary!;
+  const own = canary.of(taker);
+  const isNew = state.version >= VERSIONS.v0_4_0;
+  const isFailure = FAILURES.has(how);
+  if (own === undefined || (!isFailure && how !== settle && !(isNew && how === taken))) return;
+  if ((isFailure && queue.circuit?.isOpen) || (isNew && (!taker.isWorker || taker.session.isEnded))) return;
+  own[isFailure ? 'failed' : 'done']++;
+  own.ended++;
+  if (isNew) canary.compare(own, isFailure);
+  if (own.share === 0 || own.share === WHOLE) return;
+  const verdict = isNew ? canary.verdictOf(own) : legacyVerdict(canary, own);
+  // Without earlier workers beside it, the failures of a release may have any cause.
+  if (verdict === 'faulty' && (!isNew || hasEarlierWorker(queue, own, NO_RELEASE))) {
+    reached('shard.release-stopped');
+    canary.set(own, 0, state.timeMs);
+  } else if (verdict === 'sound' && own.ended >= CANARY_ENDS_MIN && state.timeMs >= own.sinceMs + CANARY_MS_MIN) {
+    reached('shard.release-grows');
+    if (isNew) canary.endStep(own);
+    canary.set(own, CANARY_STEPS.find(step => step > own.share)!, state.timeMs);
+    state.pending.touch(queue);
+  }
+}
+
+/** An operator gives a release all messages that it can take, or none. */
+export function setCanaryShare(state: ShardState, queue: QueueState, command: CommandOf<'share-release'>): undefined {
+  const { release, hasAll } = command;
+  const { canary } = queue;
+  if (canary === undefined) return;
+  state.tracker.touch(queue);
+  if (!canary.known.has(release)) canary.add(release, WHOLE, state.timeMs);
+  canary.set(canary.known.get(release)!, hasAll ? WHOLE : 0, state.timeMs, !hasAll);
+  state.pending.touch(queue);
+  state.hash.mixWide(queue.id);
+}

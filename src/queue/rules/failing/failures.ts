@@ -1,0 +1,116 @@
+import { assert } from '../../../lib/assert.ts';
+import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import { type FailedAttempt, normalizeReason, withoutNumbers } from '../../../message/failure-reason.ts';
+import { Settlement } from '../../commands/commands.ts';
+import { ReferenceState } from '../../pages/chunk-storage.ts';
+import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import { QueueFailures } from '../../state/queue-failures.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+
+const SECOND_MS = 1_000;
+/** The reason of an attempt at a message that was lost with its consumer. */
+const LOST = 'consumer disconnected';
+
+/** An attempt that has ended, with the shard time of its end, to the second. */
+export interface PastAttempt extends FailedAttempt {
+  readonly timeMs: number;
+}
+
+/** The attempt that ends with this settlement, if it is known. */
+export const attemptOf = (
+  { version }: ShardState,
+  { worker, tag }: QueueConsumer,
+  how: Settlement,
+  told: FailedAttempt | undefined,
+): FailedAttempt | undefined =>
+  how === Settlement.lost && version >= VERSIONS.failureReasons
+    ? { worker: version >= VERSIONS.runtimes ? worker || tag : '', reason: LOST }
+    : told;
+
+/** Records a failed attempt at a message that stays in its queue. */
+export function noteFailure(
+  state: ShardState,
+  queue: QueueState,
+  chunk: ReferenceChunk,
+  i: number,
+  { worker, reason }: FailedAttempt,
+): void {
+  reached('shard.failure-noted');
+  if (queue.failures === undefined) {
+    queue.failures = new QueueFailures(queue.id);
+    state.tracker.touch(queue.failures);
+  }
+  state.tracker.touch(chunk);
+  const columns = chunk.storage!.failureColumns();
+  releaseTexts(queue.failures, chunk, i);
+  const alike = state.version >= VERSIONS.v0_4_0 ? normalizeReason(reason) : withoutNumbers(reason);
+  const numbers = queue.failures.take(state.tracker, alike, worker);
+  columns.set(i, Math.max(1, Math.floor(state.timeMs / SECOND_MS)), numbers.reason, numbers.worker);
+  state.hash.mix(numbers.reason ^ numbers.worker);
+}
+
+/** Undefined: no failed attempt is known. */
+export function lastFailure(queue: QueueState, { storage }: ReferenceChunk, i: number): PastAttempt | undefined {
+  const columns = storage!.failures;
+  if (columns === undefined || columns.seconds[i] === 0) return undefined;
+  const { reasons, workers } = queue.failures!;
+  return {
+    timeMs: columns.seconds[i]! * SECOND_MS,
+    reason: reasons.textOf(columns.reasons[i]!),
+    worker: workers.textOf(columns.workers[i]!),
+  };
+}
+
+/** The last attempt at a dead letter. If it has no reason, that of an earlier attempt is used. */
+export function failureOfDeadLetter(
+  queue: QueueState,
+  chunk: ReferenceChunk,
+  i: number,
+  attempt: FailedAttempt | undefined,
+): FailedAttempt | undefined {
+  const earlier = lastFailure(queue, chunk, i);
+  if (attempt === undefined) return earlier && { worker: earlier.worker, reason: earlier.reason };
+  return attempt.reason === '' && earlier !== undefined ? { worker: attempt.worker, reason: earlier.reason } : attempt;
+}
+
+/** Called when a message leaves its queue. */
+export function forgetFailure(state: ShardState, chunk: ReferenceChunk, i: number): void {
+  const failures = state.queues.get(chunk.queue)?.failures;
+  if (failures === undefined) return;
+  releaseTexts(failures, chunk, i);
+  chunk.storage!.failures!.set(i, 0, 0, 0);
+}
+
+function releaseTexts({ reasons, workers }: QueueFailures, { storage }: ReferenceChunk, i: number): void {
+  const columns = storage!.failures!;
+  reasons.release(columns.reasons[i]!);
+  workers.release(columns.workers[i]!);
+}
+
+/** Counts the messages of each text, after all messages were restored. */
+export function restoreFailures(state: ShardState, pages: readonly QueueFailures[]): void {
+  for (const failures of pages) {
+    const queue = state.queues.get(failures.queue);
+    assert(queue !== undefined, () => `failures of unknown queue ${failures.queue}`);
+    queue.failures = failures;
+    state.tracker.restored(failures);
+    eachFailure(queue, (reason, worker) => {
+      failures.reasons.use(reason);
+      failures.workers.use(worker);
+    });
+  }
+}
+
+/** Visits the text numbers of each message. */
+export function eachFailure({ messages }: QueueState, visit: (reason: number, worker: number) => void): void {
+  for (const { storage, slots } of messages.chunks?.values() ?? []) {
+    if (storage?.failures === undefined) continue;
+    const { reasons, workers } = storage.failures;
+    for (let i = 0; i < slots; i++) {
+      if (storage.states[i] !== ReferenceState.gone) visit(reasons[i]!, workers[i]!);
+    }
+  }
+}

@@ -1,0 +1,152 @@
+import { VERSIONS } from '../../../lib/versions.ts';
+import type { DeathReason } from '../../../message/death-headers.ts';
+import type { FailedAttempt } from '../../../message/failure-reason.ts';
+import { isHistory } from '../../commands/histories.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import { ReferenceState } from '../../pages/chunk-storage.ts';
+import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
+import { DeadLetterBox } from '../../state/dead-letters.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { QueueTotals } from '../../state/queue-totals.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { failureOfDeadLetter, forgetFailure } from '../failing/failures.ts';
+import { noteDeadline } from '../next-deadline.ts';
+import { takeNotes } from '../remembering/notes.ts';
+import { noteEnd } from '../remembering/tracking.ts';
+import { leaveMessageGroup } from '../waiting/message-groups.ts';
+import { forgetId } from '../waiting/waiting.ts';
+import { drop, dropReference } from './drop-reference.ts';
+
+/**
+ * Dead-letters a message, or drops it if the queue has no target for it. Returns whether it is a dead letter now. `attempt`: the failed
+ * attempt that is the cause.
+ */
+export function giveUp(
+  state: ShardState,
+  queue: QueueState,
+  chunk: ReferenceChunk,
+  i: number,
+  reason: DeathReason,
+  attempt?: FailedAttempt,
+): boolean {
+  const isKept = queue.config.deadLetter !== undefined && !mayBeLost(state, queue);
+  const totals = state.totalsOf(queue);
+  if (queue.isStream) {
+    totals.truncated++;
+    if (isHistory(queue.id)) noteCut(state, queue, totals, chunk.storage!.times![i]!);
+  } else {
+    totals.giveUp(reason);
+    if (!isKept) totals.dropped++;
+    if (!isHistory(queue.id)) state.effects.addGivenUp(queue, reason, isKept);
+  }
+  if (chunk.storage!.tracked !== undefined) {
+    noteEnd(state, queue, chunk, i, reason, attempt, isKept ? queue.config.deadLetter : undefined);
+  }
+  if (isKept) moveToDeadLetters(state, queue, chunk, i, reason, attempt);
+  else drop(state, queue, chunk, i);
+  if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
+  return isKept;
+}
+
+/** Records that a history has dropped a message, which arrived at `timeMs`, before its maximum age. */
+function noteCut({ timeMs: nowMs }: ShardState, { config }: QueueState, totals: QueueTotals, timeMs: number): void {
+  if (timeMs + (config.stream!.maxAgeMs ?? NEVER) > nowMs) totals.cutMs = Math.floor(timeMs);
+}
+
+/** Gives up a ready message. Returns whether it is a dead letter now. */
+export function giveUpReady(state: ShardState, queue: QueueState, position: number, reason: DeathReason): boolean {
+  const chunk = leaveReady(state, queue, position);
+  const isKept = giveUp(state, queue, chunk, chunk.slotOf(position), reason);
+  afterRemoval(state, queue, chunk, position);
+  return isKept;
+}
+
+/** Counts a message that left its queue because it was cancelled, or because of a purge or a newer message. */
+export function countRemoved(state: ShardState, queue: QueueState, isCancelled: boolean): void {
+  state.counters.purged++;
+  state.totalsOf(queue)[isCancelled && state.version >= VERSIONS.cancelledTotals ? 'cancelled' : 'purged']++;
+}
+
+/** Removes a ready message from any position, without dead-lettering it. */
+export function removeReady(
+  state: ShardState,
+  queue: QueueState,
+  position: number,
+  how: 'purged' | 'cancelled' = 'purged',
+): void {
+  const chunk = leaveReady(state, queue, position);
+  if (chunk.storage!.tracked !== undefined) noteEnd(state, queue, chunk, chunk.slotOf(position), how);
+  dropReference(state, chunk, chunk.slotOf(position));
+  if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
+  countRemoved(state, queue, how === 'cancelled');
+  afterRemoval(state, queue, chunk, position);
+}
+
+function leaveReady(state: ShardState, queue: QueueState, position: number): ReferenceChunk {
+  state.tracker.touch(queue);
+  const chunk = queue.messages.chunkOfTaken(position);
+  queue.messages.readyBytes -= chunk.storage!.sizeAt(chunk.slotOf(position));
+  state.counters.ready--;
+  state.hash.mix(~position);
+  return chunk;
+}
+
+function afterRemoval(state: ShardState, queue: QueueState, chunk: ReferenceChunk, position: number): void {
+  queue.messages.passOver(position, chunk.priority);
+  if (queue.messages.isWholeBehindHead(chunk)) chunk.pack(state.pool);
+  noteDeadline(state, queue);
+}
+
+/** Whether no message can be given up, because there is no room for dead letters and none may be lost. */
+export const isDeadLetterBlocked = (state: ShardState, { config, deadLetters }: QueueState): boolean =>
+  config.deadLetter?.atMostOnce === false && deadLetters?.isFull(state) === true;
+
+function mayBeLost(state: ShardState, queue: QueueState): boolean {
+  return queue.config.deadLetter!.atMostOnce && queue.deadLetters?.isFull(state) === true;
+}
+
+/** Moves the reference into the dead-letter box. Its share of the body stays in use. */
+function moveToDeadLetters(
+  state: ShardState,
+  queue: QueueState,
+  chunk: ReferenceChunk,
+  i: number,
+  reason: DeathReason,
+  attempt: FailedAttempt | undefined,
+): void {
+  const box = queue.deadLetters ?? openDeadLetterBox(state, queue);
+  state.tracker.touch(box);
+  state.tracker.touch(chunk);
+  const { entries, positions, lengths, shares, states, ids, messageGroups, failures } = chunk.storage!;
+  const failure = failures === undefined ? attempt : failureOfDeadLetter(queue, chunk, i, attempt);
+  if (ids !== undefined) forgetId(state, chunk, i);
+  if (messageGroups !== undefined) leaveMessageGroup(state, chunk, i);
+  if (failures !== undefined) forgetFailure(state, chunk, i);
+  const notes = takeNotes(state, chunk, i);
+  // The new shard of a queue that has moved uses the higher numbers.
+  if (box.lastNumber < state.deadLettersFloor && !queue.isSealed) box.lastNumber = state.deadLettersFloor;
+  box.add({
+    entry: entries[i]!,
+    position: positions[i]!,
+    length: lengths[i]!,
+    shares: shares[i]!,
+    reason,
+    timeMs: state.timeMs,
+    failure,
+    notes,
+  });
+  states[i] = ReferenceState.gone;
+  chunk.alive--;
+  state.counters.dead++;
+  state.hash.mixWide(box.lastNumber);
+  state.effects.addDeadLetters(queue.id);
+}
+
+function openDeadLetterBox(state: ShardState, queue: QueueState): DeadLetterBox {
+  const box = new DeadLetterBox(queue.id, queue.config);
+  box.sizeMax = state.deadLettersMax;
+  box.lastNumber = queue.totals?.lettersBefore ?? 0;
+  state.deadLetterBoxes.set(queue.id, box);
+  queue.deadLetters = box;
+  return box;
+}

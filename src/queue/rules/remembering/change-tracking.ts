@@ -1,0 +1,46 @@
+import { resultsId } from '../../commands/histories.ts';
+import type { QueueConfig } from '../../commands/queue-config.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import { Deadline } from '../../state/deadlines.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { Tracking } from '../../state/tracking.ts';
+import { purge } from '../leaving/drop-reference.ts';
+import { noteDeadline } from '../next-deadline.ts';
+import { resultsConfig } from './results.ts';
+
+/** Begins or ends the tracking of messages, according to the settings of the queue. */
+export function changeTracking(state: ShardState, queue: QueueState, before: QueueConfig['track']): void {
+  const isWanted = queue.config.track !== undefined;
+  changeResults(state, queue);
+  if (isWanted === (before !== undefined)) return;
+  if (isWanted) {
+    if (queue.tracking === undefined) {
+      queue.tracking = new Tracking(queue.id, queue.messages);
+      for (const page of queue.tracking.pages()) state.tracker.touch(page);
+    }
+    queue.tracking.sinceMs = state.timeMs;
+    queue.deadline ??= new Deadline(queue);
+    return;
+  }
+  const tracking = queue.tracking!;
+  tracking.sinceMs = NEVER;
+  tracking.clear(state.tracker);
+  tracking.earlier.clear();
+  for (const chunk of queue.messages.chunks?.values() ?? []) {
+    if (chunk.storage?.tracked === undefined) continue;
+    state.tracker.touch(chunk);
+    chunk.storage.tracked = undefined;
+  }
+  tracking.living = new Tracking(queue.id, queue.messages).living;
+}
+
+/** Results are remembered as long as the ends of their messages. */
+function changeResults(state: ShardState, { id, config }: QueueState): void {
+  const results = state.histories.get(resultsId(id));
+  if (results === undefined) return;
+  state.tracker.touch(results);
+  if (config.track === undefined) purge(state, results);
+  else results.configure(resultsConfig(config));
+  noteDeadline(state, results);
+}

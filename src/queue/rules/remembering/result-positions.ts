@@ -1,0 +1,32 @@
+import type { Digest } from '../../../lib/digest.ts';
+import type { QueueId } from '../../../lib/ids.ts';
+import { ResultMode } from '../../../message/message-block.ts';
+import { resultsId } from '../../commands/histories.ts';
+import { NOT_FOUND } from '../../pages/id-table.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+
+/** The ways in which an id can have a result. The first one that it has counts. */
+export const STORED_MODES = [ResultMode.final, ResultMode.kept, ResultMode.ofMessage] as const;
+export type StoredMode = (typeof STORED_MODES)[number];
+
+/** The id under which a result is stored. It tells the way, so the references of results need no field for it. */
+export const keyOf = ([first, second, third]: Digest, mode: StoredMode): Digest => [
+  first,
+  second,
+  (third ^ mode) >>> 0,
+];
+
+/** The position of the result that was given in this mode, in the queue with results. */
+export function positionOf(state: ShardState, queue: QueueId, id: Digest, mode: StoredMode): number | undefined {
+  const position = state.histories.get(resultsId(queue))?.queuedIds?.find(keyOf(id, mode)) ?? NOT_FOUND;
+  return position === NOT_FOUND ? undefined : position;
+}
+
+/** The position of the result of an id in the queue with results. */
+export function resultPosition(state: ShardState, queue: QueueId, id: Digest): number | undefined {
+  for (const mode of STORED_MODES) {
+    const position = positionOf(state, queue, id, mode);
+    if (position !== undefined) return position;
+  }
+  return undefined;
+}

@@ -1,0 +1,119 @@
+import type { Digest } from '../../../lib/digest.ts';
+import { consumerId, type QueueId } from '../../../lib/ids.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import { ResultMode, type ResultOf, TRACKED_ID } from '../../../message/message-block.ts';
+import type { BodyReference } from '../../commands/effects.ts';
+import { resultsId } from '../../commands/histories.ts';
+import type { MessageStatus } from '../../commands/message-status.ts';
+import type { QueueConfig } from '../../commands/queue-config.ts';
+import type { ClientSession } from '../../state/client-sessions.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { bodyAt } from '../../state/shard-state.ts';
+import { removeReady } from '../leaving/give-up.ts';
+import { heldPlace } from './notes.ts';
+import { keyOf, positionOf, resultPosition, STORED_MODES, type StoredMode } from './result-positions.ts';
+import { isLiving, lastStatus } from './tracking.ts';
+
+/** The `header` of the ids of results. */
+const HEADER = 'id';
+
+/**
+ * The queue that stores the arriving result, which gets the id of its message. The first result creates this queue. Undefined: the queue
+ * does not know the message, another consumer may have it by now, or it has ended and takes no result.
+ */
+export function resultsFor(
+  state: ShardState,
+  session: ClientSession,
+  queue: QueueState,
+  { consumer, number }: ResultOf,
+): QueueState | undefined {
+  const { arriving } = state;
+  if (consumer === 0 && number !== ResultMode.ofMessage && state.version >= VERSIONS.v0_4_0) {
+    return resultsForAnyId(state, queue, number);
+  }
+  const holder = consumer === 0 ? undefined : session.consumers.get(consumerId(consumer));
+  const digest = consumer === 0 ? arriving.ids?.[0]?.digest : holder && heldId(queue, holder, number);
+  const status = digest && lastStatus(state, queue.id, digest);
+  if (digest === undefined || status === undefined || status.state === 'unknown') return undefined;
+  if (state.version >= VERSIONS.finalResults && !isLiving(status) && !lacksResult(status)) return undefined;
+  return resultsUnder(state, queue, digest);
+}
+
+/**
+ * Makes room for a result that needs no message. The earlier one is removed and not replaced, so that each write has a new position, which
+ * clients know as its version. Undefined: the id has a final result, the queue has no `x-track`, or the command only deletes.
+ */
+function resultsForAnyId(state: ShardState, queue: QueueState, way: number): QueueState | undefined {
+  const id = state.arriving.ids?.[0]?.digest;
+  if (id === undefined || queue.config.track === undefined) return undefined;
+  if (way === ResultMode.restored && state.version >= VERSIONS.v0_5_0) return resultsUnder(state, queue, id);
+  const isWrite = way === ResultMode.kept || way === ResultMode.final;
+  if (isWrite ? positionOf(state, queue.id, id, ResultMode.final) !== undefined : way !== ResultMode.deleted)
+    return undefined;
+  for (const stored of STORED_MODES) removeResult(state, queue, id, stored);
+  return isWrite ? resultsUnder(state, queue, keyOf(id, way)) : undefined;
+}
+
+function resultsUnder(state: ShardState, queue: QueueState, digest: Digest): QueueState {
+  state.arriving.ids = [{ header: HEADER, digest }];
+  return state.histories.get(resultsId(queue.id)) ?? openResults(state, queue.config, resultsId(queue.id));
+}
+
+function removeResult(state: ShardState, queue: QueueState, id: Digest, way: StoredMode): void {
+  const position = positionOf(state, queue.id, id, way);
+  if (position !== undefined) removeReady(state, state.histories.get(resultsId(queue.id))!, position);
+}
+
+/** The position and the location of the result of an id. */
+export function storedResult(
+  state: ShardState,
+  queue: QueueId,
+  id: Digest,
+): { readonly position: number; readonly body: BodyReference } | undefined {
+  const position = resultPosition(state, queue, id);
+  if (position === undefined) return undefined;
+  const chunk = state.histories.get(resultsId(queue))!.messages.chunkOfHeld(position);
+  return { position, body: bodyAt(state, chunk, chunk.slotOf(position)) };
+}
+
+/** Whether a message that was done has no result yet. Some workers give it after the acknowledgement. */
+const lacksResult = ({ state, resultAt }: MessageStatus): boolean =>
+  (state === 'done' || state === 'delivered') && resultAt === undefined;
+
+/** The id of the message in a delivery that the consumer still holds. */
+function heldId(queue: QueueState, consumer: QueueConsumer, number: number): Digest | undefined {
+  const place = consumer.queue === queue ? heldPlace(consumer, number) : undefined;
+  return place && place.chunk.storage!.idOf(place.slot, 'tracked');
+}
+
+function openResults(state: ShardState, config: QueueConfig, id: QueueState['id']): QueueState {
+  const results = new QueueState(id, resultsConfig(config));
+  state.tracker.touch(results);
+  state.histories.set(id, results);
+  return results;
+}
+
+/** Results are remembered as long as the ends of their messages. */
+export const resultsConfig = ({ vhost, name, track }: QueueConfig): QueueConfig => ({
+  vhost,
+  name,
+  autoDelete: false,
+  exclusive: false,
+  singleActive: false,
+  messageTtlMs: track!.ms,
+  length: { maxMessages: track!.idsMax, overflow: 'drop-head' },
+  deduplication: { header: HEADER, isLastKept: true },
+});
+
+/** The message with this id begins a new attempt, so an earlier result does not count. */
+export function forgetResult(state: ShardState, queue: QueueState, id: Digest | undefined): void {
+  if (id !== undefined && state.histories.size > 0) removeResult(state, queue, id, ResultMode.ofMessage);
+}
+
+/** Forgets the result of an earlier message with the id of the arriving one. */
+export function forgetEarlierLife(state: ShardState, queue: QueueState): void {
+  if (queue.config.track === undefined || state.histories.size === 0) return;
+  forgetResult(state, queue, state.arriving.ids!.find(({ header }) => header === TRACKED_ID)?.digest);
+}

@@ -1,0 +1,281 @@
+import { assert } from '../../../lib/assert.ts';
+import { type Digest, digestOf } from '../../../lib/digest.ts';
+import type { QueueId } from '../../../lib/ids.ts';
+import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import type { FailedAttempt } from '../../../message/failure-reason.ts';
+import { TRACKED_ID } from '../../../message/message-block.ts';
+import { Settlement } from '../../commands/commands.ts';
+import { ATTEMPTS_MAX, ATTEMPTS_SHOWN_MAX, EARLIER_MAX } from '../../commands/limits.ts';
+import type { FailedAttemptView, MessageEnd, MessageStatus } from '../../commands/message-status.ts';
+import type { DeadLetterTarget } from '../../commands/queue-config.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import { PageKind } from '../../pages/checkpoint-pages.ts';
+import { isAside, ReferenceState } from '../../pages/chunk-storage.ts';
+import { EndPage, REPLAYED } from '../../pages/end-page.ts';
+import { NOT_FOUND } from '../../pages/id-table.ts';
+import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import { Deadline } from '../../state/deadlines.ts';
+import { IdWindow } from '../../state/id-window.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { Tracking } from '../../state/tracking.ts';
+import { restoredByQueue } from '../arriving/deduplication.ts';
+import { lastFailure } from '../failing/failures.ts';
+import { noteDeadline } from '../next-deadline.ts';
+import { offsetOfCopy } from './history-copies.ts';
+import { resultPosition } from './result-positions.ts';
+
+/**
+ * The state of a message by its id. Only ends are stored. The state of a message that is still in its queue follows from its reference, so
+ * it cannot be wrong.
+ */
+
+/** A new message has the id of a stored one. */
+function noteReusedId(state: ShardState, { messages, tracking }: QueueState, id: Digest): void {
+  const { living, earlier } = tracking!;
+  const position = living.find(id);
+  if (position === NOT_FOUND) return;
+  reached('shard.tracked-id-again');
+  const chunk = messages.chunkOfHeld(position);
+  const slot = chunk.slotOf(position);
+  state.tracker.touch(chunk);
+  living.remove(chunk, slot);
+  if (state.version >= VERSIONS.finalResults && earlier.size < EARLIER_MAX) {
+    chunk.storage!.noteLater(slot);
+    earlier.set(position, id.join());
+  } else chunk.storage!.tracked!.fill(0, slot * 3, slot * 3 + 3);
+}
+
+/** Records the id of the arriving message, which the queue has stored at `position`. It replaces an earlier message with this id. */
+export function trackArriving(state: ShardState, queue: QueueState, position: number): void {
+  if (queue.config.track === undefined) return;
+  const id = state.arriving.ids?.find(({ header }) => header === TRACKED_ID)?.digest;
+  if (id === undefined) return;
+  noteReusedId(state, queue, id);
+  queue.tracking!.living.add(id, position);
+}
+
+/**
+ * The key for the end of a message whose id a later one has taken. Only a search in the history finds this end, so the id keeps the state of
+ * the later message.
+ */
+export const earlierKey = (id: Digest, offset: number): Digest => digestOf(`${id.join()} ${offset}`);
+
+/** Records how a message ends. Must be called before its reference is dropped, and only if its chunk has tracked ids. */
+export function noteEnd(
+  state: ShardState,
+  queue: QueueState,
+  chunk: ReferenceChunk,
+  slot: number,
+  how: MessageEnd,
+  attempt?: FailedAttempt,
+  target?: DeadLetterTarget,
+): void {
+  const storage = chunk.storage!;
+  const id = storage.idOf(slot, 'tracked');
+  const { config, tracking } = queue;
+  tracking?.earlier.delete(chunk.positionAt(slot));
+  if (tracking === undefined || config.track === undefined) return;
+  const earlierId = id === undefined ? storage.earlierIdOf(slot) : undefined;
+  const isCopied = state.version >= VERSIONS.v0_4_0 && (id ?? earlierId) !== undefined;
+  const offset = isCopied ? offsetOfCopy(queue, chunk, slot) : undefined;
+  const key = earlierId && offset !== undefined && offset !== REPLAYED ? earlierKey(earlierId, offset) : id;
+  if (key === undefined) return;
+  if (id !== undefined) tracking.living.remove(chunk, slot);
+  const isHeld = storage.states[slot] === ReferenceState.checkedOut;
+  const last = lastFailure(queue, chunk, slot);
+  const { tracker, timeMs } = state;
+  const tookMs = isHeld ? runtimeOf(state, storage.heldSinceMs(slot), how) : undefined;
+  // The totals do not depend on whether the queue has a history.
+  if (tookMs !== undefined && id !== undefined) {
+    const totals = state.totalsOf(queue);
+    totals.timed++;
+    totals.workedMs += tookMs;
+  }
+  const page = tracking.ends.add(tracker, key, timeMs, config.track);
+  page.describe({
+    how,
+    tookMs,
+    attempts: storage.failuresAt(slot, 0) + (isHeld ? 1 : 0),
+    worker: (attempt ?? last)?.worker || undefined,
+    reason: how === 'done' || how === 'delivered' ? undefined : attempt?.reason || last?.reason || undefined,
+    exchange: target?.exchange,
+    routingKey: target?.routingKey,
+  });
+  if (offset !== undefined) page.noteOffset(offset);
+  noteDeadline(state, queue);
+}
+
+/** The failed attempts of a queue with `x-track`, which are created when the first one needs them. `pages`: those of a checkpoint. */
+export function openAttempts({ id, tracking }: QueueState, pages?: readonly EndPage[]): IdWindow<EndPage> {
+  tracking!.attempts ??= new IdWindow(number => new EndPage(id, number, PageKind.attempts), pages);
+  return tracking!.attempts;
+}
+
+/** Records a failed attempt at a message that stays in its queue. Must be called before the message returns. */
+export function noteFailedAttempt(
+  state: ShardState,
+  queue: QueueState,
+  { storage }: ReferenceChunk,
+  slot: number,
+  { worker, reason }: FailedAttempt,
+): void {
+  const id = storage!.idOf(slot, 'tracked');
+  const { track } = queue.config;
+  if (id === undefined || track === undefined || state.version < VERSIONS.runtimes) return;
+  const limits = { ms: track.ms, idsMax: ATTEMPTS_MAX };
+  openAttempts(queue)
+    .add(state.tracker, id, state.timeMs, limits)
+    .describe({
+      how: 'rejected',
+      attempts: 1,
+      tookMs: runtimeOf(state, storage!.heldSinceMs(slot), 'rejected'),
+      worker: worker || undefined,
+      reason: reason || undefined,
+    });
+}
+
+/** The failed attempts at the last message with this id that it has survived, the oldest first. */
+export function failedAttempts(state: ShardState, queueId: QueueId, id: Digest): FailedAttemptView[] {
+  const { config, tracking } = state.queues.get(queueId) ?? {};
+  const status = statusOf(state, queueId, id, false);
+  if (status === undefined || config?.track === undefined || tracking?.attempts === undefined) return [];
+  // The last attempt is part of the state.
+  const count = status.attempts - (status.state === 'running' || status.tookMs !== undefined ? 1 : 0);
+  const found: FailedAttemptView[] = [];
+  if (count <= 0) return found;
+  for (const { page, slot } of tracking.attempts.places(id, state.timeMs, { ...config.track, idsMax: ATTEMPTS_MAX })) {
+    const { tookMs, worker, reason } = page.endAt(slot);
+    found.push({ atMs: page.timeAt(slot), tookMs, worker, reason });
+    if (found.length === Math.min(count, ATTEMPTS_SHOWN_MAX)) break;
+  }
+  return found.reverse();
+}
+
+/** Undefined: the time since the delivery is not the time of an attempt, or not known. */
+function runtimeOf({ version, timeMs }: ShardState, sinceMs: number, how: MessageEnd): number | undefined {
+  const isAttempt = how !== 'delivered' && how !== 'moved' && sinceMs > 0;
+  return version >= VERSIONS.runtimes && isAttempt ? Math.round(timeMs - sinceMs) : undefined;
+}
+
+/** Records the end of a message that a consumer had. */
+export function noteDeparture(
+  state: ShardState,
+  consumer: QueueConsumer,
+  chunk: ReferenceChunk,
+  slot: number,
+  how: Settlement | 'cancelled' | 'replaced',
+): void {
+  const end = typeof how === 'string' ? how : (ENDS[how] ?? 'done');
+  // The consumer of a moved message belongs to the operator.
+  noteEnd(
+    state,
+    consumer.queue!,
+    chunk,
+    slot,
+    end,
+    end === 'moved' ? undefined : { worker: nameOf(consumer), reason: '' },
+  );
+}
+
+const ENDS: { readonly [How in Settlement]?: MessageEnd } = {
+  [Settlement.taken]: 'delivered',
+  [Settlement.moved]: 'moved',
+};
+
+/** The name of the client, or the tag of a consumer whose node runs an earlier release. */
+const nameOf = ({ worker, tag }: QueueConsumer): string => worker || tag;
+
+/**
+ * The state of the last message with this id that has entered the queue. While a consumer still has an earlier one that was cancelled, the
+ * answer is the state of that one. Without `isNamed`, the consumer that has the message may be missing, because finding it takes long.
+ */
+export function statusOf(state: ShardState, queueId: QueueId, id: Digest, isNamed = true): MessageStatus | undefined {
+  const status = lastStatus(state, queueId, id, isNamed);
+  const queue = state.queues.get(queueId);
+  if (status === undefined || isLiving(status) || !queue?.tracking?.earlier.size) return status;
+  const isCancelled = (position: number): boolean => {
+    const chunk = queue.messages.chunkOfHeld(position);
+    return chunk.storage!.cancelled?.[chunk.slotOf(position)] === 1;
+  };
+  const position = queue.tracking.positionsOf(id).find(isCancelled);
+  return position === undefined
+    ? status
+    : { ...statusInQueue(state, queue, position, isNamed), knownSinceMs: status.knownSinceMs };
+}
+
+/** Whether a message has not ended. */
+export const isLiving = ({ state }: Pick<MessageStatus, 'state'>): boolean =>
+  state === 'waiting' || state === 'delayed' || state === 'running';
+
+/** The state of the last message with this id that has entered the queue. */
+export function lastStatus(state: ShardState, queueId: QueueId, id: Digest, isNamed = true): MessageStatus | undefined {
+  const queue = state.queues.get(queueId);
+  if (queue === undefined) return undefined;
+  const { config, tracking } = queue;
+  const none = { atMs: 0, attempts: 0, isCancelled: false };
+  if (config.track === undefined || tracking === undefined) return { state: 'unknown', ...none, knownSinceMs: NEVER };
+  const { living, ends, sinceMs } = tracking;
+  const { timeMs } = state;
+  const knownSinceMs = Math.max(sinceMs, timeMs - config.track.ms, ends.knownSinceMs(timeMs, config.track) ?? 0);
+  const position = living.find(id);
+  const told = { knownSinceMs, resultAt: resultPosition(state, queueId, id) };
+  if (position !== NOT_FOUND) return { ...statusInQueue(state, queue, position, isNamed), ...told };
+  const found = ends.find(id, timeMs, config.track);
+  if (found === undefined) return { state: 'unknown', ...none, knownSinceMs };
+  const { how, ...details } = found.page.endAt(found.slot);
+  return { state: how, atMs: found.page.timeAt(found.slot), isCancelled: false, ...told, ...details };
+}
+
+export function statusInQueue(
+  state: ShardState,
+  queue: QueueState,
+  position: number,
+  isNamed: boolean,
+): Omit<MessageStatus, 'knownSinceMs'> {
+  const chunk = queue.messages.chunkOfHeld(position);
+  const slot = chunk.slotOf(position);
+  const storage = chunk.storage!;
+  const reference = storage.states[slot]!;
+  const attempts = storage.failuresAt(slot, 0);
+  const { reason, worker } = lastFailure(queue, chunk, slot) ?? {};
+  const saved = storage.notes?.get(slot)?.progress;
+  const progress = saved && { position, timeMs: saved.timeMs, percent: saved.percent };
+  const told = { reason: reason || undefined, worker: worker || undefined, isCancelled: false, progress };
+  if (reference === ReferenceState.checkedOut) {
+    const holder = isNamed ? holderOf(queue, position) : undefined;
+    return {
+      ...told,
+      state: 'running',
+      atMs: storage.heldSinceMs(slot),
+      attempts: attempts + 1,
+      worker: (holder && nameOf(holder)) || undefined,
+      isCancelled: storage.cancelled?.[slot] === 1,
+    };
+  }
+  assert(reference === ReferenceState.ready || isAside(reference), () => `a tracked message in state ${reference}`);
+  // The message was purged, but its reference still exists.
+  if (chunk.generation !== queue.messages.generation) {
+    return { ...told, state: 'purged', atMs: state.timeMs, attempts };
+  }
+  if (reference !== ReferenceState.delayed) return { ...told, state: 'waiting', atMs: 0, attempts };
+  return { ...told, state: 'delayed', atMs: storage.dues![slot]!, attempts };
+}
+
+function holderOf({ consumers }: QueueState, position: number): QueueConsumer | undefined {
+  for (const consumer of consumers?.values() ?? []) if (consumer.unsettled.holds(position)) return consumer;
+  return undefined;
+}
+
+/** Restores the ids and ends from a checkpoint, after all messages were restored. */
+export function restoreTracking(state: ShardState, ends: readonly EndPage[], attempts: readonly EndPage[]): void {
+  for (const [queue, found] of restoredByQueue(state, ends)) {
+    const tracking = new Tracking(queue.id, queue.messages, found);
+    tracking.sinceMs = queue.tracking?.sinceMs ?? NEVER;
+    queue.tracking = tracking;
+    queue.deadline ??= new Deadline(queue);
+  }
+  for (const [queue, found] of restoredByQueue(state, attempts)) openAttempts(queue, found);
+}

@@ -1,0 +1,83 @@
+import { reached } from '../../../lib/reached.ts';
+import { CREDIT_WAIT_MS } from '../../commands/limits.ts';
+import { NEVER } from '../../commands/shard-time.ts';
+import { ArrivingMessage } from '../../pages/arriving-message.ts';
+import { NO_GROUP, ReferenceState, WAS_DEFERRED } from '../../pages/chunk-storage.ts';
+import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { dropPurgedAtTail } from '../leaving/drop-reference.ts';
+import { noteExpiry } from '../leaving/expiry-tracking.ts';
+import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
+
+/**
+ * A reminder for tomorrow must not suffer from the rules for the work of today. A deferred message is a delayed one that counts as arriving
+ * only when it is due. Until then, the queue's time to live does not run, `drop-head` ignores the message, and it is in no group.
+ *
+ * - `ChunkStorage.deferrals` marks the message, and has the group that it will join.
+ * - When it is due, it becomes a delayed message whose delay is over.
+ * - Groups and `drop-head` go by positions, so a message that these concern then gets a new position at the end of the queue. Other messages
+ *   keep theirs, and do not wait for a backlog.
+ * - The old shard of a queue that has moved has no new positions (R33). So a queue with groups leaves no deferred message there.
+ */
+
+/** The queue's time to live for an arriving message that is due at `dueMs`. Consumers need a moment to get it. */
+export const ttlAfterMs = ({ timeMs }: ShardState, { messageTtlMs }: QueueState, dueMs: number): number =>
+  dueMs - timeMs + Math.max(messageTtlMs, CREDIT_WAIT_MS);
+
+/** Marks the arriving message at `position`, which must be delayed next. */
+export function defer(state: ShardState, queue: QueueState, position: number): void {
+  const chunk = queue.messages.chunkOfHeld(position);
+  const slot = chunk.slotOf(position);
+  const messageGroup = queue.grouped && arrivingGroup(state, queue);
+  chunk.storage!.deferralColumn()[slot] = messageGroup ?? NO_GROUP;
+  if (messageGroup !== undefined && state.arriving.isBarrier) chunk.storage!.barrierColumn()[slot] = 1;
+  if (queue.grouped !== undefined) joinMessageGroup(state, queue, position, undefined, false);
+}
+
+/** Ends the deferral of the message that is due or expires first. */
+export function endDeferral(state: ShardState, queue: QueueState): void {
+  const { messages } = queue;
+  const position = messages.deferredOrder!.firstPosition;
+  messages.deferredOrder!.pop();
+  const chunk = messages.chunkOfHeld(position);
+  const slot = chunk.slotOf(position);
+  state.tracker.touch(queue);
+  state.tracker.touch(chunk);
+  messages.leaveAside(chunk, slot);
+  const { deferrals, times } = chunk.storage!;
+  const messageGroup = deferrals![slot] === NO_GROUP ? undefined : deferrals![slot];
+  deferrals![slot] = WAS_DEFERRED;
+  const isOver = (times?.[slot] ?? NEVER) <= state.timeMs;
+  // A message that waits for an earlier one with its id keeps its position.
+  const mayBeDropped = queue.config.length?.overflow === 'drop-head' && !queue.queuedIds?.isFollower(position);
+  if ((messageGroup === undefined && !mayBeDropped) || isOver || queue.isSealed) messages.noteAside(chunk, slot);
+  else moveToEnd(state, queue, chunk, slot, messageGroup);
+}
+
+/** Moves a delayed message, which the queue does not count, to the end of the queue and of its group. */
+function moveToEnd(state: ShardState, queue: QueueState, from: ReferenceChunk, i: number, messageGroup?: number): void {
+  reached('shard.deferred-message-moves');
+  const { messages, queuedIds, tracking } = queue;
+  const { priority } = from;
+  state.totalsOf(queue).repositioned++;
+  dropPurgedAtTail(state, queue, priority);
+  const position = messages.append(state.tracker, state.pool, Object.assign(new ArrivingMessage(), { priority }));
+  const chunk = messages.chunkOfHeld(position);
+  const [storage, slot] = [chunk.storage!, chunk.slotOf(position)];
+  storage.copySlot(slot, from.storage!, i);
+  chunk.isMixed = true;
+  if (queue.grouped !== undefined && storage.turns !== undefined) storage.turns[slot] = 0;
+  queuedIds?.move(from, i, position);
+  tracking?.move(from, i, position);
+  from.storage!.notes?.delete(i);
+  from.storage!.states[i] = ReferenceState.gone;
+  from.alive--;
+  if (queue.grouped !== undefined)
+    joinMessageGroup(state, queue, position, messageGroup, storage.barriers?.[slot] === 1);
+  messages.noteAside(chunk, slot);
+  messages.passOver(position, priority);
+  noteExpiry(state, messages, position, storage.times?.[slot] ?? NEVER);
+  if (from.alive === 0) messages.chunkEmptied(state.tracker, state.pool, from);
+  else from.packOnce(state.pool);
+}
