@@ -274,6 +274,12 @@ const KNOWS_EARLIER_VERSIONS: readonly string[] = [
   // The leader of a shard.
   'src/cluster/shard/dead-letter-sender.ts',
   'src/cluster/shard/replicated-shard.ts',
+  'src/cluster/shard/shard-departures.ts',
+  'src/cluster/shard/shard-leader-role.ts',
+  // They work on data directories that an earlier release has left.
+  'src/cluster/recovery/sole-survivor.ts',
+  'src/cluster/recovery/stamps.ts',
+  'src/cluster/standby/promotion.ts',
   // It fills a copy of the topology with stored exchanges.
   'src/admin/definitions/check.ts',
 ];

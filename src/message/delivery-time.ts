@@ -1,4 +1,3 @@
-import { VERSIONS } from '../lib/versions.ts';
 import { DELAY_MAX_MS, numberIn } from './delay-header.ts';
 import type { FieldTable } from './field-table.ts';
 import { encodedName, mayHaveHeader } from './header-scan.ts';
@@ -43,9 +42,9 @@ export function deliveryTimeIn(
 export type OwnTime = Pick<MessageFields, 'notBeforeMs' | 'isDeferred'>;
 export const AT_ONCE: OwnTime = { notBeforeMs: undefined, isDeferred: false };
 
-/** Reads the headers that a cluster of this version knows. A string is the name of one that is invalid. */
-export function ownTimeIn(headers: FieldTable | undefined, version: number, nowMs = FOR_EVER): OwnTime | string {
-  const isDeferred = version >= VERSIONS.v0_5_0 && headers?.has(DEFERRED_TIME) === true;
+/** Reads the headers with the time. A string is the name of one that is invalid. */
+export function ownTimeIn(headers: FieldTable | undefined, nowMs = FOR_EVER): OwnTime | string {
+  const isDeferred = headers?.has(DEFERRED_TIME) === true;
   const timeMs = deliveryTimeIn(headers, nowMs);
   if (timeMs === undefined) return DELIVERY_TIME;
   const deferredMs = isDeferred ? deliveryTimeIn(headers, nowMs, DEFERRED_TIME) : 0;
@@ -54,8 +53,8 @@ export function ownTimeIn(headers: FieldTable | undefined, version: number, nowM
 }
 
 /** The same for valid properties. Called for each publish, so it decodes them only if they seem to have such a header. */
-export const ownTimeOf = (properties: Uint8Array, version: number, nowMs: () => number): OwnTime | string =>
-  mayHaveHeader(properties, NAME_START) ? ownTimeIn(decodeProperties(properties)?.headers, version, nowMs) : AT_ONCE;
+export const ownTimeOf = (properties: Uint8Array, nowMs: () => number): OwnTime | string =>
+  mayHaveHeader(properties, NAME_START) ? ownTimeIn(decodeProperties(properties)?.headers, nowMs) : AT_ONCE;
 
 /** For a message that cannot be refused: an invalid header has no effect. */
 export const validTime = (time: OwnTime | string): OwnTime => (typeof time === 'string' ? AT_ONCE : time);

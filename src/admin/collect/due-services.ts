@@ -2,7 +2,6 @@ import type { ScheduleRow } from '../../broker/operators/schedule-row.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { SCHEDULE, scheduleConsent, scheduleOf } from '../../service-definitions/schedule/definition.ts';
 import type { DueTimes } from '../../service-definitions/schedule/due-times.ts';
 import { progressIn, progressOf } from '../../service-definitions/schedule/progress.ts';
@@ -56,12 +55,10 @@ export class DueServices {
     yield* this.#tasks();
   }
 
-  /** The leader of group 0 watches the services. While that node runs a release without the rule, all others do. */
+  /** The leader of group 0 watches the services. */
   get #isWatching(): boolean {
-    const { replicas, peers, nodeSession } = this.#node;
-    const { isServing, leader } = replicas.metadata.driver;
-    const version = leader === undefined ? undefined : peers.link(leader)?.peer.newestVersion;
-    return nodeSession?.mayRoute() === true && (isServing || (version !== undefined && version < VERSIONS.v0_5_0));
+    const { replicas, nodeSession } = this.#node;
+    return nodeSession?.mayRoute() === true && replicas.metadata.driver.isServing;
   }
 
   /** A schedule is due from the time of its first run that is neither published nor stored as done. */

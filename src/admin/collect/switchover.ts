@@ -13,7 +13,6 @@ import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
 import { CLOCK_OFFSET_REPORTED_MS } from '../../cluster/peers/node-gossip.ts';
 import type { PreparationStep } from '../../cluster/standby/handed-clients.ts';
-import { queuesAtRisk } from '../../cluster/standby/promotion.ts';
 import type { StandbyState } from '../../cluster/standby/recovery-point-maker.ts';
 import type { Offer, OfferAnswer } from '../../cluster/standby/succession.ts';
 import { type Clock, pause, until } from '../../lib/clock.ts';
@@ -61,11 +60,6 @@ export class SwitchoverCoordinator {
     const { members } = this.#machine;
     const standby = members.named(request.name);
     if (standby?.standing !== 'standby') return refusal(`node ${request.name} is not a standby`);
-    const [queue] = request.isForced ? [] : queuesAtRisk(this.#machine);
-    if (queue !== undefined)
-      return refusal(
-        `the auto-delete queue ${queue} would be deleted with its consumers: run warren cluster finish-upgrade first, or add --force to lose its messages`,
-      );
     const clusterId = this.#deps.newClusterId();
     const prepared = await this.#prepare(standby.id, clusterId, request);
     const begun = prepared.ok ? await this.#commit('begin', { to: standby.id, clusterId }) : DONE;

@@ -18,7 +18,6 @@ import { ByteWriter, utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
 import { isSame } from '../../lib/same.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';
 import { ownTimeOf, validTime } from '../../message/delivery-time.ts';
 import {
@@ -89,12 +88,7 @@ export class StoredMessages {
     return readDeadLetters(this.#deps);
   }
 
-  /** Whether backups can have job states, which need a finished upgrade. */
-  get hasJobStates(): boolean {
-    return this.#deps.gateway.version >= VERSIONS.v0_5_0;
-  }
-
-  /** Returns the job states and results of all queues with `x-track`, page by page. Requires `hasJobStates`. */
+  /** Returns the job states and results of all queues with `x-track`, page by page. */
   async *readJobStates(): AsyncGenerator<Result<{ readonly queue: QueueRecord; readonly page: Uint8Array }>> {
     const { topology, settings } = this.#deps.gateway;
     for (const queue of topology.queues()) {
@@ -106,7 +100,7 @@ export class StoredMessages {
     }
   }
 
-  /** Restores a page of `readJobStates`, before the messages of the backup. Requires `hasJobStates`. */
+  /** Restores a page of `readJobStates`, before the messages of the backup. */
   async storeJobStates(vhost: string, name: string, page: Uint8Array): Promise<Result<unknown>> {
     const queue = this.#deps.gateway.topology.queue(vhost, name);
     // A queue with `x-expires` may have expired, and one that was declared during the backup may be missing.
@@ -267,11 +261,10 @@ class MessageStorer {
     more: readonly StoredPiece[],
   ): EarlierMessage {
     const { exchange, routingKey, properties, body } = decodeMessageBlock(block);
-    const { clock, gateway } = this.#deps;
-    const nowMs = clock.wallMs();
+    const nowMs = this.#deps.clock.wallMs();
     const ttlMs = expiresAtMs === undefined ? undefined : Math.max(0, Math.round(expiresAtMs - nowMs));
     // A backup has no delivery counts. A delay that outlasts the message's own time is that of a retry.
-    const isRetry = (validTime(ownTimeOf(properties, gateway.version, () => nowMs)).notBeforeMs ?? 0) <= nowMs;
+    const isRetry = (validTime(ownTimeOf(properties, () => nowMs)).notBeforeMs ?? 0) <= nowMs;
     const again = { deliveryCount: 0, isAboveLimit: true };
     const whole = [body, ...more.map(piece => piece.block)];
     return { exchange, routingKey, properties, body: whole, ttlMs, notBeforeMs, isRetry, needsRelease, again };

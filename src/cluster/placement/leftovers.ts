@@ -1,5 +1,4 @@
 import type { GroupId, NodeId } from '../../lib/ids.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { epochOf } from '../../raft/epochs.ts';
 import type { TermHistory } from '../../raft/term-history.ts';
 import type { MemberOverview } from '../membership/member-overview.ts';
@@ -31,7 +30,7 @@ export class Leftovers {
       const raft = deps.replicas.driver(group)?.raft;
       return raft?.historyTo(raft.commit);
     };
-    deps.calls.answer(HISTORY, historyOf, VERSIONS.v0_5_0);
+    deps.calls.answer(HISTORY, historyOf);
   }
 
   tick(nowMs: number): void {

@@ -3,7 +3,6 @@ import type { Decision } from '../../broker/gateway/gateway.ts';
 import { partitionsOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { partitionIndex, partitionOfGroup } from '../../broker/session/publishing/targets.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import type { Command, CommandOf, KnownId } from '../../queue/commands/command-table.ts';
 import { MOVED_STATE_BYTES_MAX } from '../../queue/commands/limits.ts';
 import type { PartitionNumbers } from '../../queue/commands/partition-numbers.ts';
@@ -56,9 +55,7 @@ export class PartitionHandover {
 
   /** Whether a partition would have to wait for too many groups with delayed messages if the queue had `wanted` partitions. */
   async leavesDelayed(queue: QueueRecord, wanted: number): Promise<boolean> {
-    const { calls, replicas } = this.#deps;
-    // Nodes of earlier releases do not answer.
-    if (replicas.metadata.machine.version < VERSIONS.v0_5_0) return false;
+    const { calls } = this.#deps;
     const places = targetPartitions(queue, wanted);
     const answers = sourcePartitions(queue, wanted).map(({ id, home }) =>
       calls.leader(home, DELAYED, { part: id, places, wanted }),

@@ -5,7 +5,6 @@ import { placesOf, shardOf } from '../../broker/records/topology-records.ts';
 import { type Clock, until } from '../../lib/clock.ts';
 import { type GroupId, groupId, type LogIndex, type NodeId, type Term } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { EPOCH_MAX, epochOf, firstTermOf } from '../../raft/epochs.ts';
 import { NO_MEMBERS } from '../../raft/membership.ts';
 import type { EntryId, Membership } from '../../raft/messages.ts';
@@ -79,7 +78,7 @@ export class LostShards {
 
   constructor(deps: LostShardsDependencies) {
     this.#deps = deps;
-    deps.calls.answer(REPLICA, (group: GroupId) => this.#replicaOf(group), VERSIONS.v0_5_0);
+    deps.calls.answer(REPLICA, (group: GroupId) => this.#replicaOf(group));
   }
 
   /** Undefined while the replica is being opened or deleted, and without an incarnation: the node may not know all shards yet. */
@@ -177,8 +176,6 @@ export class LostShards {
     const { machine, driver } = replicas.metadata;
     if (driver.leader === undefined)
       return unavailable('the cluster itself has no majority; start its nodes, or see docs/operate/recovery.md');
-    if (machine.version < VERSIONS.v0_5_0)
-      return refused('shards can be recovered when the upgrade is finished: warren cluster finish-upgrade');
     if (machine.shards.get(group) === undefined) return refused(`there is no shard ${group}; warren status lists them`);
     const answers = await calls.all<ReplicaFacts>(REPLICA, group);
     const found = answers.flatMap(({ answer }) => answer ?? []);

@@ -2,7 +2,6 @@ import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import { checkNameLength } from '../../broker/port/names.ts';
 import { InvalidArgument, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { parseExactJson } from '../../lib/exact-json.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { DELIVERY_TIME, ownTimeIn } from '../../message/delivery-time.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { encodeProperties } from '../../message/properties.ts';
@@ -34,7 +33,7 @@ export function messageIn(
   if (wrong !== undefined) return brokerErrorText(wrong);
   const headers = headersIn(row);
   if (typeof headers === 'string') return headers;
-  const time = ownTimeIn(headers, VERSIONS.v0_5_0, nowMs);
+  const time = ownTimeIn(headers, nowMs);
   if (typeof time === 'string') return `deliver_at, or the header ${time}, must be at most a year from now`;
   const properties = encodeProperties({
     ...(contentType !== undefined && { contentType }),

@@ -15,6 +15,7 @@ export const RELEASES: readonly string[] = [
   '40a97abc',
   'a874415b',
   '0d7a8f7f',
+  '50b938d4',
 ];
 export const PREVIOUS_RELEASE = RELEASES.at(-1)!;
 

@@ -2,7 +2,6 @@ import { expect, it } from 'vitest';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import type { GroupId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import { epochOf } from '../../../src/raft/epochs.ts';
 import { table, text } from '../../harness/broker/metadata.ts';
 import { runLostShards, withShortTimes } from './lost-shards.ts';
@@ -198,11 +197,6 @@ it('is refused while the survivor of an earlier command is about to lead', async
   expect(epochOf(raftOf(cluster, survivor, shard)!.term)).toBe(0);
   expect(again).toMatchObject({ error: { text: expect.stringContaining(`${survivor} is about to lead`) } });
   await world.until('it leads', () => cluster.leaderOf(shard)?.name === survivor);
-});
-
-it('is refused until the upgrade is finished', async () => {
-  const { ask } = await fiveNodes({ version: VERSIONS.v0_4_0 });
-  expect(await ask(true)).toMatchObject({ error: { text: expect.stringContaining('finish-upgrade') } });
 });
 
 /**

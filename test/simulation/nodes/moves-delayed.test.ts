@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { changePartitions, relocateQueue, shutQueuesOf } from '../../../src/admin/collect/queue-places.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { HELD_GROUPS_MAX } from '../../../src/queue/commands/limits.ts';
@@ -12,8 +11,8 @@ const DAY_MS = 86_400_000;
 const GROUPED = { 'x-group-header': text('group') };
 
 /** A queue `q` with these settings, a publisher and an operator. */
-async function started(settings: Record<string, FieldValue>, version?: number) {
-  const cluster = await ShellCluster.formed({ version });
+async function started(settings: Record<string, FieldValue>) {
+  const cluster = await ShellCluster.formed();
   const { world } = cluster;
   const publisher = await cluster.client('node-0');
   await publisher.declare('q', { arguments: table(settings) });
@@ -106,12 +105,4 @@ it('a group waits in its new partition from the first moment on', async () => {
   expect(client.received.length).toBe(40);
   for (const received of [...client.received]) client.settle(received);
   await cluster.world.until('the second ones have come', () => client.received.length === 80);
-});
-
-it('a queue that an earlier release has moved with many delayed groups is reported', async () => {
-  const { record, publish, relocate, shut } = await started(GROUPED, VERSIONS.v0_4_0);
-  await publish('tomorrow', HELD_GROUPS_MAX + 1, DAY_MS);
-  expect(await relocate()).toMatchObject({ ok: true });
-  expect(shut()).toEqual([{ vhost: '/', queue: 'q' }]);
-  expect(record().previous).toBeDefined();
 });

@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/random.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import { membersOf } from '../../../src/raft/membership.ts';
 import { withFewEntries } from './disasters.ts';
 import { withShortTimes } from './lost-shards.ts';
@@ -169,29 +168,13 @@ it('a restart waits for no timer while all members run, and five seconds for one
   expect(Math.floor((await restartMs()) / 1_000)).toBe(5);
 });
 
-it('no stamp and no history is stored until the upgrade is finished', async () => {
-  const cluster = await ShellCluster.formed({ version: VERSIONS.v0_4_0 });
-  const { world } = cluster;
-  const stored = async () => {
-    await world.run(1_200);
-    const books = cluster.running().flatMap(({ store }) => [store.stamps.load(), store.termHistories.load()]);
-    return (await world.answer('the stamps', Promise.all(books))).filter(book => book !== undefined).length;
-  };
-  expect(await stored()).toBe(0);
-  await world.answer('the upgrade', cluster.leaderOf()!.cluster!.upgrade.finish());
-  expect(await stored()).toBe(6);
-});
-
-it.each([
-  [VERSIONS.v0_4_0, false],
-  [VERSIONS.v0_5_0, true],
-])('at version %i, a snapshot offer has a history: %s', async (version, hasHistory) => {
-  const cluster = await ShellCluster.formed({ version, change: withFewEntries });
+it('a snapshot offer has a history', async () => {
+  const cluster = await ShellCluster.formed({ change: withFewEntries });
   await (await cluster.client('node-0')).declare('q');
   cluster.kill('node-2');
   await confirmed(cluster, 'node-0', 20);
   const node = cluster.start('node-2');
   const offered = () => node.cluster?.replicas.shard(cluster.homeOf('q'))?.driver.raft.installing?.snapshot;
   await cluster.world.until('a snapshot is offered', () => offered() !== undefined);
-  expect('history' in offered()!).toBe(hasHistory);
+  expect('history' in offered()!).toBe(true);
 });

@@ -1,5 +1,5 @@
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
+import { OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import { withFewEntries } from './disasters.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import type { ShellDisk } from './shell-disk.ts';
@@ -72,7 +72,7 @@ class RevertRun {
       seed,
       nodes: this.nodes,
       change: options => (isShort ? withFewEntries(options) : options),
-      version: this.#isUpgraded ? VERSIONS.v0_4_0 : undefined,
+      version: this.#isUpgraded ? OLDEST_VERSION : undefined,
     });
     this.#names = this.cluster.names;
   }

@@ -1,8 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { standbyState } from '../../../src/broker/operators/standby-row.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
-import { queuesAtRisk } from '../../../src/cluster/standby/promotion.ts';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import { withFewEntries, withShortLogs } from './disasters.ts';
 import { keyOf } from './network.ts';
 import { Operator, SITE, untilFollowed } from './operator.ts';
@@ -120,13 +118,6 @@ describe('a switchover', () => {
     expect(await world.answer('--force', forced)).toMatchObject({ ok: true });
   });
 
-  it('must be forced if it would delete a durable auto-delete queue, because the upgrade is unfinished', async () => {
-    const { world, client, operator } = await followed({ version: VERSIONS.v0_5_0 - 1 });
-    await client.declare('events', { autoDelete: true });
-    expect(await world.answer('the command', operator.planned('node-0'))).toMatchObject(refusedWith('events in /'));
-    expect(await world.answer('--force', operator.planned('node-0', { isForced: true }))).toMatchObject({ ok: true });
-  });
-
   it('is cancelled on another node while it waits for a job', async () => {
     const { world, client, operator, row } = await followed();
     for (const body of ['first', 'second']) client.publish('q', body);
@@ -167,11 +158,8 @@ describe('a switchover', () => {
   });
 });
 
-it.each([
-  [VERSIONS.v0_5_0, 2],
-  [VERSIONS.v0_5_0 - 1, 'no-queue'],
-])('after a failover at version %i, a durable auto-delete queue has %s', async (version, count) => {
-  const { cluster, world, client, operator } = await followed({ version });
+it('a failover keeps a durable auto-delete queue', async () => {
+  const { cluster, world, client, operator } = await followed();
   await client.declare('events', { autoDelete: true });
   await client.consume('events', 1, { window: 1 });
   for (const body of ['delivered', 'ready']) client.publish('events', body);
@@ -179,15 +167,13 @@ it.each([
   await world.run(100);
   await untilFollowed(cluster);
   await world.run(100);
-  const { machine } = cluster.node(SITE).cluster!.replicas.metadata;
-  expect(queuesAtRisk(machine)).toEqual(count === 'no-queue' ? ['events in /'] : []);
   for (const name of [...operator.primary, SITE]) cluster.kill(name);
   await cluster.failOver(SITE);
   cluster.start(SITE);
   await world.until('the standby serves', () => cluster.node(SITE).isReady);
   await world.run(1_000);
   const next = await cluster.client(SITE);
-  expect(await next.count('events')).toBe(count);
+  expect(await next.count('events')).toBe(2);
   await next.consume('events', 1);
   await world.answer('the close', next.connection.close());
   await world.run(1_000);

@@ -1,5 +1,4 @@
 import { expect, it } from 'vitest';
-import { VERSIONS } from '../../../src/lib/versions.ts';
 import { ownTimeOf } from '../../../src/message/delivery-time.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -8,7 +7,7 @@ const NOW = 1_800_000_000_000;
 const YEAR = 366 * 86_400_000;
 
 function deliveryTimeOf(properties: Uint8Array, nowMs: () => number): number | undefined {
-  const time = ownTimeOf(properties, VERSIONS.v0_5_0, nowMs);
+  const time = ownTimeOf(properties, nowMs);
   return typeof time === 'string' ? undefined : (time.notBeforeMs ?? 0);
 }
 
@@ -30,10 +29,9 @@ it.each([
   expect(timeOf(value, 'x-opt-deferred-time')).toBe(expected);
 });
 
-it('defers a message only when all nodes can', () => {
+it('defers a message', () => {
   const properties = encodeProperties({ headers: [['x-opt-deferred-time', { type: 'int64', value: BigInt(NOW) }]] });
-  expect(ownTimeOf(properties, VERSIONS.v0_5_0, () => NOW)).toEqual({ notBeforeMs: NOW, isDeferred: true });
-  expect(ownTimeOf(properties, VERSIONS.v0_4_0, () => NOW)).toEqual({ notBeforeMs: undefined, isDeferred: false });
+  expect(ownTimeOf(properties, () => NOW)).toEqual({ notBeforeMs: NOW, isDeferred: true });
 });
 
 it('finds the header among others, and only there', () => {

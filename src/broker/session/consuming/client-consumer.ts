@@ -25,7 +25,7 @@ import { PartitionConsumer, type PartitionListener } from './partition-consumer.
 
 export interface ClientConsumerDependencies extends ClientOutput {
   readonly queues: SessionQueues;
-  readonly gateway: Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings' | 'version'>;
+  readonly gateway: Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings'>;
   readonly node: NodeConsumers;
   readonly traffic: Traffic;
   /** See `SessionOptions`. */

@@ -53,14 +53,14 @@ export function consumerOptions(
   queue: QueueRecord,
   request: ConsumeRequest,
   deps: ClientOutput & {
-    readonly gateway: Pick<ClusterGateway, 'changed' | 'settings' | 'version'>;
+    readonly gateway: Pick<ClusterGateway, 'changed' | 'settings'>;
     readonly node: { readonly parked: ParkedDeliveries };
     readonly traffic: Traffic;
     readonly worker: string;
   },
 ): ConsumerOptions {
   const { gateway, node, traffic, worker, listener, observers, justDelivered, isolated } = deps;
-  const { settings, version } = gateway;
+  const { settings } = gateway;
   const name = workerWithRelease(worker, request.arguments);
   return {
     request,
@@ -72,7 +72,7 @@ export function consumerOptions(
     isCountShown: settings.showsCount(queue),
     worker: name || undefined,
     // The returned messages of internal sessions did not fail.
-    settlements: new Settlements(version, worker && name),
+    settlements: new Settlements(worker && name),
     taken: traffic.takenFrom(queueKind(queue)),
     isLimited: () => settings.of(queue).sharedLimit !== undefined,
     hasGroups: settings.of(queue).groupHeader !== undefined,

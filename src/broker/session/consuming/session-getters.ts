@@ -24,7 +24,7 @@ import { Settlements } from './settlements.ts';
  */
 export const IDLE_GETTERS_MAX = 100;
 
-type GetterGateway = Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings' | 'topology' | 'version'>;
+type GetterGateway = Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings' | 'topology'>;
 
 interface GetRequest {
   readonly autoAck: boolean;
@@ -239,7 +239,7 @@ export class SessionGetters {
   }
 
   settle(handle: ConsumerHandle, first: number, last: number, how: SettleHow, failure?: Failure): void {
-    const settlements = new Settlements(this.#gateway.version, this.#worker);
+    const settlements = new Settlements(this.#worker);
     const settlement = settlements.of(how, failure?.pauseMs);
     const terms = settlements.termsOf(how, failure);
     for (let number = first; number <= last; number++) {
@@ -278,7 +278,7 @@ export class SessionGetters {
   close(end: ClientEnd): Promise<void>[] {
     this.#isClosed = true;
     const getters = [...this.#byQueue.values()];
-    const ended = new Settlements(this.#gateway.version, this.#worker).atEnd(end);
+    const ended = new Settlements(this.#worker).atEnd(end);
     if (ended !== undefined) {
       const holders = new Set([...this.#got.values()].map(({ consumer }) => consumer));
       for (const { home, consumer } of getters) {

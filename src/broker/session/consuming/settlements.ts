@@ -1,4 +1,3 @@
-import { VERSIONS } from '../../../lib/versions.ts';
 import { Settlement } from '../../../queue/commands/commands.ts';
 import { NO_TERMS, type SettleTerms } from '../../../queue/commands/settle-terms.ts';
 import type { ClientEnd, Failure, SettleHow } from '../../port/broker.ts';
@@ -16,14 +15,12 @@ const SETTLEMENTS: Readonly<Record<SettleHow, Settlement>> = {
   move: Settlement.moved,
 };
 
-/** Translates settlements of clients for shards of a version. */
+/** Translates settlements of clients for shards. */
 export class Settlements {
-  readonly #version: number;
   readonly #worker: string;
 
   /** `worker`: see `SessionOptions`. */
-  constructor(version: number, worker: string) {
-    this.#version = version;
+  constructor(worker: string) {
     this.#worker = worker;
   }
 
@@ -35,13 +32,12 @@ export class Settlements {
 
   /** `pauseMs` is the delay that the client wants before the next delivery. */
   of(how: SettleHow, pauseMs = 0): Settlement {
-    if (how === 'neutral' && this.#version < VERSIONS.v0_5_0) return Settlement.settle;
     return how === 'fail' && pauseMs > 0 ? Settlement.postponed : SETTLEMENTS[how];
   }
 
   termsOf(how: SettleHow, failure: Failure | undefined): SettleTerms {
     // An acknowledgement with a reason ends a message that has failed.
-    if (how === 'settle' && (failure?.reason === undefined || this.#version < VERSIONS.v0_5_0)) return NO_TERMS;
+    if (how === 'settle' && failure?.reason === undefined) return NO_TERMS;
     if (how === 'neutral' || how === 'take' || how === 'move' || how === 'spare' || how === 'end') return NO_TERMS;
     const { pauseMs = 0, reason = '', isRecorded = how !== 'release' } = failure ?? {};
     const isTold = isRecorded && this.#worker !== '';

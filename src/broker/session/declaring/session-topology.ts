@@ -1,4 +1,3 @@
-import { VERSIONS } from '../../../lib/versions.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
 import { auditBindings, auditChanges, isTemporary, queueEntry } from '../../audit/change-notes.ts';
 import { type DeclaredQueue, declareQueue } from '../../gateway/declare-queue.ts';
@@ -65,7 +64,7 @@ export class SessionTopology {
     if (!request.passive) return this.#deps.gateway.declareExchange({ ...request, vhost }, auditChanges(by));
     const found = this.#deps.gateway.topology.checkExchange(vhost, request.name);
     if (found.ok) return DONE;
-    const isLog = request.name === LOG_EXCHANGE && this.#deps.gateway.version >= VERSIONS.v0_5_0;
+    const isLog = request.name === LOG_EXCHANGE;
     return isLog ? this.#deps.gateway.declareExchange(logExchangeOf(vhost), auditChanges(by)) : found;
   }
 

@@ -4,7 +4,6 @@
  */
 
 import { utf8Encode } from '../../../lib/bytes.ts';
-import { VERSIONS } from '../../../lib/versions.ts';
 import { withBlindCopies, withBlindKeys } from '../../../message/delay-header.ts';
 import { AT_ONCE, type OwnTime, ownTimeOf, validTime } from '../../../message/delivery-time.ts';
 import { hasHeaders } from '../../../message/header-scan.ts';
@@ -59,22 +58,22 @@ export class PublishFields {
     return undefined;
   }
 
-  checkTime(publish: Publish, version: number): BrokerError | undefined {
-    const time = this.#timeOf(publish, version);
+  checkTime(publish: Publish): BrokerError | undefined {
+    const time = this.#timeOf(publish);
     return typeof time === 'string' ? faultyHeader(time) : undefined;
   }
 
   /** A string is the name of a header whose time is invalid, or more than a year from now. */
-  #timeOf({ properties, isForwarded }: Publish, version: number): OwnTime | string {
-    const time = ownTimeOf(properties, version, this.#wallMs);
+  #timeOf({ properties, isForwarded }: Publish): OwnTime | string {
+    const time = ownTimeOf(properties, this.#wallMs);
     return isForwarded === true ? validTime(time) : time;
   }
 
   /** Reads and checks the headers. Invalid ones have no effect in a message from another broker. Without `plan`, no queue matches. */
-  askedBy(publish: Publish, plan: RoutePlan | undefined, version: number): ControlHeaders | BrokerError {
+  askedBy(publish: Publish, plan: RoutePlan | undefined): ControlHeaders | BrokerError {
     if (plan?.groupHeaders.length === 0 && !plan.hasTimeHeaders && !hasHeaders(publish.properties)) return PLAIN;
     const mayFail = publish.isForwarded !== true;
-    const time = this.#timeOf(publish, version);
+    const time = this.#timeOf(publish);
     if (typeof time === 'string') return faultyHeader(time);
     const needed = askedRelease(publish, publish.properties);
     if (typeof needed === 'object' && mayFail) return needed;
@@ -84,15 +83,15 @@ export class PublishFields {
     return {
       time,
       release: typeof needed === 'string' ? needed : undefined,
-      messageGroups: plan?.groupHeaders.length ? messageGroupsOf(publish, plan.groupHeaders, version) : undefined,
+      messageGroups: plan?.groupHeaders.length ? messageGroupsOf(publish, plan.groupHeaders) : undefined,
     };
   }
 
   /** The fields that all targets have in common. The names are those of the last call of `encodeNames`. */
-  of(publish: Publish, { time, messageGroups }: ControlHeaders, plan: RoutePlan, version: number): MessageFields {
+  of(publish: Publish, { time, messageGroups }: ControlHeaders, plan: RoutePlan): MessageFields {
     const { moreRoutingKeys } = publish;
-    const hasKeys = moreRoutingKeys.length > 0 && version >= VERSIONS.v0_5_0;
-    const properties = hasKeys ? withBlindKeys(publish.properties, moreRoutingKeys) : publish.properties;
+    const properties =
+      moreRoutingKeys.length > 0 ? withBlindKeys(publish.properties, moreRoutingKeys) : publish.properties;
     // A message with a given queue was in a queue before.
     const isMoved = publish.into !== undefined || publish.again !== undefined;
     const ids = plan.idHeaders.length > 0 ? publishIdsOf(publish, properties, plan.idHeaders) : undefined;

@@ -1,10 +1,9 @@
 import { utf8Decode } from '../../../lib/bytes.ts';
 import { digestOf } from '../../../lib/digest.ts';
-import { VERSIONS } from '../../../lib/versions.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { type MessageGroup, type PublishId, TRACKED_ID } from '../../../message/message-block.ts';
 import { messageIdOf, trackedIdOf } from '../../../message/properties.ts';
-import { groupNumber, narrowGroup } from '../../../queue/commands/group-number.ts';
+import { groupNumber } from '../../../queue/commands/group-number.ts';
 import { PUBLISH_IDS_MAX } from '../../../queue/commands/limits.ts';
 import type { QueueConfig } from '../../../queue/commands/queue-config.ts';
 import type { Routable } from '../../port/routable.ts';
@@ -29,7 +28,6 @@ export function groupHeadersOf(configs: readonly QueueConfig[]): readonly string
 export function messageGroupsOf(
   message: Pick<Routable, 'headers'>,
   headers: readonly string[],
-  version: number,
 ): MessageGroup[] | undefined {
   const messageGroups: MessageGroup[] = [];
   for (const header of headers) {
@@ -37,8 +35,7 @@ export function messageGroupsOf(
     const name = field && contentOf(field);
     if (name === undefined) continue;
     const [low, high] = digestOf(name);
-    const number = groupNumber(low, high);
-    messageGroups.push({ header, number: version >= VERSIONS.v0_5_0 ? number : narrowGroup(number) });
+    messageGroups.push({ header, number: groupNumber(low, high) });
   }
   return messageGroups.length === 0 ? undefined : messageGroups;
 }

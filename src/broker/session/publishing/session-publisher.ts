@@ -105,12 +105,11 @@ export class SessionPublisher implements PublishOrigin {
     const refusal = this.#checkSize(publish) ?? this.#fields.encodeNames(publish);
     if (refusal) return refusal;
 
-    const { version } = this.#deps.gateway;
     const route = this.#routeOf(publish);
     // An invalid delivery time is reported first, as in `check`.
-    if ('code' in route) return this.#fields.checkTime(publish, version) ?? route;
+    if ('code' in route) return this.#fields.checkTime(publish) ?? route;
     const plan = route.length === 0 ? undefined : this.#planOf(route);
-    const asked = this.#fields.askedBy(publish, plan, version);
+    const asked = this.#fields.askedBy(publish, plan);
     if ('code' in asked) return asked;
     if (isInOrder && asked.messageGroups && plan?.mayBeRefused)
       return this.#inOrder(publish, asked.messageGroups, plan, ended);
@@ -118,7 +117,7 @@ export class SessionPublisher implements PublishOrigin {
     this.lastRoute = route;
     this.#count(publish, route.length);
     if (plan === undefined || plan.targets.length === 0) return this.#withoutTargets(route);
-    this.#sendToHomes(publish, this.#fields.of(publish, asked, plan, version), asked, plan, ended);
+    this.#sendToHomes(publish, this.#fields.of(publish, asked, plan), asked, plan, ended);
     return 'routed';
   }
 
@@ -241,7 +240,7 @@ export class SessionPublisher implements PublishOrigin {
       this.#checkSize(publish) ??
       checkNameLength('exchange name', exchange) ??
       checkNameLength('routing key', routingKey) ??
-      this.#fields.checkTime(publish, this.#deps.gateway.version) ??
+      this.#fields.checkTime(publish) ??
       this.#deps.gateway.router.check(this.#options.vhost, exchange, publish)
     );
   }

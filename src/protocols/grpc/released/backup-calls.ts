@@ -40,7 +40,7 @@ export async function* readDeadLetters({ stored }: Management, { withJobStates }
       messages: pieces.map(storedMessage),
     };
   }
-  if (!withJobStates || !stored.hasJobStates) return;
+  if (!withJobStates) return;
   yield { jobStates: new Uint8Array(0) };
   for await (const states of stored.readJobStates()) {
     if (!states.ok) throw new RefusedCall(fromBrokerError(states.error));
@@ -68,7 +68,7 @@ export function storeMessages(management: Management) {
   const storer = management.stored.storer();
   return async (request: StoreMessagesRequest): Promise<Ended> => {
     const { vhost, queue, exchange, deadLetters, messages, knownIds, jobStates, setByOperator: set } = request;
-    const hasJobStates = jobStates !== undefined && management.stored.hasJobStates;
+    const hasJobStates = jobStates !== undefined;
     if (hasJobStates) {
       const states = await management.stored.storeJobStates(vhost, queue, jobStates);
       if (!states.ok) return { ok: false, error: fromBrokerError(states.error) };

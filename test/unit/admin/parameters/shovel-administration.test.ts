@@ -1,7 +1,6 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import type { Management } from '../../../../src/admin/management.ts';
 import { ShovelAdministration } from '../../../../src/admin/parameters/shovel-administration.ts';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { LocalGateway } from '../../../harness/broker/local-gateway.ts';
 import { exported, localManagement } from '../../../harness/broker/management.ts';
 
@@ -77,16 +76,6 @@ describe('the secret of a shovel with an HTTP endpoint', () => {
     expect(await management.shovels.secret(PLACE, { isRenewed: true }, POLICYMAKER)).toMatchObject({
       value: { secret: undefined },
     });
-  });
-
-  it('dest-unroutable waits for the end of an upgrade', async () => {
-    const older = localManagement();
-    older.gateway.version = VERSIONS.v0_5_0 - 1;
-    ({ management } = older);
-    const definition = { 'dest-uri': 'amqp://h', 'dest-exchange': 'x', 'dest-unroutable': 'drop' };
-    const refusal = /not supported before the upgrade/;
-    expect(JSON.stringify(await define(definition))).toMatch(refusal);
-    expect(JSON.stringify(await imported(definition))).toMatch(refusal);
   });
 
   it('is created once, and replaced without a gap', async () => {

@@ -1,13 +1,12 @@
 import { expect, it } from 'vitest';
 import { Settlements } from '../../../../../src/broker/session/consuming/settlements.ts';
-import { NEWEST_VERSION } from '../../../../../src/lib/versions.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
 import { NO_TERMS } from '../../../../../src/queue/commands/settle-terms.ts';
 
 const FAILURE = { pauseMs: 5, reason: 'timeout' };
 
 it('tells shards who failed with a message and why, and nothing about messages that are acknowledged without a reason', () => {
-  const settlements = new Settlements(NEWEST_VERSION, 'worker-7');
+  const settlements = new Settlements('worker-7');
   expect(settlements.termsOf('fail', FAILURE)).toEqual({
     pauseMs: 5,
     attempt: { worker: 'worker-7', reason: 'timeout' },
@@ -22,11 +21,11 @@ it('tells shards who failed with a message and why, and nothing about messages t
 });
 
 it('tells no attempt for messages that an operator has looked at', () => {
-  expect(new Settlements(NEWEST_VERSION, '').termsOf('return', FAILURE)).toEqual({ pauseMs: 5, attempt: undefined });
+  expect(new Settlements('').termsOf('return', FAILURE)).toEqual({ pauseMs: 5, attempt: undefined });
 });
 
 it('releases messages without a failure', () => {
-  const settlements = new Settlements(NEWEST_VERSION, 'worker-7');
+  const settlements = new Settlements('worker-7');
   expect([settlements.of('release'), settlements.of('release', 5)]).toEqual([Settlement.released, Settlement.released]);
   expect(settlements.termsOf('release', FAILURE).attempt).toBeUndefined();
 });

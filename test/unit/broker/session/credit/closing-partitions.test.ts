@@ -12,7 +12,6 @@ import { SocketCredit } from '../../../../../src/broker/session/credit/socket-cr
 import { SocketWindows } from '../../../../../src/broker/session/credit/socket-windows.ts';
 import { TakenTraffic } from '../../../../../src/broker/session/listing/traffic.ts';
 import { type ConsumerId, consumerId, groupId, queueId } from '../../../../../src/lib/ids.ts';
-import { NEWEST_VERSION } from '../../../../../src/lib/versions.ts';
 import type { Credit } from '../../../../../src/queue/commands/command-table.ts';
 import { ManualClock } from '../../../../harness/manual-clock.ts';
 
@@ -81,7 +80,7 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       isolated: new IsolatedDelivery(() => 0),
       isCountShown: true,
       worker,
-      settlements: new Settlements(NEWEST_VERSION, worker),
+      settlements: new Settlements(worker),
       taken: new TakenTraffic(),
       isLimited: () => false,
       hasGroups: false,

@@ -3,7 +3,6 @@ import { messageGroupsOf, publishIdsOf } from '../../../../../src/broker/session
 import { partitionKeyOf } from '../../../../../src/broker/session/publishing/targets.ts';
 import { utf8Encode } from '../../../../../src/lib/bytes.ts';
 import { digestOf } from '../../../../../src/lib/digest.ts';
-import { VERSIONS } from '../../../../../src/lib/versions.ts';
 import type { FieldValue } from '../../../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../../../src/message/properties.ts';
 
@@ -37,18 +36,17 @@ it('takes the property or, where there is none, a header for the message id', ()
 
 it('puts a message with nothing in the header into no group', () => {
   const groupsOf = (field: FieldValue) =>
-    messageGroupsOf({ headers: () => new Map([['account', field]]) }, ['account'], VERSIONS.v0_5_0);
+    messageGroupsOf({ headers: () => new Map([['account', field]]) }, ['account']);
   expect(groupsOf({ type: 'string', value: 'a' })).toMatchObject([{ header: 'account' }]);
   expect(groupsOf({ type: 'string', value: '' })).toBeUndefined();
   expect(groupsOf({ type: 'void' })).toBeUndefined();
 });
 
 it('tells groups apart that had one number before, and keeps their partition', () => {
-  const groupsOf = (value: string, version: number) =>
-    messageGroupsOf({ headers: () => new Map([['account', { type: 'string', value }]]) }, ['account'], version)!;
-  const before = groupsOf('customer-33931', VERSIONS.v0_4_0);
-  expect(groupsOf('customer-70211', VERSIONS.v0_4_0)).toEqual(before);
-  const messageGroups = groupsOf('customer-33931', VERSIONS.v0_5_0);
-  expect(groupsOf('customer-70211', VERSIONS.v0_5_0)).not.toEqual(messageGroups);
-  expect(partitionKeyOf({ messageGroups }, { groupHeader: 'account' })).toBe(before[0]!.number);
+  const groupsOf = (value: string) =>
+    messageGroupsOf({ headers: () => new Map([['account', { type: 'string', value }]]) }, ['account'])!;
+  const [one, other] = [groupsOf('customer-33931'), groupsOf('customer-70211')];
+  const partitionOf = (messageGroups: typeof one) => partitionKeyOf({ messageGroups }, { groupHeader: 'account' });
+  expect(other).not.toEqual(one);
+  expect([partitionOf(one), partitionOf(other)]).toEqual([one[0]!.number >>> 0, one[0]!.number >>> 0]);
 });
