@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { below, type Criterion, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { consumeInBulk, publishInBulk } from '../harness/load/bulk.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch } from '../harness/process/process-resources.ts';
@@ -56,7 +56,7 @@ async function grow(cluster: DevCluster): Promise<Criterion[]> {
     fact('all confirmed', confirmed === MESSAGES, String(confirmed)),
     note('published per second', perSecond(publishedMs)),
     below('memory of a node while it grows', mostMiB, MEMORY_MAX_MIB, ' MiB'),
-    below('ready after kill -9 of all', readyMs, READY_MAX_MS, ' ms'),
+    speed(below('ready after kill -9 of all', readyMs, READY_MAX_MS, ' ms')),
     fact('all consumed', numbers.length === MESSAGES, String(numbers.length)),
     fact('in order', inOrder),
     note('consumed per second', perSecond(nowMs() - drainMs)),

@@ -1,4 +1,4 @@
-import { atLeast, below, type Criterion, none, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { atLeast, below, type Criterion, none, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { SilentConnections, sendGarbage } from '../harness/load/bad-clients.ts';
 import { longestSilenceBetween } from '../harness/load/gaps.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
@@ -52,8 +52,8 @@ async function harass(cluster: DevCluster): Promise<Criterion[]> {
   return [
     none('connections with AMQP garbage left open', left),
     atLeast('silent connections closed', closed, SILENT),
-    below("longest wait for others' confirms", silence('confirmed'), SILENCE_MAX_MS, ' ms'),
-    below("longest wait for others' deliveries", silence('delivered'), SILENCE_MAX_MS, ' ms'),
+    speed(below("longest wait for others' confirms", silence('confirmed'), SILENCE_MAX_MS, ' ms')),
+    speed(below("longest wait for others' deliveries", silence('delivered'), SILENCE_MAX_MS, ' ms')),
     none(
       "violations of others' promises",
       Object.values(report.counts).reduce((sum, count) => sum + count, 0),

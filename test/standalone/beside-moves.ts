@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { below, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { confirmTimesBesideChanges } from '../harness/load/confirm-times.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 
@@ -42,7 +42,7 @@ await runAcceptance('confirm times while a queue changes its shards', async () =
       note('changes', changes),
       ...notes('longest confirm time of the queue in each period', 'longest'),
       ...notes('other queues', 'others'),
-      below('difference of the 99th percentiles of others', (now / before - 1) * 100, PERCENT_MAX, ' %'),
+      speed(below('difference of the 99th percentiles of others', (now / before - 1) * 100, PERCENT_MAX, ' %')),
     ];
   } finally {
     await cluster.stop();

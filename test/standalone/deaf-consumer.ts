@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { openDeafConsumer, publishInBulk } from '../harness/load/bulk.ts';
 import { longestSilenceBetween } from '../harness/load/gaps.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
@@ -55,8 +55,12 @@ async function deafen(cluster: DevCluster): Promise<Criterion[]> {
     note('sent ahead to the deaf consumer', counted.unacked!),
     note('published per second', Math.round(MESSAGES / ((endMs - startMs) / 1_000))),
     below('memory of a node', mostMiB, MEMORY_MAX_MIB, ' MiB'),
-    below("longest wait for others' confirms", silence(load, 'confirmed', startMs, endMs), SILENCE_MAX_MS, ' ms'),
-    below("longest wait for others' deliveries", silence(load, 'delivered', startMs, endMs), SILENCE_MAX_MS, ' ms'),
+    speed(
+      below("longest wait for others' confirms", silence(load, 'confirmed', startMs, endMs), SILENCE_MAX_MS, ' ms'),
+    ),
+    speed(
+      below("longest wait for others' deliveries", silence(load, 'delivered', startMs, endMs), SILENCE_MAX_MS, ' ms'),
+    ),
     none(
       "violations of others' promises",
       Object.values(counts).reduce((sum, count) => sum + count, 0),

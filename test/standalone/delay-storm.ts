@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
-import { below, type Criterion, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { noStalledWork } from '../harness/load/stalled-work.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch, processorSeconds } from '../harness/process/process-resources.ts';
@@ -122,7 +122,7 @@ function criteria(storm: Storm): Criterion[] {
     fact('none too early', at(0) >= 0, `${Math.round(at(0))} ms`),
     note('half of them late by at most, ms', at(0.5)),
     note('99 % late by at most, ms', at(0.99)),
-    below('latest of all', at(1), LATE_MAX_MS, ' ms'),
+    speed(below('latest of all', at(1), LATE_MAX_MS, ' ms')),
     note('processor time of the nodes for each, µs', (storm.busySeconds / lateMs.length) * 1e6),
     below('memory of a node while they wait', storm.waitingMiB, MEMORY_MAX_MIB, ' MiB'),
     below('memory of a node while they leave', storm.leavingMiB, MEMORY_MAX_MIB, ' MiB'),

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
-import { below, type Criterion, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { LongestTurn } from '../harness/process/longest-turn.ts';
 import { MemoryWatch } from '../harness/process/process-resources.ts';
@@ -90,7 +90,7 @@ async function storm(cluster: DevCluster): Promise<Criterion[]> {
     fact('each arrived once', dead === MESSAGES && left === 0, `${dead}, and ${left} are left`),
     note('dead letters per second', Math.round(MESSAGES / (takenMs / 1_000))),
     note('longest wait of others for a confirm, ms', Math.round(longestMs)),
-    below('longest turn of an event loop', turnMs, TURN_MAX_MS, ' ms'),
+    speed(below('longest turn of an event loop', turnMs, TURN_MAX_MS, ' ms')),
     below('memory of a node', memory.stop(), MEMORY_MAX_MIB, ' MiB'),
   ];
 }

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { joined } from '../harness/clients/amqp-client.ts';
 import { HELLO_BYTES } from '../harness/clients/raw-amqp-client.ts';
 import { conversationArb } from '../harness/clients/wire-arbitraries.ts';
-import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { LatencyProbe } from '../harness/load/latency-probe.ts';
 import { type ClusterNode, DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { HeldMemory } from '../harness/process/held-memory.ts';
@@ -80,7 +80,7 @@ async function harass(cluster: DevCluster, memory: HeldMemory): Promise<Criterio
     ),
     note('resident memory at the end, MiB', residentMiB(pid)),
     none('nodes that exited', cluster.events.filter(({ event }) => event === 'exited').length),
-    below('longest round trip of a well-behaved client', longestMs, ROUND_TRIP_MAX_MS, ' ms'),
+    speed(below('longest round trip of a well-behaved client', longestMs, ROUND_TRIP_MAX_MS, ' ms')),
     fact('a new client is served', (await (await LatencyProbe.start(amqp)).stop()) > 0),
   ];
 }

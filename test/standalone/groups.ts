@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { runGroupedJobs } from '../harness/load/grouped-jobs.ts';
 import { shortGroupsMs } from '../harness/load/long-group.ts';
 import { paceOf } from '../harness/load/paced-queue.ts';
@@ -51,7 +51,7 @@ async function besideLongGroup(cluster: DevCluster): Promise<Criterion[]> {
   const nextTo = (await shortGroupsMs(cluster, LONG_GROUP)) / 1_000;
   return [
     note('seconds of 1,000 groups with ten jobs', alone),
-    below(`later next to a group of ${LONG_GROUP}`, nextTo - alone, LATER_MAX, ' s'),
+    speed(below(`later next to a group of ${LONG_GROUP}`, nextTo - alone, LATER_MAX, ' s')),
   ];
 }
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
-import { below, type Criterion, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { shareOfCore } from '../harness/process/process-resources.ts';
 import { delay, eventually } from '../harness/waiting.ts';
@@ -73,7 +73,7 @@ await runAcceptance(
       const without = await shareOfCore(cluster, SECONDS);
       return [
         note('share of a core without them', without),
-        below('share of a core that they cost', during - without, SHARE_MAX),
+        speed(below('share of a core that they cost', during - without, SHARE_MAX)),
         ...linesOf(cluster),
       ];
     } finally {

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { below, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { shareOfCore } from '../harness/process/process-resources.ts';
 import { delay, eventually } from '../harness/waiting.ts';
@@ -63,7 +63,7 @@ await runAcceptance(`${UPSTREAMS} upstreams without messages, half of them unrea
     return [
       note('share of a core without links', before),
       note('share of a core with them', during),
-      below('share of a core that they cost', during - before, SHARE_MAX),
+      speed(below('share of a core that they cost', during - before, SHARE_MAX)),
     ];
   } finally {
     await office.stop();

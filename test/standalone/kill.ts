@@ -3,7 +3,16 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { SeededRandom } from '../../src/lib/random.ts';
-import { atLeast, below, type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import {
+  atLeast,
+  below,
+  type Criterion,
+  none,
+  note,
+  progress,
+  runAcceptance,
+  speed,
+} from '../harness/load/acceptance.ts';
 import { gapsAround, summarize } from '../harness/load/gaps.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
 import { describeRound, planKills } from '../harness/load/kill-plan.ts';
@@ -101,8 +110,8 @@ async function judge({ history }: LoadedQueue): Promise<Criterion[]> {
 function gapCriteria(what: string, gaps: { count: number; medianMs: number; maxMs: number }): Criterion[] {
   if (gaps.count === 0) return [];
   return [
-    below(`gap in ${what}, median`, gaps.medianMs, GAP_MEDIAN_MS, ' ms'),
-    below(`gap in ${what}, max`, gaps.maxMs, GAP_MAX_MS, ' ms'),
+    speed(below(`gap in ${what}, median`, gaps.medianMs, GAP_MEDIAN_MS, ' ms')),
+    speed(below(`gap in ${what}, max`, gaps.maxMs, GAP_MAX_MS, ' ms')),
   ];
 }
 

@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
 import { type ClientPorts, PORT_NAMES } from '../../src/node/config/client-ports.ts';
 import { BytePublisher, firstMessage, WAYS } from '../harness/clients/byte-publisher.ts';
-import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { Certificates } from '../harness/nodes/certificates.ts';
 import { freePort } from '../harness/nodes/free-port.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
@@ -109,7 +109,7 @@ async function publishAll(cluster: ServerCluster, ports: ClientPorts, authority:
     none('larger ones that are not refused with the limit', wrong(false, LIMIT_TEXT)),
     fact('all confirmed ones are in the queue', messageCount === confirmed, `${messageCount}`),
     below('peak of the resident memory', Math.round(peakKib / 1024), MEMORY_MIB, ' MiB'),
-    below('longest wait for the confirm of a small message', Math.round(longestMs), SMALL_WAIT_MAX_MS, ' ms'),
+    speed(below('longest wait for the confirm of a small message', Math.round(longestMs), SMALL_WAIT_MAX_MS, ' ms')),
     note('seconds', seconds),
   ];
 }

@@ -4,7 +4,7 @@ import { type ChannelModel, connect } from 'amqplib';
 import { USER_NAME } from '../../src/broker/access/directory/user-pattern.ts';
 import { installPackages } from '../clients/programs.ts';
 import { LOGINS, type LoggedIn } from '../harness/clients/logins.ts';
-import { below, type Criterion, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { ADMIN, GROUPS, groupNamed, OpenLdap, PASSWORD, PEOPLE, personNamed } from '../harness/nodes/open-ldap.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
@@ -215,7 +215,7 @@ async function silentDirectory(cluster: RunningCluster, server: OpenLdap): Promi
   return [
     note('login of a stored user, directory answers (median, ms)', median(before)),
     note('login of a stored user, directory is silent (median, ms)', median(during)),
-    below('the slowest of 100 logins while it is silent', Math.max(...during), 1_000, ' ms'),
+    speed(below('the slowest of 100 logins while it is silent', Math.max(...during), 1_000, ' ms')),
     fact('a connected client publishes while it is silent, and stays', hasStayed),
     fact('a user who was there before is let in while it is silent', isAccepted),
     fact('others are not', isRefused),

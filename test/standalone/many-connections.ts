@@ -1,6 +1,15 @@
 import { parseArgs } from 'node:util';
 import { type Channel, type ChannelModel, connect } from 'amqplib';
-import { atLeast, below, type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import {
+  atLeast,
+  below,
+  type Criterion,
+  none,
+  note,
+  progress,
+  runAcceptance,
+  speed,
+} from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { processorSeconds, residentMiB } from '../harness/process/process-resources.ts';
 import { delay, nowMs } from '../harness/waiting.ts';
@@ -63,10 +72,10 @@ async function measure(cluster: DevCluster): Promise<Criterion[]> {
     note('connections and channels opened within, ms', openedMs),
     note('memory of the node before, MiB', emptyMiB),
     below('memory with all of them open', openMiB, MEMORY_MAX_MIB, ' MiB'),
-    below('processor share of the node while idle', idleShare, IDLE_SHARE_MAX, ' % of a core'),
+    speed(below('processor share of the node while idle', idleShare, IDLE_SHARE_MAX, ' % of a core')),
     below('most memory while all of them publish', mostMiB, MEMORY_MAX_MIB, ' MiB'),
     note('messages confirmed per second', (mean * counts.length) / (PUBLISH_MS / 1_000)),
-    atLeast('share of the slowest connection in the mean', counts[0]! / mean, SHARE_MIN),
+    speed(atLeast('share of the slowest connection in the mean', counts[0]! / mean, SHARE_MIN)),
     none('queues left of connections that vanished', left),
   ];
 }

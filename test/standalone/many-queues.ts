@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
-import { below, type Criterion, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch, processorSeconds } from '../harness/process/process-resources.ts';
 import { delay, eventually, nowMs } from '../harness/waiting.ts';
@@ -42,10 +42,10 @@ async function declareAll(cluster: DevCluster): Promise<Criterion[]> {
   const firstPublishMs = await firstPublish(cluster);
   const failOverMs = await failOver(cluster);
   return [
-    below('declared within', declaredMs, DECLARE_MAX_MS, ' ms'),
-    below('processor share of the idle cluster', idleShare, IDLE_SHARE_MAX, ' % of a core'),
-    below('first publish after the idle time', firstPublishMs, FIRST_PUBLISH_MAX_MS, ' ms'),
-    below('confirm after the leader died', failOverMs, FAIL_OVER_MAX_MS, ' ms'),
+    speed(below('declared within', declaredMs, DECLARE_MAX_MS, ' ms')),
+    speed(below('processor share of the idle cluster', idleShare, IDLE_SHARE_MAX, ' % of a core')),
+    speed(below('first publish after the idle time', firstPublishMs, FIRST_PUBLISH_MAX_MS, ' ms')),
+    speed(below('confirm after the leader died', failOverMs, FAIL_OVER_MAX_MS, ' ms')),
     note('memory of a node, MiB', memory.stop()),
   ];
 }

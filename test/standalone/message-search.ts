@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
-import { below, type Criterion, fact, note, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, note, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { delay, nowMs } from '../harness/waiting.ts';
 
@@ -78,10 +78,10 @@ async function search(cluster: DevCluster): Promise<Criterion[]> {
     const isAll = found === Math.ceil(MESSAGES / 10_000) && looked >= MESSAGES;
     criteria.push(
       fact(`${what}: all that match are found`, isAll, String(found)),
-      below(`${what}: until the first one is there`, firstMs, FIRST_MAX_MS, ' ms'),
+      speed(below(`${what}: until the first one is there`, firstMs, FIRST_MAX_MS, ' ms')),
       note(`${what}: seconds for all of it`, takenMs / 1_000),
       note(`${what}: answers`, answers),
-      below(`${what}: longest wait of others for a confirm`, longestMs, HOLD_UP_MAX_MS, ' ms'),
+      speed(below(`${what}: longest wait of others for a confirm`, longestMs, HOLD_UP_MAX_MS, ' ms')),
     );
   }
   await client.close();

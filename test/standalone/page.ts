@@ -2,7 +2,7 @@ import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
 import type { Page } from 'playwright-core';
 import { left } from '../harness/clients/left.ts';
-import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { openPage, signIn, startBrowser } from '../harness/page/browser.ts';
 import { startPrefixProxy } from '../harness/page/prefix-proxy.ts';
@@ -107,7 +107,7 @@ async function findsQueue(page: Page, address: string): Promise<Criterion[]> {
   await page.getByRole('heading', { name: wanted }).waitFor();
   await picture(page, 'queue');
   return [
-    below('the list of queues is there after', shownMs, LIST_MAX_MS, ' ms'),
+    speed(below('the list of queues is there after', shownMs, LIST_MAX_MS, ' ms')),
     below('rows in the page at a time', rows, 200),
     fact('one of them is found by a part of its name', true),
   ];
@@ -122,7 +122,7 @@ async function costsLittle(page: Page, cluster: DevCluster): Promise<Criterion> 
   await page.goto('about:blank');
   const closed = await busiestShare(cluster);
   await page.goto(href);
-  return below('share of a core that the open page costs a node', open - closed, CORE_SHARE_MAX);
+  return speed(below('share of a core that the open page costs a node', open - closed, CORE_SHARE_MAX));
 }
 
 /** The processor share of the busiest node. */

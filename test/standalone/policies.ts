@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
 import { AdminClient } from '../../src/cli/lib/admin-client.ts';
-import { below, type Criterion, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { LongestTurn } from '../harness/process/longest-turn.ts';
 import { delay, eventually, nowMs } from '../harness/waiting.ts';
@@ -51,8 +51,8 @@ async function measure(cluster: DevCluster): Promise<Criterion[]> {
     await eventually('every queue to keep the policy', () => ready(length));
     results.push(
       note(`max-length ${length}: answered after`, `${answeredMs.toFixed(0)} ms`),
-      below('  in effect in every queue after', nowMs() - startMs, IN_EFFECT_MAX_MS, ' ms'),
-      below('  longest turn of an event loop', await turns.ofAll(cluster.nodes), TURN_MAX_MS, ' ms'),
+      speed(below('  in effect in every queue after', nowMs() - startMs, IN_EFFECT_MAX_MS, ' ms')),
+      speed(below('  longest turn of an event loop', await turns.ofAll(cluster.nodes), TURN_MAX_MS, ' ms')),
       note('  before it, idle', `${before.toFixed(1)} ms`),
     );
   }

@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
-import { below, type Criterion, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { processorSeconds } from '../harness/process/process-resources.ts';
 import { delay, nowMs } from '../harness/waiting.ts';
@@ -64,8 +64,8 @@ async function measure(cluster: DevCluster): Promise<Criterion[]> {
   });
   return [
     note('processor share of the idle cluster, % of a core', idle),
-    below('what the tools add to it', asked - idle, SHARE_MAX, ' % of a core'),
-    below('slowest answer', slowestMs, ANSWER_MAX_MS, ' ms'),
+    speed(below('what the tools add to it', asked - idle, SHARE_MAX, ' % of a core')),
+    speed(below('slowest answer', slowestMs, ANSWER_MAX_MS, ' ms')),
   ];
 }
 

@@ -9,6 +9,7 @@ import {
   note,
   progress,
   runAcceptance,
+  speed,
 } from '../harness/load/acceptance.ts';
 import { publishInBulk } from '../harness/load/bulk.ts';
 import type { History } from '../harness/load/history.ts';
@@ -85,12 +86,12 @@ async function refill(cluster: ServerCluster): Promise<Criterion[]> {
   return [
     fact('the backlog was confirmed', confirmed === count, String(confirmed)),
     note('filled after', `${seconds.toFixed(1)} s`),
-    atLeast('filled per second', MEBIBYTES / seconds, 50, ' MiB'),
+    speed(atLeast('filled per second', MEBIBYTES / seconds, 50, ' MiB')),
     note('processor time of all nodes', `${(processor - processorBefore).toFixed(1)} s`),
     note('confirms before, median', `${share(before, 0.5).toFixed(1)} ms`),
     note('confirms before, p99', `${share(before, 0.99).toFixed(1)} ms`),
     note('confirms meanwhile, median', `${share(during, 0.5).toFixed(1)} ms`),
-    below('confirms meanwhile, p99', share(during, 0.99), Math.ceil(2 * share(before, 0.99)), ' ms'),
+    speed(below('confirms meanwhile, p99', share(during, 0.99), Math.ceil(2 * share(before, 0.99)), ' ms')),
     none(
       'violations of promises',
       Object.values(counts).reduce((sum, one) => sum + one, 0),

@@ -1,6 +1,15 @@
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
-import { atLeast, below, type Criterion, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import {
+  atLeast,
+  below,
+  type Criterion,
+  fact,
+  note,
+  progress,
+  runAcceptance,
+  speed,
+} from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch } from '../harness/process/process-resources.ts';
 import { delay, eventually, nowMs } from '../harness/waiting.ts';
@@ -81,9 +90,9 @@ async function storm(cluster: DevCluster): Promise<Criterion[]> {
     fact('all rested when the last was confirmed', isEarly),
     fact('those that were due are ready, and no others', left === DUE, String(left)),
     note('messages per second through another queue without them', Math.round(without)),
-    atLeast('the same during the storm, as a share', during / without, SHARE_MIN),
+    speed(atLeast('the same during the storm, as a share', during / without, SHARE_MIN)),
     note('seconds until all of them were ready', takenMs / 1_000),
-    below('longest wait of others for a confirm meanwhile', longestMs, HOLD_UP_MAX_MS, ' ms'),
+    speed(below('longest wait of others for a confirm meanwhile', longestMs, HOLD_UP_MAX_MS, ' ms')),
     note('memory of a node, MiB', memory.stop()),
   ];
 }

@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { atLeast, below, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { atLeast, below, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { runLimitedJobs } from '../harness/load/limited-jobs.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 
@@ -25,8 +25,10 @@ await runAcceptance(`three queues and 50 workers share a limit for ${minutes} mi
     return [
       below('messages with workers at a time', found.mostAtOnce, LIMIT.atOnce + 1),
       below('messages delivered within a second', found.mostPerSecond, LIMIT.perSecond + 2),
-      atLeast('share of what the limit allows', (found.delivered / LIMIT.perSecond / found.seconds) * 100, 95, ' %'),
-      below('longest wait of a queue, except in the 10 s after a kill', found.longestWaitMs, 1_000, ' ms'),
+      speed(
+        atLeast('share of what the limit allows', (found.delivered / LIMIT.perSecond / found.seconds) * 100, 95, ' %'),
+      ),
+      speed(below('longest wait of a queue, except in the 10 s after a kill', found.longestWaitMs, 1_000, ' ms')),
     ];
   } catch (error) {
     progress(`logs and data are in ${cluster.keepDirectory()}`);

@@ -1,4 +1,4 @@
-import { below, type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { gapsAround, summarize } from '../harness/load/gaps.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
 import { LoadedQueue } from '../harness/load/loaded-queue.ts';
@@ -52,7 +52,7 @@ async function stopLeaders(cluster: DevCluster): Promise<Criterion[]> {
     note('messages offered', offered),
     note('confirmed', confirmed),
     ...Object.entries(counts).map(([kind, count]) => none(kind, count)),
-    below('gap for clients elsewhere, max', gaps.maxMs, GAP_MAX_MS, ' ms'),
+    speed(below('gap for clients elsewhere, max', gaps.maxMs, GAP_MAX_MS, ' ms')),
     none('nodes that exited', cluster.events.filter(({ event }) => event === 'exited').length),
   ];
 }

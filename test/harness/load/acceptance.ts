@@ -42,6 +42,10 @@ export const note = (name: string, measured: string | number): Criterion => ({
   holds: true,
 });
 
+/** A limit that holds only on an idle machine. The short forms of the soak set `TEST_BUSY_MACHINE`, and print the measurement alone. */
+export const speed = (criterion: Criterion): Criterion =>
+  process.env.TEST_BUSY_MACHINE === undefined ? criterion : note(criterion.name, criterion.measured);
+
 const rounded = (value: number): string =>
   Number.isInteger(value) ? String(value) : value.toFixed(Math.abs(value) < 10 ? 2 : 1);
 

@@ -1,0 +1,238 @@
+import { only, program, project, type Row, tests } from './row.ts';
+
+/** Rows about the protocols, and about the features that applications use. */
+export const CLIENTS: readonly Row[] = [
+  {
+    name: 'clients',
+    shows:
+      "client libraries of six languages, Celery, and clients of MQTT, STOMP and AMQP 1.0 all pass the same list of tests; the documents' samples in other languages than JavaScript work",
+    needs: 'root',
+    paths: 'src/protocols src/broker/session test/clients examples docs/use/connect.md docs/use/frameworks',
+    short: [program('clients --install --client pika')],
+    full: [program('clients --install'), program('clients --install --tls'), program('clients --install --tokens')],
+  },
+  {
+    name: 'client-speed',
+    shows:
+      'amqplib, rabbitmq-client, pika, the Java and the Go client and `warren/client` process jobs with their default options: none waits for TCP between two jobs',
+    needs: 'root',
+    paths: 'src/protocols/socket src/protocols/amqp src/client',
+    short: [program('client-speed --install --client amqplib')],
+    full: [program('client-speed --install')],
+  },
+  {
+    name: 'tutorial',
+    shows: 'the programs and commands of the [tutorial](../use/tutorial.md) work as printed, in both languages',
+    needs: 'python3-pika',
+    paths: 'docs/use/tutorial.md src/cli/commands src/cli/server src/protocols/amqp',
+    short: [program('tutorial')],
+  },
+  {
+    name: 'celery',
+    shows:
+      'the [package for Celery](../use/frameworks/celery.md), installed outside the checkout: its tests with Celery of Debian and of conda-forge, a chord while a worker and a node are killed, `ruff` and `mypy`',
+    needs: 'root micromamba',
+    paths: 'integrations/celery src/broker/topology/celery.ts src/message/job-name.ts',
+    short: [program('celery --install --tasks 20')],
+    full: [program('celery --install')],
+  },
+  {
+    name: 'differential',
+    shows:
+      'generated programs of AMQP 0-9-1 get the same from RabbitMQ 4.2 and from Warren, except for the [named differences](../reference/rabbitmq-differences.md): each argument and property with each value, and 1,000 random programs with fresh seeds (`--programs`); `--quick` runs a fixed part, and `--seed N --programs 1 --no-sweep` repeats one program',
+    needs: 'micromamba',
+    paths: `src/protocols/amqp src/broker/arguments src/broker/exchange-types src/broker/routing src/broker/topology
+      src/broker/session src/queue/rules src/message docs/reference/rabbitmq-differences.md`,
+    short: [program('differential --install --seed $SEED --programs 30 --no-sweep')],
+    full: [program('differential --install --seed $SEED')],
+  },
+  {
+    name: 'fuzz-wire',
+    shows: '100,000 malformed conversations with a live node: no crash, no leak, no stuck connection',
+    paths: `src/protocols/amqp src/protocols/socket src/message/field-table* src/message/properties.ts
+      src/message/header-scan.ts`,
+    short: [program('fuzz-wire --seed $SEED --inputs 3000')],
+    full: [program('fuzz-wire --seed $SEED')],
+  },
+  {
+    name: 'bad-input',
+    shows: 'random bytes on every port, and 1,000 connections that send nothing',
+    paths: 'src/protocols/socket src/protocols src/node/listeners src/replication/transport',
+    short: [program('bad-input')],
+  },
+  {
+    name: 'gate',
+    shows: 'each setting that holds deliveries back works with each kind of client',
+    paths: `src/queue/rules/gate.ts src/queue/rules/checkout.ts src/broker/session/consuming
+      src/broker/session/credit src/protocols`,
+    short: [tests('serial', 'gate')],
+  },
+  {
+    name: 'shared-prefetch',
+    shows: 'workers whose queues share one prefetch get their tasks',
+    paths: 'src/broker/session/credit src/broker/session/consuming',
+    short: [tests('serial', 'shared-prefetch')],
+  },
+  {
+    name: 'priorities',
+    shows: 'the highest priority comes first, also after a kill of the leader',
+    paths: 'src/queue/state/ready-list.ts src/broker/arguments/quorum-priorities.ts src/queue/rules/checkout.ts',
+    short: [tests('serial', 'priorities')],
+  },
+  {
+    name: 'deleted-queue',
+    shows: 'while queues are deleted, each mandatory message is stored or returned',
+    paths: `src/queue/rules/deletion.ts src/broker/session/publishing src/broker/session/declaring src/broker/gateway
+      src/cluster/shard/queue-ends.ts`,
+    short: [tests('serial', 'deleted-queue')],
+  },
+  {
+    name: 'dead-letters',
+    shows: 'dead letters arrive once while the leaders of both queues are killed, or `warren status` names the reason',
+    paths: `src/queue/*/*dead-letter* src/queue/rules/give-up.ts src/cluster/shard/dead-letter*
+      src/cluster/dead-letter-* src/broker/service/dead-letter-publisher.ts`,
+    short: [tests('serial', 'dead-letters')],
+  },
+  {
+    name: 'delays',
+    shows: 'delayed messages arrive once and not early while leaders are killed; operators list and cancel them',
+    paths: `src/broker/topology/delay-queues.ts src/queue/rules/de*ed-messages.ts src/admin/messages/delays.ts
+      src/admin/collect/delayed-lists.ts`,
+    short: [tests('serial', 'delays')],
+  },
+  {
+    name: 'retries',
+    shows: '100,000 jobs fail and are retried while their leader is killed: each ends in the right queue',
+    paths: `src/queue/rules/retry-pause.ts src/queue/rules/delayed-* src/queue/rules/settlement.ts
+      src/queue/rules/give-up.ts`,
+    short: [tests('serial', 'retries')],
+    full: [tests('serial', 'retries'), program('retries')],
+  },
+  {
+    name: 'outages',
+    shows:
+      '[circuit breakers](../use/circuit-breaker.md) while leaders are killed: one of ten workers is broken, 200 jobs in a row are invalid, the provider is down for ten minutes; no healthy job is dead-lettered',
+    paths: `src/queue/rules/circuit-breaker.ts src/queue/state/circuit.ts src/queue/rules/isolation.ts
+      src/queue/rules/failures.ts src/broker/session/consuming/suspended-workers.ts`,
+    short: [program('outages --only invalid')],
+    full: [program('outages')],
+  },
+  {
+    name: 'long-jobs',
+    shows:
+      'no step of a [long job](../use/long-jobs.md) runs again after its result was confirmed, while nodes are killed',
+    paths: `src/queue/rules/result* src/queue/rules/notes.ts src/queue/*/tracking.ts src/queue/pages/notes.ts
+      src/admin/messages/message-* src/client/progress.ts`,
+    short: [tests('serial', 'long-jobs')],
+  },
+  {
+    name: 'groups',
+    shows:
+      '1,000,000 jobs of 10,000 [groups](../use/groups.md): each group in order and one job at a time, while a worker is killed every second and the leader five times; one long group next to short ones; [rate limits](../use/queues.md#rate-limits)',
+    paths: `src/queue/rules/*group* src/queue/state/grouped-list.ts src/queue/pages/message-group-columns.ts
+      src/queue/*/pace.ts`,
+    short: [program('groups --messages 5000 --groups 100 --seconds 5')],
+    full: [program('groups')],
+  },
+  {
+    name: 'turns',
+    shows:
+      'one [group](../use/groups.md#round-robin-between-groups) with 100,000 jobs before 100 groups with ten: the small ones do not wait for its backlog; 10,000 batches of 50 jobs, [whose last message](../use/groups.md#barriers) waits for all of them, while jobs fail and nodes are killed ten times',
+    paths: 'src/queue/rules/*group* src/queue/rules/last-messages.ts src/queue/state/turn-*',
+    short: [program('turns --backlog 3000 --batches 100 --parts 10 --kills 1')],
+    full: [program('turns')],
+  },
+  {
+    name: 'moves',
+    shows:
+      'a queue with 20,000 messages [moves](../operate/scaling.md#from-three-nodes-to-thirty) between shards twenty times at 2,000 new messages per second, with groups, retries and known ids: nothing is lost, repeated or reordered; `--messages 1000000 --moves 1`',
+    paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
+      src/queue/rules/moving.ts src/broker/session`,
+    short: [program('moves --messages 1000 --moves 3 --per-second 200 --consumers 20')],
+    full: [program('moves')],
+  },
+  {
+    name: 'beside-moves',
+    shows:
+      'confirm latency of queues in alternating minutes, while a busy one moves every three seconds and while it does not; `--parts`: while it changes its number of partitions',
+    paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
+      src/queue/rules/moving.ts`,
+    short: [program('beside-moves --per-second 50 --phase-seconds 7 --pairs 1')],
+    full: [program('beside-moves'), program('beside-moves --parts')],
+  },
+  {
+    name: 'growing-work',
+    shows:
+      'three simulated nodes with 18 busy queues become nine, and share the work within five minutes; `--real` starts the nodes as processes',
+    paths: 'src/cluster/placement src/cluster/queue-moves/queue-balance.ts src/cluster/peers/load-exchange.ts',
+    short: [program('growing-work')],
+  },
+  {
+    name: 'partitions',
+    shows:
+      'tests with real clients run again with three [partitions](../use/queues.md#partitions) in each queue; `test/harness/three-parts.ts` lists those that expect something else of such a queue',
+    paths: 'src/broker/topology/*partition* src/broker/session src/broker/gateway src/admin src/protocols',
+    short: [project('parts')],
+  },
+  {
+    name: 'message-search',
+    shows: 'a search through 200,000 messages finds the first one within a second and delays no other client',
+    paths: 'src/admin/messages/search-* src/broker/operators/*-search.ts src/admin/messages src/queue/views/browse.ts',
+    short: [program('message-search --messages 5000')],
+    full: [program('message-search')],
+  },
+  {
+    name: 'schedules',
+    shows:
+      '1,000 [schedules](../use/delays.md#schedules) publish every ten seconds while the node that publishes for them is killed twenty times: each run comes once',
+    paths: 'src/services/schedules src/service-definitions/schedule src/services/singleton',
+    short: [program('schedules --schedules 20 --kills 1')],
+    full: [program('schedules')],
+  },
+  {
+    name: 'redrive',
+    shows:
+      '100,000 dead-lettered jobs [return to their queues](../use/dead-letters.md#redrive) while the node that moves them is killed: each returns once',
+    paths: 'src/services/redrive src/services/task* src/services/pump src/admin/tasks',
+    short: [only('SIGKILL: all', tests('serial', 'redrive'))],
+    full: [tests('serial', 'redrive'), program('redrive')],
+  },
+  {
+    name: 'replay',
+    shows:
+      '1,000,000 finished jobs are [replayed](../use/history.md#replay), and the leader is killed in both halves: all of them arrive once and in order',
+    paths: `src/services/replay src/services/task* src/queue/rules/history* src/queue/rules/stream-readers.ts
+      src/broker/topology/history-queues.ts`,
+    short: [tests('serial', 'replay')],
+    full: [tests('serial', 'replay history'), program('replay')],
+  },
+  {
+    name: 'deduplication',
+    shows:
+      '1,000,000 publishes by amqplib, pika and Java, half of them [duplicates](../use/deduplication.md), while the leader is killed ten times and each publisher once: each message arrives once',
+    needs: 'python3-pika librabbitmq-client-java default-jdk-headless',
+    paths: `src/queue/rules/deduplication.ts src/queue/rules/remembered-ids.ts src/queue/pages/id-*
+      src/queue/state/*id* src/broker/session/publishing/publish-ids.ts`,
+    short: [tests('serial', 'deduplication')],
+    full: [tests('serial', 'deduplication'), program('deduplication')],
+  },
+  {
+    name: 'outbox',
+    shows:
+      'rows of PostgreSQL and MariaDB [become messages](../use/outbox.md) while applications, nodes and databases are killed, transactions stay open, queues are missing or full, and rows are corrected: each committed row once, in the order of its group; `--figures` measures throughput and latency, also beside an old transaction',
+    needs: 'root postgresql mariadb-server',
+    paths: `src/services/outbox src/service-definitions/shovel/outbox-schema.ts
+      src/service-definitions/shovel/database-address.ts src/services/pump docs/use/outbox.md examples/outbox`,
+    short: [program('outbox --seed $SEED --quick --database postgresql')],
+    full: [program('outbox --seed $SEED')],
+  },
+  {
+    name: 'databases',
+    shows:
+      '[outboxes](../use/outbox.md) in PostgreSQL and MariaDB, also with a standby; `POSTGRESQL_BIN` and `MYSQL_BIN` name the folders of other executables',
+    needs: 'root postgresql mariadb-server',
+    paths: `src/services/outbox src/service-definitions/shovel/outbox-schema.ts
+      src/service-definitions/shovel/database-address.ts src/services/pump`,
+    short: [tests('databases')],
+  },
+];

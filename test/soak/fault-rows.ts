@@ -1,0 +1,245 @@
+import { only, program, type Row, tests } from './row.ts';
+
+/** Rows in which real nodes, their disks or their network fail. */
+export const FAULTS: readonly Row[] = [
+  {
+    name: 'kill',
+    shows: 'rounds of `kill -9` under load, then of all nodes at once',
+    paths: `src/raft src/storage src/replication src/cluster/shard src/cluster/node-session src/node/store
+      src/broker/session/publishing src/broker/gateway`,
+    short: [program('kill --seed $SEED --rounds 3 --per-second 200')],
+    full: [program('kill --seed $SEED --rounds 30')],
+  },
+  {
+    name: 'chaos',
+    shows: 'crashes, stops, network partitions and lost packets, one after the other, under load',
+    needs: 'root nftables libfaketime vde-wirefilter vdeplug',
+    paths: `src/raft src/storage src/replication src/cluster/shard src/cluster/node-session src/node/store
+      src/replication/transport src/cluster/peers src/cluster/metadata/lease-*`,
+    short: [program('chaos --seed $SEED --minutes 0.7 --per-second 50 --page node_modules/.cache/soak/chaos.html')],
+    full: [
+      program('chaos --seed $SEED --minutes 20 --faults all --parts 6 --page node_modules/.cache/soak/chaos.html'),
+    ],
+  },
+  {
+    name: 'stopped-leader',
+    shows: 'a leader is stopped with `SIGSTOP`: another one is elected, and the old one causes no harm',
+    paths: `src/raft src/replication/transport src/cluster/shard/shard-client.ts src/cluster/metadata/lease-*
+      src/cluster/node-session`,
+    short: [program('stopped-leader')],
+  },
+  {
+    name: 'starved',
+    shows:
+      'nodes with half and with a quarter of a CPU, as in containers, with 20 MB messages under load: no running node is treated as failed',
+    paths: `src/replication/transport src/replication/replica/*-pace.ts src/cluster/metadata/lease-*
+      src/cluster/node-session/node-lease.ts src/cluster/recovery/life-signs.ts src/lib/pulse.ts`,
+    short: [tests('serial', 'starved')],
+    full: [tests('serial', 'starved'), program('starved')],
+  },
+  {
+    name: 'durability',
+    shows: 'no message is confirmed before it is synced on two of three nodes, checked by their system calls',
+    needs: 'strace',
+    paths: `src/storage/journal src/raft/ready.ts src/raft/leader.ts src/raft/follower.ts
+      src/node/store/group-store.ts src/replication/replica/group-driver.ts`,
+    short: [program('durability --messages 200')],
+    full: [program('durability')],
+  },
+  {
+    name: 'full-disk',
+    shows: 'the file system of one node is full, then those of all nodes; with `--standby`, that of a standby',
+    needs: 'root',
+    paths: `src/storage/files/disk-room.ts src/storage/journal/journal-space.ts src/storage/journal
+      src/node/health/alarms.ts src/replication/replica/journal-cleaner.ts`,
+    short: [program('full-disk')],
+    full: [program('full-disk'), program('full-disk --standby')],
+  },
+  {
+    name: 'taken-disk',
+    shows: 'another process fills the disk of one node to the last byte, then the disks of all nodes',
+    needs: 'root',
+    paths: `src/storage/files src/storage/journal/journal-space.ts src/storage/journal/spare-files.ts
+      src/storage/journal src/storage/checkpoints src/node/health/alarms.ts`,
+    short: [program('taken-disk')],
+  },
+  {
+    name: 'damage',
+    shows: 'journals of one or two nodes lose their end or a block: each shard that is whole on two disks serves',
+    paths: `src/storage/journal/journal-recovery.ts src/storage/journal/journal-end.ts
+      src/storage/journal/record-mender.ts src/storage/journal src/cluster/recovery src/raft/follower.ts`,
+    short: [tests('serial', 'damage')],
+  },
+  {
+    name: 'read-errors',
+    shows: 'a node that cannot read its files exits and keeps them, and makes no incomplete backup',
+    paths: `src/storage/files/read-bytes.ts src/storage/journal src/storage/checkpoints src/node/store
+      src/cli/commands/backup.ts`,
+    short: [tests('serial', 'read-errors')],
+  },
+  {
+    name: 'snapshot',
+    shows: 'a node that returns after the log has gone on is filled by a snapshot, also with damaged files',
+    paths: `src/replication/replica/snapshot-* src/replication/replica src/storage/checkpoints
+      src/storage/files/data-directory.ts`,
+    short: [tests('serial', 'snapshot')],
+  },
+  {
+    name: 'lost-disk',
+    shows: 'disks are lost under load, one after the other or two at once',
+    paths: `src/cluster/recovery/sole-survivor.ts src/cluster/recovery src/cluster/membership
+      src/node/store/recover.ts src/cli/commands/cluster/recover.ts`,
+    short: [tests('serial', 'lost-disk')],
+  },
+  {
+    name: 'lost-shard',
+    shows: 'the shards that two lost disks of five have hit are recovered, and no queue loses a message',
+    paths: `src/cluster/recovery/lost-shards.ts src/cluster/recovery src/cli/commands/cluster/recover-shard.ts
+      src/broker/operators/shard-recovery.ts`,
+    short: [tests('serial', 'lost-shard')],
+  },
+  {
+    name: 'refill',
+    shows: 'how fast 2 GiB are restored to a node with a lost disk under load, and how that affects publishers',
+    paths: 'src/replication/replica/refill-pace.ts src/replication/replica/snapshot-* src/replication/replica',
+    short: [program('refill --mebibytes 32 --per-second 100')],
+    full: [program('refill')],
+  },
+  {
+    name: 'zones',
+    shows: 'all nodes of a zone are killed at once, with three zones and with two',
+    paths: `src/cluster/membership/zone-* src/cluster/metadata/zones.ts src/cluster/placement
+      src/node/config/zone-option.ts`,
+    short: [tests('serial', 'zones')],
+  },
+  {
+    name: 'members',
+    shows: 'five nodes become three and five again under load; three become nine, and each leads its share',
+    paths: `src/cluster/membership src/cluster/placement src/cluster/metadata/leaving.ts
+      src/cluster/metadata/member-* src/cli/commands/cluster/remove.ts src/node/membership.ts`,
+    short: [tests('serial', 'leaving')],
+    full: [tests('serial', 'leaving growing')],
+  },
+  {
+    name: 'rolling-restart',
+    shows: 'nodes restart one after the other: clients notice no gap, and long jobs lose no attempt',
+    paths: `src/cluster/membership/handover.ts src/cluster/membership/stop-turns.ts src/node/node.ts
+      src/cli/server/run-server.ts src/broker/session/consuming src/queue/rules/node-commands.ts`,
+    short: [tests('serial', 'rolling-restart')],
+    full: [tests('serial', 'rolling-restart jobs-over-restarts')],
+  },
+  {
+    name: 'bad-starts',
+    shows: 'a node that cannot start, or does not belong to the cluster of its peers, names the reason',
+    paths: `src/node/config src/node/start-check.ts src/node/listeners src/node/node.ts src/cli/server
+      src/storage/files src/cluster/membership/refusals.ts src/replication/transport/handshake.ts`,
+    short: [tests('serial', 'bad-starts')],
+  },
+  {
+    name: 'silent-log-reader',
+    shows: 'nodes continue while their logs are not read',
+    paths: 'src/node/log src/lib/logger.ts',
+    short: [tests('serial', 'silent-log-reader')],
+  },
+  {
+    name: 'upgrade',
+    shows:
+      'an upgrade goes one node at a time under load, and back; a release that uses new behaviour too early is noticed',
+    paths: `src/lib/versions.ts src/cluster/membership/upgrade.ts src/cli/commands/cluster/finish-upgrade.ts
+      src/replication/transport/handshake.ts src/cluster/metadata/*-codec.ts src/queue/commands
+      src/cluster/shard/shard-frames.ts`,
+    short: [only('too early', tests('serial', 'upgrade'))],
+    full: [tests('serial', 'upgrade')],
+  },
+  {
+    name: 'stored-data',
+    shows: 'nodes open the data and the backups of earlier commits',
+    paths: `src/lib/versions.ts src/storage src/queue/pages src/queue/commands src/cluster/metadata/metadata-pages.ts
+      src/cluster/metadata/*-codec.ts src/broker/records src/cli/commands/restore.ts src/cli/lib/backup-file.ts
+      test/fixtures/data-directories`,
+    short: [only('a backup', tests('serial', 'stored-data'))],
+    full: [tests('serial', 'stored-data')],
+  },
+  {
+    name: 'standby',
+    shows:
+      'a [standby](../operate/standby.md) takes over under load, with and without a plan; how far it follows behind a slow link, and how it catches up',
+    paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
+      src/cli/commands/cluster/failover.ts src/cli/commands/cluster/standby.ts
+      src/storage/checkpoints/recovery-point-store.ts`,
+    short: [tests('serial', 'standby')],
+    full: [tests('serial', 'standby'), program('standby')],
+  },
+  {
+    name: 'failover-commands',
+    shows: 'switchovers are interrupted, forced and cancelled, and no second cluster forms',
+    paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
+      src/cli/commands/cluster/failover.ts src/cli/commands/cluster/standby.ts src/admin/collect/switchover.ts
+      src/cluster/metadata/formation.ts`,
+    short: [only('switches nothing', tests('serial', 'failover-commands'))],
+    full: [tests('serial', 'failover-commands')],
+  },
+  {
+    name: 'standby-manual',
+    shows: 'the commands of the manual work on a cluster with a standby',
+    paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
+      src/cli/commands/cluster/failover.ts src/cli/commands/cluster/standby.ts docs/operate/standby.md
+      docs/operate/upgrade.md docs/operate/nodes.md`,
+    short: [only('gets back one queue', tests('serial', 'standby-manual'))],
+    full: [tests('serial', 'standby-manual')],
+  },
+  {
+    name: 'disaster-day',
+    shows:
+      'the lines of the manual for [failover, switchover, an earlier time and copies](../operate/standby.md) and for [recovery, backup and restore](../operate/recovery.md) are typed twice, as root, on four machines with the Debian package: no confirmed message is lost or doubled',
+    needs: 'root mmdebstrap systemd-container iproute2',
+    paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
+      src/cli/commands/cluster/failover.ts src/cli/commands/cluster/standby.ts src/cli/commands/backup.ts
+      src/cli/commands/restore.ts src/cli/lib/backup-file.ts src/cli/commands/cluster src/node/store/recover.ts
+      deploy/debian deploy/systemd docs/operate/standby.md docs/operate/recovery.md`,
+    short: [program('disaster-day')],
+  },
+  {
+    name: 'moves-mistakes',
+    shows: 'builds with known mistakes of moves refuse publishes or stop a node, and lose no confirmed message',
+    paths: `src/queue/rules/moving.ts src/cluster/queue-moves src/cluster/metadata/queue-mover.ts
+      src/cluster/node-session/queue-holds.ts`,
+    short: [program('moves-mistakes')],
+  },
+  {
+    name: 'killed-moves',
+    shows:
+      '2,000 moves and changes of [partitions](../use/queues.md#partitions) while nodes are killed: each ends after the last node is back',
+    paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
+      src/queue/rules/moving.ts src/queue/rules/partition-changes.ts`,
+    short: [program('killed-moves --seed $SEED --changes 30')],
+    full: [program('killed-moves --seed $SEED')],
+  },
+  {
+    name: 'shared-limits',
+    shows:
+      '50 workers take jobs of three queues that share a limit, while two leaders are killed: the limit holds, and is used',
+    paths: 'src/cluster/shared-limits src/cluster/shard/limit-reporter.ts src/queue/*/permits.ts',
+    short: [program('shared-limits --minutes 0.6')],
+    full: [program('shared-limits')],
+  },
+  {
+    name: 'stalled-services',
+    shows:
+      'an outbox, a federation link and webhooks while real nodes stall and are killed: every message arrives within a minute after each ten faults, and `warren status` reports no standstill',
+    needs: 'root postgresql',
+    paths: `src/services/outbox src/services/federation src/services/webhooks src/services/singleton
+      src/services/pump src/services/ends src/admin/collect/due-* src/admin/collect/stall-watch.ts`,
+    short: [program('stalled-services --seed $SEED --faults 3')],
+    full: [program('stalled-services --seed $SEED')],
+  },
+  {
+    name: 'night',
+    shows:
+      'three nodes and a standby run a shop with an outbox, Celery, a webhook, schedules and backups, through an upgrade from the previous release and a stall, a kill or a restart in each minute: every order is accounted for, `warren status` ends clean, and memory and disk grow only by retention',
+    needs: 'root postgresql python3-celery',
+    paths: 'src integrations/celery/src',
+    short: [program('night --seed $SEED --minutes 2')],
+    full: [program('night --seed $SEED')],
+  },
+];

@@ -1,0 +1,205 @@
+import { only, program, type Row, tests } from './row.ts';
+
+/** Rows with many messages, queues or connections. The short forms use small numbers, and do not judge speed. */
+export const LOAD: readonly Row[] = [
+  {
+    name: 'backlog',
+    shows: '1,000,000 messages without a consumer: memory, restart of all nodes, order',
+    paths: `src/queue/pages src/queue/state/message-list.ts src/queue/state/ready-list.ts src/storage
+      src/replication/replica`,
+    short: [program('backlog --messages 20000')],
+    full: [program('backlog')],
+  },
+  {
+    name: 'restart-memory',
+    shows:
+      '10,000,000 waiting messages, in a queue and in a stream: a node needs at most 1.2 times as much memory during and after a restart as before',
+    paths: `src/storage/journal/journal-replay.ts src/storage/journal/group-log.ts src/queue/pages
+      src/storage/checkpoints src/node/store src/replication/replica`,
+    short: [program('restart-memory --messages 100000 --types quorum')],
+    full: [program('restart-memory')],
+  },
+  {
+    name: 'fill-history',
+    shows:
+      'a leader with 1 GiB fills an empty replica of a history of 20,000,000 messages, each in a log entry of its own; it needs 12 GB of disk space',
+    paths: `src/queue/rules/history* src/replication/replica/snapshot-* src/replication/replica/*-bodies.ts
+      src/queue/state/stream-list.ts`,
+    short: [program('fill-history --messages 50000')],
+    full: [program('fill-history')],
+  },
+  {
+    name: 'expiry-storm',
+    shows:
+      '1,000,000 messages that expire at the same moment and become dead letters: memory, and the effect on other clients',
+    paths: 'src/queue/rules/expiry* src/queue/state/deadlines.ts src/cluster/shard/dead* src/queue/*/dead-letter*',
+    short: [program('expiry-storm --messages 10000')],
+    full: [program('expiry-storm')],
+  },
+  {
+    name: 'delay-storm',
+    shows: '1,000,000 delayed messages, 5,000 due in a second: memory, and how late each one is',
+    paths: `src/broker/topology/delay-queues.ts src/queue/rules/de*ed-messages.ts src/queue/pages/time-order.ts
+      src/message/delay-header.ts`,
+    short: [program('delay-storm --messages 5000 --per-second 1000 --published-per-second 1000')],
+    full: [program('delay-storm')],
+  },
+  {
+    name: 'resting-storm',
+    shows:
+      '1,000,000 messages are delayed in one queue: other messages are as fast as before, even when 100,000 are due at once',
+    paths: 'src/queue/rules/delayed-* src/queue/rules/retry-pause.ts src/queue/pages/time-order.ts',
+    short: [program('resting-storm --messages 10000')],
+    full: [program('resting-storm')],
+  },
+  {
+    name: 'growth',
+    shows:
+      'the memory of a node after equal portions of work that leaves nothing behind, such as queues, clients and virtual hosts that come and go: none of it grows with each portion',
+    paths: `src/broker/service src/broker/session src/broker/topology src/cluster/metadata src/protocols
+      src/admin/lists src/lib`,
+    short: [program('growth --only queue')],
+    full: [program('growth')],
+  },
+  {
+    name: 'many-connections',
+    shows: '2,000 connections with 10,000 channels on one node: memory, idle cost, fair shares',
+    paths: 'src/protocols/socket src/protocols/amqp src/broker/session src/node/listeners',
+    short: [program('many-connections --connections 100 --seconds 3')],
+    full: [program('many-connections')],
+  },
+  {
+    name: 'many-queues',
+    shows: '5,000 queues: declaring, idling, the first publish and a failover after it',
+    paths: `src/broker/topology src/broker/gateway src/broker/session/declaring src/cluster/metadata
+      src/cluster/placement`,
+    short: [program('many-queues --queues 200 --idle-minutes 0.05')],
+    full: [program('many-queues --idle-minutes 10')],
+  },
+  {
+    name: 'policies',
+    shows:
+      'a policy applies to a live queue over the loss of its leader; how soon it applies to 5,000 queues, and whether it blocks an event loop',
+    paths: `src/broker/policies src/admin/parameters/policy-* src/cluster/queue-moves/policy-rounds.ts
+      src/cluster/shard/settings-updates.ts src/queue/rules/change-settings.ts`,
+    short: [tests('serial', 'policies')],
+    full: [tests('serial', 'policies'), program('policies')],
+  },
+  {
+    name: 'polling',
+    shows: 'the cost of monitoring tools that request everything every few seconds',
+    paths: 'src/admin/lists src/admin/collect src/admin/rows src/protocols/http src/protocols/monitor',
+    short: [program('polling --queues 100 --every 2 --seconds 5')],
+    full: [program('polling')],
+  },
+  {
+    name: 'shovels',
+    shows:
+      'shovels of a killed node go on elsewhere; shovels between a cluster and RabbitMQ, in both directions, run by either',
+    needs: 'rabbitmq-server',
+    paths: `src/services/shovel* src/services/pump src/services/ends src/services/dial src/service-definitions/shovel
+      src/services/singleton`,
+    short: [tests('serial', 'shovels'), program('shovels --messages 500')],
+    full: [tests('serial', 'shovels'), program('shovels')],
+  },
+  {
+    name: 'idle-shovels',
+    shows:
+      'the cost of 200 shovels without messages, half of them without a connection to the other end; `--bridges` tests those of a migration',
+    paths: `src/services/shovel* src/services/pump src/services/ends src/services/dial src/service-definitions/shovel
+      src/services/bridge`,
+    short: [program('idle-shovels --shovels 20 --seconds 5')],
+    full: [program('idle-shovels'), program('idle-shovels --bridges')],
+  },
+  {
+    name: 'push',
+    shows:
+      'messages that become HTTP calls: the throughput of a node, a dead endpoint among 100, nodes that die, and the receivers in `examples/webhooks`',
+    needs: 'golang-go php-cli ruby',
+    paths: 'src/services/webhooks src/service-definitions/shovel/webhook-* examples/webhooks',
+    short: [program('push --seed $SEED --part kills --messages 1000'), program('push --part receivers')],
+    full: [program('push --seed $SEED')],
+  },
+  {
+    name: 'push-customers',
+    shows:
+      '1,000 HTTP endpoints, of which 100 hang, are dead, answer 429 or 500, or have slow names: the latency of the others, and no loss while nodes die; needs `unshare` of Linux',
+    needs: 'iproute2',
+    paths: 'src/services/webhooks',
+    short: [program('push-customers --seed $SEED --part kills --seconds 10')],
+    full: [program('push-customers --seed $SEED')],
+  },
+  {
+    name: 'federation',
+    shows:
+      "exchanges and queues federated between a cluster and RabbitMQ (Debian's `rabbitmq-server`), in both directions, in a virtual host of their own, while the link between them fails",
+    needs: 'rabbitmq-server',
+    paths: 'src/services/federation src/service-definitions/federation src/services/ends src/services/pump',
+    short: [program('federation --messages 500')],
+    full: [program('federation')],
+  },
+  {
+    name: 'federated-clusters',
+    shows:
+      'three clusters, each federated with both others, while the links between them fail and a node is killed: no message is lost, and at most one prefetch arrives twice',
+    paths: 'src/services/federation src/service-definitions/federation src/services/ends src/services/pump',
+    short: [program('federated-clusters --messages 500')],
+    full: [program('federated-clusters')],
+  },
+  {
+    name: 'idle-upstreams',
+    shows: 'the cost of 300 upstreams of an exchange without messages, half of them unreachable',
+    paths: `src/services/federation src/service-definitions/federation src/services/ends src/services/pump
+      src/services/dial`,
+    short: [program('idle-upstreams --upstreams 20 --nodes 1 --seconds 5')],
+    full: [program('idle-upstreams')],
+  },
+  {
+    name: 'migration',
+    shows:
+      '100,000 messages move from RabbitMQ and back with their clients, while nodes fail and the old host name is pointed to the new cluster; `--with warren` moves between two clusters',
+    needs: 'rabbitmq-server',
+    paths: `src/cli/migration src/cli/commands/migrate.ts src/services/bridge src/services/shovel* src/services/pump
+      src/services/ends src/services/dial src/service-definitions/shovel docs/operate/migration.md`,
+    short: [program('migration --messages 2000 --queues 4')],
+    full: [program('migration'), program('migration --with warren')],
+  },
+  {
+    name: 'mqtt',
+    shows: 'the cost of an idle MQTT client, and the throughput of QoS 1',
+    paths: 'src/protocols/mqtt src/broker/internal/mqtt-queues.ts',
+    short: [program('mqtt --connections 300 --messages 3000')],
+    full: [program('mqtt')],
+  },
+  {
+    name: 'large-messages',
+    shows:
+      'messages of 1 to 60 MiB from 50 publishers in all protocols, for a node with 512 MiB: whether each is confirmed or refused with [the limit](../reference/connections.md#large-messages), small messages go on, and the node keeps within its memory',
+    paths: `src/protocols/socket src/protocols/websocket src/protocols/amqp/content-* src/protocols
+      src/node/health/large-garbage.ts src/node/health/memory-alarm.ts`,
+    short: [program('large-messages --publishers 8')],
+    full: [program('large-messages')],
+  },
+  {
+    name: 'largest-message',
+    shows: 'a message of the largest size passes each way through the cluster',
+    paths: `src/queue/pages/large-messages.ts src/replication/transport src/cluster/shard src/storage/journal
+      src/services/pump src/protocols/grpc`,
+    short: [only('rejected|moves', tests('serial', 'largest-message'))],
+    full: [tests('serial', 'largest-message')],
+  },
+  {
+    name: 'deaf-consumer',
+    shows: 'a consumer that does not read its socket does not slow down other clients',
+    paths: `src/broker/session/credit src/protocols/socket/output-buffer.ts src/cluster/shard/delivery-pipeline.ts
+      src/protocols/amqp/channel-consumers.ts`,
+    short: [program('deaf-consumer --messages 20000')],
+    full: [program('deaf-consumer')],
+  },
+  {
+    name: 'blocked-pool',
+    shows: "messages are confirmed while every thread of libuv's pool is blocked",
+    paths: 'src/storage/journal/disk-* src/storage/journal/thread-mailbox.ts src/replication/transport',
+    short: [program('blocked-pool')],
+  },
+];

@@ -1,0 +1,87 @@
+import { program, type Row, tests } from './row.ts';
+
+/** Rows about installations, logins and the tools of operators. */
+export const OPERATING: readonly Row[] = [
+  {
+    name: 'installations',
+    shows:
+      'installs Warren as [install.md](../operate/install.md) describes, each way in a new Debian system, and runs the systemd unit with Node.js 20, 22 and 24; `--quick` tests only the Debian package',
+    needs: 'root mmdebstrap systemd-container',
+    paths: `deploy/debian deploy/systemd docs/operate/install.md scripts/*package* scripts/release-contents.ts bin
+      package.json package-lock.json vite.config.ts src/lib/installation.ts`,
+    short: [program('installations --quick')],
+    full: [program('installations')],
+  },
+  {
+    name: 'manifests',
+    shows:
+      'the Helm chart and the overlays of `deploy/k8s` pass a real API server with the Pod Security level `restricted`, and the base is the one that the chart generates',
+    needs: 'micromamba',
+    paths: 'deploy/helm deploy/k8s deploy/prometheus scripts/kustomize-base.ts',
+    short: [program('manifests --install')],
+  },
+  {
+    name: 'kubernetes',
+    shows:
+      'the commands of [kubernetes.md](../operate/kubernetes.md) on a real Kubernetes with three machines, under load: no confirmed message is lost; it needs cgroup v1 and 10 GB of disk',
+    needs: 'root micromamba',
+    paths: `deploy/helm deploy/k8s deploy/image Dockerfile docs/operate/kubernetes.md docs/operate/security.md
+      test/harness/kubernetes src/node/config src/protocols/monitor src/cluster/membership`,
+    short: [program('kubernetes --install install')],
+    full: [program('kubernetes --install')],
+  },
+  {
+    name: 'rabbitmq-conf',
+    shows:
+      'a node of Warren and one of RabbitMQ 4.2 with the same `rabbitmq.conf` have the same ports, addresses and logins, or Warren names the line that it cannot follow',
+    needs: 'micromamba',
+    paths: 'src/node/config/conf-* src/node/config/rabbitmq-conf.ts src/node/listeners',
+    short: [program('rabbitmq-conf --install')],
+    full: [program('rabbitmq-conf --install')],
+  },
+  {
+    name: 'tls',
+    shows: 'a cluster goes over to TLS one node at a time, while clients work',
+    paths: `src/node/tls src/node/config/tls-options.ts src/replication/transport/link-security.ts
+      src/cli/server/throw-away-authority.ts`,
+    short: [tests('serial', 'tls')],
+  },
+  {
+    name: 'ldap',
+    shows:
+      'logins over every protocol with 1,000 people in OpenLDAP: special names, nested groups, a locked user, and a directory that does not answer; `--quick` leaves out 1,000 logins at once',
+    needs: 'root slapd',
+    paths: 'src/node/directory src/broker/access/directory src/node/config/ldap-options.ts src/broker/access',
+    short: [program('ldap --quick')],
+    full: [program('ldap')],
+  },
+  {
+    name: 'audit',
+    shows: 'a node that is killed right after a change leaves one audit event or none',
+    paths: 'src/broker/audit src/admin/audited.ts',
+    short: [tests('serial', 'audit')],
+  },
+  {
+    name: 'web-ui',
+    shows: 'the tests of the [web UI](../operate/web-ui.md) in a browser; `CHROMIUM` names another one',
+    needs: 'chromium',
+    paths: 'web src/protocols/http src/admin',
+    short: [tests('page', 'overview actions')],
+    full: [tests('page')],
+  },
+  {
+    name: 'page',
+    shows: 'the [web UI](../operate/web-ui.md) with 5,000 queues: messages, retries, a route, and a lost node',
+    needs: 'chromium',
+    paths: 'web src/protocols/http src/admin/lists',
+    short: [program('page --queues 300')],
+    full: [program('page')],
+  },
+  {
+    name: 'prometheus',
+    shows: 'Prometheus scrapes three nodes: the dashboard has data, and an alert fires when one node is killed',
+    needs: 'prometheus',
+    paths: 'deploy/prometheus deploy/grafana src/protocols/monitor src/admin/rows/queue-numbers.ts',
+    short: [program('prometheus')],
+  },
+];

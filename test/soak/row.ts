@@ -1,0 +1,63 @@
+/** One check that `.ci/run` leaves out, or runs only in part. */
+export interface Row {
+  readonly name: string;
+  /** The text for docs/develop/testing.md. */
+  readonly shows: string;
+  /** `root`, `micromamba`, and packages of Debian, separated by spaces. */
+  readonly needs?: string;
+  /**
+   * The files and folders whose faults the check can find, separated by white space; `*` stands for a part of a name. A row that names
+   * few files runs before one that names many. The row's own files, and the files of `test` that they import, are added to these.
+   */
+  readonly paths: string;
+  /** At most five minutes, with no limit that needs an idle machine. */
+  readonly short: readonly Step[];
+  /** The same as the short form if it is missing. */
+  readonly full?: readonly Step[];
+}
+
+export type Form = 'short' | 'full';
+
+export interface Step {
+  /** For `sh`, in the root of the repository. The variable `SEED` has the seed of the run. */
+  readonly command: string;
+  /** The program, or the test files and folders that it runs. */
+  readonly files: readonly string[];
+  /** The project of `vitest.config.ts`, if the step runs all of it. */
+  readonly project?: string;
+}
+
+export const wordsOf = (text = ''): string[] => text.split(/\s+/).filter(word => word !== '');
+
+export const stepsOf = (row: Row, form: Form): readonly Step[] => row[form] ?? row.short;
+
+/** A program of `test/standalone`, with its options. */
+export const program = (line: string): Step => ({
+  command: `node --expose-gc scripts/run.mjs ../test/standalone/${line}`,
+  files: [`test/standalone/${wordsOf(line)[0]}.ts`],
+});
+
+/** Test files of one folder of `test`, or all of them. */
+export function tests(folder: string, names = ''): Step {
+  const files = names === '' ? [`test/${folder}`] : wordsOf(names).map(name => `test/${folder}/${name}.test.ts`);
+  return { command: `npx vitest run ${files.join(' ')}`, files };
+}
+
+/** A project of `vitest.config.ts`. */
+export const project = (name: string): Step => ({
+  command: `npx vitest run --project ${name}`,
+  files: [],
+  project: name,
+});
+
+/** Only the tests of the step whose names contain a match of `pattern`. */
+export const only = (pattern: string, { command, files }: Step): Step => ({
+  command: `${command} --testNamePattern '${pattern}'`,
+  files,
+});
+
+/** Random tests make `factor` times their usual number of runs. */
+export const times = (factor: number, step: Step): Step => ({
+  ...step,
+  command: `TEST_RUNS_FACTOR=${factor} ${step.command}`,
+});

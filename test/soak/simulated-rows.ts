@@ -1,0 +1,143 @@
+import { program, type Row, tests, times } from './row.ts';
+
+/** Rows without real nodes: the simulators, the random tests and the mutants. */
+export const SIMULATED: readonly Row[] = [
+  {
+    name: 'simulate',
+    shows: 'Raft, the journal and the shards under random faults of simulated networks, disks and clocks',
+    paths: `src/raft src/storage/journal src/storage/checkpoints src/replication/replica src/queue src/cluster/shard
+      src/node/store`,
+    short: [program('simulate --seed $SEED --minutes 0.5 --swarm harsh')],
+    full: [program('simulate --seed $SEED --minutes 10')],
+  },
+  {
+    name: 'simulate-shell',
+    shows:
+      'random faults in whole nodes with simulated networks, disks and clocks; every second run upgrades from the version of the previous release',
+    paths: `src/cluster src/replication src/node/store src/broker/session src/broker/gateway src/cluster/metadata
+      src/cluster/membership src/cluster/node-session src/cluster/peers`,
+    short: [program('simulate-shell --seed $SEED --runs 4')],
+    full: [program('simulate-shell --seed $SEED --runs 50')],
+  },
+  {
+    name: 'simulate-journal',
+    shows:
+      'the journal against its model, with crashes, failed syncs, full disks and read errors: nothing acknowledged is missing without a mark of damage',
+    paths: 'src/storage/journal',
+    short: [program('simulate-journal --seed $SEED --runs 100')],
+    full: [program('simulate-journal --seed $SEED --runs 2000')],
+  },
+  {
+    name: 'simulate-read-errors',
+    shows:
+      'disks of one, three or five nodes fail to read, temporarily or permanently, at starts and during deliveries, in the simulator: no confirmed message is lost',
+    paths: `src/storage/journal src/storage/checkpoints src/storage/files/read-bytes.ts src/node/store
+      src/replication/replica/*-bodies.ts src/cluster/shard/body-reader.ts src/cluster/recovery`,
+    short: [program('simulate-read-errors --seed $SEED --runs 8')],
+    full: [program('simulate-read-errors --seed $SEED --runs 200')],
+  },
+  {
+    name: 'simulate-reverts',
+    shows:
+      'disks of three or five nodes are reverted to snapshots while nodes fail, in the simulator: no confirmed message is lost outside the cases that the manual names, and no whole disk is called outdated',
+    paths: `src/cluster/recovery/stamp* src/cluster/recovery/outdated-replicas.ts
+      src/cluster/recovery/start-silence.ts src/cluster/recovery src/raft src/replication/replica`,
+    short: [program('simulate-reverts --seed $SEED --runs 8')],
+    full: [program('simulate-reverts --seed $SEED --runs 500')],
+  },
+  {
+    name: 'simulate-gate',
+    shows: 'settings that hold deliveries back against the ways into a shard: a worker gets what the manual promises',
+    paths: `src/queue/rules/gate.ts src/queue/rules/checkout.ts src/queue/rules/pace.ts src/queue/rules/permits.ts
+      src/queue/rules src/queue/state`,
+    short: [program('simulate-gate --seed $SEED --runs 200')],
+    full: [program('simulate-gate --seed $SEED --runs 2000')],
+  },
+  {
+    name: 'simulate-jobs',
+    shows:
+      'customers, workers, bad jobs, outages and deploys on the queue that the manual recommends: good jobs are done, and bad ones are dead-lettered',
+    paths: `src/queue/rules/circuit-breaker.ts src/queue/state/circuit.ts src/queue/rules/*canar*
+      src/queue/state/canary* src/queue/rules/isolation.ts src/queue/rules/retry-pause.ts
+      src/queue/rules/failures.ts src/queue/rules src/queue/state`,
+    short: [program('simulate-jobs --seed $SEED --runs 10')],
+    full: [program('simulate-jobs --seed $SEED --runs 200')],
+  },
+  {
+    name: 'simulate-moves',
+    shows:
+      'queues with random settings move, change their partitions and get policies while nodes fail, in the simulator: each change ends, each message that is due is delivered, and none is lost, repeated or out of order',
+    paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
+      src/queue/rules/moving.ts src/queue/rules/partition-changes.ts src/queue/rules/regroup.ts
+      src/broker/topology/*partition* src/broker/session src/queue/rules`,
+    short: [program('simulate-moves --seed $SEED --runs 2')],
+    full: [program('simulate-moves --seed $SEED --runs 20')],
+  },
+  {
+    name: 'simulate-limits',
+    shows:
+      'queues share a limit while nodes fail, in the simulator: clients never have more messages than it allows, and work goes on',
+    paths: `src/cluster/shared-limits src/cluster/shard/limit-reporter.ts src/queue/*/permits.ts
+      src/broker/policies/shared-limits.ts`,
+    short: [program('simulate-limits --seed $SEED --runs 2')],
+    full: [program('simulate-limits --seed $SEED --runs 10')],
+  },
+  {
+    name: 'simulate-lost-shards',
+    shows:
+      'shards of five nodes lose their majority, and an operator recovers them, in the simulator: also twice, interrupted, and while the old replicas return; only what the command has announced is lost',
+    paths: `src/cluster/recovery/lost-shards.ts src/cluster/recovery/damaged-shard.ts src/cluster/recovery
+      src/cluster/placement src/cluster/metadata`,
+    short: [program('simulate-lost-shards --seed $SEED --runs 2')],
+    full: [program('simulate-lost-shards --seed $SEED --runs 20')],
+  },
+  {
+    name: 'simulate-disasters',
+    shows:
+      'a site fails at a random moment while clients work in chains, and its standby is promoted, in the simulator: no job or follow-up is missing; then an operator repeats, interrupts and cancels switchovers while nodes restart and the link fails: the sites never confirm together, nothing is lost, and one site comes back',
+    paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/admin/collect/switchover.ts
+      src/node/store/failover.ts src/storage/checkpoints/recovery-point-store.ts`,
+    short: [program('simulate-disasters --seed $SEED --runs 2')],
+    full: [program('simulate-disasters --seed $SEED --runs 20')],
+  },
+  {
+    name: 'simulate-redrives',
+    shows: 'a bulk operation moves messages of a queue in two shards while its node is lost, in the simulator',
+    paths: 'src/services/redrive src/services/task src/services/task-controller.ts src/services/pump src/admin/tasks',
+    short: [program('simulate-redrives --seed $SEED --runs 2')],
+    full: [program('simulate-redrives --seed $SEED --runs 10')],
+  },
+  {
+    name: 'simulate-services',
+    shows:
+      'a schedule, a shovel, a delayed exchange, dead letters and a redrive while one, two or all nodes stall, are cut off and restart, in the simulator: all that was due arrives within a minute after the faults',
+    paths: `src/services/singleton src/services/schedules src/services/pump src/services/ends src/services/shovel*
+      src/services/redrive src/broker/topology/delay-queues.ts src/cluster/shard/dead-letter*
+      src/admin/collect/due-* src/admin/collect/stall-watch.ts`,
+    short: [program('simulate-services --seed $SEED --runs 4')],
+    full: [program('simulate-services --seed $SEED --runs 500')],
+  },
+  {
+    name: 'properties',
+    shows: 'the property tests with many more runs than in `npm test`',
+    paths: `src/queue src/raft src/storage src/message src/broker/routing src/broker/exchange-types
+      src/broker/session src/cluster/metadata src/replication/replica src/protocols/grpc`,
+    short: [times(1, tests('property'))],
+    full: [times(20, tests('property'))],
+  },
+  {
+    name: 'simulation-tests',
+    shows: 'the test files of the simulator with more runs than in `.ci/run`',
+    paths: `src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/admin
+      src/node/store`,
+    short: [times(1, tests('simulation/shards', 'new-runs'))],
+    full: [times(5, tests('simulation'))],
+  },
+  {
+    name: 'mutants',
+    shows: 'the simulator notices each mutant, a build that breaks one rule on purpose',
+    paths: 'test/simulation/mutants test/simulation/shards test/simulation/nodes test/simulation/jobs',
+    short: [program('mutants --seed $SEED --tries 1 --only forgotten-vote')],
+    full: [program('mutants --seed $SEED --tries 1'), tests('serial', 'mutants')],
+  },
+];
