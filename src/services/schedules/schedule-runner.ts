@@ -60,12 +60,13 @@ export class ScheduleRunner implements SingletonRun {
   }
 
   get rows(): readonly ScheduleRow[] {
-    return this.#works.map(({ schedule: { vhost, name }, lastMs, doneMs, problem }) => ({
+    return this.#works.map(({ schedule: { vhost, name }, lastMs, doneMs, problem, failingSinceMs }) => ({
       vhost,
       name,
       lastMs,
       throughMs: Math.min(doneMs, this.#checkedMs),
       trouble: problem,
+      failingSinceMs,
     }));
   }
 
@@ -123,13 +124,12 @@ export class ScheduleRunner implements SingletonRun {
   async #read(parameters: ParametersView): Promise<void> {
     this.#changes = parameters.changes;
     const { clock, wallMs, nextTurn } = this.#deps;
-    const deps: Omit<ScheduledWorkDependencies, 'notedMs'> = {
+    const deps: Omit<ScheduledWorkDependencies, 'notedMs' | 'isOver'> = {
       client: this.#client,
       clock,
       wallMs,
       nextTurn,
       note: () => this.#note(),
-      isOver: () => this.#isOver,
       isAllOrNothing: message => this.#isAllOrNothing(message),
     };
     const gone = new Set(this.#schedules.keys());
@@ -146,10 +146,14 @@ export class ScheduleRunner implements SingletonRun {
       const progress = progressIn(agreement);
       if (!this.#notedMs.has(progress)) this.#notedMs.set(progress, progressOf(parameters, vhost, progress));
       const notedMs = (): number => this.#notedMs.get(progress)!;
+      const isOver = (): boolean => {
+        const current = parameters.get(parameter);
+        return this.#isOver || current === undefined || scheduleConsent.of(current, parameters)?.text !== text;
+      };
       const schedule = parsed.ok && { vhost, name, beginMs, progress, ...parsed };
       this.#schedules.set(name, {
         text,
-        work: schedule ? new ScheduledWork(schedule, { ...deps, notedMs }) : undefined,
+        work: schedule ? new ScheduledWork(schedule, { ...deps, notedMs, isOver }) : undefined,
       });
       if (++count % READ_PER_TURN === 0) await nextTurn();
     }

@@ -26,7 +26,7 @@ export interface ScheduledWorkDependencies {
   readonly notedMs: () => number;
   /** Resolves when the current progress is stored. */
   readonly note: () => Promise<void>;
-  /** Whether another node continues. */
+  /** Whether another node continues, or the schedule was paused, changed or deleted. */
   readonly isOver: () => boolean;
   /** Whether a refusal means that no queue has the message. */
   readonly isAllOrNothing: (message: InternalMessage) => boolean;
@@ -49,8 +49,10 @@ export class ScheduledWork {
   #begunMs: number;
   nextMs: number | undefined;
   lastMs: number | undefined;
-  /** Why the last run failed. */
+  /** Why the last attempt failed. */
   problem: string | undefined;
+  /** See `ScheduleRow`. */
+  failingSinceMs: number | undefined;
 
   constructor(schedule: ActiveSchedule, deps: ScheduledWorkDependencies) {
     this.schedule = schedule;
@@ -120,21 +122,21 @@ export class ScheduledWork {
       if (!mayHaveArrived) refusals++;
       const published = await client.publish(message);
       if (client.isOver) return;
+      this.problem = problemOf(published);
+      this.failingSinceMs = published === 'safe' ? undefined : (this.failingSinceMs ?? wallMs());
       const isRefused = typeof published === 'object' && published.code === 'unavailable';
-      if (!isRefused || attempts === ATTEMPTS_MAX) return this.#decided(dueMs, published);
+      if (!isRefused || attempts === ATTEMPTS_MAX) return this.#decided(dueMs);
       do await pause(clock, PAUSE_MS);
       while (!isOver() && this.#isHeld());
       if (isOver()) return;
       const isMissed = wallMs() - dueMs > LATE_MS;
-      if (isMissed && this.schedule.definition.missed === 'none') return this.#decided(dueMs, published);
+      if (isMissed && this.schedule.definition.missed === 'none') return this.#decided(dueMs);
     }
   }
 
-  #decided(dueMs: number, published: Published): void {
+  #decided(dueMs: number): void {
     this.#undecided.delete(dueMs);
-    if (dueMs < (this.lastMs ?? 0)) return;
-    this.lastMs = dueMs;
-    this.problem = problemOf(published);
+    this.lastMs = Math.max(dueMs, this.lastMs ?? 0);
   }
 
   #message(dueMs: number, attempt: number): InternalMessage {

@@ -250,6 +250,24 @@ it.each([
   expect(await dues('small')).toEqual(expected);
 });
 
+const JOB = { vhost: '/', name: 'job' };
+
+it.each([
+  ['paused', () => gateway.parameters.apply({ kind: 'clear-parameter', ...scheduleConsent.key(JOB) })],
+  ['deleted', () => gateway.parameters.apply({ kind: 'clear-parameter', component: SCHEDULE, ...JOB })],
+  ['changed', () => set('job', { every: '1h', key: 'small' })],
+])('does not repeat the refused runs of a schedule that was %s', async (_, end) => {
+  await client.declare('small', { arguments: SMALL });
+  await client.publish('small', 'in the way');
+  set('job', { every: '1s', key: 'small' });
+  await pass(10_000);
+  expect(runner.rows[0]!.trouble).toContain('full');
+  end();
+  expect((await client.get('small', 9, true))!.body).toBe('in the way');
+  await pass(10_000);
+  expect(await dues('small')).toEqual([]);
+});
+
 it('publishes a missed run whose queue is full when the cluster has started', async () => {
   await client.declare('small', { arguments: SMALL });
   set('job', { cron: '10 * * * *', key: 'small', body: 'the run', missed: 'last' });
