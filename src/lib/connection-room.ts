@@ -3,7 +3,7 @@ import type { Logger } from './logger.ts';
 
 export interface ConnectionRoomOptions {
   readonly connectionsMax: number;
-  /** For the log: the setting of this maximum, and how to raise it. */
+  /** For operators: the setting of this maximum, and how to raise it. */
   readonly advice: string;
 }
 
@@ -11,6 +11,8 @@ export interface ConnectionRoomOptions {
 const OTHERS_SHARE = 1 / 8;
 /** The minimum time between two lines in the log about refused connections. */
 const REPORT_MS = 60_000;
+/** Refusals are a problem until there has been none for this time. */
+const REFUSING_MS = 60_000;
 
 /** Limits the number of client connections of this node, over all protocols. */
 export class ConnectionRoom {
@@ -19,6 +21,7 @@ export class ConnectionRoom {
   readonly #logger: Logger;
   #taken = 0;
   #refused = 0;
+  #refusedMs = Number.NEGATIVE_INFINITY;
   #reportedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ConnectionRoomOptions, deps: { readonly clock: Pick<Clock, 'monotonicMs'>; logger: Logger }) {
@@ -32,14 +35,18 @@ export class ConnectionRoom {
     return `this node has its maximum of ${this.#options.connectionsMax} connections`;
   }
 
+  /** The limit at which clients were refused within the last minute. Undefined: none was refused. */
+  get reachedLimit(): string | undefined {
+    return this.#clock.monotonicMs() - this.#refusedMs < REFUSING_MS ? this.#options.advice : undefined;
+  }
+
   /** Returns whether the connection is accepted; if so, `leave` must follow. `more` raises the maximum for this kind of client. */
   enter(more = 0): boolean {
     if (this.#taken < this.#options.connectionsMax + more) {
       this.#taken++;
       return true;
     }
-    this.#refused++;
-    this.#report();
+    this.countRefusal();
     return false;
   }
 
@@ -52,8 +59,11 @@ export class ConnectionRoom {
     this.#taken--;
   }
 
-  #report(): void {
+  /** Also called for clients that share a socket, which the broker refuses at the same limit. */
+  countRefusal(): void {
     const nowMs = this.#clock.monotonicMs();
+    this.#refused++;
+    this.#refusedMs = nowMs;
     if (nowMs - this.#reportedMs < REPORT_MS) return;
     const { connectionsMax, advice } = this.#options;
     this.#logger.warn({ connectionsMax, refused: this.#refused }, `client connections are refused: ${advice}`);

@@ -39,6 +39,7 @@ export interface ClientServiceDependencies {
   readonly nodeSession: NodeSession;
   readonly audit: AuditTrail;
   readonly taskOrdered: () => void;
+  readonly limitReached: () => void;
   /** For `SecretLogin`. */
   readonly secret: string;
   /** Undefined if the configuration does not enable it. */
@@ -79,6 +80,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       audit,
       gateway: nodeSession,
       refusal,
+      limitReached: deps.limitReached,
       randomBytes: () => randomBytes(16),
       isLoopback,
       sources: [new SecretLogin(secret, clock), ...config.authOrder.map(name => sources[name]())],

@@ -125,6 +125,7 @@ export class RunningNode {
     this.#alarms = new AlarmLog(logger);
     this.#broker = new BrokerFacade(
       new NodeServerInfo(config, () => this.#membership?.cluster.replicas.metadata.machine),
+      () => this.#unreadiness(),
     );
     this.#network = new NodeNetwork(config, resources, {
       clock,
@@ -154,6 +155,7 @@ export class RunningNode {
     this.#facts = new OwnFacts(config, {
       clock,
       clients: () => this.#broker.service?.counts() ?? { connections: 0, channels: 0, consumers: 0 },
+      reachedLimit: () => this.#listeners.room.reachedLimit,
       listeners: () => this.#listenerFacts(),
       logins: () => {
         const facts = this.#broker.service?.logins.facts() ?? { refused: 0, delayed: 0, slowed: [] };
@@ -385,6 +387,7 @@ export class RunningNode {
       nodeSession,
       audit: this.#audit,
       taskOrdered: () => this.#tasks.check(),
+      limitReached: () => this.#listeners.room.countRefusal(),
       secret: this.#secret,
       tokens: this.#resources.tokens,
       directory: this.#resources.directory,
@@ -444,7 +447,8 @@ export class RunningNode {
     if (this.#isStopping) return 'the node is stopping';
     if (this.#network.links.unformed !== undefined) return `the node waits for ${this.#network.links.unformed}`;
     if (this.#membership?.cluster.standbys.follower !== undefined) return 'the node is a standby';
-    if (this.#broker.service === undefined) return 'the node has no place in the cluster';
+    if (this.#broker.service === undefined)
+      return `the node waits for ${this.#membership?.cluster.awaited ?? 'its cluster'}`;
     const refusal = this.#membership?.cluster.standbys.refusal;
     if (refusal !== undefined) return refusal;
     if (this.#hold()?.kind === 'no-routing-lease') return 'the node has no contact with the leader of the cluster';

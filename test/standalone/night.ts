@@ -5,7 +5,6 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import type { Problem } from '../../src/broker/operators/problem.ts';
-import { NOT_SERVING } from '../../src/broker/port/broker-error.ts';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
@@ -152,7 +151,7 @@ async function backUp(cluster: ServerCluster, shop: NightShop, name: string): Pr
       const isHitLong = (one: string) => isHit(one) && lastFaults.get(one)!.awayMs > CUT_OFF_MS;
       const isSilent = isHit(name) && String(stderr).includes('no node answers');
       const isAlone = isHitLong(name) || PRIMARY.every(one => one === name || isHitLong(one));
-      const isCutOff = isAlone && String(stderr).includes(NOT_SERVING.text);
+      const isCutOff = isAlone && /the request (had no|may have taken) effect/.test(String(stderr));
       const isAway = !node.running || node.pid !== pid || isSilent || isCutOff;
       return [code === 1 && isAway && written() === before ? 'interrupted' : 'wrong', String(stderr)] as const;
     },

@@ -7,7 +7,7 @@ import {
   standbyAlarmText,
 } from '../../broker/operators/standby-row.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
+import { failed, INTERRUPTED, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
@@ -192,7 +192,7 @@ export class SwitchoverCoordinator {
     // A node with a lease has applied every answered change (R2).
     const isApplied = done.ok && (await until(this.#deps.clock, () => nodeSession?.mayRoute(), ANSWER));
     if (isApplied) return DONE;
-    const { text } = done.ok || !('text' in done.error) ? NOT_SERVING : done.error;
+    const { text } = done.ok || !('text' in done.error) ? INTERRUPTED : done.error;
     return refusal(`${text}; warren status shows whether the switchover has begun`);
   }
 

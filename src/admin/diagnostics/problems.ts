@@ -81,7 +81,7 @@ function* ofLostMajority({ lostMajority }: Facts): Generator<Problem> {
 
 function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generator<Problem> {
   const down = nodes.filter(({ up }) => !up);
-  for (const { name, up, diskAlarm, memoryAlarm } of nodes) {
+  for (const { name, up, diskAlarm, memoryAlarm, facts } of nodes) {
     const about = { kind: 'node', name } as const;
     if (!up && !lostMajority?.includes(name)) {
       const isLast = (down.length + 1) * 2 > nodes.length;
@@ -91,6 +91,11 @@ function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generat
     }
     if (diskAlarm) yield { level: 'error', text: `node ${name} has little disk space left`, next: ROOM, about };
     if (memoryAlarm) yield { level: 'error', text: `node ${name} has little memory left`, next: ROOM, about };
+    if (facts?.reachedLimit !== undefined) {
+      const text = `node ${name} refuses new clients, because it has too many connections: ${facts.reachedLimit}`;
+      const next = 'raise the limit, or look for applications that do not close their connections';
+      yield { level: 'error', text, next, command: 'warren connections list', about };
+    }
   }
   for (const { node, other, over } of brokenLinks) {
     const text = `nodes ${node} and ${other} cannot reach each other`;

@@ -1,7 +1,7 @@
 import type { ClusterGateway, Decision, Home } from '../../broker/gateway/gateway.ts';
 import type { DeadLetterSource } from '../../broker/operators/waiting-dead-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed } from '../../broker/port/broker-error.ts';
+import { failed, INTERRUPTED } from '../../broker/port/broker-error.ts';
 import { restoredQueueConfig, restoredQueueId } from '../../broker/topology/restored-dead-letters.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { GroupId, QueueId } from '../../lib/ids.ts';
@@ -49,11 +49,11 @@ export class DeadLetterStorer {
       if (this.#substitute?.name !== name || isFull(this.#substitute)) {
         this.#substitute = this.#newSubstitute(name, vhost, source);
       }
-      if (this.#substitute === undefined) return UNAVAILABLE;
+      if (this.#substitute === undefined) return failed(INTERRUPTED);
       outcomes.push(publish(this.#substitute, message));
     }
     const isSafe = (await Promise.all(outcomes)).every(outcome => outcome === undefined);
-    return isSafe ? { ok: true, value: undefined } : UNAVAILABLE;
+    return isSafe ? { ok: true, value: undefined } : failed(INTERRUPTED);
   }
 
   #newSubstitute(
@@ -70,8 +70,6 @@ export class DeadLetterStorer {
     return home && { name, id: restoredQueueId(this.#lastMoment), home, config, letters: 0, bytes: 0 };
   }
 }
-
-const UNAVAILABLE: Result<never> = failed({ code: 'unavailable', text: 'the node has no place in the cluster' });
 
 const isFull = ({ letters, bytes }: Substitute): boolean => letters >= DEAD_LETTERS_MAX || bytes >= BYTES_MAX;
 

@@ -2,7 +2,7 @@ import { ask } from '../../broker/gateway/ask-home.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { removedBy, removeMessages } from '../../broker/operators/remove-messages.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { type BrokerError, failed } from '../../broker/port/broker-error.ts';
+import { failed, INTERRUPTED, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { delayQueueId } from '../../broker/topology/delay-queues.ts';
 import type { GroupId } from '../../lib/ids.ts';
 
@@ -52,7 +52,5 @@ export async function cancelDelayed(
           queue,
           positions.map(position => ({ position })),
         );
-  return count === undefined ? failed(NOT_SERVING) : { ok: true, value: count };
+  return count === undefined ? failed(INTERRUPTED) : { ok: true, value: count };
 }
-
-const NOT_SERVING: BrokerError = { code: 'unavailable', text: 'this node has lost its place in the cluster' };

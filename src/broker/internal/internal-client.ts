@@ -17,7 +17,7 @@ import {
   type SessionListener,
   type Successor,
 } from '../port/broker.ts';
-import { type BrokerError, failed } from '../port/broker-error.ts';
+import { type BrokerError, failed, INTERRUPTED, NOT_SERVING } from '../port/broker-error.ts';
 
 /** `safe`: every queue has stored the message. `gone`: its queue does not exist any more. */
 export type Published = 'safe' | 'gone' | BrokerError;
@@ -47,7 +47,6 @@ interface ConsumerCallbacks {
 const NO_KEYS: readonly string[] = [];
 const nothing = (): undefined => undefined;
 const REFUSED: BrokerError = { code: 'unavailable', text: 'a queue is full, or has no majority' };
-const OVER: BrokerError = { code: 'unavailable', text: 'this node has lost its place in the cluster' };
 
 /** A client of the broker for tasks of the node itself. */
 export class InternalClient implements ConnectionListener, SessionListener {
@@ -133,7 +132,7 @@ export class InternalClient implements ConnectionListener, SessionListener {
 
   #publish(message: InternalMessage, resolve: (published: Published) => void): void {
     if (this.#isOver) {
-      resolve(OVER);
+      resolve(NOT_SERVING);
       return;
     }
     const sequence = ++this.#lastSequence;
@@ -241,7 +240,7 @@ export class InternalClient implements ConnectionListener, SessionListener {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#publishWaiting();
-    for (const sequence of [...this.#unconfirmed.keys()]) this.#resolvePublish(sequence, OVER);
+    for (const sequence of [...this.#unconfirmed.keys()]) this.#resolvePublish(sequence, INTERRUPTED);
     // Messages that the node returns have not failed.
     void this.#connection.close('dismissed');
     this.#ended(successor);

@@ -81,6 +81,8 @@ export interface NodeFacts {
   readonly filesOpen: number;
   readonly filesMax: number;
   readonly connectionsMax: number;
+  /** The limit at which the node has refused clients within the last minute. Missing in 0.5.0. */
+  readonly reachedLimit?: string | undefined;
   readonly clients: ClientCounts;
   /** The name of the machine up to the first dot. */
   readonly hostName: string;

@@ -65,10 +65,16 @@ export const notBeforeUpgrade = (what: string): BrokerError => ({
   text: `${what} not supported before the upgrade of the cluster is finished: warren cluster finish-upgrade`,
 });
 
-/** The error of a node that cannot serve anybody, for example because it is a standby. */
-export const NOT_SERVING = {
+/** The error for a request that the node has not begun, because it serves no clients. */
+export const notServing = (reason = 'the node waits for its cluster') =>
+  ({ code: 'unavailable', text: `${reason}; the request had no effect` }) as const satisfies BrokerError;
+
+export const NOT_SERVING = notServing();
+
+/** The error for a request that was in progress when the node lost its incarnation (R24). */
+export const INTERRUPTED = {
   code: 'unavailable',
-  text: 'this node has no place in the cluster at the moment: ask another one, or see what warren status says',
+  text: 'the node has lost contact with its cluster; the request may have taken effect',
 } as const satisfies BrokerError;
 
 /** The text of an error, for operators and for protocols that have no texts of their own. */

@@ -8,7 +8,7 @@ import type {
   Result,
   ServerInfo,
 } from '../port/broker.ts';
-import { NOT_SERVING } from '../port/broker-error.ts';
+import { notServing } from '../port/broker-error.ts';
 import type { Credentials, Identity, NoCredentials } from '../port/identity.ts';
 import type { BrokerService } from './broker-service.ts';
 
@@ -18,10 +18,13 @@ import type { BrokerService } from './broker-service.ts';
  */
 export class BrokerFacade implements InternalBroker {
   readonly serverInfo: ServerInfo;
+  readonly #unreadiness: () => string | undefined;
   #service: BrokerService | undefined;
 
-  constructor(serverInfo: ServerInfo) {
+  /** `unreadiness` returns why the node serves no clients. */
+  constructor(serverInfo: ServerInfo, unreadiness: () => string | undefined = () => undefined) {
     this.serverInfo = serverInfo;
+    this.#unreadiness = unreadiness;
   }
 
   get service(): BrokerService | undefined {
@@ -33,21 +36,25 @@ export class BrokerFacade implements InternalBroker {
   }
 
   authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
-    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NOT_SERVING });
+    if (this.#service === undefined) return this.#refuse();
     return this.#service.authenticate(credentials, peerAddress);
   }
 
   connect(request: ConnectRequest, listener: ConnectionListener): Promise<Result<BrokerConnection>> {
-    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NOT_SERVING });
+    if (this.#service === undefined) return this.#refuse();
     return this.#service.connect(request, listener);
   }
 
   connectInternally(request: InternalRequest, listener: ConnectionListener): Promise<Result<BrokerConnection>> {
-    if (this.#service === undefined) return Promise.resolve({ ok: false, error: NOT_SERVING });
+    if (this.#service === undefined) return this.#refuse();
     return this.#service.connectInternally(request, listener);
   }
 
   async mayPublish(client: AbsentClient, exchange: string, routingKey: string): Promise<boolean> {
     return this.#service === undefined || this.#service.mayPublish(client, exchange, routingKey);
+  }
+
+  async #refuse(): Promise<Result<never>> {
+    return { ok: false, error: notServing(this.#unreadiness()) };
   }
 }

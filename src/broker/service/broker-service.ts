@@ -68,6 +68,8 @@ export interface BrokerServiceDependencies extends LoginDependencies {
   readonly gateway: ClusterGateway;
   /** Returns the reason why the node has no connections, not even its own: the cluster is handed over to a standby (R35). */
   readonly refusal?: () => string | undefined;
+  /** Called when a client is refused at `connectionsMax`. */
+  readonly limitReached?: () => void;
   /** 16 random bytes. */
   readonly randomBytes: () => Uint8Array;
   /** Ends the client's connection to another node. */
@@ -149,6 +151,7 @@ export class BrokerService implements InternalBroker {
   async connect(request: ConnectRequest, listener: ConnectionListener): Promise<Result<BrokerConnection>> {
     const { connectionsMax } = this.#options;
     if (this.#connections.size >= connectionsMax && this.connectionCount >= connectionsMax) {
+      this.#deps.limitReached?.();
       const text = `this node has its maximum of ${connectionsMax} connections`;
       return { ok: false, error: { code: 'unavailable', text } };
     }

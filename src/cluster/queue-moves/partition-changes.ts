@@ -2,7 +2,7 @@ import type { OnChange } from '../../broker/access/state-change.ts';
 import { PARTITIONS } from '../../broker/arguments/partition-arguments.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed } from '../../broker/port/broker-error.ts';
+import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import {
   arePartitionsChanging,
   isInFormerShard,
@@ -137,7 +137,7 @@ export class PartitionChanges {
   async #ask(queue: QueueRecord, wanted: number): Promise<Result<void> | undefined> {
     const present = this.#deps.nodeSession();
     const { shards } = this.#deps.replicas.metadata.machine;
-    if (present === undefined) return failed({ code: 'unavailable', text: 'this node has no place in the cluster' });
+    if (present === undefined) return failed(NOT_SERVING);
     const { id, partCount = 1, partsChange } = queue;
     const known = groupsOf(queue);
     const free = shardsAfter(shardOf(queue)!, shards.groups).filter(one => !known.includes(one));

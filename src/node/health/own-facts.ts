@@ -23,6 +23,7 @@ const COUNT_AGAIN_MS = 5_000;
 export interface OwnFactsDependencies {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly clients: () => ClientCounts;
+  readonly reachedLimit: () => string | undefined;
   readonly totals: () => NodeTotals;
   readonly trends: () => Trends;
   readonly listeners: () => readonly ListenerFacts[];
@@ -73,6 +74,7 @@ export class OwnFacts {
       filesOpen: this.#countFiles(),
       filesMax: Number.isFinite(this.#filesMax) ? this.#filesMax : Number.MAX_SAFE_INTEGER,
       connectionsMax,
+      reachedLimit: this.#deps.reachedLimit(),
       clients: this.#deps.clients(),
       hostName: hostname().split('.', 1)[0]!,
       dataDir,

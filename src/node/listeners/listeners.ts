@@ -6,7 +6,7 @@ import type { Management } from '../../admin/management.ts';
 import type { AuditTrail } from '../../broker/audit/audit-trail.ts';
 import { LoginAudit } from '../../broker/audit/login-notes.ts';
 import type { ListenerFacts } from '../../broker/operators/node-facts.ts';
-import { NOT_SERVING } from '../../broker/port/broker-error.ts';
+import { INTERRUPTED } from '../../broker/port/broker-error.ts';
 import type { CertificateLogin } from '../../broker/port/identity.ts';
 import type { BrokerFacade } from '../../broker/service/broker-facade.ts';
 import { LoginAttempts, type LoginCounts } from '../../broker/service/login-attempts.ts';
@@ -88,7 +88,7 @@ export type OpenedPorts =
 export class Listeners {
   readonly #config: Config;
   readonly #deps: ListenerDeps;
-  readonly #room: ConnectionRoom;
+  readonly room: ConnectionRoom;
   readonly #grpcServer: GrpcServer;
   readonly #httpServer: HttpServer;
   /** Listeners for operators and probes. They are open during the start, and until the node has stopped. */
@@ -127,7 +127,7 @@ export class Listeners {
     const plan = planConnections(config.connectionsMax, config.peers.length, openFiles());
     if (plan.isReduced) logger.warn({ connectionsMax: plan.connectionsMax }, plan.advice);
     const room = new ConnectionRoom(plan, { clock, logger });
-    this.#room = room;
+    this.room = room;
     const { userFrom } = tls;
     const certificateLogin = (socket: Socket): CertificateLogin =>
       userFrom === 'none' ? undefined : loginBehind(socket, userFrom);
@@ -348,7 +348,7 @@ export class Listeners {
 
   /** Ends all watches and requests that wait, over HTTP and gRPC, because the node has lost its place in the cluster. */
   endWaits(): void {
-    this.#httpServer.api.waits.endAll(NOT_SERVING.text);
+    this.#httpServer.api.waits.endAll(INTERRUPTED.text);
   }
 
   /** Stops accepting clients, except for operators. Existing connections stay. */
@@ -421,7 +421,7 @@ export class Listeners {
     const options = { balancers: addressList(proxies)!, isRequired: !WITH_OPTIONAL_HEADER.includes(name) };
     const isProxied = proxies.length > 0 && proxiedPorts.includes(name);
     const balancers = isProxied ? new ProxyAcceptor(options, { clock: this.#deps.clock, logger }) : undefined;
-    const deps = { accept: (socket: Socket) => server.accept(socket), balancers, tls, room: this.#room, logger };
+    const deps = { accept: (socket: Socket) => server.accept(socket), balancers, tls, room: this.room, logger };
     const listener = new ClientListener({ hosts, port }, deps);
     const what = `port ${port} for ${protocol}${tls === undefined ? '' : ' with TLS'}`;
     const opened = await openPort(what, portOption(portName), listener);

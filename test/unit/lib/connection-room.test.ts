@@ -23,3 +23,20 @@ it('accepts a limited number, more of some kinds, and logs refusals in one line 
   room.leave();
   expect([room.enter(), room.enter()]).toEqual([true, false]);
 });
+
+it('names its limit until no client has been refused for a minute', () => {
+  const clock = new ManualClock();
+  const logger = { info() {}, warn() {}, error() {} };
+  const room = new ConnectionRoom({ connectionsMax: 1, advice: 'raise it' }, { clock, logger });
+  room.enter();
+  expect(room.reachedLimit).toBeUndefined();
+  room.enter();
+  expect(room.reachedLimit).toBe('raise it');
+  clock.advance(30_000);
+  room.countRefusal();
+  room.leave();
+  clock.advance(59_000);
+  expect(room.reachedLimit).toBe('raise it');
+  clock.advance(1_000);
+  expect(room.reachedLimit).toBeUndefined();
+});

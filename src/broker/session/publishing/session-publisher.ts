@@ -18,7 +18,7 @@ import { NOTES_BYTES_MAX, RESULT_BYTES_MAX } from '../../../queue/commands/limit
 import type { ClusterGateway, Decision, Home, PublishOrigin } from '../../gateway/gateway.ts';
 import { oneResult } from '../../gateway/split-publish.ts';
 import type { Publish, PublishEnd, PublishResult, SessionListener } from '../../port/broker.ts';
-import type { BrokerError } from '../../port/broker-error.ts';
+import { type BrokerError, NOT_SERVING } from '../../port/broker-error.ts';
 import { checkNameLength, DEFAULT_EXCHANGE } from '../../port/names.ts';
 import { NO_PROPERTIES } from '../../port/reused-publish.ts';
 import type { Route } from '../../routing/router.ts';
@@ -48,7 +48,6 @@ type Ended = ((end: PublishEnd) => void) | undefined;
 
 const NO_ROUTE: Route = [];
 const NO_NAME = new Uint8Array(0);
-const ENDED: BrokerError = { code: 'unavailable', text: 'this node has no place in the cluster' };
 const isDurable = ({ home }: Route[number]): boolean => home.kind === 'shard';
 
 /** The consumer that holds a message, and the number of the delivery. */
@@ -123,7 +122,7 @@ export class SessionPublisher implements PublishOrigin {
 
   /** An unroutable message is confirmed. */
   #withoutTargets(route: Route): PublishResult {
-    if (this.#deps.gateway.isEnded) return ENDED;
+    if (this.#deps.gateway.isEnded) return NOT_SERVING;
     assert(!route.some(isDurable), 'a durable queue has a home until the incarnation ends');
     return 'unroutable';
   }

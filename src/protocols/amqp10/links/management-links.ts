@@ -1,3 +1,4 @@
+import { NOT_SERVING } from '../../../broker/port/broker-error.ts';
 import { fault } from '../codec/errors.ts';
 import { Payload } from '../codec/frame-writer.ts';
 import type { Flow } from '../codec/performatives.ts';
@@ -106,7 +107,7 @@ export class ManagementRequests implements MessageReceiver {
     if (context === undefined || responses === undefined) {
       const text =
         context === undefined
-          ? 'this node has no place in the cluster yet'
+          ? NOT_SERVING.text
           : `the client must receive responses on a link with the same name and the address ${MANAGEMENT}`;
       host.detach(this.#handle, fault('amqp:precondition-failed', text));
       return;

@@ -71,6 +71,14 @@ it('names the empty disks of a lost majority, and does not advise to start nodes
   ]);
 });
 
+it('reports a node that refuses clients as an error', () => {
+  const facts = { reachedLimit: '"connectionsMax" is 50', trends: {} };
+  const nodes = [{ name: 'n1', zone: '', up: true, facts }] as unknown as ClusterState['nodes'];
+  expect(textsOf({ nodes })).toEqual([
+    'error: node n1 refuses new clients, because it has too many connections: "connectionsMax" is 50',
+  ]);
+});
+
 it('says how far histories reach, and when they fill a disk', () => {
   const hourMs = 3_600_000;
   const short = { vhost: '/', queue: 'orders', reachMs: 50.5 * hourMs, wantedMs: 168 * hourMs };

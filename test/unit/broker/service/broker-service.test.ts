@@ -119,7 +119,7 @@ describe('the broker of a node', () => {
   });
 
   it('disconnects all clients when its incarnation has ended, and accepts none before the next', async () => {
-    const facade = new BrokerFacade(SERVER_INFO);
+    const facade = new BrokerFacade(SERVER_INFO, () => 'the node waits for n2');
     await expect(Client.connect(facade)).rejects.toThrow('unavailable');
     facade.serve(service);
     const client = await Client.connect(facade);
@@ -127,6 +127,7 @@ describe('the broker of a node', () => {
     service.expel('this node has lost its lease');
     expect(client.closedReason).toBe('this node has lost its lease');
     const known = await facade.authenticate({ user: 'guest', proof: 'guest' }, '127.0.0.1');
-    expect(known).toMatchObject({ ok: false, error: { code: 'unavailable' } });
+    const text = 'the node waits for n2; the request had no effect';
+    expect(known).toEqual({ ok: false, error: { code: 'unavailable', text } });
   });
 });
