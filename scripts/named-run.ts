@@ -2,23 +2,28 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { ROWS } from '../test/soak/table.ts';
 
 /**
- * Starts a program of `test/standalone` or `bench` by its name, or lists them with the lines that the manual has about them:
+ * Starts a program of `test/standalone` or `bench` by its name, with options of your own. Without a name, it lists the rows of the soak, or
+ * the measurements:
  *
  *   npm run long
  *   npm run long -- kill --rounds 30
  *   npm run bench -- routing
  */
-const MANUALS: Readonly<Record<string, string>> = {
-  'test/standalone': 'docs/develop/testing.md',
-  bench: 'bench/README.md',
-};
+
 /** Runs that do not need `dist`, or build it themselves. */
 const UNBUILT: ReadonlySet<string> = new Set([
   'simulate',
   'simulate-shell',
+  'simulate-disasters',
   'simulate-gate',
+  'simulate-limits',
+  'simulate-moves',
+  'simulate-redrives',
+  'simulate-reverts',
+  'simulate-services',
   'simulate-jobs',
   'simulate-lost-shards',
   'simulate-journal',
@@ -48,20 +53,33 @@ if (name !== undefined && names.includes(name)) {
   process.argv = [process.argv[0]!, file, ...options];
   await import(pathToFileURL(file).href);
 } else {
-  if (name !== undefined) console.error(`there is no ${name}; these are there:\n`);
-  const manual = readFileSync(join(root, MANUALS[folder]!), 'utf8');
-  const width = Math.max(...names.map(({ length }) => length));
-  const lines = names.map(known => `${known.padEnd(width)}  ${lineAbout(known, manual)}`);
-  const command = folder === 'bench' ? 'bench' : 'long';
-  console.log(`${lines.join('\n')}\n\nnpm run ${command} -- NAME starts one; ${MANUALS[folder]} tells more.`);
+  if (name !== undefined) console.error(`${folder} has no program ${name}.\n`);
+  console.log(folder === 'bench' ? measurements() : rows());
   process.exitCode = name === undefined ? 0 : 2;
 }
 
-/** The second cell of the row that begins with the name, up to the details, without links. */
-function lineAbout(run: string, manual: string): string {
-  const row = new RegExp(`^\\| \`${run}(?: [^\`]*)?\` \\| ([^|]*) \\|`, 'm').exec(manual);
-  return (row?.[1] ?? '')
-    .replace(/\[([^\]]*)\]\([^)]*\)/g, '$1')
-    .replaceAll('`', '')
-    .replace(/[:;] .*/, '');
+function rows(): string {
+  const list = listOf(ROWS.map(row => [`${row.name}${names.includes(row.name) ? '' : ' *'}`, row.shows]));
+  return `${list}
+
+npm run soak -- NAME [--full] runs a row; docs/develop/testing.md tells more.
+npm run long -- NAME [OPTIONS] starts its program. Rows with * have only test files.`;
+}
+
+function measurements(): string {
+  const manual = readFileSync(join(root, 'bench/README.md'), 'utf8');
+  const about = (run: string): string =>
+    new RegExp(`^\\| \`${run}(?: [^\`]*)?\` \\| ([^|]*) \\|`, 'm').exec(manual)?.[1] ?? '';
+  return `${listOf(names.map(run => [run, about(run)]))}\n\nnpm run bench -- NAME starts one; bench/README.md tells more.`;
+}
+
+/** Each name with its text up to the details, without links. */
+function listOf(entries: readonly (readonly [name: string, text: string])[]): string {
+  const width = Math.max(...entries.map(([{ length }]) => length));
+  const plain = (text: string): string =>
+    text
+      .replace(/\[([^\]]*)\]\([^)]*\)/g, '$1')
+      .replaceAll('`', '')
+      .replace(/[:;] .*/, '');
+  return entries.map(([run, text]) => `${run.padEnd(width)}  ${plain(text)}`).join('\n');
 }

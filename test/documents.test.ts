@@ -86,12 +86,9 @@ it.each(['', ...folders])('src/%s has a README with a row for each of its rooms'
   expect(named.sort()).toEqual(rooms.sort());
 });
 
-it('the manual has a line about each program that `npm run long` and `npm run bench` start', () => {
-  const unnamed = Object.entries({ 'test/standalone': 'docs/develop/testing.md', bench: 'bench/README.md' }).flatMap(
-    ([folder, manual]) =>
-      readdirSync(join(root, folder))
-        .filter(file => file.endsWith('.ts'))
-        .filter(file => !new RegExp(`^\\| \`${basename(file, '.ts')}[ \`]`, 'm').test(read(manual))),
-  );
+it('bench/README.md has a line about each program that `npm run bench` starts', () => {
+  const unnamed = readdirSync(join(root, 'bench'))
+    .filter(file => file.endsWith('.ts'))
+    .filter(file => !new RegExp(`^\\| \`${basename(file, '.ts')}[ \`]`, 'm').test(read('bench/README.md')));
   expect(unnamed).toEqual([]);
 });

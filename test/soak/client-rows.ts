@@ -63,7 +63,7 @@ export const CLIENTS: readonly Row[] = [
   {
     name: 'gate',
     shows: 'each setting that holds deliveries back works with each kind of client',
-    paths: `src/queue/rules/gate.ts src/queue/rules/checkout.ts src/broker/session/consuming
+    paths: `src/queue/*/gate.ts src/queue/*/checkout.ts src/broker/session/consuming
       src/broker/session/credit src/protocols`,
     short: [tests('serial', 'gate')],
   },
@@ -76,35 +76,35 @@ export const CLIENTS: readonly Row[] = [
   {
     name: 'priorities',
     shows: 'the highest priority comes first, also after a kill of the leader',
-    paths: 'src/queue/state/ready-list.ts src/broker/arguments/quorum-priorities.ts src/queue/rules/checkout.ts',
+    paths: 'src/queue/state/ready-list.ts src/broker/arguments/quorum-priorities.ts src/queue/*/checkout.ts',
     short: [tests('serial', 'priorities')],
   },
   {
     name: 'deleted-queue',
     shows: 'while queues are deleted, each mandatory message is stored or returned',
-    paths: `src/queue/rules/deletion.ts src/broker/session/publishing src/broker/session/declaring src/broker/gateway
+    paths: `src/queue/*/deletion.ts src/broker/session/publishing src/broker/session/declaring src/broker/gateway
       src/cluster/shard/queue-ends.ts`,
     short: [tests('serial', 'deleted-queue')],
   },
   {
     name: 'dead-letters',
     shows: 'dead letters arrive once while the leaders of both queues are killed, or `warren status` names the reason',
-    paths: `src/queue/*/*dead-letter* src/queue/rules/give-up.ts src/cluster/shard/dead-letter*
+    paths: `src/queue/*/*dead-letter* src/queue/*/give-up.ts src/cluster/shard/dead-letter*
       src/cluster/dead-letter-* src/broker/service/dead-letter-publisher.ts`,
     short: [tests('serial', 'dead-letters')],
   },
   {
     name: 'delays',
     shows: 'delayed messages arrive once and not early while leaders are killed; operators list and cancel them',
-    paths: `src/broker/topology/delay-queues.ts src/queue/rules/de*ed-messages.ts src/admin/messages/delays.ts
+    paths: `src/broker/topology/delay-queues.ts src/queue/*/de*ed-messages.ts src/admin/messages/delays.ts
       src/admin/collect/delayed-lists.ts`,
     short: [tests('serial', 'delays')],
   },
   {
     name: 'retries',
     shows: '100,000 jobs fail and are retried while their leader is killed: each ends in the right queue',
-    paths: `src/queue/rules/retry-pause.ts src/queue/rules/delayed-* src/queue/rules/settlement.ts
-      src/queue/rules/give-up.ts`,
+    paths: `src/queue/*/retry-pause.ts src/queue/*/delayed-* src/queue/*/settlement.ts
+      src/queue/*/give-up.ts`,
     short: [tests('serial', 'retries')],
     full: [tests('serial', 'retries'), program('retries')],
   },
@@ -112,8 +112,8 @@ export const CLIENTS: readonly Row[] = [
     name: 'outages',
     shows:
       '[circuit breakers](../use/circuit-breaker.md) while leaders are killed: one of ten workers is broken, 200 jobs in a row are invalid, the provider is down for ten minutes; no healthy job is dead-lettered',
-    paths: `src/queue/rules/circuit-breaker.ts src/queue/state/circuit.ts src/queue/rules/isolation.ts
-      src/queue/rules/failures.ts src/broker/session/consuming/suspended-workers.ts`,
+    paths: `src/queue/*/circuit-breaker.ts src/queue/state/circuit.ts src/queue/*/isolation.ts
+      src/queue/*/failures.ts src/broker/session/consuming/suspended-workers.ts`,
     short: [program('outages --only invalid')],
     full: [program('outages')],
   },
@@ -121,7 +121,7 @@ export const CLIENTS: readonly Row[] = [
     name: 'long-jobs',
     shows:
       'no step of a [long job](../use/long-jobs.md) runs again after its result was confirmed, while nodes are killed',
-    paths: `src/queue/rules/result* src/queue/rules/notes.ts src/queue/*/tracking.ts src/queue/pages/notes.ts
+    paths: `src/queue/*/result* src/queue/*/notes.ts src/queue/*/tracking.ts src/queue/pages/notes.ts
       src/admin/messages/message-* src/client/progress.ts`,
     short: [tests('serial', 'long-jobs')],
   },
@@ -129,7 +129,7 @@ export const CLIENTS: readonly Row[] = [
     name: 'groups',
     shows:
       '1,000,000 jobs of 10,000 [groups](../use/groups.md): each group in order and one job at a time, while a worker is killed every second and the leader five times; one long group next to short ones; [rate limits](../use/queues.md#rate-limits)',
-    paths: `src/queue/rules/*group* src/queue/state/grouped-list.ts src/queue/pages/message-group-columns.ts
+    paths: `src/queue/*/*group* src/queue/state/grouped-list.ts src/queue/pages/message-group-columns.ts
       src/queue/*/pace.ts`,
     short: [program('groups --messages 5000 --groups 100 --seconds 5')],
     full: [program('groups')],
@@ -138,7 +138,7 @@ export const CLIENTS: readonly Row[] = [
     name: 'turns',
     shows:
       'one [group](../use/groups.md#round-robin-between-groups) with 100,000 jobs before 100 groups with ten: the small ones do not wait for its backlog; 10,000 batches of 50 jobs, [whose last message](../use/groups.md#barriers) waits for all of them, while jobs fail and nodes are killed ten times',
-    paths: 'src/queue/rules/*group* src/queue/rules/last-messages.ts src/queue/state/turn-*',
+    paths: 'src/queue/*/*group* src/queue/*/last-messages.ts src/queue/state/turn-*',
     short: [program('turns --backlog 3000 --batches 100 --parts 10 --kills 1')],
     full: [program('turns')],
   },
@@ -147,7 +147,7 @@ export const CLIENTS: readonly Row[] = [
     shows:
       'a queue with 20,000 messages [moves](../operate/scaling.md#from-three-nodes-to-thirty) between shards twenty times at 2,000 new messages per second, with groups, retries and known ids: nothing is lost, repeated or reordered; `--messages 1000000 --moves 1`',
     paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
-      src/queue/rules/moving.ts src/broker/session`,
+      src/queue/*/moving.ts src/broker/session`,
     short: [program('moves --messages 1000 --moves 3 --per-second 200 --consumers 20')],
     full: [program('moves')],
   },
@@ -156,7 +156,7 @@ export const CLIENTS: readonly Row[] = [
     shows:
       'confirm latency of queues in alternating minutes, while a busy one moves every three seconds and while it does not; `--parts`: while it changes its number of partitions',
     paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
-      src/queue/rules/moving.ts`,
+      src/queue/*/moving.ts`,
     short: [program('beside-moves --per-second 50 --phase-seconds 7 --pairs 1')],
     full: [program('beside-moves'), program('beside-moves --parts')],
   },
@@ -201,7 +201,7 @@ export const CLIENTS: readonly Row[] = [
     name: 'replay',
     shows:
       '1,000,000 finished jobs are [replayed](../use/history.md#replay), and the leader is killed in both halves: all of them arrive once and in order',
-    paths: `src/services/replay src/services/task* src/queue/rules/history* src/queue/rules/stream-readers.ts
+    paths: `src/services/replay src/services/task* src/queue/*/history* src/queue/*/stream-readers.ts
       src/broker/topology/history-queues.ts`,
     short: [tests('serial', 'replay')],
     full: [tests('serial', 'replay history'), program('replay')],
@@ -211,7 +211,7 @@ export const CLIENTS: readonly Row[] = [
     shows:
       '1,000,000 publishes by amqplib, pika and Java, half of them [duplicates](../use/deduplication.md), while the leader is killed ten times and each publisher once: each message arrives once',
     needs: 'python3-pika librabbitmq-client-java default-jdk-headless',
-    paths: `src/queue/rules/deduplication.ts src/queue/rules/remembered-ids.ts src/queue/pages/id-*
+    paths: `src/queue/*/deduplication.ts src/queue/*/remembered-ids.ts src/queue/pages/id-*
       src/queue/state/*id* src/broker/session/publishing/publish-ids.ts`,
     short: [tests('serial', 'deduplication')],
     full: [tests('serial', 'deduplication'), program('deduplication')],

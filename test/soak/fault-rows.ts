@@ -124,7 +124,7 @@ export const FAULTS: readonly Row[] = [
     name: 'rolling-restart',
     shows: 'nodes restart one after the other: clients notice no gap, and long jobs lose no attempt',
     paths: `src/cluster/membership/handover.ts src/cluster/membership/stop-turns.ts src/node/node.ts
-      src/cli/server/run-server.ts src/broker/session/consuming src/queue/rules/node-commands.ts`,
+      src/cli/server/run-server.ts src/broker/session/consuming src/queue/*/node-commands.ts`,
     short: [tests('serial', 'rolling-restart')],
     full: [tests('serial', 'rolling-restart jobs-over-restarts')],
   },
@@ -202,7 +202,7 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'moves-mistakes',
     shows: 'builds with known mistakes of moves refuse publishes or stop a node, and lose no confirmed message',
-    paths: `src/queue/rules/moving.ts src/cluster/queue-moves src/cluster/metadata/queue-mover.ts
+    paths: `src/queue/*/moving.ts src/cluster/queue-moves src/cluster/metadata/queue-mover.ts
       src/cluster/node-session/queue-holds.ts`,
     short: [program('moves-mistakes')],
   },
@@ -211,7 +211,7 @@ export const FAULTS: readonly Row[] = [
     shows:
       '2,000 moves and changes of [partitions](../use/queues.md#partitions) while nodes are killed: each ends after the last node is back',
     paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
-      src/queue/rules/moving.ts src/queue/rules/partition-changes.ts`,
+      src/queue/*/moving.ts src/queue/*/partition-changes.ts`,
     short: [program('killed-moves --seed $SEED --changes 30')],
     full: [program('killed-moves --seed $SEED')],
   },

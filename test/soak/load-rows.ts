@@ -23,7 +23,7 @@ export const LOAD: readonly Row[] = [
     name: 'fill-history',
     shows:
       'a leader with 1 GiB fills an empty replica of a history of 20,000,000 messages, each in a log entry of its own; it needs 12 GB of disk space',
-    paths: `src/queue/rules/history* src/replication/replica/snapshot-* src/replication/replica/*-bodies.ts
+    paths: `src/queue/*/history* src/replication/replica/snapshot-* src/replication/replica/*-bodies.ts
       src/queue/state/stream-list.ts`,
     short: [program('fill-history --messages 50000')],
     full: [program('fill-history')],
@@ -32,14 +32,14 @@ export const LOAD: readonly Row[] = [
     name: 'expiry-storm',
     shows:
       '1,000,000 messages that expire at the same moment and become dead letters: memory, and the effect on other clients',
-    paths: 'src/queue/rules/expiry* src/queue/state/deadlines.ts src/cluster/shard/dead* src/queue/*/dead-letter*',
+    paths: 'src/queue/*/expiry* src/queue/state/deadlines.ts src/cluster/shard/dead* src/queue/*/dead-letter*',
     short: [program('expiry-storm --messages 10000')],
     full: [program('expiry-storm')],
   },
   {
     name: 'delay-storm',
     shows: '1,000,000 delayed messages, 5,000 due in a second: memory, and how late each one is',
-    paths: `src/broker/topology/delay-queues.ts src/queue/rules/de*ed-messages.ts src/queue/pages/time-order.ts
+    paths: `src/broker/topology/delay-queues.ts src/queue/*/de*ed-messages.ts src/queue/pages/time-order.ts
       src/message/delay-header.ts`,
     short: [program('delay-storm --messages 5000 --per-second 1000 --published-per-second 1000')],
     full: [program('delay-storm')],
@@ -48,7 +48,7 @@ export const LOAD: readonly Row[] = [
     name: 'resting-storm',
     shows:
       '1,000,000 messages are delayed in one queue: other messages are as fast as before, even when 100,000 are due at once',
-    paths: 'src/queue/rules/delayed-* src/queue/rules/retry-pause.ts src/queue/pages/time-order.ts',
+    paths: 'src/queue/*/delayed-* src/queue/*/retry-pause.ts src/queue/pages/time-order.ts',
     short: [program('resting-storm --messages 10000')],
     full: [program('resting-storm')],
   },
@@ -58,7 +58,7 @@ export const LOAD: readonly Row[] = [
       'the memory of a node after equal portions of work that leaves nothing behind, such as queues, clients and virtual hosts that come and go: none of it grows with each portion',
     paths: `src/broker/service src/broker/session src/broker/topology src/cluster/metadata src/protocols
       src/admin/lists src/lib`,
-    short: [program('growth --only queue')],
+    short: [program('growth --only message')],
     full: [program('growth')],
   },
   {
@@ -81,7 +81,7 @@ export const LOAD: readonly Row[] = [
     shows:
       'a policy applies to a live queue over the loss of its leader; how soon it applies to 5,000 queues, and whether it blocks an event loop',
     paths: `src/broker/policies src/admin/parameters/policy-* src/cluster/queue-moves/policy-rounds.ts
-      src/cluster/shard/settings-updates.ts src/queue/rules/change-settings.ts`,
+      src/cluster/shard/settings-updates.ts src/queue/*/change-settings.ts`,
     short: [tests('serial', 'policies')],
     full: [tests('serial', 'policies'), program('policies')],
   },
@@ -115,7 +115,7 @@ export const LOAD: readonly Row[] = [
     name: 'push',
     shows:
       'messages that become HTTP calls: the throughput of a node, a dead endpoint among 100, nodes that die, and the receivers in `examples/webhooks`',
-    needs: 'golang-go php-cli ruby',
+    needs: 'golang-go php-cli ruby ruby-webrick',
     paths: 'src/services/webhooks src/service-definitions/shovel/webhook-* examples/webhooks',
     short: [program('push --seed $SEED --part kills --messages 1000'), program('push --part receivers')],
     full: [program('push --seed $SEED')],

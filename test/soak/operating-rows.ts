@@ -36,7 +36,7 @@ export const OPERATING: readonly Row[] = [
       'a node of Warren and one of RabbitMQ 4.2 with the same `rabbitmq.conf` have the same ports, addresses and logins, or Warren names the line that it cannot follow',
     needs: 'micromamba',
     paths: 'src/node/config/conf-* src/node/config/rabbitmq-conf.ts src/node/listeners',
-    short: [program('rabbitmq-conf --install')],
+    short: [program('rabbitmq-conf --install --only TLS')],
     full: [program('rabbitmq-conf --install')],
   },
   {

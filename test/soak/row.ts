@@ -6,7 +6,7 @@ export interface Row {
   /** `root`, `micromamba`, and packages of Debian, separated by spaces. */
   readonly needs?: string;
   /**
-   * The files and folders whose faults the check can find, separated by white space; `*` stands for a part of a name. A row that names
+   * The files and folders whose faults the check can find, separated by white space; `*` stands for any characters, also `/`. A row that names
    * few files runs before one that names many. The row's own files, and the files of `test` that they import, are added to these.
    */
   readonly paths: string;

@@ -48,7 +48,7 @@ export const SIMULATED: readonly Row[] = [
   {
     name: 'simulate-gate',
     shows: 'settings that hold deliveries back against the ways into a shard: a worker gets what the manual promises',
-    paths: `src/queue/rules/gate.ts src/queue/rules/checkout.ts src/queue/rules/pace.ts src/queue/rules/permits.ts
+    paths: `src/queue/*/gate.ts src/queue/*/checkout.ts src/queue/*/pace.ts src/queue/*/permits.ts
       src/queue/rules src/queue/state`,
     short: [program('simulate-gate --seed $SEED --runs 200')],
     full: [program('simulate-gate --seed $SEED --runs 2000')],
@@ -57,9 +57,9 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-jobs',
     shows:
       'customers, workers, bad jobs, outages and deploys on the queue that the manual recommends: good jobs are done, and bad ones are dead-lettered',
-    paths: `src/queue/rules/circuit-breaker.ts src/queue/state/circuit.ts src/queue/rules/*canar*
-      src/queue/state/canary* src/queue/rules/isolation.ts src/queue/rules/retry-pause.ts
-      src/queue/rules/failures.ts src/queue/rules src/queue/state`,
+    paths: `src/queue/*/circuit* src/queue/rules/failing src/queue/*/*canar*
+      src/queue/state/canary* src/queue/*/isolation.ts src/queue/*/retry-pause.ts
+      src/queue/*/failures.ts src/queue/rules src/queue/state`,
     short: [program('simulate-jobs --seed $SEED --runs 10')],
     full: [program('simulate-jobs --seed $SEED --runs 200')],
   },
@@ -68,7 +68,7 @@ export const SIMULATED: readonly Row[] = [
     shows:
       'queues with random settings move, change their partitions and get policies while nodes fail, in the simulator: each change ends, each message that is due is delivered, and none is lost, repeated or out of order',
     paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
-      src/queue/rules/moving.ts src/queue/rules/partition-changes.ts src/queue/rules/regroup.ts
+      src/queue/*/moving.ts src/queue/*/partition-changes.ts src/queue/*/regroup.ts
       src/broker/topology/*partition* src/broker/session src/queue/rules`,
     short: [program('simulate-moves --seed $SEED --runs 2')],
     full: [program('simulate-moves --seed $SEED --runs 20')],

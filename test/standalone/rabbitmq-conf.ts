@@ -4,7 +4,7 @@ import { connect as connectSocket } from 'node:net';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
-import { RABBITMQ_PATH, RABBITMQ_SERVER } from '../clients/rabbitmq-program.ts';
+import { provideRabbitMq, SERVER, SERVER_PATH } from '../harness/differential/rabbitmq.ts';
 import { type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { Certificates } from '../harness/nodes/certificates.ts';
 import { disown, isAlive, own, signal } from '../harness/nodes/owned-processes.ts';
@@ -14,10 +14,13 @@ import { eventually } from '../harness/waiting.ts';
  * Starts a node of Warren and one of RabbitMQ with the same `rabbitmq.conf`, one after the other, and compares which ports are open at which
  * addresses, and who can log in there. Warren may also refuse to start, if it names the line that it cannot follow.
  *
- *   RABBITMQ_SERVER=FILE npm run long -- rabbitmq-conf [--only WORDS]
+ *   npm run long -- rabbitmq-conf [--install] [--only WORDS]
+ *
+ * `--install` fetches RabbitMQ 4.2 from conda-forge first, with `micromamba`.
  */
 const { values } = parseArgs({
   options: {
+    install: { type: 'boolean', default: false },
     only: { type: 'string', default: '' },
   },
 });
@@ -107,7 +110,7 @@ const RABBITMQ: Broker = {
   start: (folder, environment) => {
     writeFileSync(join(folder, 'plugins'), '[].');
     return [
-      RABBITMQ_SERVER,
+      SERVER,
       [],
       {
         ...environment,
@@ -185,7 +188,7 @@ async function run(broker: Broker, { file, environment = {} }: Case): Promise<st
   const child = spawn('/bin/sh', ['-c', `exec "$0" "$@" > ${log} 2>&1`, command, ...words], {
     detached: true,
     stdio: 'ignore',
-    env: { PATH: RABBITMQ_PATH, ...more },
+    env: { PATH: SERVER_PATH, ...more },
   });
   own(-child.pid!);
   let isOver = false;
@@ -211,9 +214,10 @@ async function run(broker: Broker, { file, environment = {} }: Case): Promise<st
 }
 
 await runAcceptance('rabbitmq-conf', async () => {
+  provideRabbitMq(values.install);
   const epmd = spawn('epmd', ['-port', String(PORTS.epmd), '-address', '127.0.0.1'], {
     stdio: 'ignore',
-    env: { ...process.env, PATH: RABBITMQ_PATH },
+    env: { ...process.env, PATH: SERVER_PATH },
   });
   own(epmd.pid!);
   const criteria: Criterion[] = [];

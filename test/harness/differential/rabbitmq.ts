@@ -9,7 +9,9 @@ import { eventually } from '../waiting.ts';
 import type { Broker } from './session.ts';
 
 const TOOLS = join(import.meta.dirname, '../../../node_modules/.cache/rabbitmq');
-const SERVER = join(TOOLS, 'lib/rabbitmq/sbin/rabbitmq-server');
+export const SERVER = join(TOOLS, 'lib/rabbitmq/sbin/rabbitmq-server');
+/** The server finds Erlang with it. */
+export const SERVER_PATH = `${join(TOOLS, 'bin')}${delimiter}${process.env.PATH}`;
 const PLUGINS = ['rabbitmq_management', 'rabbitmq_consistent_hash_exchange', 'rabbitmq_random_exchange'];
 /** One scheduler that sleeps when it has no work. */
 const ERLANG_FLAGS = '+S 1:1 +SDcpu 1:1 +SDio 2 +sbwt none +sbwtdcpu none +sbwtdio none';
@@ -52,7 +54,7 @@ export async function startRabbitMq(): Promise<Broker & { stop(): Promise<void> 
   writeFileSync(join(directory, 'rabbitmq.conf'), `${settings.join('\n')}\n`);
   writeFileSync(join(directory, 'enabled_plugins'), `[${PLUGINS.join(',')}].\n`);
   const env = {
-    PATH: `${join(TOOLS, 'bin')}${delimiter}${process.env.PATH}`,
+    PATH: SERVER_PATH,
     HOME: directory,
     LANG: 'C.UTF-8',
     ERL_EPMD_ADDRESS: LOOPBACK,

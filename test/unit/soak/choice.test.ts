@@ -1,0 +1,79 @@
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, expect, it } from 'vitest';
+import { Checkout } from '../../soak/checkout.ts';
+import { choose } from '../../soak/choice.ts';
+import { LEDGER, type Line, readLedger, record } from '../../soak/ledger.ts';
+import { program, type Row } from '../../soak/row.ts';
+
+const ROWS: readonly Row[] = Object.entries({ wide: 'src', narrow: 'src/*/vote.ts', manual: 'docs' }).map(
+  ([name, paths]) => ({ name, shows: '', paths, short: [program(name)] }),
+);
+
+let root: string;
+
+function write(path: string, text: string): void {
+  mkdirSync(dirname(join(root, path)), { recursive: true });
+  writeFileSync(join(root, path), text);
+}
+
+function commit(): void {
+  const settings = '-c user.name=test -c user.email=test@localhost -c commit.gpgSign=false';
+  execFileSync('sh', ['-c', `git init -q && git add -A && git ${settings} commit -qm change`], { cwd: root });
+}
+
+function ran(row: string, day: number, rest: Partial<Line> = {}): void {
+  const ended = `2030-01-0${day}T00:00:00Z`;
+  const { head } = new Checkout(root);
+  record(root, { row, commit: head, form: 'short', seed: '7', seconds: 1, result: 'passed', ended, ...rest });
+}
+
+const order = (): string[] =>
+  choose(ROWS, readLedger(root), new Checkout(root)).map(({ row, isDue }) => `${row.name}${isDue ? ' is due' : ''}`);
+
+beforeEach(() => {
+  root = mkdtempSync(join(tmpdir(), 'warren-soak-'));
+  for (const path of ['src/raft/vote.ts', 'src/log.ts', 'docs/use.md', 'test/harness/b.ts', LEDGER]) write(path, '');
+  write('test/harness/a.ts', "import './b.ts';");
+  write('test/standalone/narrow.ts', "import '../harness/a.ts';\nimport '../../src/log.ts';");
+  commit();
+  ran('manual', 1);
+  ran('wide', 2);
+  ran('narrow', 3);
+  commit();
+});
+
+afterEach(() => rmSync(root, { recursive: true }));
+
+it('begins with the row that passed longest ago, and keeps one line for each row', () => {
+  expect(order()).toEqual(['manual', 'wide', 'narrow']);
+  ran('manual', 4);
+  expect(order()).toEqual(['wide', 'narrow', 'manual']);
+  expect(readFileSync(join(root, LEDGER), 'utf8').match(/^manual\t/gm)).toHaveLength(1);
+});
+
+it('puts the rows of a changed file first, the narrowest before the others', () => {
+  write('src/raft/vote.ts', 'changed');
+  commit();
+  expect(order()).toEqual(['narrow is due', 'wide is due', 'manual']);
+  write('docs/new.md', 'uncommitted');
+  expect(order()).toEqual(['manual is due', 'narrow is due', 'wide is due']);
+});
+
+it('follows the imports of a program through the harness, but not into src', () => {
+  write('src/log.ts', 'changed');
+  expect(order()).toEqual(['wide is due', 'manual', 'narrow']);
+  write('test/harness/b.ts', 'changed');
+  expect(order()).toEqual(['wide is due', 'narrow is due', 'manual']);
+});
+
+it.each<[string, (head: string) => Partial<Line>]>([
+  ['failed', () => ({ result: 'failed' })],
+  ['passed on an unknown commit', () => ({ commit: '0123abcd' })],
+  ['passed with uncommitted changes', head => ({ commit: `${head}+` })],
+])('a row that %s is due', (_, rest) => {
+  ran('narrow', 4, rest(new Checkout(root).head));
+  expect(order()).toEqual(['narrow is due', 'manual', 'wide']);
+});

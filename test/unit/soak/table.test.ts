@@ -1,0 +1,50 @@
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { expect, it } from 'vitest';
+import { Checkout, filesIn } from '../../soak/checkout.ts';
+import { readLedger } from '../../soak/ledger.ts';
+import { stepsOf, wordsOf } from '../../soak/row.ts';
+import { ROWS } from '../../soak/table.ts';
+
+const root = join(import.meta.dirname, '../../..');
+const { files } = new Checkout(root);
+const names = ROWS.map(({ name }) => name);
+const fullSteps = ROWS.flatMap(row => stepsOf(row, 'full'));
+const namedIn = (path: string, pattern: RegExp): string[] =>
+  [...readFileSync(join(root, path), 'utf8').matchAll(pattern)].map(match => match[1]!);
+
+it('each test file runs in `npm test`, in `.ci/run` or in the full form of a row, in each of its projects', () => {
+  const words = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--json'];
+  const listed: { file: string; projectName: string }[] = JSON.parse(
+    execFileSync(process.execPath, words, { cwd: root, encoding: 'utf8' }),
+  );
+  const runs = listed.map(({ file, projectName }) => ({ file: relative(root, file), project: projectName }));
+  const inProjects = new Set(runs.map(({ file }) => file));
+  expect(filesIn('*.test.ts', files).filter(file => !inProjects.has(file))).toEqual([]);
+
+  const ofRows = fullSteps.flatMap(({ project }) => project ?? []);
+  expect(ofRows.filter(name => !runs.some(({ project }) => project === name))).toEqual([]);
+  const projects = [...namedIn('scripts/run-tests.ts', /--project ([\w-]+)/g), ...ofRows];
+  const inRows = new Set(fullSteps.flatMap(step => step.files).flatMap(path => filesIn(path, files)));
+  expect(runs.filter(({ file, project }) => !projects.includes(project) && !inRows.has(file))).toEqual([]);
+});
+
+it('each program of test/standalone runs in the full form of a row', () => {
+  const inRows = fullSteps.flatMap(step => step.files);
+  expect(filesIn('test/standalone', files).filter(file => !inRows.includes(file))).toEqual([]);
+});
+
+it('each path of a row exists', () => {
+  const missing = ROWS.flatMap(row =>
+    [...wordsOf(row.paths), ...[...row.short, ...stepsOf(row, 'full')].flatMap(step => step.files)]
+      .filter(path => filesIn(path, files).length === 0)
+      .map(path => `${row.name}: ${path}`),
+  );
+  expect(missing).toEqual([]);
+});
+
+it('each row has a name of its own, and the ledger has no other rows', () => {
+  expect(names.filter((name, i) => names.indexOf(name) !== i)).toEqual([]);
+  expect([...readLedger(root).keys()].filter(name => !names.includes(name))).toEqual([]);
+});
