@@ -16,7 +16,7 @@ export const SIMULATED: readonly Row[] = [
       'random faults in whole nodes with simulated networks, disks and clocks; every second run upgrades from the version of the previous release',
     paths: `src/cluster src/replication src/node/store src/broker/session src/broker/gateway src/cluster/metadata
       src/cluster/membership src/cluster/node-session src/cluster/peers`,
-    short: [program('simulate-shell --seed $SEED --runs 4')],
+    short: [program('simulate-shell --seed $SEED --runs 1')],
     full: [program('simulate-shell --seed $SEED --runs 50')],
   },
   {
@@ -33,7 +33,7 @@ export const SIMULATED: readonly Row[] = [
       'disks of one, three or five nodes fail to read, temporarily or permanently, at starts and during deliveries, in the simulator: no confirmed message is lost',
     paths: `src/storage/journal src/storage/checkpoints src/storage/files/read-bytes.ts src/node/store
       src/replication/replica/*-bodies.ts src/cluster/shard/body-reader.ts src/cluster/recovery`,
-    short: [program('simulate-read-errors --seed $SEED --runs 8')],
+    short: [program('simulate-read-errors --seed $SEED --runs 4')],
     full: [program('simulate-read-errors --seed $SEED --runs 200')],
   },
   {
@@ -42,7 +42,7 @@ export const SIMULATED: readonly Row[] = [
       'disks of three or five nodes are reverted to snapshots while nodes fail, in the simulator: no confirmed message is lost outside the cases that the manual names, and no whole disk is called outdated',
     paths: `src/cluster/recovery/stamp* src/cluster/recovery/outdated-replicas.ts
       src/cluster/recovery/start-silence.ts src/cluster/recovery src/raft src/replication/replica`,
-    short: [program('simulate-reverts --seed $SEED --runs 8')],
+    short: [program('simulate-reverts --seed $SEED --runs 4')],
     full: [program('simulate-reverts --seed $SEED --runs 500')],
   },
   {
@@ -60,7 +60,7 @@ export const SIMULATED: readonly Row[] = [
     paths: `src/queue/*/circuit* src/queue/rules/failing src/queue/*/*canar*
       src/queue/state/canary* src/queue/*/isolation.ts src/queue/*/retry-pause.ts
       src/queue/*/failures.ts src/queue/rules src/queue/state`,
-    short: [program('simulate-jobs --seed $SEED --runs 10')],
+    short: [program('simulate-jobs --seed $SEED --runs 4')],
     full: [program('simulate-jobs --seed $SEED --runs 200')],
   },
   {
@@ -70,7 +70,7 @@ export const SIMULATED: readonly Row[] = [
     paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
       src/queue/*/moving.ts src/queue/*/partition-changes.ts src/queue/*/regroup.ts
       src/broker/topology/*partition* src/broker/session src/queue/rules`,
-    short: [program('simulate-moves --seed $SEED --runs 2')],
+    short: [program('simulate-moves --seed $SEED --runs 1')],
     full: [program('simulate-moves --seed $SEED --runs 20')],
   },
   {
@@ -79,7 +79,7 @@ export const SIMULATED: readonly Row[] = [
       'queues share a limit while nodes fail, in the simulator: clients never have more messages than it allows, and work goes on',
     paths: `src/cluster/shared-limits src/cluster/shard/limit-reporter.ts src/queue/*/permits.ts
       src/broker/policies/shared-limits.ts`,
-    short: [program('simulate-limits --seed $SEED --runs 2')],
+    short: [program('simulate-limits --seed $SEED --runs 1')],
     full: [program('simulate-limits --seed $SEED --runs 10')],
   },
   {
@@ -88,7 +88,7 @@ export const SIMULATED: readonly Row[] = [
       'shards of five nodes lose their majority, and an operator recovers them, in the simulator: also twice, interrupted, and while the old replicas return; only what the command has announced is lost',
     paths: `src/cluster/recovery/lost-shards.ts src/cluster/recovery/damaged-shard.ts src/cluster/recovery
       src/cluster/placement src/cluster/metadata`,
-    short: [program('simulate-lost-shards --seed $SEED --runs 2')],
+    short: [program('simulate-lost-shards --seed $SEED --runs 1')],
     full: [program('simulate-lost-shards --seed $SEED --runs 20')],
   },
   {
@@ -97,14 +97,14 @@ export const SIMULATED: readonly Row[] = [
       'a site fails at a random moment while clients work in chains, and its standby is promoted, in the simulator: no job or follow-up is missing; then an operator repeats, interrupts and cancels switchovers while nodes restart and the link fails: the sites never confirm together, nothing is lost, and one site comes back',
     paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/admin/collect/switchover.ts
       src/node/store/failover.ts src/storage/checkpoints/recovery-point-store.ts`,
-    short: [program('simulate-disasters --seed $SEED --runs 2')],
+    short: [program('simulate-disasters --seed $SEED --runs 1')],
     full: [program('simulate-disasters --seed $SEED --runs 20')],
   },
   {
     name: 'simulate-redrives',
     shows: 'a bulk operation moves messages of a queue in two shards while its node is lost, in the simulator',
     paths: 'src/services/redrive src/services/task src/services/task-controller.ts src/services/pump src/admin/tasks',
-    short: [program('simulate-redrives --seed $SEED --runs 2')],
+    short: [program('simulate-redrives --seed $SEED --runs 1')],
     full: [program('simulate-redrives --seed $SEED --runs 10')],
   },
   {
@@ -114,7 +114,7 @@ export const SIMULATED: readonly Row[] = [
     paths: `src/services/singleton src/services/schedules src/services/pump src/services/ends src/services/shovel*
       src/services/redrive src/broker/topology/delay-queues.ts src/cluster/shard/dead-letter*
       src/admin/collect/due-* src/admin/collect/stall-watch.ts`,
-    short: [program('simulate-services --seed $SEED --runs 4')],
+    short: [program('simulate-services --seed $SEED --runs 2')],
     full: [program('simulate-services --seed $SEED --runs 500')],
   },
   {

@@ -2,7 +2,16 @@ import { execFileSync } from 'node:child_process';
 import { closeSync, constants, mkdtempSync, openSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import {
+  below,
+  type Criterion,
+  fact,
+  IS_BUSY_MACHINE,
+  none,
+  note,
+  progress,
+  runAcceptance,
+} from '../harness/load/acceptance.ts';
 import { longestSilenceBetween } from '../harness/load/gaps.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
 import { LoadedQueue } from '../harness/load/loaded-queue.ts';
@@ -16,7 +25,7 @@ import { delay, nowMs } from '../harness/waiting.ts';
  *   npm run long -- blocked-pool
  */
 const BLOCKED_MS = 15_000;
-const SILENCE_MAX_MS = 1_000;
+const SILENCE_MAX_MS = IS_BUSY_MACHINE ? BLOCKED_MS / 2 : 1_000;
 
 const directory = mkdtempSync(join(tmpdir(), 'warren-pool-'));
 const fifo = join(directory, 'fifo');

@@ -42,9 +42,12 @@ export const note = (name: string, measured: string | number): Criterion => ({
   holds: true,
 });
 
-/** A limit that holds only on an idle machine. The short forms of the soak set `TEST_BUSY_MACHINE`, and print the measurement alone. */
+/** The soak sets this for its short forms. */
+export const IS_BUSY_MACHINE = process.env.TEST_BUSY_MACHINE !== undefined;
+
+/** A limit that holds only on an idle machine. A busy one prints the measurement alone. */
 export const speed = (criterion: Criterion): Criterion =>
-  process.env.TEST_BUSY_MACHINE === undefined ? criterion : note(criterion.name, criterion.measured);
+  IS_BUSY_MACHINE ? note(criterion.name, criterion.measured) : criterion;
 
 const rounded = (value: number): string =>
   Number.isInteger(value) ? String(value) : value.toFixed(Math.abs(value) < 10 ? 2 : 1);
