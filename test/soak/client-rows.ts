@@ -51,14 +51,15 @@ export const CLIENTS: readonly Row[] = [
     shows: '100,000 malformed conversations with a live node: no crash, no leak, no stuck connection',
     paths: `src/protocols/amqp src/protocols/socket src/message/field-table* src/message/properties.ts
       src/message/header-scan.ts`,
-    short: [program('fuzz-wire --seed $SEED --inputs 3000')],
+    short: [program('fuzz-wire --seed $SEED --inputs 1000')],
     full: [program('fuzz-wire --seed $SEED')],
   },
   {
     name: 'bad-input',
     shows: 'random bytes on every port, and 1,000 connections that send nothing',
     paths: 'src/protocols/socket src/protocols src/node/listeners src/replication/transport',
-    short: [program('bad-input')],
+    short: [program('bad-input --garbage 60')],
+    full: [program('bad-input')],
   },
   {
     name: 'gate',
@@ -131,7 +132,7 @@ export const CLIENTS: readonly Row[] = [
       '1,000,000 jobs of 10,000 [groups](../use/groups.md): each group in order and one job at a time, while a worker is killed every second and the leader five times; one long group next to short ones; [rate limits](../use/queues.md#rate-limits)',
     paths: `src/queue/*/*group* src/queue/state/grouped-list.ts src/queue/pages/message-group-columns.ts
       src/queue/*/pace.ts`,
-    short: [program('groups --messages 5000 --groups 100 --seconds 5')],
+    short: [program('groups --messages 2000 --groups 100 --seconds 5')],
     full: [program('groups')],
   },
   {

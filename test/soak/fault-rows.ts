@@ -61,7 +61,8 @@ export const FAULTS: readonly Row[] = [
     needs: 'root',
     paths: `src/storage/files src/storage/journal/journal-space.ts src/storage/journal/spare-files.ts
       src/storage/journal src/storage/checkpoints src/node/health/alarms.ts`,
-    short: [program('taken-disk')],
+    short: [program('taken-disk --backlog 8000')],
+    full: [program('taken-disk')],
   },
   {
     name: 'damage',

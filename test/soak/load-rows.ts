@@ -16,7 +16,7 @@ export const LOAD: readonly Row[] = [
       '10,000,000 waiting messages, in a queue and in a stream: a node needs at most 1.2 times as much memory during and after a restart as before',
     paths: `src/storage/journal/journal-replay.ts src/storage/journal/group-log.ts src/queue/pages
       src/storage/checkpoints src/node/store src/replication/replica`,
-    short: [program('restart-memory --messages 100000 --types quorum')],
+    short: [program('restart-memory --messages 30000 --types quorum')],
     full: [program('restart-memory')],
   },
   {
@@ -25,7 +25,7 @@ export const LOAD: readonly Row[] = [
       'a leader with 1 GiB fills an empty replica of a history of 20,000,000 messages, each in a log entry of its own; it needs 12 GB of disk space',
     paths: `src/queue/*/history* src/replication/replica/snapshot-* src/replication/replica/*-bodies.ts
       src/queue/state/stream-list.ts`,
-    short: [program('fill-history --messages 50000')],
+    short: [program('fill-history --messages 20000')],
     full: [program('fill-history')],
   },
   {
@@ -33,7 +33,7 @@ export const LOAD: readonly Row[] = [
     shows:
       '1,000,000 messages that expire at the same moment and become dead letters: memory, and the effect on other clients',
     paths: 'src/queue/*/expiry* src/queue/state/deadlines.ts src/cluster/shard/dead* src/queue/*/dead-letter*',
-    short: [program('expiry-storm --messages 10000')],
+    short: [program('expiry-storm --messages 5000')],
     full: [program('expiry-storm')],
   },
   {
@@ -58,7 +58,7 @@ export const LOAD: readonly Row[] = [
       'the memory of a node after equal portions of work that leaves nothing behind, such as queues, clients and virtual hosts that come and go: none of it grows with each portion',
     paths: `src/broker/service src/broker/session src/broker/topology src/cluster/metadata src/protocols
       src/admin/lists src/lib`,
-    short: [program('growth --only message')],
+    short: [program('growth --only message --portions 2')],
     full: [program('growth')],
   },
   {
@@ -168,7 +168,7 @@ export const LOAD: readonly Row[] = [
     name: 'mqtt',
     shows: 'the cost of an idle MQTT client, and the throughput of QoS 1',
     paths: 'src/protocols/mqtt src/broker/internal/mqtt-queues.ts',
-    short: [program('mqtt --connections 300 --messages 3000')],
+    short: [program('mqtt --connections 200 --messages 2000')],
     full: [program('mqtt')],
   },
   {
@@ -177,7 +177,7 @@ export const LOAD: readonly Row[] = [
       'messages of 1 to 60 MiB from 50 publishers in all protocols, for a node with 512 MiB: whether each is confirmed or refused with [the limit](../reference/connections.md#large-messages), small messages go on, and the node keeps within its memory',
     paths: `src/protocols/socket src/protocols/websocket src/protocols/amqp/content-* src/protocols
       src/node/health/large-garbage.ts src/node/health/memory-alarm.ts`,
-    short: [program('large-messages --publishers 8')],
+    short: [program('large-messages --publishers 5')],
     full: [program('large-messages')],
   },
   {
@@ -193,7 +193,7 @@ export const LOAD: readonly Row[] = [
     shows: 'a consumer that does not read its socket does not slow down other clients',
     paths: `src/broker/session/credit src/protocols/socket/output-buffer.ts src/cluster/shard/delivery-pipeline.ts
       src/protocols/amqp/channel-consumers.ts`,
-    short: [program('deaf-consumer --messages 20000')],
+    short: [program('deaf-consumer --messages 10000')],
     full: [program('deaf-consumer')],
   },
   {

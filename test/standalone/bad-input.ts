@@ -1,3 +1,4 @@
+import { parseArgs } from 'node:util';
 import { atLeast, below, type Criterion, none, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { SilentConnections, sendGarbage } from '../harness/load/bad-clients.ts';
 import { longestSilenceBetween } from '../harness/load/gaps.ts';
@@ -11,9 +12,10 @@ import { delay, nowMs } from '../harness/waiting.ts';
  * Random bytes on every port that listens, and 1,000 connections that say nothing, while a queue is under load whose
  * clients must not notice.
  *
- *   npm run long -- bad-input
+ *   npm run long -- bad-input [--garbage 600]
  */
-const GARBAGE = 600;
+const { values } = parseArgs({ options: { garbage: { type: 'string', default: '600' } } });
+const GARBAGE = Number(values.garbage);
 const AT_ONCE = 20;
 const SILENT = 1_000;
 const TIMEOUT_MS = 15_000;
@@ -37,7 +39,8 @@ async function harass(cluster: DevCluster): Promise<Criterion[]> {
   await delay(1_000);
   const startMs = nowMs();
   const silent = new SilentConnections();
-  silent.open(cluster.nodes[0]!.amqp, SILENT);
+  // The last node gets its garbage last, when these connections no longer fill its listen queue.
+  silent.open(cluster.nodes.at(-1)!.amqp, SILENT);
   progress('sending garbage');
   const left = await sendAllGarbage(cluster);
   progress('waiting for silent connections to be closed');

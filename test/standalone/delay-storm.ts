@@ -28,7 +28,7 @@ const LATE_MAX_MS = 200;
 const BODY_BYTES = 200;
 const WINDOW = 1_000;
 /** Messages before the measurement, because the code of a node is slow in its first seconds. */
-const FIRST_MESSAGES = 50_000;
+const FIRST_MESSAGES = Math.min(50_000, MESSAGES);
 /** Prime to the number of messages, so that each place in the order of times is taken once. */
 const STEP = 611_953;
 

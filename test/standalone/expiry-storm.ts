@@ -1,6 +1,15 @@
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
-import { below, type Criterion, fact, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
+import {
+  below,
+  type Criterion,
+  fact,
+  IS_BUSY_MACHINE,
+  note,
+  progress,
+  runAcceptance,
+  speed,
+} from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { LongestTurn } from '../harness/process/longest-turn.ts';
 import { MemoryWatch } from '../harness/process/process-resources.ts';
@@ -19,6 +28,7 @@ const MEMORY_MAX_MIB = 400;
 const TURN_MAX_MS = 50;
 /** The minimum number of messages published in a second. */
 const PUBLISHED_PER_SECOND_MIN = 5_000;
+const MARGIN_MS = IS_BUSY_MACHINE ? 20_000 : 5_000;
 const BATCH = 5_000;
 
 const turns = new LongestTurn();
@@ -40,7 +50,7 @@ async function storm(cluster: DevCluster): Promise<Criterion[]> {
   await channel.assertQueue('dead', { durable: true });
   await channel.assertQueue('waiting', { durable: true, deadLetterExchange: '', deadLetterRoutingKey: 'dead' });
   const memory = new MemoryWatch(cluster);
-  const endMs = nowMs() + (MESSAGES / PUBLISHED_PER_SECOND_MIN) * 1_000 + 5_000;
+  const endMs = nowMs() + (MESSAGES / PUBLISHED_PER_SECOND_MIN) * 1_000 + MARGIN_MS;
   for (let sent = 0; sent < MESSAGES; ) {
     for (const until = Math.min(sent + BATCH, MESSAGES); sent < until; sent++) {
       channel.sendToQueue('waiting', BODY, { persistent: true, expiration: Math.max(1, Math.round(endMs - nowMs())) });

@@ -1,5 +1,15 @@
 import { parseArgs } from 'node:util';
-import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
+import {
+  below,
+  type Criterion,
+  fact,
+  IS_BUSY_MACHINE,
+  none,
+  note,
+  progress,
+  runAcceptance,
+  speed,
+} from '../harness/load/acceptance.ts';
 import { runGroupedJobs } from '../harness/load/grouped-jobs.ts';
 import { shortGroupsMs } from '../harness/load/long-group.ts';
 import { paceOf } from '../harness/load/paced-queue.ts';
@@ -25,7 +35,7 @@ const LONG_GROUP = messages / 10;
 const LATER_MAX = 1;
 const RATE = 100;
 const GROUP_RATE = 2;
-const PACED_GROUPS = 1_000;
+const PACED_GROUPS = Math.min(1_000, groups);
 /** The tolerated deviation from a rate. */
 const TOLERANCE = 0.01;
 
@@ -36,7 +46,9 @@ await runAcceptance(`${messages} jobs of ${groups} groups`, async () => {
     const faults = await runGroupedJobs(cluster, { messages, groups, workers: 20, prefetch: 50, kills: 5, progress });
     const found = Object.entries(faults).map(([name, times]) => none(name, times));
     found.push(note('memory of a node, MiB', memory.stop()));
-    return [...found, ...(await besideLongGroup(cluster)), ...(await rates(cluster))];
+    // This part measures only speed.
+    if (!IS_BUSY_MACHINE) found.push(...(await besideLongGroup(cluster)));
+    return [...found, ...(await rates(cluster))];
   } catch (error) {
     progress(`logs and data are in ${cluster.keepDirectory()}`);
     throw error;
@@ -51,7 +63,7 @@ async function besideLongGroup(cluster: DevCluster): Promise<Criterion[]> {
   const nextTo = (await shortGroupsMs(cluster, LONG_GROUP)) / 1_000;
   return [
     note('seconds of 1,000 groups with ten jobs', alone),
-    speed(below(`later next to a group of ${LONG_GROUP}`, nextTo - alone, LATER_MAX, ' s')),
+    below(`later next to a group of ${LONG_GROUP}`, nextTo - alone, LATER_MAX, ' s'),
   ];
 }
 
@@ -82,5 +94,5 @@ async function rates(cluster: DevCluster): Promise<Criterion[]> {
 }
 
 function asWanted(name: string, delivered: number, wanted: number): Criterion {
-  return fact(name, Math.abs(delivered - wanted) <= wanted * TOLERANCE, String(delivered));
+  return speed(fact(name, Math.abs(delivered - wanted) <= wanted * TOLERANCE, String(delivered)));
 }

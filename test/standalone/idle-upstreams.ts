@@ -1,5 +1,5 @@
 import { parseArgs } from 'node:util';
-import { below, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
+import { below, IS_BUSY_MACHINE, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { shareOfCore } from '../harness/process/process-resources.ts';
 import { delay, eventually } from '../harness/waiting.ts';
@@ -21,8 +21,8 @@ const UPSTREAMS = Number(values.upstreams);
 const SHARE_MAX = 0.05;
 const NOBODY = 'amqp://guest:guest@127.0.0.1:1';
 const READY_MS = 300_000;
-/** Pauses between attempts to connect have grown to a minute by then. */
-const SETTLED_MS = 70_000;
+/** Pauses between attempts to connect have grown to a minute by then. That matters only where the cost is judged. */
+const SETTLED_MS = IS_BUSY_MACHINE ? 0 : 70_000;
 
 interface Link {
   readonly status: string;

@@ -24,7 +24,7 @@ const { values } = parseArgs({ options: { messages: { type: 'string', default: '
 const MESSAGES = Number(values.messages);
 const DUE = MESSAGES / 10;
 const BODY = Buffer.alloc(200, 'x');
-const BATCH = 5_000;
+const BATCH = Math.min(5_000, MESSAGES / 10);
 /** The minimum number of messages published in a second. */
 const PUBLISHED_PER_SECOND_MIN = 5_000;
 const LATER_MS = 3_600_000;

@@ -1,6 +1,7 @@
-import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { below, type Criterion, fact, none, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { consumeInBulk, publishInBulk } from '../harness/load/bulk.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
@@ -14,10 +15,11 @@ import { delay, eventually, nowMs } from '../harness/waiting.ts';
  * can come in time. Publishes wait, a backlog can be consumed, a node that is killed meanwhile comes back, and
  * everything goes on when the room is there again. Needs root, for the file systems.
  *
- *   npm run long -- taken-disk
+ *   npm run long -- taken-disk [--backlog 20000]
  */
+const { values } = parseArgs({ options: { backlog: { type: 'string', default: '20000' } } });
 const DISK_BYTES = 1024 * 1024 * 1024;
-const BACKLOG = 20_000;
+const BACKLOG = Number(values.backlog);
 const BODY_BYTES = 16 * 1024;
 const FULL_MS = 8_000;
 const GOES_ON_MAX_MS = 10_000;
@@ -68,6 +70,10 @@ async function take(cluster: ServerCluster, points: ReadonlyMap<string, string>)
     () => true,
     () => false,
   );
+  if (!isBack) {
+    const { bavail, bsize } = statfsSync(points.get(second!.name)!);
+    progress(`${readFileSync(cluster.logFile(second!.name), 'utf8').slice(-2_000)}${bavail * bsize} bytes are free`);
+  }
   release();
   if (!isBack) {
     if (!second!.running) cluster.startNode(second!.name);
