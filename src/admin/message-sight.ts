@@ -39,7 +39,7 @@ export class MessageSight {
     const resting = run.push.resting.map(endpoint => ({ ...endpoint, reason: HIDDEN }));
     const reason =
       state === 'starting' ? status.reason : resting[0] && `${resting[0].endpoint} has an open circuit: ${HIDDEN}`;
-    const push = { ...run.push, resting, keptReason: undefined, lastAnswers: undefined };
+    const push = { ...run.push, resting, keptReason: undefined, lastAnswers: undefined, failing: undefined };
     return { ...status, reason, run: { ...run, push } };
   }
 }

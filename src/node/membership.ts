@@ -4,6 +4,7 @@ import { ClusterPast } from '../admin/collect/cluster-past.ts';
 import { clusterQuestions } from '../admin/collect/cluster-questions.ts';
 import { StatusCollector } from '../admin/collect/cluster-status.ts';
 import { EndedLogins } from '../admin/collect/ended-logins.ts';
+import { FailingJobs } from '../admin/collect/failing-jobs.ts';
 import { Holders } from '../admin/collect/holders.ts';
 import type { OwnWork } from '../admin/collect/running-lists.ts';
 import { newStallWatch, type StallWatch } from '../admin/collect/stall-watch.ts';
@@ -84,13 +85,15 @@ export function createMembership(
     clients: service,
     shovels: deps.work.shovels,
     stalled: () => stalls.stalled,
+    repeatedJobs: () => jobs.repeated,
     isShortOfTime: () => loop.isHigh,
     wallMs: () => clock.wallMs(),
     monotonicMs: () => clock.monotonicMs(),
     nextTurn,
   });
   const questions = clusterQuestions(cluster, { clients: service, clock, holders, nextTurn, status, work: deps.work });
-  const stalls = newStallWatch(cluster, { questions, management: deps.management, clock, logger, nextTurn });
+  const jobs = new FailingJobs(cluster, { questions, holders, nextTurn });
+  const stalls = newStallWatch(cluster, jobs, { questions, management: deps.management, clock, logger, nextTurn });
   return {
     cluster,
     questions,

@@ -38,6 +38,7 @@ export async function* dueInShards(node: ClusterNode, deps: DueInShardsDependenc
       const record = topology.queueById(id);
       if (record === undefined) continue;
       const whole = topology.queueById(record.partOf ?? id) ?? record;
+      if (!mayDeliver(leader, id, whole)) continue;
       const work = await dueDeliveries(leader, id, whole, node, deps);
       if (work !== undefined && 'consumers' in work) withoutCredit.push(work);
       else if (work !== undefined) yield work;
@@ -119,6 +120,12 @@ const keepsConsumers = (partition: QueueExplanation): boolean =>
 const hasIdleConsumer = ({ consumers }: QueueExplanation): boolean =>
   consumers.some(({ reason, unacked }) => reason === 'none' && unacked === 0);
 
+function mayDeliver({ machine }: ShardLeaderRole, queue: QueueId, whole: QueueRecord): boolean {
+  if (!machine.hasConsumers(queue) && placesOf(whole).length === 1) return false;
+  const { ready = 0, behind = 0 } = machine.queueCounts(queue) ?? {};
+  return ready > behind;
+}
+
 /** Deliveries are due if a message is ready and a consumer has room for it, here or in another partition of the queue. */
 async function dueDeliveries(
   leader: ShardLeaderRole,
@@ -129,9 +136,6 @@ async function dueDeliveries(
 ): Promise<DueWork | WithoutCredit | undefined> {
   const { machine } = leader;
   const places = placesOf(whole);
-  if (places.length === 1 && !machine.hasConsumers(queue)) return undefined;
-  const { ready = 0, behind = 0 } = machine.queueCounts(queue) ?? {};
-  if (ready === behind) return undefined;
   const here = machine.browser.explain(queue, EXPLAINED_MAX)!;
   const { delivered, got } = machine.queueTraffic(queue)!;
   const done = delivered + got + machine.queueEndings(queue)!.expired;

@@ -1,3 +1,4 @@
+import { failureIn } from '../../broker/operators/problem.ts';
 import type { ScheduleRow } from '../../broker/operators/schedule-row.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
@@ -11,7 +12,7 @@ import type { Management } from '../management.ts';
 import type { ShovelStatus } from '../parameters/shovel-administration.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { hasUnacked, waitsForRoom } from './due-in-shards.ts';
-import type { DueWork } from './due-work.ts';
+import { type DueWork, STALLED_MS } from './due-work.ts';
 
 /** Schedules that are read without a pause. Each takes up to 0.5 ms (R10). */
 const SCHEDULES_PER_TURN = 10;
@@ -61,7 +62,7 @@ export class DueServices {
     return nodeSession?.mayRoute() === true && replicas.metadata.driver.isServing;
   }
 
-  /** A schedule is due from the time of its first run that is neither published nor stored as done. */
+  /** A schedule is due from the time of its first run that is neither published nor stored as done, and from a failed run until one is published. */
   async *#schedules(): AsyncGenerator<DueWork> {
     const { parameters } = this.#node.replicas.metadata.machine;
     const defined = parameters.list().filter(({ component }) => component === SCHEDULE);
@@ -81,6 +82,11 @@ export class DueServices {
       this.#nextRuns.set(key, next);
       if (next === undefined) continue;
       const row = rows.get(keyOf(parameter));
+      if (row?.failingSinceMs !== undefined) {
+        // A skipped run is not repeated, so one attempt is enough.
+        yield { kind: 'schedule', vhost, name, done: row.failingSinceMs, reason: row.trouble, triedMs: STALLED_MS };
+        continue;
+      }
       // Nodes of 0.4.0 do not say which runs they have skipped.
       const skippedMs = next.skipsMissed && row !== undefined ? (row.throughMs ?? nowMs) : 0;
       const storedMs = progressOf(parameters, vhost, progressIn(agreement));
@@ -97,13 +103,15 @@ export class DueServices {
   /** A shovel is due unless it is connected and has nothing to transfer. This includes webhooks and database outboxes. */
   async *#shovels(management: Services): AsyncGenerator<DueWork> {
     const idle: [DueWork, QueueRecord][] = [];
+    const failing: ShovelStatus[] = [];
     for (const shovel of await management.shovels.list()) {
       const { vhost, name, state, reason, definition, run } = shovel;
       if (state === 'paused' || state === 'terminated') continue;
       const { push, outbox, table, pending = 0 } = run ?? {};
       // An open circuit and rows that wait are problems of their own.
       if ((state !== 'starting' && (push?.restingCount ?? 0) > 0) || outbox?.oldestMs !== undefined) continue;
-      // A call that fails is a step, after which its message has a retry delay.
+      if (state !== 'starting' && push?.failing !== undefined) failing.push(shovel);
+      // A call that fails is no standstill: see `#failingWebhooks`.
       const done = run && run.forwarded + (push?.failedCalls ?? 0);
       const work = { kind: 'shovel', vhost, name, done, reason: run ? reason : UNREPORTED } as const;
       if (state !== 'running') yield work;
@@ -117,6 +125,26 @@ export class DueServices {
     const rowOf = await management.queueRows(idle.map(([, source]) => source));
     for (const [work, source] of idle) {
       if ((rowOf(source).counts?.ready ?? 0) > 0 && (await this.#hasMessagesFor(source))) yield work;
+    }
+    yield* this.#failingWebhooks(management, failing);
+  }
+
+  /** A webhook whose last call has failed is due while its queue has messages, and for a minute after it has given one up. */
+  async *#failingWebhooks(management: Services, webhooks: readonly ShovelStatus[]): AsyncGenerator<DueWork> {
+    const { topology } = this.#node.replicas.metadata.machine;
+    const found = webhooks.flatMap(({ vhost, name, run }) => {
+      const { queueVhost = vhost, queue = '', failing } = run!.push!;
+      const source = topology.queue(queueVhost, queue);
+      return source === undefined ? [] : [{ vhost, name, source, done: run!.forwarded, ...failing! }];
+    });
+    const rowOf = await management.queueRows(found.map(({ source }) => source));
+    for (const { source, reason, hasGivenUp, ...work } of found) {
+      const { counts } = rowOf(source);
+      if (counts === undefined || counts.pausedSinceMs !== undefined || counts.circuitOpenSinceMs !== undefined)
+        continue;
+      if (counts.ready + counts.unacked + counts.resting === 0 && !hasGivenUp) continue;
+      const failure = failureIn({ vhost: source.vhost, queues: [source.name] }, 'last', reason);
+      yield { ...work, kind: 'shovel', id: 'calls', reason: 'every call has failed', ...failure };
     }
   }
 

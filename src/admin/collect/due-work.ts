@@ -1,7 +1,15 @@
 import { commandIn, type Problem, STALLED, timeText } from '../../broker/operators/problem.ts';
 
+export const ROUND_MS = 10_000;
+export const STALLED_MS = 60_000;
+/** Failures are sampled in rounds, so those of a minute can seem to span a round less. */
+export const TRIED_MS = STALLED_MS - ROUND_MS;
+
+/** The maximum number of stalled pieces of work of each kind that a node reports. */
+export const REPORTED_MAX = 20;
+
 /** Work that must go on now. Work that waits on purpose is not due. */
-export interface DueWork {
+export interface DueWork extends Pick<Problem, 'failure'> {
   readonly kind: keyof typeof KINDS;
   readonly vhost: string;
   readonly name: string;
@@ -13,10 +21,16 @@ export interface DueWork {
   readonly reason?: string | undefined;
   /** The time that one step may take, if it can be more than a minute. */
   readonly stepMs?: number | undefined;
+  /**
+   * For work whose attempts fail, where `done` counts only successes: the time from its first attempt to its last failure. So a wait for a
+   * retry adds nothing. 0: one invalid message may be the cause.
+   */
+  readonly triedMs?: number | undefined;
 }
 
 /** Due work that has made no progress for a minute. */
-export interface StalledWork extends Pick<DueWork, 'kind' | 'vhost' | 'name' | 'reason'> {
+export interface StalledWork extends Pick<DueWork, 'kind' | 'vhost' | 'name' | 'reason' | 'failure'> {
+  readonly isFailing?: boolean;
   /** In milliseconds since 1970. */
   readonly sinceMs: number;
 }
@@ -29,6 +43,8 @@ interface Kind {
   readonly about: About['kind'];
   /** The command that shows more. */
   readonly command: (vhost: string, name: string) => string;
+  /** The next step if the attempts fail. */
+  readonly remedy?: string;
 }
 
 const ofQueue = (subject: string): Kind => ({
@@ -43,16 +59,27 @@ const listed = (subject: string, about: About['kind'], list: string): Kind => ({
   command: vhost => commandIn(vhost, list),
 });
 
-/** `due-in-shards.ts` and `due-services.ts` say when each kind is due. The names are part of the report between nodes. */
+/** `due-in-shards.ts`, `failing-jobs.ts` and `due-services.ts` say when each kind is due. The names are part of the report between nodes. */
 const KINDS = {
   deliveries: ofQueue('delivery from queue'),
+  jobs: {
+    ...ofQueue('the processing of queue'),
+    remedy: 'repair its consumers or the services that they need; if a job is invalid, set a delivery limit',
+  },
   letters: ofQueue('dead-lettering from queue'),
   delays: ofQueue('the release of delayed or expired messages in queue'),
   move: ofQueue('the move of queue'),
   partitions: ofQueue('the change of the partitions of queue'),
   exchange: listed('the release of delayed messages of exchange', 'exchange', 'exchanges list'),
-  schedule: listed('schedule', 'schedule', 'schedules list'),
-  shovel: listed('shovel', 'shovel', 'shovels list'),
+  schedule: {
+    ...listed('schedule', 'schedule', 'schedules list'),
+    remedy:
+      'create its queue or binding, or make room in the queue; this report ends with the next run that is published',
+  },
+  shovel: {
+    ...listed('shovel', 'shovel', 'shovels list'),
+    remedy: 'check the endpoint, and the address and credentials in the shovel',
+  },
   link: listed('the federation link of', 'link', 'federation list'),
   task: listed('bulk operation', 'task', 'tasks list'),
 } satisfies Record<string, Kind>;
@@ -70,12 +97,14 @@ export const oncePerWork = (found: readonly StalledWork[]): StalledWork[] =>
   );
 
 export function stalledProblem(work: StalledWork): Problem {
-  const { kind, vhost, name, sinceMs, reason } = work;
-  const { subject, command } = KINDS[kind];
+  const { kind, vhost, name, sinceMs, reason, failure, isFailing } = work;
+  const { subject, command, remedy }: Kind = KINDS[kind];
+  const next = (isFailing && remedy) || 'remove the cause, or else restart the node that does the work';
   return {
     level: 'error',
     text: `${subject} ${name} has made no progress since ${timeText(sinceMs)}${reason === undefined ? '' : `: ${reason}`}`,
-    next: 'remove the cause, or else restart the node that does the work (see docs/operate/troubleshooting.md); this command shows more',
+    ...(failure && { failure }),
+    next: `${next} (see docs/operate/troubleshooting.md); this command shows more`,
     command: command(vhost, name),
     about: aboutOf(work),
     kind: STALLED,

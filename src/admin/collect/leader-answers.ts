@@ -15,6 +15,7 @@ import { AFTER_ALL } from './ask-partitions.ts';
 import { deadLetterPage } from './dead-letter-pages.ts';
 import { MessageGroupCounter, type MessageGroupCounterDependencies } from './message-group-counter.ts';
 import { MessageReader, streamOffsets } from './message-reader.ts';
+import { mostFailures } from './repeated-jobs.ts';
 import { jobStatePage, resultPage } from './result-pages.ts';
 
 /** The maximum number of consumers with the reason why they get nothing. */
@@ -50,8 +51,10 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
     },
     'stream-places': ({ machine }, { queue, timesMs }) => streamOffsets(machine, queue, timesMs),
     'stream-page': (leader, request) => messages.streamPage(leader, request),
-    explanation: ({ machine }, { queue }) =>
-      machine.browser.explain(queue, EXPLAINED_MAX) ?? { waiting: [], consumers: [] },
+    explanation: ({ machine }, { queue }) => ({
+      ...(machine.browser.explain(queue, EXPLAINED_MAX) ?? { waiting: [], consumers: [] }),
+      failures: mostFailures(machine, queue),
+    }),
     letters: deadLetterPage,
     'left-letters': leftDeadLetters,
     'drop-left-letters': dropLeftDeadLetters,

@@ -27,6 +27,7 @@ import { losingExchanges, losingProblem, togetherLost } from './losing-exchanges
 import { outboxProblem, outboxProblems } from './outbox-problems.ts';
 import { heldQueuesOf, immovableQueuesOf, shutQueuesOf } from './queue-places.ts';
 import { leftDeadLettersOf, stuckQueuesOf, togetherLeft } from './queue-problems.ts';
+import { type RepeatedJob, repeatedJobProblem } from './repeated-jobs.ts';
 import { retryDroppingQueuesOf } from './retry-dropping-queues.ts';
 import { unroutableProblem, unroutableShovels } from './unroutable-shovels.ts';
 import { describeWebhookProblem, webhookProblems } from './webhook-problems.ts';
@@ -60,6 +61,7 @@ export interface ProblemSources {
     | undefined;
   readonly shovels: () => readonly ShovelRow[];
   readonly stalled: () => readonly StalledWork[];
+  readonly repeatedJobs: () => readonly RepeatedJob[];
   readonly wallMs: () => number;
   /** Whether this node has worked nearly all the time for the last minute or longer. */
   readonly isShortOfTime: () => boolean;
@@ -179,6 +181,11 @@ const PROBLEMS = {
     tell: unroutableProblem,
   }),
   stalled: problemKind({ find: (_, __, { stalled }) => stalled(), join: oncePerWork, tell: stalledProblem }),
+  repeatedJobs: problemKind({
+    find: (_, __, { repeatedJobs }) => repeatedJobs(),
+    join: oncePerQueue,
+    tell: repeatedJobProblem,
+  }),
   heldQueues: problemKind({
     find: heldQueuesOf,
     join: oncePerQueue,

@@ -6,11 +6,22 @@ import type { Logger } from '../../lib/logger.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { type DueInShardsDependencies, dueInShards } from './due-in-shards.ts';
 import { DueServices, type DueServicesDependencies } from './due-services.ts';
-import { aboutOf, type DueWork, type StalledWork, stalledProblem } from './due-work.ts';
+import {
+  aboutOf,
+  type DueWork,
+  REPORTED_MAX,
+  ROUND_MS,
+  STALLED_MS,
+  type StalledWork,
+  stalledProblem,
+  TRIED_MS,
+} from './due-work.ts';
+import type { FailingJobs } from './failing-jobs.ts';
 
 /**
  * Work can stop for causes that nobody has foreseen, and then it does not say so. So one rule reports the symptom: work
- * that is due, and whose counter has not changed for a minute.
+ * that is due, and whose counter has not changed for a minute. Only a success is progress: work whose attempts fail is
+ * reported when it has also been tried for that minute.
  *
  * In each round, the sources list the work that is due. They take it from the replicated state, so work that no node
  * does is due, too. Work that is missing in a round is forgotten.
@@ -18,12 +29,6 @@ import { aboutOf, type DueWork, type StalledWork, stalledProblem } from './due-w
  * The minute is counted in rounds, so a node that was suspended itself reports nothing when it continues. A round does
  * not count while a known problem explains the standstill.
  */
-
-const ROUND_MS = 10_000;
-const STALLED_MS = 60_000;
-
-/** The maximum number of stalled pieces of work of each kind that a node reports. */
-const REPORTED_MAX = 20;
 
 export interface StallWatchDependencies {
   readonly sources: readonly (() => AsyncIterable<DueWork>)[];
@@ -35,12 +40,13 @@ export interface StallWatchDependencies {
 /** Returns the watch of a node over the queues that it leads, and over the services of the cluster. */
 export function newStallWatch(
   node: ClusterNode,
+  jobs: FailingJobs,
   deps: DueInShardsDependencies &
     DueServicesDependencies &
     Pick<StallWatchDependencies, 'clock' | 'logger'> & { readonly questions: Pick<ClusterQuestions, 'state'> },
 ): StallWatch {
   const services = new DueServices(node, deps);
-  const sources = [() => dueInShards(node, deps), () => services.list()];
+  const sources = [() => dueInShards(node, deps), () => jobs.list(), () => services.list()];
   return new StallWatch({ ...deps, sources, state: () => deps.questions.state() });
 }
 
@@ -94,11 +100,12 @@ export class StallWatch {
           watched.set(key, { work, done, sinceMs: clock.wallMs(), stillMs: 0 });
           continue;
         }
-        state ??= await this.#deps.state();
-        const counts = !isExplained(work, state);
+        const isTried = (work.triedMs ?? TRIED_MS) >= TRIED_MS;
+        if (isTried) state ??= await this.#deps.state();
+        const counts = !isTried || !isExplained(work, state!);
         const now = { ...before, work, done, stillMs: before.stillMs + (counts ? ROUND_MS : 0) };
         watched.set(key, now);
-        if (counts && now.stillMs >= Math.max(STALLED_MS, work.stepMs ?? 0)) this.#report(stalled, key, now);
+        if (isTried && counts && now.stillMs >= Math.max(STALLED_MS, work.stepMs ?? 0)) this.#report(stalled, key, now);
       }
     }
     this.#watched = watched;
@@ -109,10 +116,10 @@ export class StallWatch {
   #report(
     stalled: Map<string, StalledWork>,
     key: string,
-    { work: { kind, vhost, name, reason }, sinceMs }: Watched,
+    { work: { kind, vhost, name, reason, failure, triedMs }, sinceMs }: Watched,
   ): void {
     if ([...stalled.values()].filter(other => other.kind === kind).length === REPORTED_MAX) return;
-    const work = { kind, vhost, name, reason, sinceMs };
+    const work = { kind, vhost, name, reason, sinceMs, ...(failure && { failure }), isFailing: triedMs !== undefined };
     stalled.set(key, work);
     if (!this.#stalled.has(key)) this.#deps.logger.error({ vhost }, stalledProblem(work).text);
   }

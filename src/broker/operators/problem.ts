@@ -60,6 +60,9 @@ export const FAILING_CLIENT = 'failing-client';
 /** The kind of problem with work that is due and makes no progress. The metric `warren_stalled_work` counts it. */
 export const STALLED = 'stalled';
 
+/** This number of different failed jobs shows that the cause is not one invalid job. */
+export const SEVERAL = 3;
+
 /** A problem as nodes report it. */
 export interface FoundProblem extends Problem {
   /** The problem to show instead if the queue contains dead letters of other queues. */

@@ -29,11 +29,23 @@ export interface LastAnswer {
   readonly text: string;
 }
 
+/** The calls to HTTP endpoints since the last one that succeeded. */
+export interface FailingCalls {
+  /** The time from the first call to the last failure. 0: one invalid message may be the cause. */
+  readonly triedMs: number;
+  /** The last answer, or why there was none. */
+  readonly reason: string;
+  /** Whether a message was dead-lettered within the last minute. */
+  readonly hasGivenUp: boolean;
+}
+
 /** The calls of a shovel whose destination is an HTTP endpoint. */
 export interface WebhookCounts {
   readonly callsPerSecond: number;
   /** The number of calls without 2xx since this node runs the shovel. */
   readonly failedCalls: number;
+  /** Undefined unless the last call has failed. Missing in 0.5.0. */
+  readonly failing?: FailingCalls | undefined;
   /** The endpoints that have backed off longest, and the number of all that back off. */
   readonly resting: readonly EndpointInBackoff[];
   readonly restingCount: number;

@@ -35,6 +35,12 @@ const SECRET_PATH_LENGTH = 8;
 const [TOO_MANY, UNAVAILABLE, GONE] = [429, 503, 410];
 const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [1_000, 86_400_000];
 
+/** The statuses with which an endpoint refuses one message, and may accept others (RFC 9110, 15.5). */
+const OF_MESSAGE: ReadonlySet<number> = new Set([400, 409, GONE, 413, 415, 422]);
+
+export const blamesMessage = (answer: EndpointAnswer | NoAnswer): boolean =>
+  'status' in answer && OF_MESSAGE.has(answer.status);
+
 /** Only 2xx acknowledges a message. The reason leaves out `path`, which may be a secret, and which many servers repeat in their errors. */
 export function verdictOf(answer: EndpointAnswer | NoAnswer, path: string, nowMs: number): Verdict {
   if ('fault' in answer) return { how: 'fail', reason: answer.fault, down: answer.stage === 'call' ? 'url' : 'host' };

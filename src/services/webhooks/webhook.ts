@@ -22,11 +22,12 @@ import type { Opened, TakenMessage } from '../pump/ends.ts';
 import { Line } from '../pump/line.ts';
 import type { PumpState } from '../pump/pump-options.ts';
 import { type ShovelDependencies, type ShovelProgress, STOP_WAIT_MS } from '../pump/work.ts';
-import { type EndpointAnswer, type NoAnswer, verdictOf } from './answers.ts';
+import { blamesMessage, type EndpointAnswer, type NoAnswer, verdictOf } from './answers.ts';
 import { callHeaders, customerKeyIn, textOf } from './call-headers.ts';
 import { BYTES_MAX, type Callable, CallSlots } from './call-slots.ts';
 import { Deferrals, RETRY_MS_MAX, retryDelayMs } from './delays.ts';
 import { type Endpoint, type EndpointCall, Endpoints } from './endpoints.ts';
+import { FailedCalls } from './failed-calls.ts';
 import { HttpCaller, type HttpCallerDependencies } from './http-caller.ts';
 import { LastAnswers } from './last-answers.ts';
 
@@ -89,6 +90,7 @@ export class Webhook {
   readonly #deferrals = new Deferrals();
   readonly #rate = new CallRate();
   readonly #answers = new LastAnswers();
+  readonly #failing = new FailedCalls();
   readonly #line: Line<Source>;
   /** Why no address of the definition may be called. */
   readonly #refusal: string | undefined;
@@ -163,6 +165,7 @@ export class Webhook {
       push: {
         callsPerSecond: this.#rate.at(nowMs),
         failedCalls: this.#failedCalls,
+        failing: this.#failing.at(nowMs),
         resting,
         restingCount: all.length,
         lastAnswers: this.#answers.all(),
@@ -343,6 +346,7 @@ export class Webhook {
     const properties = { ...decodeProperties(encoded), ...this.#definition.destination.properties };
     const address = this.#addressFor(properties.headers, nowMs);
     if (typeof address === 'string') {
+      this.#failing.failed({ message: taken.place ?? '', reason: address, beganMs: nowMs, isOfEndpoint: false }, nowMs);
       this.#giveUp(taken, address);
       return;
     }
@@ -419,7 +423,7 @@ export class Webhook {
     const call = this.#endpoints.begin(endpoint, job.place ?? id, nowMs);
     this.#rate.add(nowMs);
     this.#calls++;
-    this.#end(job, call, await this.#caller.call({ address, headers, body }));
+    this.#end(job, call, nowMs, await this.#caller.call({ address, headers, body }));
     this.#calls--;
     this.#slots?.ended(job, clock.monotonicMs());
     this.#reconcile();
@@ -435,7 +439,7 @@ export class Webhook {
 
   // ---- From an answer to the queue ----
 
-  #end(job: Job, call: EndpointCall, answer: EndpointAnswer | NoAnswer): void {
+  #end(job: Job, call: EndpointCall, beganMs: number, answer: EndpointAnswer | NoAnswer): void {
     const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     const wallMs = clock.wallMs();
@@ -452,11 +456,15 @@ export class Webhook {
     const counts = this.#endpoints.end(call, verdict, nowMs);
     if (verdict.how === 'settle') {
       this.#forwarded++;
+      this.#failing.succeeded();
       this.#countDown();
       this.#settle(job, 'settle');
       return;
     }
     this.#failedCalls++;
+    // If other messages have passed since this one first failed, it may be the cause.
+    const isOfEndpoint = !isShared && !blamesMessage(answer) && (job.failures === 0 || this.#forwarded === 0);
+    this.#failing.failed({ message: call.message, reason: verdict.reason, beganMs, isOfEndpoint }, nowMs);
     // The credit must end before the message returns.
     this.#reconcile();
     const askedMs = verdict.how === 'later' ? (verdict.pauseMs ?? 0) : 0;
@@ -493,6 +501,7 @@ export class Webhook {
       return;
     }
     this.#countDown();
+    this.#failing.gaveUp(this.#deps.clock.monotonicMs());
     this.#settle(taken, how, { reason: failureReason(reason) });
   }
 

@@ -304,8 +304,8 @@ export class ShellCluster {
     for (const a of this.names) for (const b of this.names) if (a < b) this.network.heal(a, b);
   }
 
-  client(name: string): Promise<ShellClient> {
-    return this.world.answer(`a client connects to ${name}`, ShellClient.connect(this, this.node(name)));
+  client(name: string, clientName?: string): Promise<ShellClient> {
+    return this.world.answer(`a client connects to ${name}`, ShellClient.connect(this, this.node(name), clientName));
   }
 
   idOf(name: string): NodeId {
@@ -359,21 +359,24 @@ export class ShellClient implements SessionListener {
     this.gateway = node.cluster!.nodeSession!;
   }
 
-  static async connect(cluster: ShellCluster, node: ShellNode): Promise<ShellClient> {
+  static async connect(cluster: ShellCluster, node: ShellNode, clientName?: string): Promise<ShellClient> {
     const client = new ShellClient(cluster, node);
-    const connection = await node.connect({
-      held: () => {
-        client.isHeld = true;
+    const connection = await node.connect(
+      {
+        held: () => {
+          client.isHeld = true;
+        },
+        resumed: () => {
+          client.isHeld = false;
+          client.onResumed();
+        },
+        closed: reason => {
+          client.closedReason = reason;
+          void client.connection.close();
+        },
       },
-      resumed: () => {
-        client.isHeld = false;
-        client.onResumed();
-      },
-      closed: reason => {
-        client.closedReason = reason;
-        void client.connection.close();
-      },
-    });
+      clientName,
+    );
     if (connection === undefined) throw new Error(`${node.name} refuses clients`);
     client.connection = connection;
     client.session = connection.openSession(client);

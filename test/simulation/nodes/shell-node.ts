@@ -178,12 +178,15 @@ export class ShellNode {
   }
 
   /** `closed` is called when the node gives the client up. */
-  async connect(listener: {
-    held?: () => void;
-    resumed?: () => void;
-    closed: (reason: string) => void;
-  }): Promise<BrokerConnection | undefined> {
-    const request = { vhost: '/', protocol: 'shell', peerAddress: '', clientName: undefined };
+  async connect(
+    listener: {
+      held?: () => void;
+      resumed?: () => void;
+      closed: (reason: string) => void;
+    },
+    clientName?: string,
+  ): Promise<BrokerConnection | undefined> {
+    const request = { vhost: '/', protocol: 'shell', peerAddress: '', clientName };
     const { held = () => {}, resumed = () => {}, closed } = listener;
     const connected = await logInAndConnect(this.broker, { user: 'guest', proof: 'guest' }, request, {
       held,

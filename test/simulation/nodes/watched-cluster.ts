@@ -1,5 +1,6 @@
 import { clusterQuestions } from '../../../src/admin/collect/cluster-questions.ts';
 import { StatusCollector } from '../../../src/admin/collect/cluster-status.ts';
+import { FailingJobs } from '../../../src/admin/collect/failing-jobs.ts';
 import { Holders } from '../../../src/admin/collect/holders.ts';
 import { newStallWatch } from '../../../src/admin/collect/stall-watch.ts';
 import { Management, type ManagementDependencies } from '../../../src/admin/management.ts';
@@ -90,6 +91,7 @@ function equip({ world }: ShellCluster, node: ShellNode, reported: Rows, logged:
     samples: () => ({}) as never,
     shovels: work.shovels,
     stalled: () => stalls.stalled,
+    repeatedJobs: () => jobs.repeated,
     isShortOfTime: () => false,
     wallMs: () => clock.wallMs(),
     monotonicMs: () => clock.monotonicMs(),
@@ -108,7 +110,8 @@ function equip({ world }: ShellCluster, node: ShellNode, reported: Rows, logged:
   };
   const management = new Management(used as ManagementDependencies);
   const logger = { ...SILENT, error: (_: object, text: string) => void logged.push(text) };
-  const stalls = newStallWatch(cluster, { questions, nextTurn, clock, logger, management: () => management });
+  const jobs = new FailingJobs(cluster, { questions, holders, nextTurn });
+  const stalls = newStallWatch(cluster, jobs, { questions, nextTurn, clock, logger, management: () => management });
   stalls.start();
   return { cluster, management, status, schedules, shovels, tasks };
 }

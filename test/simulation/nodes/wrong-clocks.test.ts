@@ -10,7 +10,7 @@ async function problemsAt(cluster: ShellCluster, names: readonly string[]): Prom
   const reports = names.map(name => {
     const { cluster: node, clock } = cluster.node(name);
     const sources = { clients: () => undefined, shovels: () => [], stalled: () => [], isShortOfTime: () => false };
-    return findProblems(node!, { ...sources, wallMs: () => clock.wallMs() }, async () => {});
+    return findProblems(node!, { ...sources, repeatedJobs: () => [], wallMs: () => clock.wallMs() }, async () => {});
   });
   const problems = await problemsIn(await Promise.all(reports), { of: async () => () => undefined });
   return problems.filter(({ kind }) => kind === 'wrong-clock').map(({ text }) => text);

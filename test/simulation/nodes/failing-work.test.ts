@@ -1,0 +1,256 @@
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { text as bodyOf } from 'node:stream/consumers';
+import { setImmediate } from 'node:timers/promises';
+import { expect, it, onTestFinished } from 'vitest';
+import { STALLED } from '../../../src/broker/operators/problem.ts';
+import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
+import { encodeProperties } from '../../../src/message/properties.ts';
+import { int, text } from '../../harness/broker/metadata.ts';
+import { policySet } from '../../harness/broker/policy-commands.ts';
+import type { ShellClient } from './shell-cluster.ts';
+import { MINUTE_MS, NO_PROGRESS, Scene } from './watched-scene.ts';
+
+const DEAD_LETTERS = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('sink') };
+/** The retries of the manual. */
+const RETRIES = {
+  ...DEAD_LETTERS,
+  'x-delayed-retry-min': int(5_000),
+  'x-delayed-retry-multiplier': int(2),
+  'x-delivery-limit': int(4),
+};
+const LONG_DELAY = { 'x-delayed-retry-min': int(10 * MINUTE_MS) };
+const FULL = { 'x-max-length': int(0), 'x-overflow': text('reject-publish') };
+/** The watch notices a change within this time. */
+const NOTICED_MS = 21_000;
+
+type End = 'settle' | 'return' | 'discard';
+const failsFirst = (body: string): End => (body === '0' ? 'return' : 'settle');
+
+/** Starts a consumer that needs this time for each job. */
+async function work(scene: Scene, queue: string, endOf: (body: string) => End, window = 1, ms = 2_000) {
+  const worker = await scene.worker(queue, 'keep', window);
+  worker.onDelivery = ({ handle, number, body }) =>
+    void worker.node.clock.after(ms, () => {
+      const how = endOf(body);
+      worker.session.settle(handle, number, number, how, how === 'settle' ? undefined : { reason: 'no IBAN' });
+    });
+}
+
+/** The texts of the problems of this kind, with their reasons and without their times. */
+async function reports({ client, watched }: Scene, kind = STALLED): Promise<string[]> {
+  const { problems } = await client.answer('the status', watched.nodes[0]!.status.collect());
+  const found = problems.filter(problem => problem.kind === kind);
+  return found.map(({ text, failure }) => `${text.replace(/ since [\dT:-]+Z/, '')}${failure?.text ?? ''}`).sort();
+}
+
+const ofQueue = (name: string, reason = 'no IBAN'): string =>
+  `the processing of queue ${name} ${NO_PROGRESS}: every attempt has failed; last reason: ${reason}`;
+
+it('reports queues whose jobs only fail, until one succeeds or the work is gone, paused or deleted', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  const queues = {
+    requeued: {},
+    paused: {},
+    purged: {},
+    deleted: {},
+    parts: { 'x-parts': int(3) },
+    group: { 'x-group-header': text('customer'), 'x-delayed-retry-min': int(1_000) },
+    retried: RETRIES,
+    rejected: DEAD_LETTERS,
+    crashing: {},
+  };
+  let isRepaired = false;
+  await scene.queue('sink');
+  for (const [name, settings] of Object.entries(queues)) await scene.queue(name, settings);
+  await work(scene, 'requeued', body => (isRepaired ? 'settle' : failsFirst(body)));
+  await work(scene, 'parts', () => (isRepaired ? 'settle' : 'return'));
+  await work(scene, 'rejected', () => (isRepaired ? 'settle' : 'discard'), 1, 8_000);
+  await work(scene, 'retried', () => 'return', 20, 10);
+  for (const name of ['paused', 'purged', 'deleted', 'group']) await work(scene, name, failsFirst);
+  for (const name of Object.keys(queues)) await scene.publish(name, 20, { customer: text('one') });
+  const crash = async (times: number): Promise<void> => {
+    for (let i = 0; i < times; i++) {
+      const worker = await scene.worker('crashing', 'keep', 1);
+      await shell.world.run(1_000);
+      await client.answer('the crash', worker.connection.close('failed'));
+      await shell.world.run(10_000);
+    }
+  };
+
+  await crash(5);
+  expect(await reports(scene)).toEqual([]);
+  await crash(5);
+  const expected = Object.keys(queues).map(name =>
+    ofQueue(name, name === 'crashing' ? 'consumer disconnected' : undefined),
+  );
+  expect(await reports(scene)).toEqual(expected.sort());
+  expect(watched.logged.join()).not.toContain('IBAN');
+  const [waiting] = await client.answer('the reasons', watched.management.explainQueue(scene.recordOf('requeued')));
+  expect(waiting!.text).toMatch(/a message has failed \d\d times, and is delivered again before them/);
+
+  isRepaired = true;
+  await scene.worker('crashing');
+  await scene.done(watched.management.orderQueue('/', 'paused', order('pause', true)));
+  for (const name of ['purged', 'group']) await scene.done(client.session.purgeQueue(name));
+  await scene.done(client.session.deleteQueue({ name: 'deleted', ifUnused: false, ifEmpty: false }));
+  await shell.world.run(NOTICED_MS);
+  expect((await reports(scene)).filter(report => report !== ofQueue('retried'))).toEqual([]);
+  // Its last job was dead-lettered a minute ago.
+  await shell.world.run(NOTICED_MS);
+  expect(await reports(scene)).toEqual([]);
+});
+
+it('reports no single invalid job, no retry delay, no open circuit and no deployment', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  const breaker = { 'x-circuit-breaker': int(5) };
+  const queues = { some: {}, quiet: RETRIES, later: LONG_DELAY, breaker, deployed: {}, slow: DEAD_LETTERS };
+  await scene.queue('sink');
+  for (const [name, settings] of Object.entries(queues)) await scene.queue(name, settings);
+  await work(scene, 'some', failsFirst, 10);
+  for (const name of ['quiet', 'later', 'breaker']) await work(scene, name, () => 'return', 10, 10);
+  const slow = await scene.worker('slow', 'keep', 1);
+  slow.onDelivery = received => received.body === '0' && slow.settle(received, 'discard');
+  for (const name of Object.keys(queues)) await scene.publish(name, name === 'quiet' ? 1 : 20);
+  let worker: ShellClient | undefined;
+  for (let i = 0; i < 7; i++) {
+    if (worker !== undefined) await client.answer('the restart', worker.connection.close('dismissed'));
+    worker = await scene.worker('deployed', 'keep');
+    await shell.world.run(20_000);
+  }
+  expect(watched.logged).toEqual([]);
+  expect(await watched.problems('resting')).toEqual([expect.stringContaining('the circuit of queue breaker is open')]);
+});
+
+it('warns of a job that has failed 100 times, with a command that keeps it', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  await scene.queue('a+b');
+  await work(scene, 'a+b', failsFirst, 10, 100);
+  client.publish('a+b', '0', '', { properties: encodeProperties({ messageId: 'invoice-7' }) });
+  await shell.world.run(9_000);
+  expect(await reports(scene, 'repeated-job')).toEqual([]);
+  await shell.world.run(12_000);
+  expect(await reports(scene, 'repeated-job')).toEqual([
+    expect.stringMatching(/^a job in queue a\+b has failed 1\d\d times; its id is invoice-7; last reason: no IBAN$/),
+  ]);
+
+  const { problems } = await client.answer('the status', watched.nodes[0]!.status.collect());
+  const { command } = problems.find(({ kind }) => kind === 'repeated-job')!;
+  const [, pattern, definition] = /^warren policies set .* limit-a\+b '(.*)' '(.*)'$/.exec(command!)!;
+  await scene.queue('a+b.failed');
+  await scene.done(client.gateway.changeParameter(policySet('limit', JSON.parse(definition!), { pattern: pattern! })));
+  await shell.world.run(NOTICED_MS);
+  expect(await reports(scene, 'repeated-job')).toEqual([]);
+  expect(await client.count('a+b.failed')).toBe(1);
+});
+
+it('reports webhooks whose calls only fail, but not one invalid message', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  const answers: Record<string, (body: string) => number> = {
+    expired: () => 401,
+    down: () => 503,
+    refusing: () => 400,
+    paused: () => 401,
+    purged: () => 401,
+    invalid: () => 400,
+    some: body => (body === '0' ? 500 : 200),
+    later: () => 401,
+    open: () => 503,
+  };
+  const server = createServer(async (request, response) => {
+    response.writeHead(answers[request.url!.slice(1)]!(await bodyOf(request))).end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  const hooks = () => watched.nodes.flatMap(({ shovels }) => shovels.works());
+  onTestFinished(() => {
+    for (const hook of hooks()) hook.abandon();
+    server.close();
+  });
+  /** Calls take no simulated time. */
+  const pass = async (ms: number): Promise<void> => {
+    for (let left = ms; left > 0; left -= 250) {
+      await shell.world.run(250);
+      while (hooks().some(({ row }) => row.pending > 0)) await setImmediate();
+    }
+  };
+  await scene.queue('sink');
+  for (const name of Object.keys(answers)) {
+    const uri = `http://127.0.0.1:${(server.address() as AddressInfo).port}/${name}`;
+    const settings = { invalid: RETRIES, later: LONG_DELAY }[name];
+    await scene.shovel(name, { 'dest-uri': uri, 'src-predeclared': true }, settings);
+  }
+  for (const name of Object.keys(answers)) await scene.publish(name, name === 'down' || name === 'invalid' ? 1 : 6);
+
+  await pass(55_000);
+  expect(await reports(scene)).toEqual([]);
+  await pass(45_000);
+  const ofHook = (name: string, reason = '401 Unauthorized'): string =>
+    `shovel ${name} ${NO_PROGRESS}: every call has failed; last reason: ${reason}`;
+  const stays = [ofHook('down', '503 Service Unavailable'), ofHook('refusing', '400 Bad Request')];
+  expect(await reports(scene)).toEqual([...stays, ...['expired', 'paused', 'purged'].map(name => ofHook(name))].sort());
+  expect(watched.logged).toHaveLength(5);
+
+  answers.expired = () => 200;
+  await scene.publish('expired', 1);
+  await scene.done(watched.management.shovels.pause({ vhost: '/', name: 'paused' }));
+  await scene.done(client.session.purgeQueue('purged'));
+  await pass(NOTICED_MS);
+  expect(await reports(scene)).toEqual(stays);
+});
+
+it('reports schedules whose runs are skipped, until one is published or the schedule ends', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  const { schedules } = watched.management;
+  await scene.queue('gone');
+  await scene.queue('full', FULL);
+  for (const name of ['billing', 'paused', 'deleted']) await scene.schedule(name, { every: '10s', key: 'gone' });
+  await scene.schedule('refused', { every: '30s', key: 'full' });
+  await scene.done(client.session.deleteQueue({ name: 'gone', ifUnused: false, ifEmpty: false }));
+  await shell.world.run(MINUTE_MS);
+  expect(await reports(scene)).toEqual([]);
+  await shell.world.run(50_000);
+  const refused = `schedule refused ${NO_PROGRESS}: a queue is full, or has no majority`;
+  const skipped = (name: string): string => `schedule ${name} ${NO_PROGRESS}: no queue takes the message`;
+  expect(await reports(scene)).toEqual([...['billing', 'deleted', 'paused'].map(skipped), refused]);
+
+  await scene.done(schedules.pause({ vhost: '/', name: 'paused' }));
+  await scene.done(schedules.delete({ vhost: '/', name: 'deleted' }));
+  await shell.world.run(NOTICED_MS);
+  expect(await reports(scene)).toEqual([skipped('billing'), refused]);
+  await scene.queue('gone');
+  await scene.schedule('refused', { every: '1h', key: 'full' });
+  await shell.world.run(NOTICED_MS);
+  expect(await reports(scene)).toEqual([]);
+});
+
+it('ends the attempts and the report of a shovel whose messages are refused when it is paused or deleted', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  const { shovels } = watched.management;
+  await scene.queue('sink');
+  await scene.publish('sink', 1);
+  const limit = policySet('full', { 'max-length': 1, overflow: 'reject-publish' }, { pattern: '^sink$' });
+  await scene.done(client.gateway.changeParameter(limit));
+  await shell.world.run(2_000);
+  for (const name of ['paused', 'deleted']) {
+    await scene.shovel(name, { 'dest-predeclared': true });
+    await scene.publish(name, 3);
+  }
+  await shell.world.run(90_000);
+  const subjects = ['shovel deleted', 'shovel paused'];
+  expect(await reports(scene)).toEqual(subjects.map(one => expect.stringMatching(`^${one} ${NO_PROGRESS}: .*full`)));
+
+  await scene.done(shovels.pause({ vhost: '/', name: 'paused' }));
+  await scene.done(shovels.delete({ vhost: '/', name: 'deleted' }));
+  await shell.world.run(2_000);
+  await scene.done(client.session.purgeQueue('sink'));
+  await shell.world.run(40_000);
+  expect(await reports(scene)).toEqual([]);
+  expect(await client.count('sink')).toBe(0);
+});
