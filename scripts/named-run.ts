@@ -48,7 +48,8 @@ const names = readdirSync(join(root, folder))
   .map(file => file.slice(0, -'.ts'.length));
 
 if (name !== undefined && names.includes(name)) {
-  if (!UNBUILT.has(name)) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' });
+  if (!UNBUILT.has(name))
+    execFileSync(process.execPath, ['scripts/build-if-changed.mjs'], { cwd: root, stdio: 'inherit' });
   const file = join(root, folder, `${name}.ts`);
   process.argv = [process.argv[0]!, file, ...options];
   await import(pathToFileURL(file).href);
