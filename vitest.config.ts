@@ -4,20 +4,8 @@ import { firstErrors } from './test/harness/first-errors.ts';
 
 /** They start other programs, and build the whole installation. */
 const INSTALLATION = ['test/unit/installation.test.ts', 'test/unit/deploy/manifests.test.ts'];
-/** Runs of the simulator that are short. */
-const RECORDED = ['mutants/mutant-patches', 'shards/new-runs', 'shards/recorded-logs', 'nodes/recorded-nodes'].map(
-  name => `test/simulation/${name}.test.ts`,
-);
-
-/** Each takes more than ten seconds. The slow tests of Raft, the storage and the queue machine stay in `npm test`. */
-const SLOW = [
-  'test/shared-cluster/{conversations,job-state,last-input,message-search,outages,push,replay,spans}.test.ts',
-];
-/** They block their process for longer than a lease, so they must not share it with the nodes of `RunningCluster.shared`. */
-const SLOW_UNITS = [
-  'test/property/{job-promises,needed-releases}.test.ts',
-  'test/unit/queue/state/canary-deployment.test.ts',
-];
+/** A real cluster with a client of each protocol. */
+const PROTOCOLS = ['test/shared-cluster/{amqplib,every-protocol}.test.ts'];
 
 /** It counts turns of event loops, and nodes that wait for a core take more of them. */
 const WORK = ['test/own-cluster/work-per-message.test.ts'];
@@ -54,32 +42,32 @@ export default defineConfig({
     testTimeout: 300_000,
     hookTimeout: 300_000,
     expect: { poll: { timeout: 120_000 } },
-    setupFiles: ['test/harness/overwritten-memory.ts'],
+    setupFiles: ['test/harness/overwritten-memory.ts', 'test/harness/property-defaults.ts'],
+    // No test mocks a module, so Node.js loads them itself. Vite's module runner takes a quarter more CPU.
+    experimental: { viteModuleRunner: false, nodeLoader: false },
+    execArgv: ['--import', new URL('scripts/typescript.mjs', import.meta.url).href],
     pool: 'forks',
     maxWorkers: availableParallelism(),
     reporters: ['default', firstErrors],
     slowTestThreshold: 60_000,
+    // Each failed test can have waited for two minutes.
+    bail: 10,
     projects: [
       // `npm test`
-      project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: SLOW }),
-      project('recorded', RECORDED),
       project('units', ['test/*.test.ts', 'test/{contract,paper,property,scenario,unit}/**/*.test.ts'], {
-        exclude: [...INSTALLATION, ...SLOW_UNITS],
+        exclude: INSTALLATION,
       }),
+      project('protocols', PROTOCOLS),
       // `npm run test:ci`
-      project('releases', ['test/releases/**/*.test.ts']),
-      project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK }),
-      project('slow', SLOW),
-      project('slow-units', SLOW_UNITS),
-      project('work', WORK, { isAlone: true }),
-      project('simulated-nodes', ['test/simulation/nodes/**/*.test.ts'], { exclude: RECORDED }),
       project('installation', INSTALLATION),
-      project('simulated-shards', ['test/simulation/{mutants,shards}/**/*.test.ts'], { exclude: RECORDED }),
-      // Only `npm run test:all` runs all of the following ones.
+      project('simulation', ['test/simulation/**/*.test.ts']),
+      project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK }),
+      project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS }),
+      project('work', WORK, { isAlone: true }),
+      project('releases', ['test/releases/**/*.test.ts']),
+      // `npm run soak`
       project('parts', IN_PARTS, { setupFiles: ['test/harness/three-parts.ts'] }),
-      // `npm run test:faults` and `npm run test:page`: one file after the other, with the machine for itself.
       project('serial', ['test/serial/**/*.test.ts'], { isAlone: true }),
-      // `npm run test:databases`
       project('databases', ['test/databases/**/*.test.ts'], { isAlone: true }),
       project('page', ['test/page/**/*.test.ts'], { isAlone: true }),
     ],

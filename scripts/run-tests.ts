@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 /**
- * `npm test`, `npm run test:ci` and `npm run test:all`: the steps of each one after the other, those of a group side by side. All of them
- * run, whatever fails; the last line says what was checked.
+ * `npm test` and `npm run test:ci`: the groups of each one after the other, and the steps of a group side by side. The first group that
+ * fails is the last one. The output ends with the first error of each failed test, and the time of each step.
  */
 interface Step {
   readonly name: string;
@@ -13,59 +13,46 @@ interface Step {
 }
 
 interface Part {
-  readonly steps: readonly (readonly Step[])[];
+  readonly groups: readonly (readonly Step[])[];
   /** The last line says what was checked. */
   readonly checked: string;
 }
 
-const BUILD: Step = { name: 'build', command: 'npm run --silent build' };
-const QUICK: Part['steps'] = [
-  [
-    { name: 'linter', command: 'biome check .' },
-    { name: 'types', command: 'tsc -p tsconfig.json' },
-    { name: 'types of the web UI', command: 'tsc -p web/tsconfig.json' },
-  ],
-  [{ name: 'tests', command: 'vitest run --project shared-cluster --project recorded --project units' }],
-];
-const LONGER: Part['steps'] = [
-  [
-    {
-      name: 'simulation',
-      command: 'vitest run --project simulated-nodes --project installation --project simulated-shards',
-    },
-  ],
-  [
-    {
-      name: 'clusters',
-      command: 'vitest run --project own-cluster --project slow --project slow-units --project work',
-    },
-  ],
-  [{ name: 'earlier releases', command: 'vitest run --project releases' }],
-];
-const BEFORE_RELEASE: Part['steps'] = [
-  [{ name: 'three partitions', command: 'vitest run --project parts' }],
-  [{ name: 'faults', command: 'vitest run --project serial' }],
-  [{ name: 'databases', command: 'vitest run --project databases' }],
-  [{ name: 'web UI', command: 'vitest run --project page' }],
-];
+const BUILD: Step = { name: 'build', command: 'node scripts/build-if-changed.mjs' };
 
 const PARTS: Readonly<Record<string, Part>> = {
   quick: {
-    steps: [[BUILD], ...QUICK],
-    checked:
-      'linter, types, all code without nodes, recorded runs of the simulator, and a cluster with real clients.\n' +
-      '`npm run test:ci` runs longer tests, and `npm run test:all` every test file.',
+    groups: [
+      [
+        BUILD,
+        { name: 'linter', command: 'biome check .' },
+        { name: 'types', command: 'tsc -p tsconfig.json' },
+        { name: 'types of the web UI', command: 'tsc -p web/tsconfig.json' },
+      ],
+      [{ name: 'tests', command: 'vitest run --project protocols --project units' }],
+    ],
+    checked: 'linter, types, all code without nodes, and a cluster with a client of each protocol.',
   },
   ci: {
-    steps: [[BUILD], ...LONGER],
-    checked:
-      'faults of whole nodes, simulated and real, the installation, and the data of earlier releases and an upgrade.',
+    groups: [
+      [BUILD, { name: 'promises', command: 'npm run --silent lint:promises' }],
+      [{ name: 'simulation', command: 'vitest run --project simulation --project installation' }],
+      [{ name: 'clusters', command: 'vitest run --project own-cluster --project shared-cluster --project work' }],
+      [{ name: 'earlier releases', command: 'vitest run --project releases' }],
+    ],
+    checked: 'simulated and real clusters, the installation, the data of earlier releases, and an upgrade.',
   },
-  all: { steps: [[BUILD], ...QUICK, ...LONGER, ...BEFORE_RELEASE], checked: 'linter, types, and every test file.' },
 };
 
-/** Shows the output at once if the step runs alone, and otherwise at its end. */
-function run({ command }: Step, isAlone: boolean): Promise<boolean> {
+interface Ended {
+  readonly name: string;
+  readonly hasPassed: boolean;
+  readonly seconds: number;
+}
+
+/** Shows the output at once if the step runs alone, and otherwise only if it fails. */
+function run({ name, command }: Step, isAlone: boolean): Promise<Ended> {
+  const beginMs = performance.now();
   return new Promise((resolve, reject) => {
     const child = spawn(command, { shell: true, stdio: ['ignore', isAlone ? 'inherit' : 'pipe', 'inherit'] });
     let output = '';
@@ -75,23 +62,24 @@ function run({ command }: Step, isAlone: boolean): Promise<boolean> {
     child.once('error', reject);
     child.once('close', code => {
       if (code !== 0) process.stdout.write(output);
-      resolve(code === 0);
+      resolve({ name, hasPassed: code === 0, seconds: Math.round((performance.now() - beginMs) / 1_000) });
     });
   });
 }
 
 const part = PARTS[process.argv[2] ?? 'quick']!;
-const failed: string[] = [];
 const directory = mkdtempSync(join(tmpdir(), 'warren-failures-'));
 const failures = join(directory, 'failures.txt');
 writeFileSync(failures, '');
 process.env.TEST_FAILURES_FILE = failures;
-for (const group of part.steps) {
-  const ended = await Promise.all(group.map(step => run(step, group.length === 1)));
-  failed.push(...group.filter((_, i) => !ended[i]).map(({ name }) => name));
-  if (failed.includes('build')) break;
+const ended: Ended[] = [];
+for (const group of part.groups) {
+  ended.push(...(await Promise.all(group.map(step => run(step, group.length === 1)))));
+  if (ended.some(({ hasPassed }) => !hasPassed)) break;
 }
 process.stdout.write(readFileSync(failures));
 rmSync(directory, { recursive: true });
+for (const { name, seconds } of ended) console.log(`${String(seconds).padStart(5)} s  ${name}`);
+const failed = ended.filter(({ hasPassed }) => !hasPassed).map(({ name }) => name);
 console.log(failed.length === 0 ? `Passed: ${part.checked}` : `FAILED: ${failed.join(', ')}`);
 process.exitCode = failed.length === 0 ? 0 : 1;

@@ -2,6 +2,7 @@ import { createContext, Script } from 'node:vm';
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { Pattern } from '../../src/broker/policies/pattern.ts';
+import { runs } from '../harness/runs.ts';
 
 /** Patterns that mean the same in PCRE and in JavaScript. */
 const { pattern: patternArb } = fc.letrec<{ pattern: string; atom: string; piece: string }>(tie => ({
@@ -52,7 +53,7 @@ it('finds what the engine of JavaScript finds', () => {
       fc.pre(expected !== undefined);
       expect(names.map(name => pattern.matches(name))).toEqual(expected);
     }),
-    { numRuns: 1_000 },
+    { numRuns: runs(1_000) },
   );
 });
 
@@ -67,6 +68,6 @@ it('takes any text: as a pattern, or with a reason why not', () => {
         else expect(pattern.problem).not.toBe('');
       },
     ),
-    { numRuns: 2_000 },
+    { numRuns: runs(2_000) },
   );
 });

@@ -7,6 +7,7 @@ import { pageOperation } from '../../src/storage/checkpoints/checkpoint-codec.ts
 import { CheckpointStore } from '../../src/storage/checkpoints/checkpoint-store.ts';
 import type { KeyRange } from '../../src/storage/checkpoints/key-value-store.ts';
 import { manifestKey } from '../../src/storage/checkpoints/keyspace.ts';
+import { runs } from '../harness/runs.ts';
 import { SimulatedStore } from '../harness/storage/simulated-store.ts';
 import { loadWhole } from '../harness/storage/whole-checkpoint.ts';
 
@@ -73,7 +74,7 @@ describe('the checkpoint store', () => {
         }
         await restart('power');
       }),
-      { numRuns: 300 },
+      { numRuns: runs(300) },
     );
   });
 
@@ -93,7 +94,7 @@ describe('the checkpoint store', () => {
         const hasManifest = (await disk.getMany([manifestKey(GROUP, GENERATION)]))[0] !== undefined;
         expect(await loadWhole(new CheckpointStore(disk), GROUP, GENERATION)).toBe(hasManifest ? 'damaged' : 'none');
       }),
-      { numRuns: 300 },
+      { numRuns: runs(300) },
     );
   });
 

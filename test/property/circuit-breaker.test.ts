@@ -23,6 +23,7 @@ import {
   settle,
   type Write,
 } from '../harness/queue/shard-driver.ts';
+import { runs } from '../harness/runs.ts';
 
 const RETRY_MS = 3_000;
 
@@ -153,7 +154,7 @@ it('a circuit is never open longer than its longest pause once its consumers suc
         queue.do({ do: 'settle', which: 0, how: Settlement.settle });
       }
     }),
-    { numRuns: 500 },
+    { numRuns: runs(500) },
   );
 });
 
@@ -171,6 +172,6 @@ it('a replica continues from a checkpoint at any entry as if it had never stoppe
       }
       for (const machine of restored) expectEqualPages(dump(machine, driver.index), dump(driver.machine, driver.index));
     }),
-    { numRuns: 50 },
+    { numRuns: runs(50) },
   );
 });

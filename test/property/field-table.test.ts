@@ -6,6 +6,7 @@ import type { FieldTable, FieldValue } from '../../src/message/field-table.ts';
 import * as wire from '../../src/message/field-table-wire.ts';
 import { AmqpReader, AmqpWriter } from '../../src/message/primitives.ts';
 import { tableArb } from '../harness/clients/amqp-arbitraries.ts';
+import { runs } from '../harness/runs.ts';
 
 function onTheWire(table: FieldTable): Uint8Array {
   const writer = new AmqpWriter();
@@ -39,7 +40,7 @@ describe('field tables', () => {
         expect(fromTheWire(onTheWire(table))).toEqual(table);
         expect(replicated.readTable(new ByteReader(encoded(table)))).toEqual(table);
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 

@@ -10,6 +10,7 @@ import {
   LIMITS,
   SINGLE_DRAWS,
 } from '../harness/queue/gate-promises.ts';
+import { runsAfter } from '../harness/runs.ts';
 
 /** The gate in a shard alone. `test/own-cluster/gate.test.ts` has real clients. */
 
@@ -19,7 +20,10 @@ it('no way to take a message passes a setting that holds deliveries back', () =>
     fc.property(fc.constantFrom(...SINGLE_DRAWS), fc.subarray([...names], { maxLength: 2 }), (draw, limits) => {
       expect(brokenPromises({ ...draw, limits })).toEqual([]);
     }),
-    { numRuns: SINGLE_DRAWS.length + 50, examples: SINGLE_DRAWS.map((draw): [Draw, []] => [draw, []]) },
+    runsAfter(
+      SINGLE_DRAWS.map((draw): [Draw, []] => [draw, []]),
+      50,
+    ),
   );
 });
 

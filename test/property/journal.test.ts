@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { type Action, modelAfter, runArb, runJournal } from '../harness/storage/journal-runs.ts';
+import { runs, runsAfter } from '../harness/runs.ts';
+import { type Action, type JournalRun, modelAfter, runArb, runJournal } from '../harness/storage/journal-runs.ts';
 
 /** The index of a segment gets lost together with what its head states of a group that goes on in it. */
 const ENTRY_WITHOUT_STATEMENT: Action[] = [
@@ -37,7 +38,7 @@ describe('the journal', () => {
         met.refusedStarts += model.counts.refusedStarts;
         met.startsBeforeOldRecords += model.counts.startsBeforeOldRecords;
       }),
-      { numRuns: 400 },
+      { numRuns: runs(400) },
     );
     expect(met.refusedStarts).toBeGreaterThan(0);
     expect(met.startsBeforeOldRecords).toBeGreaterThan(0);
@@ -46,14 +47,14 @@ describe('the journal', () => {
   it('never takes damage of what was acknowledged for a torn tail, nor passes over it', () => {
     fc.assert(
       fc.property(runArb, run => modelAfter(run).checkDamage()),
-      {
-        numRuns: 400,
-        examples: [
+      runsAfter<[JournalRun]>(
+        [
           [{ actions: ENTRY_WITHOUT_STATEMENT, seed: 533_454_050, scale: 1 }],
           [{ actions: RECORD_OF_OTHERS, seed: -1_050_627_227, scale: 1 }],
           [{ actions: GROUP_WITHOUT_RECORDS, seed: 29, scale: 1 }],
         ],
-      },
+        400,
+      ),
     );
   });
 

@@ -26,9 +26,9 @@ import {
   writeDelivery,
 } from '../../src/protocols/grpc/message-wire.ts';
 import { WireReader, WireWriter } from '../../src/protocols/grpc/wire-primitives.ts';
+import { runs } from '../harness/runs.ts';
 
-/** A failure prints its seed, and `SEED` repeats it. */
-const RUNS = { numRuns: Number(process.env.RUNS ?? 200), ...(process.env.SEED && { seed: Number(process.env.SEED) }) };
+const RUNS = { numRuns: runs(200) };
 const DEPTH_MAX = 5;
 
 /** The sizes at which a length needs another byte, or a string takes another way. */
@@ -242,7 +242,7 @@ describe('the codec for publishes and deliveries', () => {
           const bytes = isBuffer ? Buffer.from(plain) : plain;
           expect(comparable(outcome(() => decode(bytes)))).toEqual(comparable(outcome(() => fromBinary(desc, bytes))));
         }),
-        { ...RUNS, numRuns: RUNS.numRuns * factor },
+        { numRuns: RUNS.numRuns * factor },
       );
     });
   });

@@ -44,6 +44,7 @@ import {
   table,
 } from '../harness/broker/metadata.ts';
 import { parameterCommandArb } from '../harness/broker/policy-commands.ts';
+import { runs } from '../harness/runs.ts';
 
 const node = fc.integer({ min: 1, max: 3 });
 const started = fc.integer({ min: 1, max: 3 });
@@ -154,7 +155,7 @@ it('has equal bytes and equal effects after equal entries, also on a replica tha
       });
       expect(stateOf(other.machine)).toEqual(stateOf(log.machine));
     }),
-    { numRuns: 200 },
+    { numRuns: runs(200) },
   );
 });
 
@@ -195,7 +196,7 @@ it('adds up from its incremental checkpoints to its whole state, over restarts',
       pagesOf(log.machine, 'changes').forEach(keep);
       expectKept(stateOf(log.machine));
     }),
-    { numRuns: 200 },
+    { numRuns: runs(200) },
   );
 });
 
@@ -224,6 +225,6 @@ it('executes a request once, however often it comes', () => {
       });
       expect(stateOf(often.machine)).toEqual(stateOf(once.machine));
     }),
-    { numRuns: 100 },
+    { numRuns: runs(100) },
   );
 });

@@ -21,6 +21,7 @@ import {
   settle,
 } from '../harness/queue/shard-driver.ts';
 import { consumerViews } from '../harness/queue/shard-views.ts';
+import { runs } from '../harness/runs.ts';
 
 const NODES = [ALICE, BOB];
 const CONSUMERS = [1, 2, 3, 4, 5, 6];
@@ -129,7 +130,7 @@ it('replicas that were restored at any time, or store changes only, are equal wh
         expectEqualPages(dump(machine, last), dump(straight, last));
       }
     }),
-    { numRuns: 60 },
+    { numRuns: runs(60) },
   );
-  expect(moved).toBeGreaterThan(60);
+  expect(moved).toBeGreaterThan(runs(60));
 });

@@ -19,9 +19,9 @@ import {
   settle,
   type Write,
 } from '../harness/queue/shard-driver.ts';
+import { runsAfter } from '../harness/runs.ts';
 
-/** More runs take a minute for each 20,000: RUNS=100000 npx vitest run test/property/needed-releases.test.ts */
-const RUNS = Number(process.env.RUNS ?? 1_000);
+const RUNS = 1_000;
 
 /** In their order. As texts, 1.10 would come before 1.9. */
 const RELEASES = ['1.9', '1.10', '1.10.1', '2'];
@@ -222,6 +222,6 @@ it('a job reaches no worker without its release, and all jobs are done when ther
         } else deploys.do({ do: 'settle', which: 0, how: Settlement.settle });
       }
     }),
-    { numRuns: RUNS, examples: [SUSPECT_FOR_NEW_RELEASE] },
+    runsAfter([SUSPECT_FOR_NEW_RELEASE], RUNS),
   );
 });

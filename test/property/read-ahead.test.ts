@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import type { FieldTable } from '../../src/message/field-table.ts';
 import { begin, Client, clock, gateway } from '../harness/broker/session-client.ts';
 import { shardOverview } from '../harness/queue/shard-views.ts';
+import { runs } from '../harness/runs.ts';
 
 type Action =
   | { readonly do: 'publish' | 'pause' | 'stand-still'; readonly amount: number }
@@ -179,7 +180,7 @@ describe('messages that wait for a fast client on its node', () => {
           expect(shardOverview(gateway.machine('shard')).messages).toMatchObject({ ready: 0, checkedOut: 0 });
         },
       ),
-      { numRuns: 30 },
+      { numRuns: runs(75) },
     );
     expect(parked).toBeGreaterThan(0);
   });

@@ -26,9 +26,9 @@ import {
   settle,
   type Write,
 } from '../harness/queue/shard-driver.ts';
+import { seeds } from '../harness/runs.ts';
 
-/** More runs: RUNS=10000 npx vitest run test/property/regroup.test.ts */
-const RUNS = Number(process.env.RUNS ?? 15);
+const RUNS = 15;
 
 const write =
   (one: Command): Write =>
@@ -170,7 +170,7 @@ class Changing {
 }
 
 it('a queue that changes its groups in steps keeps their limits, delivers everything, and is the same after a restart', () => {
-  for (let seed = 0; seed < RUNS; seed++) {
+  for (const seed of seeds(RUNS)) {
     const queue = new Changing(seed);
     try {
       for (let i = 0; i < 150; i++) queue.step();

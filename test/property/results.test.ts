@@ -18,6 +18,7 @@ import {
   type Write,
 } from '../harness/queue/shard-driver.ts';
 import { statusOfId } from '../harness/queue/shard-views.ts';
+import { runs } from '../harness/runs.ts';
 
 const IDS = 4;
 const WORKER = 1;
@@ -95,6 +96,6 @@ it('results and notes are the same in a replica that was restored after each ent
       const [whole, restored] = drivers.map(driver => dump(driver.machine, driver.index));
       expect(restored).toEqual(whole);
     }),
-    { numRuns: 300 },
+    { numRuns: runs(300) },
   );
 });

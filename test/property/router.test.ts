@@ -14,6 +14,7 @@ import {
   table,
   text,
 } from '../harness/broker/metadata.ts';
+import { runs } from '../harness/runs.ts';
 
 interface NaiveBinding {
   readonly exchange: string;
@@ -246,7 +247,7 @@ it('routes as the specification says, whatever is declared, bound, unbound and d
         }
       }
     }),
-    { numRuns: 600 },
+    { numRuns: runs(600) },
   );
 });
 

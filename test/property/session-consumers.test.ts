@@ -3,9 +3,9 @@ import { expect, it } from 'vitest';
 import { groupId } from '../../src/lib/ids.ts';
 import { int, table } from '../harness/broker/metadata.ts';
 import { begin, Client, clock, countOf, gateway, service } from '../harness/broker/session-client.ts';
+import { runs } from '../harness/runs.ts';
 
-/** More runs take a minute for each 1,000: RUNS=5000 npx vitest run test/property/session-consumers.test.ts */
-const RUNS = Number(process.env.RUNS ?? 30);
+const RUNS = 30;
 
 const QUEUES = ['plain', 'parts', 'later'];
 const limitArb = fc.constantFrom(0, 1, 2, 5, 20, 60);
@@ -192,6 +192,6 @@ it('each message is processed once, whatever limits, partitions and consumers a 
       for (const step of steps) await run.do(step);
       await run.finish();
     }),
-    { numRuns: RUNS },
+    { numRuns: runs(RUNS) },
   );
 }, 600_000);

@@ -2,6 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { begin, Client, gateway } from '../harness/broker/session-client.ts';
 import { shardOverview } from '../harness/queue/shard-views.ts';
+import { runs } from '../harness/runs.ts';
 
 const QUEUES = ['a', 'b', 'c'] as const;
 
@@ -147,7 +148,7 @@ describe('a prefetch that all consumers of a session share', () => {
           await worker.checkServed();
         },
       ),
-      { numRuns: 100 },
+      { numRuns: runs(100) },
     );
   });
 });

@@ -24,6 +24,7 @@ import {
   settle,
 } from '../harness/queue/shard-driver.ts';
 import { ShardRunner } from '../harness/queue/shard-runner.ts';
+import { runs } from '../harness/runs.ts';
 
 /** Small shares of a step leave work for the next ones. Undefined: the shares of a node. */
 const sharesArb: fc.Arbitrary<StepShares | undefined> = fc
@@ -38,7 +39,7 @@ describe('a shard under any history of commands', () => {
       fc.property(historyArb, history => {
         runAll(history);
       }),
-      { numRuns: 300 },
+      { numRuns: runs(300) },
     );
   });
 
@@ -47,7 +48,7 @@ describe('a shard under any history of commands', () => {
       fc.property(historyArb, sharesArb, (history, shares) => {
         runAll(history, shares);
       }),
-      { numRuns: 300 },
+      { numRuns: runs(300) },
     );
   });
 
@@ -59,7 +60,7 @@ describe('a shard under any history of commands', () => {
         for (const [index, payload] of driver.log) other.apply({ index, term: 1 }, payload);
         expectEqualPages(dump(other, driver.index), dump(driver.machine, driver.index));
       }),
-      { numRuns: 60 },
+      { numRuns: runs(60) },
     );
   });
 
@@ -80,7 +81,7 @@ describe('a shard under any history of commands', () => {
           checkInvariants(machine);
         }
       }),
-      { numRuns: 25 },
+      { numRuns: runs(25) },
     );
   });
 
@@ -114,7 +115,7 @@ describe('a shard under any history of commands', () => {
           written = [];
         }
       }),
-      { numRuns: 60 },
+      { numRuns: runs(60) },
     );
   });
 });
@@ -160,7 +161,7 @@ describe('work in steps', () => {
         expect(turns).toBeGreaterThan(0);
         for (const copy of copies) expectEqualPages(dump(copy, driver.index), dump(driver.machine, driver.index));
       }),
-      { numRuns: 12 },
+      { numRuns: runs(12) },
     );
   });
 });
@@ -179,7 +180,7 @@ describe('bytes from another node', () => {
         driver.apply(bytes);
         checkInvariants(driver.machine);
       }),
-      { numRuns: 60 },
+      { numRuns: runs(60) },
     );
   });
 

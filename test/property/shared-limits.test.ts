@@ -20,9 +20,11 @@ import {
   settle,
   type Write,
 } from '../harness/queue/shard-driver.ts';
+import { seeds } from '../harness/runs.ts';
 
-/** More runs: RUNS=10000 npx vitest run test/property/shared-limits.test.ts */
-const RUNS = Number(process.env.RUNS ?? 30);
+const RUNS = 30;
+/** With this seed, the queues are empty while a permit is still kept for a `get`. */
+const KEPT_PERMIT = 633_758_243;
 const LIMIT = { atOnce: 3 };
 const OTHER = queueId(8);
 
@@ -179,6 +181,8 @@ class Limited {
       while (this.#held.length > 0) this.settle(Settlement.settle);
       this.wait(1_000);
     }
+    // A queue keeps a permit for a while after a `get` has missed one.
+    this.wait(60_000);
     return this.left;
   }
 
@@ -195,7 +199,7 @@ class Limited {
 }
 
 it('queues with a shared limit never stand still, whatever happened', () => {
-  for (let seed = 0; seed < RUNS; seed++) {
+  for (const seed of [KEPT_PERMIT, ...seeds(RUNS)]) {
     const queues = new Limited(seed);
     for (let i = 0; i < 150; i++) queues.step();
     expect(queues.finish(), `left with seed ${seed}`).toBe(0);

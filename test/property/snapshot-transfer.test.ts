@@ -15,6 +15,7 @@ import {
 import { SnapshotSink } from '../../src/replication/replica/snapshot-sink.ts';
 import { SnapshotSource } from '../../src/replication/replica/snapshot-source.ts';
 import { TransferStore } from '../harness/cluster/transfer-store.ts';
+import { runs } from '../harness/runs.ts';
 import type { WholeCheckpoint } from '../harness/storage/whole-checkpoint.ts';
 
 const group = groupId(3);
@@ -258,7 +259,7 @@ describe('a snapshot transfer over a link that loses frames and breaks', () => {
         }
         expect([leader.pins, follower.pins, transfer.cutsOpen, transfer.suspended]).toEqual([0, 0, 0, 0]);
       }),
-      { numRuns: 60 },
+      { numRuns: runs(60) },
     );
   });
 

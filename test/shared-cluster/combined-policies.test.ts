@@ -11,6 +11,7 @@ import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { samplesIn, warrenCommandsIn } from '../harness/documents/samples.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { runs } from '../harness/runs.ts';
 
 const PROGRAM = join(import.meta.dirname, '../../bin/warren.js');
 const QUIET = { code: 0, out: '', error: '' };
@@ -91,7 +92,7 @@ describe('the recipes of the manual', () => {
       results.add(JSON.stringify(found.toSorted((a, b) => a.setting.localeCompare(b.setting))));
     };
     await fc.assert(fc.asyncProperty(fc.shuffledSubarray(ofQueues, { minLength: ofQueues.length }), applies), {
-      numRuns: 4,
+      numRuns: runs(4),
       endOnFailure: true,
     });
     expect(results.size).toBe(1);

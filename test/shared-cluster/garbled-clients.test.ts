@@ -13,6 +13,7 @@ import { RawMqttClient } from '../harness/clients/mqtt-client.ts';
 import { RheaClient } from '../harness/clients/rhea-client.ts';
 import { RawStompClient } from '../harness/clients/stomp-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { runs } from '../harness/runs.ts';
 
 /** Clients of MQTT, STOMP and AMQP 1.0 that get anything wrong, each on a connection of its own to a live node. */
 let cluster: RunningCluster;
@@ -23,7 +24,7 @@ beforeAll(async () => {
 
 afterAll(() => cluster.stop());
 
-const CONVERSATIONS = 300;
+const CONVERSATIONS = runs(300);
 const AT_ONCE = 20;
 const SEED = Number(process.env.FUZZ_SEED ?? 1);
 

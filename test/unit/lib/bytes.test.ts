@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { utf8Decode, utf8Encode } from '../../../src/lib/bytes.ts';
+import { runs } from '../../harness/runs.ts';
 
 const piece = fc.oneof(
   fc.uint8Array({ maxLength: 6 }),
@@ -14,7 +15,7 @@ it('reads any bytes as text and gives the same bytes back', () => {
       const bytes = Uint8Array.from(pieces.flatMap(part => [...part]));
       expect(utf8Encode(utf8Decode(bytes))).toEqual(bytes);
     }),
-    { numRuns: 2000 },
+    { numRuns: runs(2000) },
   );
 });
 

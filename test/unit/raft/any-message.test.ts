@@ -15,6 +15,7 @@ import {
   THREE_VOTERS,
   TWO,
 } from '../../harness/cluster/raft-replica.ts';
+import { runs } from '../../harness/runs.ts';
 
 const idArb = fc.constantFrom(1, 2, 3, 9).map(nodeId);
 const smallArb = fc.nat(8);
@@ -167,7 +168,7 @@ describe('any replica', () => {
           ({ term, commit } = raft);
         }
       }),
-      { numRuns: 10_000 },
+      { numRuns: runs(10_000) },
     );
   });
 });

@@ -4,6 +4,7 @@ import { utf8Encode } from '../../../src/lib/bytes.ts';
 import { type NodeId, nodeId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import type { Membership, RaftMessage } from '../../../src/raft/messages.ts';
+import { runs } from '../../harness/runs.ts';
 import { DEFAULT_OPTIONS, Replica } from '../../scenario/replica.ts';
 
 interface Weights {
@@ -191,7 +192,7 @@ class Group {
   }
 }
 
-const RUNS = 700;
+const RUNS = runs(700);
 const STEPS = 400;
 /** An append brings one entry or a few: this many rounds bring a whole log. */
 const CALM_ROUNDS_MAX = 600;
@@ -274,7 +275,7 @@ describe('random faults', () => {
           group.checkLogs();
         },
       ),
-      { numRuns: 50 },
+      { numRuns: runs(50) },
     );
   });
 });

@@ -1,6 +1,7 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { drawn, type Topology, type TopologyEdge, type TopologyNode } from '../../../web/src/pages/topology/graph.ts';
+import { runs } from '../../harness/runs.ts';
 
 const node = (id: string): TopologyNode => ({ id, name: id, vhost: '/', kind: 'queue', type: 'quorum' });
 const edge = (from: string, to: string, label: string): TopologyEdge => ({ from, to, label, kind: 'binding' });
@@ -52,6 +53,6 @@ it('draws no edge behind a box, also with cycles and with names of any length', 
       const between = all.filter(([from, to]) => from !== to).map(one => edge(...one));
       expect(hiddenEdges({ nodes: ids.map(node), edges: between })).toEqual([]);
     }),
-    { numRuns: 30 },
+    { numRuns: runs(30) },
   );
 });

@@ -20,6 +20,7 @@ import { RETIRED_QUEUES_MAX } from '../../../../src/queue/commands/limits.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
 import { ALICE, BOB, encodeCommands, message, QUEUE } from '../../../harness/queue/shard-driver.ts';
 import { shardOverview } from '../../../harness/queue/shard-views.ts';
+import { runs } from '../../../harness/runs.ts';
 
 const CONFIG = { vhost: '/', name: 'q', autoDelete: false, exclusive: false, singleActive: false };
 const UNLIMITED = { prefetch: 0, deliverThrough: 2 ** 40, bytesThrough: 2 ** 50 };
@@ -612,7 +613,7 @@ describe('a stream to a shard', () => {
         expect(node.decided).toEqual(sent.map((_, i) => [i + 1, undefined]));
         expect(shardOverview(shard.machine).messages).toMatchObject({ enqueued: sent.length, settled });
       }),
-      { numRuns: 300 },
+      { numRuns: runs(300) },
     );
   });
 });

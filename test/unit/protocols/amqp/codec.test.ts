@@ -14,6 +14,7 @@ import { isAmqpError } from '../../../../src/protocols/amqp/amqp-error.ts';
 import { decodeMethod, writeMethod } from '../../../../src/protocols/amqp/methods.ts';
 import { checkPublished } from '../../../../src/protocols/amqp/published-properties.ts';
 import { methodArb, propertiesArb, tableArb } from '../../../harness/clients/amqp-arbitraries.ts';
+import { runs } from '../../../harness/runs.ts';
 
 function tableBytes(table: FieldTable): Uint8Array {
   const writer = new AmqpWriter();
@@ -83,7 +84,7 @@ describe('field tables', () => {
         expect(walking.failed).toBe(reading.failed);
         if (!reading.failed) expect(walking.position).toBe(reading.position);
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 
@@ -121,7 +122,7 @@ describe('methods', () => {
         const bytes = writer.finish();
         expect(decodeMethod(bytes, 0, bytes.length)).toEqual(method);
       }),
-      { numRuns: 500 },
+      { numRuns: runs(500) },
     );
   });
 
@@ -153,7 +154,7 @@ describe('methods', () => {
         const method = decodeMethod(bytes, 0, bytes.length);
         if (isAmqpError(method)) expect(['syntax-error', 'frame-error', 'command-invalid']).toContain(method.reply);
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 });
@@ -177,7 +178,7 @@ describe('basic properties', () => {
         if (decoded === undefined) expect(error?.reply).toBe('syntax-error');
         else expect(error?.reply ?? 'precondition-failed').toBe('precondition-failed');
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 

@@ -10,6 +10,7 @@ import { deliverHead } from '../../../../src/protocols/amqp/frame-writer.ts';
 import { PROTOCOL_HEADER } from '../../../../src/protocols/amqp/spec.ts';
 import { cut, propertiesArb, shortstrArb } from '../../../harness/clients/amqp-arbitraries.ts';
 import { frameBytes, joined, newWriter, readAll, takeBytes } from '../../../harness/clients/amqp-client.ts';
+import { runs } from '../../../harness/runs.ts';
 
 const FRAME_BYTES_MAX = 4096;
 const frameArb = fc.record({
@@ -138,7 +139,7 @@ describe('the frame writer', () => {
         const getOk = { name: 'basic.get-ok', deliveryTag: 3n, ...target, messageCount: 4 };
         expect(gotten).toEqual({ channel: 8, method: getOk, ...content });
       }),
-      { numRuns: 50 },
+      { numRuns: runs(50) },
     );
   });
 
@@ -259,7 +260,7 @@ describe('the content assembler', () => {
           expect(bytesEqual(joined(...assembler.pieces), content)).toBe(true);
         },
       ),
-      { numRuns: 50 },
+      { numRuns: runs(50) },
     );
   });
 

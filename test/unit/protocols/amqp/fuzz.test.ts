@@ -5,6 +5,7 @@ import { cut, methodArb } from '../../../harness/clients/amqp-arbitraries.ts';
 import { joined, methodBytes, type Received, readAll } from '../../../harness/clients/amqp-client.ts';
 import { openConnection, TestConnection } from '../../../harness/clients/amqp-transcript.ts';
 import { conversationArb } from '../../../harness/clients/wire-arbitraries.ts';
+import { runs } from '../../../harness/runs.ts';
 
 /** Checks the order of the frames that a client reads. Throws if it is wrong. */
 function checkOrder(received: readonly Received[]): void {
@@ -50,7 +51,7 @@ describe('whatever a client sends', () => {
           await feedAll(await openConnection(), cut(bytes, places), bumps);
         },
       ),
-      { numRuns: 2000 },
+      { numRuns: runs(2000) },
     );
   });
 
@@ -67,7 +68,7 @@ describe('whatever a client sends', () => {
       fc.asyncProperty(helloArb, fc.array(fc.nat(), { maxLength: 4 }), async (bytes, places) => {
         await feedAll(new TestConnection(), cut(bytes, places), []);
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 });

@@ -5,6 +5,7 @@ import { ConfirmLedger } from '../../../../src/protocols/amqp/confirm-ledger.ts'
 import { DeliveryLedger } from '../../../../src/protocols/amqp/delivery-ledger.ts';
 import { SettleRanges } from '../../../../src/protocols/amqp/settle-ranges.ts';
 import { newWriter, readAll, takeBytes } from '../../../harness/clients/amqp-client.ts';
+import { runs } from '../../../harness/runs.ts';
 
 describe('publisher confirms', () => {
   /** A client's view: which numbers are open, what became of the others. */
@@ -74,7 +75,7 @@ describe('publisher confirms', () => {
         client.read(takeBytes(writer));
         expect(client.outcomes).toEqual(new Map([...expected]));
       }),
-      { numRuns: 100 },
+      { numRuns: runs(100) },
     );
   });
 
@@ -142,7 +143,7 @@ describe('delivery tags', () => {
           expect(model.every(({ tag }) => ledger.has(tag))).toBe(true);
         }
       }),
-      { numRuns: 100 },
+      { numRuns: runs(100) },
     );
   });
 });

@@ -5,6 +5,7 @@ import { encodeProperties } from '../../../../src/message/properties.ts';
 import { cut, propertiesArb } from '../../../harness/clients/amqp-arbitraries.ts';
 import { contentBytes, frameBytes, joined, methodBytes } from '../../../harness/clients/amqp-client.ts';
 import { openConnection } from '../../../harness/clients/amqp-transcript.ts';
+import { runs } from '../../../harness/runs.ts';
 
 const declare = { name: 'queue.declare', passive: false, durable: false, exclusive: false, autoDelete: false } as const;
 const publishTo = (routingKey: string) =>
@@ -51,7 +52,7 @@ describe('a stream of publishes', () => {
           }
         },
       ),
-      { numRuns: 200 },
+      { numRuns: runs(200) },
     );
   });
 });

@@ -7,6 +7,7 @@ import type { Version } from '../../../../src/protocols/stomp/frame.ts';
 import { FrameParser } from '../../../../src/protocols/stomp/frame-parser.ts';
 import { FrameWriter } from '../../../../src/protocols/stomp/frame-writer.ts';
 import { durableQueueName } from '../../../../src/protocols/stomp/subscriptions.ts';
+import { runs } from '../../../harness/runs.ts';
 
 const LIMITS = { headBytesMax: 2_000, bodyBytesMax: 1_000 };
 const textArb = fc.string({
@@ -115,7 +116,7 @@ describe('frames', () => {
           expect(parseAll(bytes, cuts, '1.2')).toEqual(parseAll(bytes, [10_000], '1.2'));
         },
       ),
-      { numRuns: 2_000 },
+      { numRuns: runs(2_000) },
     );
   });
 });

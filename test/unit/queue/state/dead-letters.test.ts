@@ -7,6 +7,7 @@ import { DEAD_LETTER_BYTES_MAX, DEAD_LETTER_STUCK_MS } from '../../../../src/que
 import { PageTracker } from '../../../../src/queue/pages/checkpoint-pages.ts';
 import { DeadLetterBox } from '../../../../src/queue/state/dead-letters.ts';
 import type { PendingDeadLetter } from '../../../../src/queue/state/pending-dead-letter.ts';
+import { runs } from '../../../harness/runs.ts';
 
 const CONFIG = {
   vhost: '/',
@@ -72,6 +73,6 @@ it('keeps the dead letters that were not taken, in order, however long one of th
         box = DeadLetterBox.decode(new ByteReader(out.finish()));
       }
     }),
-    { numRuns: 60 },
+    { numRuns: runs(60) },
   );
 });

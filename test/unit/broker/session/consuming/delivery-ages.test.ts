@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { DeliveryAges } from '../../../../../src/broker/session/consuming/delivery-ages.ts';
 import { SeededRandom } from '../../../../../src/lib/random.ts';
+import { runs } from '../../../../harness/runs.ts';
 
 describe('the age of what a client has', () => {
   it('begins with the first look for what it had before', () => {
@@ -10,7 +11,7 @@ describe('the age of what a client has', () => {
   });
 
   it('is that of the oldest delivery, which is found in time whatever others come and go', () => {
-    for (let seed = 1; seed <= 200; seed++) findsTheOldest(seed);
+    for (let seed = 1; seed <= runs(200); seed++) findsTheOldest(seed);
   });
 
   it('is known as well if nothing is acknowledged for hours, and more comes all the time', () => {

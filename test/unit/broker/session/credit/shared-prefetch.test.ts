@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../../../src/lib/random.ts';
 import { begin, Client, clock, gateway, service, type Taken } from '../../../../harness/broker/session-client.ts';
+import { runs } from '../../../../harness/runs.ts';
 
 it('a shard that does not answer keeps no places of a prefetch from other consumers', async () => {
   begin();
@@ -37,7 +38,7 @@ it('a shard that does not answer keeps no places of a prefetch from other consum
 });
 
 it('the prefetch of a session may change at any time: it is kept, and all messages come', async () => {
-  for (let seed = 1; seed <= 60; seed++) await changeThePrefetch(seed);
+  for (let seed = 1; seed <= runs(60); seed++) await changeThePrefetch(seed);
 });
 
 /** Consumers come and go, the client settles some of its messages, and its prefetch changes. */

@@ -13,6 +13,7 @@ import {
   type Value,
 } from '../../../../../src/protocols/amqp10/codec/value.ts';
 import { framesOf } from '../../../../harness/clients/amqp10-frames.ts';
+import { runs } from '../../../../harness/runs.ts';
 
 it('asks for no further room when a message has exactly the largest size', () => {
   const parser = new FrameParser(1_000);
@@ -101,7 +102,7 @@ describe('frames of AMQP 1.0', () => {
         parsed([conversation.slice(0, 8), bytes]);
         parsed([conversation.slice(0, 8), Uint8Array.of(0, 0, 0, bytes.length + 8, 2, 0, 0, 0), bytes]);
       }),
-      { numRuns: 20_000 },
+      { numRuns: runs(20_000) },
     );
   });
 });

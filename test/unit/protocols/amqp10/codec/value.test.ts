@@ -5,6 +5,7 @@ import { symbol, type Value } from '../../../../../src/protocols/amqp10/codec/va
 import { DEPTH_MAX, readValue, skipValue } from '../../../../../src/protocols/amqp10/codec/value-reader.ts';
 import { encodeValue } from '../../../../../src/protocols/amqp10/codec/value-writer.ts';
 import { valueArb } from '../../../../harness/clients/amqp10-arbitraries.ts';
+import { runs } from '../../../../harness/runs.ts';
 
 function read(bytes: Uint8Array): Value | undefined {
   const reader = new AmqpReader();
@@ -26,7 +27,7 @@ describe('values of AMQP 1.0', () => {
         skipValue(reader);
         expect({ failed: reader.failed, left: reader.remaining }).toEqual({ failed: false, left: 0 });
       }),
-      { numRuns: 1000 },
+      { numRuns: runs(1000) },
     );
   });
 
@@ -77,7 +78,7 @@ describe('values of AMQP 1.0', () => {
       fc.property(fc.uint8Array({ maxLength: 200 }), bytes => {
         read(bytes);
       }),
-      { numRuns: 20_000 },
+      { numRuns: runs(20_000) },
     );
   });
 });

@@ -33,6 +33,7 @@ import { metadataOf, toPayload } from '../../../../../src/protocols/amqp10/messa
 import { Section } from '../../../../../src/protocols/amqp10/messages/fields.ts';
 import { PublishedMessage } from '../../../../../src/protocols/amqp10/messages/published-message.ts';
 import { valueArb } from '../../../../harness/clients/amqp10-arbitraries.ts';
+import { runs } from '../../../../harness/runs.ts';
 
 const AUTHOR = { user: 'guest', mayImpersonate: false };
 const HEAD_BYTES_MAX = 64 * 1024;
@@ -276,7 +277,7 @@ describe('messages of AMQP 1.0 for its own clients', () => {
         if (message.read(bytes, HEAD_BYTES_MAX, AUTHOR) === undefined)
           deliver(message.properties, Buffer.concat(message.body));
       }),
-      { numRuns: 20_000 },
+      { numRuns: runs(20_000) },
     );
   });
 });

@@ -13,6 +13,7 @@ import {
   type Version,
 } from '../../../../../src/protocols/mqtt/packets/spec.ts';
 import { OutputBuffer } from '../../../../../src/protocols/socket/output-buffer.ts';
+import { runs } from '../../../../harness/runs.ts';
 
 const topicArb = fc.string({
   minLength: 1,
@@ -233,7 +234,7 @@ describe('packets', () => {
         const packet = decodePacket(raw, version);
         expect(isMqttError(packet) || packet.type === head >> 4).toBe(true);
       }),
-      { numRuns: 5_000 },
+      { numRuns: runs(5_000) },
     );
   });
 });

@@ -10,6 +10,7 @@ import {
   toRoutingKey,
   toTopic,
 } from '../../../../../src/protocols/mqtt/packets/topics.ts';
+import { runs } from '../../../../harness/runs.ts';
 
 it.each([
   ['a', true],
@@ -58,7 +59,7 @@ it('a filter that matches a topic may match whatever the topic begins with', () 
       fc.pre(matches(filter, topic));
       expect(mayMatch(filter, topic.slice(0, length))).toBe(true);
     }),
-    { numRuns: 2_000 },
+    { numRuns: runs(2_000) },
   );
 });
 

@@ -1,0 +1,20 @@
+/** `npm test` and `.ci/run` take this share of the runs. The soak sets `TEST_RUNS_FACTOR` to more. */
+const QUICK_FACTOR = 0.2;
+
+const factor = Number(process.env.TEST_RUNS_FACTOR ?? QUICK_FACTOR);
+if (!(factor > 0)) throw new Error('TEST_RUNS_FACTOR must be a number above 0');
+
+/** The number of random runs of a test that takes `usual` runs with the factor 1. */
+export const runs = (usual: number): number => Math.ceil(usual * factor);
+
+/** Parameters for fast-check. It counts the examples as runs, so they are added: recorded regressions always run. */
+export const runsAfter = <Example>(examples: Example[], usual: number) => ({
+  examples,
+  numRuns: examples.length + runs(usual),
+});
+
+/** The seed of a test's first run: `SEED`, or a new one. A failure must print the seed of its run. */
+export const FIRST_SEED = Number(process.env.SEED ?? Date.now() % 1_000_000_000);
+
+/** The seeds for `runs(usual)` runs. */
+export const seeds = (usual: number): number[] => Array.from({ length: runs(usual) }, (_, i) => FIRST_SEED + i);
