@@ -34,7 +34,8 @@ export async function* dueInShards(node: ClusterNode, deps: DueInShardsDependenc
     yield* dueMoves(leader, id => topology.queueById(id));
     for (const id of [...leader.machine.queueIds()]) {
       if (++seen % QUEUES_PER_TURN === 0) await deps.nextTurn();
-      yield* dueDelays(leader, id);
+      const delays = dueDelays(leader, id);
+      if (delays !== undefined) yield delays;
       const record = topology.queueById(id);
       if (record === undefined) continue;
       const whole = topology.queueById(record.partOf ?? id) ?? record;
@@ -60,12 +61,12 @@ function* dueDeadLetters({ machine, deadLetters }: ShardLeaderRole): Generator<D
 }
 
 /** A deadline that has passed is due until a later one follows it. */
-function* dueDelays({ machine, timeMs }: ShardLeaderRole, queue: QueueId): Generator<DueWork> {
+function dueDelays({ machine, timeMs }: ShardLeaderRole, queue: QueueId): DueWork | undefined {
   const passed = machine.browser.passedDeadline(queue, timeMs);
-  if (passed === undefined) return;
+  if (passed === undefined) return undefined;
   const { vhost, name, delays } = passed.config;
   const id = `deadline ${queue} ${machine.isSealed(queue)}`;
-  yield { kind: delays === true ? 'exchange' : 'delays', vhost, name, id, done: passed.atMs };
+  return { kind: delays === true ? 'exchange' : 'delays', vhost, name, id, done: passed.atMs };
 }
 
 /** A move is due until the other shard has the queue, and again when the last message has left the former shard. */

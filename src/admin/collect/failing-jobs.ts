@@ -8,11 +8,13 @@ import { decodeMessageBlock } from '../../message/message-block.ts';
 import { trackedIdOf } from '../../message/properties.ts';
 import { isShovelTag } from '../../message/shovel-tags.ts';
 import type { QueuedMessage } from '../../queue/views/browse.ts';
+import type { IdleConsumer } from '../../queue/views/explain.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { type DueWork, REPORTED_MAX, ROUND_MS, STALLED_MS, TRIED_MS } from './due-work.ts';
 import type { Holders } from './holders.ts';
+import { EXPLAINED_MAX } from './leader-answers.ts';
 import { readBlocks } from './message-blocks.ts';
-import { firstMessages, isRepeated, REPEATED_MIN, type RepeatedJob } from './repeated-jobs.ts';
+import { type FirstMessages, firstMessages, isRepeated, REPEATED_MIN, type RepeatedJob } from './repeated-jobs.ts';
 
 /**
  * A queue whose jobs only fail is busy, so its deliveries are no sign of progress. The leader compares the totals of the
@@ -20,7 +22,8 @@ import { firstMessages, isRepeated, REPEATED_MIN, type RepeatedJob } from './rep
  * acknowledgement, a pause or an open circuit, or when the failed jobs are gone.
  *
  * The totals also count messages that return at a graceful shutdown, and do not tell jobs apart. So during a series, the
- * leader reads the recorded failures of the first messages. Other queues cost one comparison in each round.
+ * leader reads the recorded failures of the first messages. A release, as in AMQP 1.0, leaves no record; it shows as a
+ * return while the consumers have stayed the same. Other queues cost one comparison in each round.
  */
 
 /** The number of queues between two turns of the event loop, if their messages are read (R10). */
@@ -30,18 +33,15 @@ const ASKED_MAX = 20;
 /** Failures are recorded to the second. */
 const SECOND_MS = 1_000;
 
+const REQUEUED = 'requeued';
+const RELEASED = 'requeued without counting as a failure';
+const REJECTED = 'rejected by a consumer that gave no reason';
+
 export interface FailingJobsDependencies {
   readonly questions: Pick<ClusterQuestions, 'lists'>;
   readonly holders: Pick<Holders, 'of'>;
   readonly nextTurn: () => Promise<void>;
 }
-
-type Totals = ReturnType<typeof totalsOf>;
-
-const totalsOf = (numbers: Partial<QueueNumbers>) => {
-  const { settled = 0, returned = 0, rejected = 0, deliveryLimit = 0, moved = 0, purged = 0, cancelled = 0 } = numbers;
-  return { settled, returned, givenUp: rejected + deliveryLimit, removed: moved + purged + cancelled };
-};
 
 /** Failures with no success between them. Durations are counted in rounds. */
 interface Series {
@@ -57,12 +57,20 @@ interface Series {
 }
 
 /** A queue that has ever had a failure, in one round. */
-interface Sample extends Totals {
+interface Sample {
+  readonly settled: number;
+  readonly returned: number;
+  /** Jobs that were rejected, or have reached the delivery limit. */
+  readonly givenUp: number;
+  /** Jobs that operators or clients have removed. */
+  readonly removed: number;
   /** Shard time. */
   readonly atMs: number;
   series?: Series | undefined;
+  /** From the last round that has looked at the consumers: see `takersOf`. */
+  takers?: string | undefined;
   /** Whether a job may have failed very often. */
-  mayRepeat?: boolean;
+  mayRepeat: boolean;
 }
 
 interface Samples {
@@ -107,11 +115,11 @@ export class FailingJobs {
         const counts = leader.machine.queueCounts(id);
         if (counts === undefined || counts.pausedSinceMs !== undefined || counts.circuitOpenSinceMs !== undefined)
           continue;
-        const { messages, isCut } = firstMessages(leader.machine, id);
-        const job = messages.find(isRepeated);
+        const first = firstMessages(leader.machine, id);
+        const job = first.messages.find(isRepeated);
         now.mayRepeat = job !== undefined;
         if (job !== undefined && repeated.length < REPORTED_MAX) repeated.push(await this.#describe(queue, job));
-        if (now.settled === before.settled) yield* this.#followSeries(queue, messages, isCut);
+        if (now.settled === before.settled) yield* this.#followSeries(queue, first);
       }
       await this.#deps.nextTurn();
     }
@@ -129,11 +137,11 @@ export class FailingJobs {
       const traffic = machine.queueTraffic(id)!;
       const endings = machine.queueEndings(id)!;
       if (traffic.returned + endings.rejected + endings.deliveryLimit === 0) continue;
-      const now: Sample = { ...totalsOf({ ...traffic, ...endings }), atMs };
-      queues.set(id, now);
       const known = earlier?.queues.get(id);
+      const now: Sample = sampleOf(traffic, endings, atMs, known?.takers);
+      queues.set(id, now);
       const isFirstFailure = known === undefined && earlier !== undefined && !machine.hasMoved(id);
-      const before = isFirstFailure ? { ...totalsOf({}), atMs: earlier.atMs } : (known ?? now);
+      const before = isFirstFailure ? sampleOf({}, {}, earlier.atMs) : (known ?? now);
       const hasFailed = now.returned !== before.returned || now.givenUp !== before.givenUp;
       now.mayRepeat = now.returned >= REPEATED_MIN && (hasFailed || known?.mayRepeat !== false);
       const mayOnlyFail = now.settled === before.settled && (hasFailed || known?.series !== undefined);
@@ -144,49 +152,45 @@ export class FailingJobs {
     return found;
   }
 
-  async *#followSeries(queue: Compared, messages: readonly QueuedMessage[], isCut: boolean): AsyncGenerator<DueWork> {
+  async *#followSeries(queue: Compared, first: FirstMessages): AsyncGenerator<DueWork> {
     const { leader, id, whole, before, now } = queue;
-    const { consumers = [] } = leader.machine.browser.explain(id, ASKED_MAX) ?? {};
+    const { consumers = [] } = leader.machine.browser.explain(id, EXPLAINED_MAX) ?? {};
     // A webhook has a report of its own.
     if (consumers.length > 0 && consumers.every(({ tag }) => isShovelTag(tag))) return;
+    now.takers = takersOf(queue, consumers);
     const series = before.series ?? newSeries(before.atMs);
-    const failed = messages.filter(({ failure }) => failure && failure.timeMs > series.sinceMs - SECOND_MS);
-    const [last] = failed.toSorted((a, b) => b.failure!.timeMs - a.failure!.timeMs);
-    const isLastNew = last !== undefined && last.failure!.timeMs > before.atMs - SECOND_MS;
-    // Delayed messages may hide the failing ones.
-    const isHidden = isCut && messages.every(({ restsUntilMs }) => restsUntilMs !== undefined);
-    const hasRequeued = now.returned !== before.returned && (isLastNew || isHidden);
+    const requeued = requeueReason(queue, first);
     const hasGivenUp = now.givenUp !== before.givenUp;
-    if (hasRequeued || hasGivenUp) series.triedMs = series.ageMs;
-    else if (before.series === undefined) return;
-    const isQuiet = series.ageMs - series.triedMs >= STALLED_MS;
-    if (last === undefined && !hasGivenUp && (isQuiet || now.removed !== before.removed)) return;
+    const recorded = first.messages.filter(message => hasFailedSince(message, series.sinceMs));
+    const isGone = series.ageMs - series.triedMs >= STALLED_MS || now.removed !== before.removed;
+    if (requeued !== undefined || hasGivenUp) series.triedMs = series.ageMs;
+    else if (before.series === undefined || (recorded.length === 0 && isGone)) return;
 
-    const { settled = 0, ready = 0, behind = 0 } = await this.#numbersOf(queue);
-    if (settled > (series.settled ?? settled)) return;
-    series.settled = Math.max(settled, series.settled ?? 0);
+    const numbers = await this.#numbersOf(queue);
+    const { settled = series.settled } = numbers;
+    if (series.settled !== undefined && settled !== series.settled) return;
+    series.settled = settled;
     series.givenUp += now.givenUp - before.givenUp;
     series.ageMs += ROUND_MS;
+    series.reason = requeued ?? series.reason;
     now.series = series;
-    const failedAndReady = failed.filter(({ isReady }) => isReady).length;
-    const isInTheWay = failed.some(({ restsUntilMs }) => restsUntilMs === undefined);
-    const doOthersWait = isInTheWay ? ready > failedAndReady : last ? behind > 0 : isHidden && ready > 1;
-    const triedMs = doOthersWait || failed.length + series.givenUp >= SEVERAL ? series.triedMs : 0;
-    if (isLastNew) series.reason = last.failure!.reason || `requeued by ${last.failure!.worker}, which gave no reason`;
-    else if (hasGivenUp && triedMs >= TRIED_MS && this.#questionsLeft-- > 0) {
-      // The queue keeps no reason of a job that has left it.
-      const connectionOf = await this.#deps.holders.of(consumers);
-      series.reason = consumers.map(one => connectionOf(one)?.lastReason).find(Boolean) ?? series.reason;
-    }
+    const failed = series.reason === RELEASED ? first.messages.filter(({ returns }) => returns > 0) : recorded;
+    const counts = failed.length + series.givenUp >= SEVERAL || doOthersWait(failed, first, numbers);
+    const triedMs = counts ? series.triedMs : 0;
+    const isReasonMissing = requeued === undefined ? hasGivenUp : requeued === REQUEUED;
+    if (isReasonMissing && triedMs >= TRIED_MS) series.reason = (await this.#lastReasonOf(consumers)) ?? series.reason;
     const { vhost, name } = whole;
-    const told = series.reason ?? (series.givenUp > 0 ? 'rejected by a consumer that gave no reason' : undefined);
-    const about = { kind: 'jobs', vhost, name, id: `${id} ${series.sinceMs}`, done: 0 } as const;
-    yield {
-      ...about,
-      triedMs,
-      reason: 'every attempt has failed',
-      ...failureIn({ vhost, queues: [name] }, 'last', told),
-    };
+    const failure = failureIn({ vhost, queues: [name] }, 'last', series.reason ?? REJECTED);
+    const reason = 'every attempt has failed';
+    yield { kind: 'jobs', vhost, name, id: `${id} ${series.sinceMs}`, done: 0, triedMs, reason, ...failure };
+  }
+
+  /** The nodes of consumers also know the reasons of jobs that have left the queue, or are out of sight. */
+  async #lastReasonOf(consumers: readonly IdleConsumer[]): Promise<string | undefined> {
+    if (this.#questionsLeft-- <= 0) return undefined;
+    const asked = consumers.slice(0, ASKED_MAX);
+    const connectionOf = await this.#deps.holders.of(asked);
+    return asked.map(one => connectionOf(one)?.lastReason).find(Boolean);
   }
 
   async #describe({ leader, whole }: Compared, { body, returns, failure }: QueuedMessage): Promise<RepeatedJob> {
@@ -208,6 +212,21 @@ export class FailingJobs {
   }
 }
 
+const sampleOf = (
+  { settled = 0, returned = 0 }: Partial<QueueNumbers>,
+  { rejected = 0, deliveryLimit = 0, moved = 0, purged = 0, cancelled = 0 }: Partial<QueueNumbers>,
+  atMs: number,
+  takers?: string,
+): Sample => ({
+  settled,
+  returned,
+  givenUp: rejected + deliveryLimit,
+  removed: moved + purged + cancelled,
+  atMs,
+  takers,
+  mayRepeat: false,
+});
+
 const newSeries = (sinceMs: number): Series => ({
   sinceMs,
   settled: undefined,
@@ -216,3 +235,35 @@ const newSeries = (sinceMs: number): Series => ({
   triedMs: 0,
   reason: undefined,
 });
+
+const hasFailedSince = ({ failure }: QueuedMessage, timeMs: number): boolean =>
+  failure !== undefined && failure.timeMs > timeMs - SECOND_MS;
+
+/** Changes when a consumer comes or goes, a cancelled one returns messages, or a client takes single ones. */
+function takersOf({ leader: { machine }, id }: Compared, consumers: readonly IdleConsumer[]): string {
+  const heldByOthers = consumers.reduce((left, { unacked }) => left - unacked, machine.queueCounts(id)?.unacked ?? 0);
+  const addresses = consumers.map(({ node, incarnation, consumer }) => [node, incarnation, consumer]);
+  return `${machine.queueTraffic(id)?.got} ${heldByOthers} ${addresses}`;
+}
+
+/** Why consumers have requeued jobs since the last round. Undefined: they have not, or have only shut down. */
+function requeueReason({ before, now }: Compared, { messages, areAllDelayed }: FirstMessages): string | undefined {
+  if (now.returned === before.returned) return undefined;
+  const failures = messages.flatMap(message => (hasFailedSince(message, before.atMs) ? message.failure! : []));
+  const [last] = failures.sort((a, b) => b.timeMs - a.timeMs);
+  if (last !== undefined) return last.reason || `requeued by ${last.worker}, which gave no reason`;
+  if (areAllDelayed) return REQUEUED;
+  return now.takers === before.takers ? RELEASED : undefined;
+}
+
+function doOthersWait(
+  failed: readonly QueuedMessage[],
+  { areAllDelayed }: FirstMessages,
+  { ready = 0, behind = 0 }: Partial<QueueNumbers>,
+): boolean {
+  // One of the ready messages may be the failing one.
+  if (failed.length === 0) return areAllDelayed && ready > 1;
+  // A delayed job holds up only its group.
+  if (failed.every(({ restsUntilMs }) => restsUntilMs !== undefined)) return behind > 0;
+  return ready > failed.filter(({ isReady }) => isReady).length;
+}

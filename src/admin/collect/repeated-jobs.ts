@@ -21,10 +21,18 @@ export interface RepeatedJob {
   readonly hasDeadLetterExchange: boolean;
 }
 
-/** `isCut`: the queue has further messages. */
-export function firstMessages({ browser }: ShardMachine, queue: QueueId) {
+export interface FirstMessages {
+  readonly messages: readonly QueuedMessage[];
+  /** Whether all are delayed and others follow, so that failing jobs may be out of sight. */
+  readonly areAllDelayed: boolean;
+}
+
+export function firstMessages({ browser }: ShardMachine, queue: QueueId): FirstMessages {
   const { messages, next } = browser.messages(queue, undefined, FIRST);
-  return { messages, isCut: next !== undefined };
+  return {
+    messages,
+    areAllDelayed: next !== undefined && messages.every(({ restsUntilMs }) => restsUntilMs !== undefined),
+  };
 }
 
 export const isRepeated = ({ returns }: QueuedMessage): boolean => returns >= REPEATED_MIN;

@@ -25,7 +25,7 @@ const FULL = { 'x-max-length': int(0), 'x-overflow': text('reject-publish') };
 /** The watch notices a change within this time. */
 const NOTICED_MS = 21_000;
 
-type End = 'settle' | 'return' | 'discard';
+type End = 'settle' | 'return' | 'release' | 'discard';
 const failsFirst = (body: string): End => (body === '0' ? 'return' : 'settle');
 
 /** Starts a consumer that needs this time for each job. */
@@ -60,6 +60,8 @@ it('reports queues whose jobs only fail, until one succeeds or the work is gone,
     group: { 'x-group-header': text('customer'), 'x-delayed-retry-min': int(1_000) },
     retried: RETRIES,
     rejected: DEAD_LETTERS,
+    released: {},
+    hidden: {},
     crashing: {},
   };
   let isRepaired = false;
@@ -68,6 +70,10 @@ it('reports queues whose jobs only fail, until one succeeds or the work is gone,
   await work(scene, 'requeued', body => (isRepaired ? 'settle' : failsFirst(body)));
   await work(scene, 'parts', () => (isRepaired ? 'settle' : 'return'));
   await work(scene, 'rejected', () => (isRepaired ? 'settle' : 'discard'), 1, 8_000);
+  await work(scene, 'released', () => (isRepaired ? 'settle' : 'release'));
+  await work(scene, 'hidden', body => (isRepaired ? 'settle' : failsFirst(body)));
+  const tomorrow = BigInt(Math.round(client.node.clock.wallMs()) + 24 * 60 * MINUTE_MS);
+  await scene.publish('hidden', 250, { 'x-opt-delivery-time': { type: 'int64', value: tomorrow } });
   await work(scene, 'retried', () => 'return', 20, 10);
   for (const name of ['paused', 'purged', 'deleted', 'group']) await work(scene, name, failsFirst);
   for (const name of Object.keys(queues)) await scene.publish(name, 20, { customer: text('one') });
@@ -83,9 +89,11 @@ it('reports queues whose jobs only fail, until one succeeds or the work is gone,
   await crash(5);
   expect(await reports(scene)).toEqual([]);
   await crash(5);
-  const expected = Object.keys(queues).map(name =>
-    ofQueue(name, name === 'crashing' ? 'consumer disconnected' : undefined),
-  );
+  const reasons: Record<string, string> = {
+    crashing: 'consumer disconnected',
+    released: 'requeued without counting as a failure',
+  };
+  const expected = Object.keys(queues).map(name => ofQueue(name, reasons[name]));
   expect(await reports(scene)).toEqual(expected.sort());
   expect(watched.logged.join()).not.toContain('IBAN');
   const [waiting] = await client.answer('the reasons', watched.management.explainQueue(scene.recordOf('requeued')));
@@ -117,9 +125,13 @@ it('reports no single invalid job, no retry delay, no open circuit and no deploy
   for (const name of Object.keys(queues)) await scene.publish(name, name === 'quiet' ? 1 : 20);
   let worker: ShellClient | undefined;
   for (let i = 0; i < 7; i++) {
-    if (worker !== undefined) await client.answer('the restart', worker.connection.close('dismissed'));
+    // The last worker stops consuming, and ends a while after the next one has started.
+    const last = worker;
+    if (last !== undefined) await client.answer('the cancel', last.session.cancel(last.received[0]!.handle));
     worker = await scene.worker('deployed', 'keep');
-    await shell.world.run(20_000);
+    await shell.world.run(11_000);
+    if (last !== undefined) await client.answer('the end', last.connection.close('dismissed'));
+    await shell.world.run(11_000);
   }
   expect(watched.logged).toEqual([]);
   expect(await watched.problems('resting')).toEqual([expect.stringContaining('the circuit of queue breaker is open')]);
