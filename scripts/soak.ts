@@ -20,7 +20,7 @@ import { ROWS } from '../test/soak/table.ts';
  *   npm run soak -- --due                 lists the rows that are due, and fails if there is one
  *   npm run soak -- --list                lists all rows in the order of `choose`
  *
- * `--full` runs the full forms. `--no-build` uses `dist` as it is, so that two soaks can share a checkout.
+ * `--full` runs the full forms.
  */
 const { values, positionals: names } = parseArgs({
   options: {
@@ -29,7 +29,6 @@ const { values, positionals: names } = parseArgs({
     full: { type: 'boolean', default: false },
     due: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
-    'no-build': { type: 'boolean', default: false },
   },
   allowPositionals: true,
 });
@@ -113,7 +112,7 @@ if (values.due || values.list) {
   if (listed.length === 0) console.log('No row is due.');
   process.exitCode = values.due && listed.length > 0 ? 1 : 0;
 } else {
-  if (!values['no-build']) execFileSync('npm', ['run', '--silent', 'build'], { cwd: root, stdio: 'inherit' });
+  execFileSync(process.execPath, ['scripts/build-if-changed.mjs'], { cwd: root, stdio: 'inherit' });
   mkdirSync(logs, { recursive: true });
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interrupt.abort());
   for (const row of rowsToRun()) {

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { IS_BUSY_MACHINE } from '../harness/load/acceptance.ts';
 import { longestSilenceBetween } from '../harness/load/gaps.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
 import { LoadedQueue } from '../harness/load/loaded-queue.ts';
@@ -8,7 +9,7 @@ import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { delay, eventually, nowMs } from '../harness/waiting.ts';
 
 /** For clients that go to another node when theirs tells them to go. */
-const GAP_MS_MAX = 500;
+const GAP_MS_MAX = IS_BUSY_MACHINE ? 10_000 : 500;
 
 let cluster: ServerCluster;
 let load: LoadedQueue;

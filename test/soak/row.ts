@@ -56,8 +56,8 @@ export const only = (pattern: string, { command, files }: Step): Step => ({
   files,
 });
 
-/** Random tests make `factor` times their usual number of runs. */
+/** Random tests take the seed of the run, and make `factor` times their usual number of runs. */
 export const times = (factor: number, step: Step): Step => ({
   ...step,
-  command: `TEST_RUNS_FACTOR=${factor} ${step.command}`,
+  command: `SEED=$SEED TEST_RUNS_FACTOR=${factor} ${step.command}`,
 });

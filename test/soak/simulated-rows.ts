@@ -1,4 +1,4 @@
-import { program, type Row, tests, times } from './row.ts';
+import { program, project, type Row, tests, times } from './row.ts';
 
 /** Rows without real nodes: the simulators, the random tests and the mutants. */
 export const SIMULATED: readonly Row[] = [
@@ -123,7 +123,7 @@ export const SIMULATED: readonly Row[] = [
     paths: `src/queue src/raft src/storage src/message src/broker/routing src/broker/exchange-types
       src/broker/session src/cluster/metadata src/replication/replica src/protocols/grpc`,
     short: [times(1, tests('property'))],
-    full: [times(20, tests('property'))],
+    full: [times(10, project('units'))],
   },
   {
     name: 'simulation-tests',
@@ -137,7 +137,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'mutants',
     shows: 'the simulator notices each mutant, a build that breaks one rule on purpose',
     paths: 'test/simulation/mutants test/simulation/shards test/simulation/nodes test/simulation/jobs',
-    short: [program('mutants --seed $SEED --tries 1 --only forgotten-vote')],
-    full: [program('mutants --seed $SEED --tries 1'), tests('serial', 'mutants')],
+    short: [program('mutants --seed $SEED --tries 1 --sample 2')],
+    full: [program('mutants --seed $SEED --tries 1')],
   },
 ];

@@ -2,7 +2,16 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
-import { below, type Criterion, fact, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
+import {
+  below,
+  type Criterion,
+  fact,
+  IS_BUSY_MACHINE,
+  note,
+  progress,
+  runAcceptance,
+  speed,
+} from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { shareOfCore } from '../harness/process/process-resources.ts';
 import { delay, eventually } from '../harness/waiting.ts';
@@ -63,8 +72,8 @@ await runAcceptance(
         },
         { timeoutMs: READY_MS },
       );
-      // Pauses between attempts have grown to a minute by then.
-      await delay(70_000);
+      // Pauses between attempts have grown to a minute by then. That matters only where the cost is judged.
+      if (!IS_BUSY_MACHINE) await delay(70_000);
       const during = await shareOfCore(cluster, SECONDS);
       progress(`with them: ${(during * 100).toFixed(2)} % of a core`);
       for (let i = 0; i < SHOVELS; i++) await http.ask('DELETE', `/api/parameters/shovel/%2F/idle-${i}`);

@@ -9,6 +9,7 @@ import type { Quarry } from '../simulation/mutants/mutant.ts';
  *
  *   npm run long -- mutants --tries 5              each from five fresh seeds
  *   npm run long -- mutants --only forgotten-vote  names may be given in part; commas separate several
+ *   npm run long -- mutants --sample 3             three that the seed picks, of those that need no whole nodes
  *   npm run long -- mutants --from FILE            other bugs than ours: JSON, each as in test/simulation/mutants/mutant.ts
  */
 const { values } = parseArgs({
@@ -16,6 +17,7 @@ const { values } = parseArgs({
     tries: { type: 'string', default: '5' },
     seed: { type: 'string' },
     only: { type: 'string', default: '' },
+    sample: { type: 'string' },
     from: { type: 'string' },
   },
 });
@@ -26,7 +28,8 @@ const SEEDS_APART = 100_000;
 const first = values.seed === undefined ? Date.now() % 1_000_000_000 : Number(values.seed);
 const seeds = Array.from({ length: Number(values.tries) }, (_, i) => first + i * SEEDS_APART);
 const all = values.from === undefined ? MUTANTS : (JSON.parse(readFileSync(values.from, 'utf8')) as readonly Quarry[]);
-const mutants = all.filter(({ name }) => values.only.split(',').some(part => name.includes(part)));
+const named = all.filter(({ name }) => values.only.split(',').some(part => name.includes(part)));
+const mutants = values.sample === undefined ? named : sampleOf(named, Number(values.sample));
 const runsNeeded = new Map<string, number[]>(mutants.map(({ name }) => [name, []]));
 const witnesses = new Map<string, Set<string>>(mutants.map(({ name }) => [name, new Set()]));
 const escaped: string[] = [];
@@ -51,3 +54,9 @@ const row = (name: string): object => {
 console.table(Object.fromEntries(mutants.map(({ name }) => [name, row(name)])));
 for (const sentence of escaped) console.log(sentence);
 process.exitCode = escaped.length > 0 ? 1 : 0;
+
+function sampleOf(candidates: readonly Quarry[], count: number): Quarry[] {
+  const quick = candidates.filter(({ program }) => program === 'test/standalone/simulate.ts');
+  const start = first % quick.length;
+  return [...quick.slice(start), ...quick.slice(0, start)].slice(0, count);
+}
