@@ -40,14 +40,17 @@ export interface IncludeLine {
 
 const WORD = String.raw`(?:\\\.|[\w-])+`;
 const KEY = String.raw`${WORD}(?:\.${WORD})*`;
-const SETTING = new RegExp(String.raw`^(${KEY})[ \t]*=[ \t]*(.*)$`);
+/** The space around a value. Lines that are copied from web pages have no-break spaces there, which no editor shows. */
+const BLANK = String.raw`[\t\p{Zs}]`;
+const SETTING = new RegExp(`^(${KEY})[ \t]*=${BLANK}*(.*)$`, 'u');
 const INCLUDE = /^include[ \t]+([\w.*/-]+)[ \t]*(?:#.*)?$/;
 /** In quotes, a value may contain `#`. Otherwise, `#` begins a comment anywhere. */
-const QUOTED = /^'([^']*)'[ \t]*(?:#.*)?$/;
-const COMMENT = /[ \t]*#.*$/;
+const QUOTED = new RegExp(`^'([^']*)'${BLANK}*(?:#.*)?$`, 'u');
+const COMMENT = new RegExp(`${BLANK}*#.*$`, 'u');
+const MARGINS = new RegExp(String.raw`^[ \t]+|(?:${BLANK}|\r)+$`, 'gu');
 const KEY_IN_YAML = /^[ \t]*(?:- )?["']?[\w.-]+["']?:(?:\s|$)/;
 
-const linesOf = (text: string): string[] => text.split('\n').map(line => line.replace(/^[ \t]+|[ \t\r]+$/g, ''));
+const linesOf = (text: string): string[] => text.split('\n').map(line => line.replace(MARGINS, ''));
 const isEmpty = (line: string): boolean => line === '' || line.startsWith('#');
 
 /** Whether a file begins like `[{rabbit, [`. */

@@ -66,3 +66,8 @@ it('is told from YAML, also if some of its lines are wrong', () => {
   expect(isConf('{"nodeName": "a"}')).toBe(false);
   expect(isConf('# nothing')).toBe(false);
 });
+
+it('takes no-break spaces around a value for spaces, and keeps those in quotes', () => {
+  const lines = ['a =\u00a0b', 'a =\u202fb\u00a0', 'a = b\u00a0# c', "a =\u00a0'\u00a0b'\u00a0", 'a = b\u00a0c'];
+  expect(lines.flatMap(one)).toEqual(['b', 'b', 'b', '\u00a0b', 'b\u00a0c']);
+});
