@@ -60,6 +60,18 @@ describe('warren', () => {
   it('adds users with the permissions of a preset', async () => {
     await warren('vhosts', 'add', 'shop');
     await warren('users', 'add', 'ada', 'secret', '--preset', 'look', '--vhost', 'shop');
+    const mistyped = await runWarren(
+      cluster,
+      'users',
+      'add',
+      'billing',
+      'secret',
+      '--preset',
+      'consume',
+      '--vhost',
+      'shpo',
+    );
+    expect(mistyped).toMatchObject({ code: 1, error: expect.stringContaining('shpo') });
     await warren('users', 'add', 'billing', 'secret', '--preset', 'consume');
     expect(table(await warren('users', 'list', '--columns', 'name,tags'))).toContainEqual(['ada', 'viewer']);
     const permissions = JSON.parse(await warren('permissions', 'list', '--json')) as { user: string }[];

@@ -1,5 +1,5 @@
 import type { UserChange } from '../../broker/access/administration.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { FlagSpec, Given } from '../lib/arguments.ts';
 import { changeCommand, sendChange } from '../lib/change-command.ts';
@@ -74,10 +74,21 @@ async function putSecret(
   const password = await secretOf(name, given);
   return withAdmin(given.flags, async client => {
     await sendChange(client, { kind: 'user', user: name, mustBeNew, password, tags });
-    if (preset)
-      await sendChange(client, { kind: 'permissions', user: name, vhost: vhostIn(given.flags), ...preset.patterns });
+    if (preset) await permitOrDelete(client, name, vhostIn(given.flags), preset);
     return EXIT_OK;
   });
+}
+
+/** A new user without its permissions is deleted again, so that the command can be repeated. */
+async function permitOrDelete(client: AdminClient, user: string, vhost: string, { patterns }: Preset): Promise<void> {
+  try {
+    await sendChange(client, { kind: 'permissions', user, vhost, ...patterns });
+  } catch (error) {
+    await sendChange(client, { kind: 'delete-user', user }).catch((failure: Error) =>
+      complain(`user ${user} may exist without permissions; use warren users delete (${failure.message})`),
+    );
+    throw error;
+  }
 }
 
 interface Explained {
