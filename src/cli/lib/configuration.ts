@@ -16,6 +16,7 @@ import { type Config, type ConfigResult, OPTIONS, parseConfig } from '../../node
 import { type Environment, environmentName, withoutLineBreak } from '../../node/config/environment.ts';
 import { givenKeys, isRecord } from '../../node/config/given-keys.ts';
 import { withoutOverridden } from '../../node/config/given-values.ts';
+import { ignoredVariables } from '../../node/config/ignored-variables.ts';
 import { configOfInstance, INSTANCES_MAX } from '../../node/config/instance.ts';
 import { type ConvertedConf, convertRabbitmqConf, keyOf } from '../../node/config/rabbitmq-conf.ts';
 import { lineAndColumnAfter, readTextFile, WrongInput } from '../../node/config/text-input.ts';
@@ -61,7 +62,7 @@ export function configWarnings(
   config: Config,
   environment: Environment = process.env,
 ): readonly string[] {
-  const warnings = [...readFiles(path, environment).warnings];
+  const warnings = [...readFiles(path, environment).warnings, ...ignoredVariables(environment)];
   if (/^\s|\s$/.test(config.defaultPassword))
     warnings.push('the password of "defaultUser" begins or ends with a space');
   const { keepMs } = config.audit;

@@ -5,7 +5,7 @@ import { splitNames } from '../../lib/typed-values.ts';
 import { addressList } from './address-list.ts';
 import { AUDIT_OPTIONS, type AuditConfig, buildAudit } from './audit-options.ts';
 import { ADDRESSES_OPTION, buildPorts, PORT_OPTIONS, type PortSettings, PROXIED_PORTS_OPTION } from './client-ports.ts';
-import { type Environment, environmentName, PREFIX, variableText } from './environment.ts';
+import { type Environment, environmentName, isServiceLink, PREFIX, variableText } from './environment.ts';
 import { givenKeys, isRecord, unknownKey } from './given-keys.ts';
 import { givenValues } from './given-values.ts';
 import type { LdapConfig } from './ldap-options.ts';
@@ -490,12 +490,3 @@ function parsePeers(raw: unknown): readonly Peer[] | string {
   }
   return peers;
 }
-
-/**
- * Whether Kubernetes has set the variable for a service named `warren` or `warren-...`. It is not an option, and must not be reported as a
- * mistake.
- */
-const isServiceLink = (name: string, value: string): boolean =>
-  /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$/.test(name) ||
-  /_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(name) ||
-  (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value));

@@ -30,3 +30,9 @@ const REFERENCE = /\$\{(?!username\})[^{}]*\}|^\$\([\w.-]+\)$|^\$[A-Z_][A-Z0-9_]
 
 /** Returns a reference such as `${WARREN_SECRET}` that was not replaced. */
 export const unresolvedReference = (text: string): string | undefined => REFERENCE.exec(text)?.[0];
+
+/** Whether Kubernetes has set the variable for a service with a name such as `warren` or `rabbitmq-node`. It is no setting, and no mistake. */
+export const isServiceLink = (name: string, value: string): boolean =>
+  /_SERVICE_(HOST|PORT)(_[A-Z0-9_]+)?$/.test(name) ||
+  /_PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?$/.test(name) ||
+  (name.endsWith('_PORT') && /^(tcp|udp|sctp):\/\//.test(value));
