@@ -45,7 +45,9 @@ export class Issuer {
   constructor(options: IssuerOptions, deps: IssuerDependencies) {
     this.#options = options;
     this.#deps = deps;
-    this.close = deps.clock.every(REFRESH_MS, () => void this.refresh());
+    this.close = deps.clock.every(REFRESH_MS, () => void this.#askOnce());
+    // Only logins that need the keys wait for them.
+    void this.#askOnce();
   }
 
   get keys(): KeyRing {
@@ -60,16 +62,19 @@ export class Issuer {
     return this.#problem;
   }
 
-  /** Requests the keys, at most once in `ASK_AGAIN_MS`. Resolves after the request, whether or not it succeeds. */
+  /** Requests the keys, at most once in `ASK_AGAIN_MS`; regular requests do not count. Resolves after the request, whether or not it succeeds. */
   refresh(): Promise<void> {
     const nowMs = this.#deps.clock.monotonicMs();
-    if (this.#asking === undefined && nowMs - this.#askedMs >= ASK_AGAIN_MS) {
-      this.#askedMs = nowMs;
-      this.#asking = this.#ask().finally(() => {
-        this.#asking = undefined;
-      });
-    }
-    return this.#asking ?? Promise.resolve();
+    if (this.#asking !== undefined || nowMs - this.#askedMs < ASK_AGAIN_MS) return this.#asking ?? Promise.resolve();
+    this.#askedMs = nowMs;
+    return this.#askOnce();
+  }
+
+  #askOnce(): Promise<void> {
+    this.#asking ??= this.#ask().finally(() => {
+      this.#asking = undefined;
+    });
+    return this.#asking;
   }
 
   async #ask(): Promise<void> {

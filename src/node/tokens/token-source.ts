@@ -46,8 +46,6 @@ export class TokenSource implements IdentitySource {
     const { keys } = files;
     const isAsked = config.signingKeys.size === 0 || config.pageClientId !== '';
     const issuer = isAsked ? new Issuer(config, { clock, logger }) : undefined;
-    // Only logins that need the keys wait for them.
-    void issuer?.refresh();
     return new TokenSource(config, clock, issuer, keys);
   }
 

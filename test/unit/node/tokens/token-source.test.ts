@@ -57,13 +57,27 @@ describe('the issuer is asked for its keys', () => {
     expect(keysAsked()).toBe(1);
     await issuer.newKey();
     const token = await issuer.sign();
-    expect(await enter(source, token)).toMatch(/unknown key "key-2"/);
-    expect(keysAsked()).toBe(1);
-    clock.advance(10_000);
     const entered = await Promise.all(Array.from({ length: 1_000 }, () => enter(source, token)));
     expect(new Set(entered)).toEqual(new Set(['program']));
     expect(keysAsked()).toBe(2);
     expect(await enter(source, old)).toMatch(/unknown key "key-1"/);
+    expect(keysAsked()).toBe(2);
+  });
+
+  it('for a new one directly after a regular request, and then not for ten seconds', async () => {
+    const source = await open();
+    const old = await issuer.sign();
+    expect(await enter(source, old)).toBe('program');
+    await issuer.newKey();
+    clock.advance(60_000);
+    expect(await enter(source, await issuer.sign())).toBe('program');
+    await issuer.newKey();
+    expect([await enter(source, await issuer.sign()), keysAsked()]).toEqual(['program', 3]);
+    await issuer.newKey();
+    clock.advance(9_999);
+    expect(await enter(source, await issuer.sign())).toMatch(/unknown key "key-4"/);
+    clock.advance(1);
+    expect([await enter(source, await issuer.sign()), keysAsked()]).toEqual(['program', 4]);
   });
 
   it('every minute, so that a withdrawn key ends although no token has a new one', async () => {
@@ -72,8 +86,8 @@ describe('the issuer is asked for its keys', () => {
     expect(await enter(source, token)).toBe('program');
     await issuer.newKey();
     clock.advance(60_000);
+    await expect.poll(keysAsked).toBe(2);
     await expect.poll(() => enter(source, token)).toMatch(/unknown key "key-1"/);
-    expect(keysAsked()).toBe(2);
   });
 
   it('and may be away: the keys that are known go on to count', async () => {
