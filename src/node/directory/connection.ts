@@ -70,6 +70,8 @@ export class DirectoryConnection {
   #isHandedOver = false;
   #isOpen = true;
   #answeredMs: number;
+  /** Resolves after the last paged search. */
+  #paging: Promise<unknown> = Promise.resolve();
 
   constructor(options: ConnectionOptions, clock: Clock) {
     this.host = options.host;
@@ -104,9 +106,20 @@ export class DirectoryConnection {
     }));
   }
 
-  /** Asks page by page, because servers limit the entries of one answer. */
+  /** Asks again page by page if one answer is too small. Such searches take turns, because OpenLDAP has one for each connection. */
   async #entries(base: string, options: SearchOptions): Promise<Entry[]> {
-    if (options.scope === 'base') return (await this.#client.search(base, options)).searchEntries;
+    try {
+      const { searchEntries } = await this.#client.search(base, options);
+      if (searchEntries.length <= ENTRIES_MAX) return searchEntries;
+    } catch (error) {
+      if (resultCode(error) !== SIZE_LIMIT_EXCEEDED) throw error;
+    }
+    const found = this.#paging.then(() => this.#pages(base, options));
+    this.#paging = Promise.allSettled([found]);
+    return found;
+  }
+
+  async #pages(base: string, options: SearchOptions): Promise<Entry[]> {
     const found: Entry[] = [];
     for await (const { searchEntries } of this.#client.searchPaginated(base, {
       ...options,

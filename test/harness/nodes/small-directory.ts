@@ -33,6 +33,7 @@ const CONTROLS = 0xa0;
 const SUCCESS = 0;
 const OPERATIONS_ERROR = 1;
 const SIZE_LIMIT_EXCEEDED = 4;
+const PROTOCOL_ERROR = 2;
 const NO_SUCH_OBJECT = 32;
 const INVALID_CREDENTIALS = 49;
 
@@ -100,7 +101,7 @@ export class SmallDirectory {
     this.#sockets.add(socket);
     socket.on('error', () => {});
     socket.once('close', () => this.#sockets.delete(socket));
-    const state = { isLoggedIn: false };
+    const state = { isLoggedIn: false, cookie: '', searches: 0 };
     let rest = Buffer.alloc(0);
     socket.on('data', (data: Buffer) => {
       rest = Buffer.concat([rest, data]);
@@ -112,7 +113,7 @@ export class SmallDirectory {
     });
   }
 
-  #answer(socket: Socket, message: Buffer, state: { isLoggedIn: boolean }): void {
+  #answer(socket: Socket, message: Buffer, state: { isLoggedIn: boolean; cookie: string; searches: number }): void {
     const reader = new BerReader(message);
     reader.readSequence();
     const id = reader.readInt()!;
@@ -138,7 +139,13 @@ export class SmallDirectory {
       const base = canonicalName(request.baseDN) ?? '';
       const found = request.scope === 'base' ? [this.#entries.get(base)] : this.#below(base, request.filter);
       const page = this.hasPages ? pageIn(reader) : undefined;
-      const [last, wasEmpty] = (page?.value?.cookie?.toString() ?? '').split(' ');
+      const given = page?.value?.cookie?.toString() ?? '';
+      // As in OpenLDAP, a connection has one paged search.
+      if (given !== '' && given !== state.cookie) {
+        reply(ProtocolOperation.LDAP_RES_SEARCH, PROTOCOL_ERROR);
+        return;
+      }
+      const [last, wasEmpty] = given.split(' ');
       const isEmpty = this.hasEmptyPages && page !== undefined && wasEmpty !== 'true';
       const from = Number(last);
       const to = from + (isEmpty ? 0 : Math.min(page?.value?.size ?? this.entriesMax, this.entriesMax));
@@ -149,7 +156,8 @@ export class SmallDirectory {
       const isThere = request.scope !== 'base' || found[0] !== undefined || base === '';
       const hasMore = to < found.length;
       const code = !isThere ? NO_SUCH_OBJECT : hasMore && page === undefined ? SIZE_LIMIT_EXCEEDED : SUCCESS;
-      const cookie = Buffer.from(hasMore ? `${to} ${isEmpty}` : '');
+      const cookie = Buffer.from(hasMore ? `${to} ${isEmpty} ${++state.searches}` : '');
+      if (page !== undefined) state.cookie = cookie.toString();
       const next = page && new PagedResultsControl({ value: { size: 0, cookie } });
       socket.write(written(id, ProtocolOperation.LDAP_RES_SEARCH, result(code), next));
     } else if (operation === ProtocolOperation.LDAP_REQ_EXTENSION) {

@@ -135,6 +135,16 @@ it('finds all groups, also if the server sends only some of them at a time', asy
   expect(directory.trouble).toContain('raise its limit for searches');
 });
 
+it('lets in users whose groups need several pages at the same time', async () => {
+  const names = ['ann', 'bob', 'cy', 'di'];
+  const member = names.map(name => `uid=${name},${PEOPLE}`);
+  for (const name of member) server.put(name, {}, 'secret');
+  for (const group of ['a', 'b', 'c', 'traders']) server.put(`cn=${group},${GROUPS}`, { member });
+  server.entriesMax = 1;
+  const results = await Promise.all(names.map(user => users.identify({ user, proof: 'secret' })));
+  expect(results.map(result => result?.ok)).toEqual([true, true, true, true]);
+});
+
 it('finds the groups behind empty pages', async () => {
   server.entriesMax = 1;
   server.hasEmptyPages = true;
