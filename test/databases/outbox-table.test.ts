@@ -110,6 +110,14 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
     expect(found.flatMap(({ routingKey, group }) => [routingKey, group ?? null])).toEqual(rows.slice(4));
   });
 
+  it('does not pass over names that differ from blocked ones in a trailing space', async () => {
+    const rows = ['jobs', 'acme ', 'jobs ', null, 'jobs', 'äcme', 'jobs', 'acme', 'jobs', null];
+    await shop.query(`INSERT INTO ${OUTBOX} (routing_key, group_id, body) VALUES ${Array(5).fill("(?, ?, '')")}`, rows);
+    const without = ['acme', 'äcme', undefined].map(group => ({ group, exchange: '', routingKey: 'jobs' }));
+    const found = await table.next(10, without);
+    expect(found.flatMap(({ routingKey, group }) => [routingKey, group ?? null])).toEqual(rows.slice(0, 4));
+  });
+
   it('does not wait for rows that are not committed', async () => {
     const slow = await open();
     await slow.query('START TRANSACTION');

@@ -18,6 +18,8 @@ export interface Dialect {
   readonly deleteFrom: (table: string) => string;
   /** A list of rows for `IN`, such as `(1, 2), (3, 4)`, in a form that is fast with thousands of them. */
   readonly listOf: (rows: string) => string;
+  /** A text column in a form that equals only the same text. */
+  readonly exact: (column: string) => string;
   /** A checksum of values of any type, from 0 to 2^32 - 1. It is stored in rows, so it must not change. */
   readonly checksumOf: (values: readonly string[]) => string;
 }

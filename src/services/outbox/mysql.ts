@@ -20,6 +20,8 @@ const DIALECT: Dialect = {
   // Without the hint, the server scans a small table, and waits for each row that is not committed.
   deleteFrom: table => `DELETE ${table} FROM ${table} FORCE INDEX (PRIMARY)`,
   listOf: rows => rows,
+  // Even `utf8mb4_bin` ignores trailing spaces.
+  exact: column => `CAST(CONVERT(${column} USING utf8mb4) AS BINARY)`,
   checksumOf: values => `CRC32(CONCAT_WS(',', ${values.map(value => `IFNULL(CRC32(${value}), '')`).join(', ')}))`,
 };
 

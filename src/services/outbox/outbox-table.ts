@@ -177,17 +177,17 @@ export class OutboxTable {
 
   /** Returns new rows in the order of their ids, without the rows of the given lanes. */
   async next(countMax: number, without: readonly FullLane[]): Promise<readonly Candidate[]> {
-    const { listOf } = this.#database.dialect;
+    const { listOf, exact } = this.#database.dialect;
     const values: SqlValue[] = [];
     const groups = without.flatMap(({ group }) => group ?? []);
     const others = without.filter(({ group }) => group === undefined);
     let condition = 'publish_no IS NULL AND error IS NULL';
     if (groups.length > 0) {
-      condition += ` AND (group_id IS NULL OR group_id NOT IN (${listOf(placeholders(groups.length, '(?)'))}))`;
+      condition += ` AND (group_id IS NULL OR ${exact('group_id')} NOT IN (${listOf(placeholders(groups.length, '(?)'))}))`;
       values.push(...groups);
     }
     if (others.length > 0) {
-      condition += ` AND (group_id IS NOT NULL OR (exchange, routing_key) NOT IN (${listOf(placeholders(others.length, '(?, ?)'))}))`;
+      condition += ` AND (group_id IS NOT NULL OR (${exact('exchange')}, ${exact('routing_key')}) NOT IN (${listOf(placeholders(others.length, '(?, ?)'))}))`;
       values.push(...others.flatMap(({ exchange, routingKey }) => [exchange, routingKey]));
     }
     const search = `SELECT id, exchange, routing_key, group_id FROM ${this.#table} WHERE ${condition} ORDER BY id LIMIT ${countMax}`;

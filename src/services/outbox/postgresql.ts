@@ -23,6 +23,7 @@ const DIALECT: Dialect = {
   placeIn: ids => `array_position(ARRAY[${ids}]::bigint[], id::bigint)`,
   deleteFrom: table => `DELETE FROM ${table}`,
   listOf: rows => `VALUES ${rows}`,
+  exact: column => column,
   // The binary form of values does not depend on settings, and servers in FIPS mode have no md5().
   checksumOf: values =>
     `('x' || left(encode(sha256(record_send(ROW(${values.join(', ')}))), 'hex'), 8))::bit(32)::bigint`,
