@@ -124,16 +124,43 @@ it('slow consumers on both sides share what there is, and do not take it from ea
   expect((await rowOf('jobs'))!.forwarded).toBeLessThan(100);
 });
 
-it('the bridges of a node share one connection', async () => {
+it('the bridges of a node share one connection for taking, and another one for publishing', async () => {
   const names = ['one', 'two', 'three'];
   for (const name of names) await bridge(name);
   for (const name of names) await running(name);
+  const { old, young } = await bridge('outward');
+  const got: ConsumeMessage[] = [];
+  await consume(old, 'outward', got);
+  young.sendToQueue('outward', Buffer.from('x'));
+  await eventually('the message', () => got.length === 1);
   const connections = await new HttpTestClient(there.ports[0]!.management).get<
     readonly { readonly channels: number; readonly client_properties: { readonly connection_name?: string } }[]
   >('/api/connections');
   const ours = connections.filter(({ client_properties: { connection_name: name = '' } }) => isBridgeConnection(name));
-  expect(ours.length).toBe(1);
-  expect(ours[0]!.channels).toBeGreaterThanOrEqual(names.length);
+  expect(ours.length).toBe(2);
+  expect(Math.max(...ours.map(({ channels }) => channels))).toBeGreaterThanOrEqual(names.length);
+});
+
+it('a paused bridge moves nothing, but keeps the queues on both sides from expiring', async () => {
+  const { old, young } = await bridge('brief');
+  await running('brief');
+  await http.ask('PUT', '/api/shovels/vhost/%2F/brief/pause');
+  const apis = [http, new HttpTestClient(there.ports[0]!.management)];
+  for (const channel of [old, young]) channel.sendToQueue('brief', Buffer.from('x'));
+  for (const channel of [old, young]) await channel.assertQueue('brief-unused');
+  for (const api of apis) {
+    await api.ask('PUT', '/api/policies/%2F/brief', { pattern: '^brief$', definition: { expires: 5_000 } });
+    await api.ask('PUT', '/api/policies/%2F/unused', { pattern: '^brief-unused$', definition: { expires: 7_000 } });
+  }
+  for (const api of apis) {
+    await eventually(
+      'an unused queue to expire',
+      async () => (await api.ask('GET', '/api/queues/%2F/brief-unused')).status === 404,
+    );
+  }
+  for (const channel of [old, young])
+    expect(await channel.checkQueue('brief')).toMatchObject({ messageCount: 1, consumerCount: 0 });
+  expect(await rowOf('brief')).toMatchObject({ exact_state: 'paused' });
 });
 
 it('a bridge joins a queue here with one elsewhere, and nothing else', async () => {

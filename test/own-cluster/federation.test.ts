@@ -2,6 +2,7 @@ import { type Channel, type ConfirmChannel, connect, type Message } from 'amqpli
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
+import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -209,6 +210,27 @@ describe('an exchange with an upstream', () => {
     await apis[here]!.ask('DELETE', `/api/policies/%2F/${encodeURIComponent('^changing$')}`);
     await linked();
     await eventually('nothing to be left', async () => (await left()).length === 0);
+  });
+
+  it('keeps its queue when the upstream gets a TTL, and deletes it when the paused upstream is removed', async () => {
+    await channels[here]!.assertExchange('altered', 'direct');
+    const { got } = await reader(channels[here]!, 'altered', 'k');
+    await upstream(here, 'altered', { uri: uriOf(there) });
+    await policy(here, '^altered$', { 'federation-upstream': 'altered' });
+    await running(here, 'altered');
+    const value = JSON.stringify({ uri: uriOf(there), 'message-ttl': 60_000 });
+    const set = await runWarren(clusters[here]!, 'parameters', 'set', 'federation-upstream', 'altered', value);
+    expect(set.error).toMatch(/do not apply to existing queues/);
+    await eventually('the remark', async () => /do not apply/.test((await running(here, 'altered'))[0]!.error ?? ''));
+    await publish(there, 'altered', 'k', 'later');
+    await eventually('the message', () => got.includes('later'));
+    const has = async (list: string): Promise<boolean> =>
+      (await apis[there]!.ask('GET', `/api/${list}`)).text.includes('federation: altered');
+    await apis[here]!.ask('PUT', '/api/federation-upstreams/vhost/%2F/altered/pause');
+    await eventually('the end of the consumer', async () => !(await has('consumers')));
+    expect(await has('queues')).toBe(true);
+    await apis[here]!.ask('DELETE', '/api/parameters/federation-upstream/%2F/altered');
+    await eventually('the end of the queue', async () => !(await has('queues')));
   });
 
   it('goes on to the next URI, and back, when one no longer answers', async () => {

@@ -184,6 +184,27 @@ describe('a shovel', () => {
     await eventually('the end of its queue', async () => (await own()).length === 0);
   });
 
+  it.each(['here', 'there'])('goes on after its exchange %s was deleted and declared again', async side => {
+    const [cluster, from] = side === 'here' ? [here, 'amqp://'] : [there, uri];
+    const name = `anew-${side}`;
+    const client = await cluster.connect('guest');
+    const channel = await client.createConfirmChannel();
+    await channel.assertExchange(name, 'fanout');
+    await shovel(name, { 'src-uri': from, 'src-exchange': name, 'dest-uri': 'amqp://', 'dest-queue': name });
+    await untilState(name, 'running');
+    await channel.deleteExchange(name);
+    await channel.assertExchange(name, 'fanout');
+    const api = new HttpTestClient(cluster.ports[0]!.management);
+    await eventually(
+      'the binding',
+      async () => (await api.get<unknown[]>(`/api/exchanges/%2F/${name}/bindings/source`)).length > 0,
+    );
+    channel.publish(name, '', Buffer.from('later'));
+    expect(await drain(here, name, 1)).toEqual(['later']);
+    await http.ask('DELETE', `/api/parameters/shovel/%2F/${name}`);
+    await client.close();
+  });
+
   it('takes from an exchange, and adds what is asked for', async () => {
     const source = { 'src-uri': uri, 'src-exchange': 'amq.topic', 'src-exchange-key': 'a.#' };
     const more = { 'dest-add-forward-headers': true, 'dest-publish-properties': { app_id: 'shovelled' } };

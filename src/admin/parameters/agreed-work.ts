@@ -76,20 +76,18 @@ export abstract class AgreedWork {
   }
 
   async pause(place: NameInVhost): Promise<Result<void>> {
+    const parameter = this.find(place);
+    if (parameter === undefined) return this.#notThere(place);
+    if (this.#work.gateway.parameters.get(this.#consent.key(place)) === undefined) return DONE;
     const wasPaused = this.#isPaused(place);
-    const paused = await this.#withdraw(place);
+    const paused = await this.#change(this.#consent.pausing(parameter));
     if (paused.ok && !wasPaused) this.#note('parameter.paused', place);
     return paused;
   }
 
-  async #withdraw(place: NameInVhost): Promise<Result<void>> {
-    if (this.find(place) === undefined) return this.#notThere(place);
-    if (this.#isPaused(place)) return DONE;
-    return this.#work.gateway.changeParameter({ kind: 'clear-parameter', ...this.#consent.key(place) });
-  }
-
   #isPaused(place: NameInVhost): boolean {
-    return this.#work.gateway.parameters.get(this.#consent.key(place)) === undefined;
+    const parameter = this.find(place);
+    return parameter === undefined || this.#consent.of(parameter, this.#work.gateway.parameters) === undefined;
   }
 
   #note(event: 'parameter.paused' | 'parameter.resumed', { vhost, name: object }: NameInVhost): void {
@@ -98,11 +96,14 @@ export abstract class AgreedWork {
 
   async delete(place: NameInVhost): Promise<Result<void>> {
     const before = this.find(place);
-    const paused = await this.#withdraw(place);
-    if (!paused.ok) return paused;
-    const key = { component: this.component, ...place };
-    const cleared = await this.#work.gateway.changeParameter({ kind: 'clear-parameter', ...key });
-    return cleared.ok ? this.replaced(before) : cleared;
+    if (before === undefined) return this.#notThere(place);
+    // The definition goes first: work that stops while it is still defined does not clean up.
+    for (const key of [{ component: this.component, ...place }, this.#consent.key(place)]) {
+      if (this.#work.gateway.parameters.get(key) === undefined) continue;
+      const cleared = await this.#work.gateway.changeParameter({ kind: 'clear-parameter', ...key });
+      if (!cleared.ok) return cleared;
+    }
+    return this.replaced(before);
   }
 
   find(place: NameInVhost): Parameter | undefined {

@@ -1,15 +1,17 @@
 import type { QueueType } from '../../broker/arguments/queue-type.ts';
-import { type JsonValue, parseJson } from '../../broker/policies/json-value.ts';
+import { isJsonObject, type JsonValue, parseJson } from '../../broker/policies/json-value.ts';
 import { isPolicy, type Parameter, QUEUE_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import { ALTERNATE_EXCHANGE, isForQueues } from '../../broker/policies/policies.ts';
 import { type ApplyTo, parsePolicy } from '../../broker/policies/policy.ts';
 import { POLICY_KEYS } from '../../broker/policies/policy-keys.ts';
 import { SHARED_LIMIT } from '../../broker/policies/shared-limits.ts';
 import { VHOST_SETTINGS } from '../../broker/policies/vhost-settings.ts';
+import { KEEPS_ARGUMENTS } from '../../service-definitions/federation/links.ts';
 import { idleFields, UPSTREAM, UPSTREAM_SET } from '../../service-definitions/federation/upstream.ts';
 import { SCHEDULE } from '../../service-definitions/schedule/definition.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { leavesUnroutableOpen, UNROUTABLE_FIELD } from '../../service-definitions/shovel/definition.ts';
+import { isOfMove } from '../../service-definitions/shovel/move.ts';
 
 const KEPT_ONLY = 'stored, listed and exported, without an effect';
 const OF_EXCHANGES = "in RabbitMQ it applies to exchanges only; Warren's queues have 'cache-ttl' and 'cache-size'";
@@ -22,7 +24,7 @@ const SCHEDULE_PAUSED = 'it is paused: resume it with warren schedules resume';
 /** Returns warnings about a parameter that has no effect yet, or only in part. */
 export function warningsOn(parameter: Parameter): string[] {
   const { vhost, component, name } = parameter;
-  if (component === VHOST_SETTINGS) return [];
+  if (component === VHOST_SETTINGS || (vhost === undefined && isOfMove(name))) return [];
   if ((component === SHARED_LIMIT || component === QUEUE_SETTINGS) && vhost !== undefined) return [];
   if (component === SHOVEL && vhost !== undefined) {
     return leavesUnroutableOpen(parseJson(parameter.value) ?? null) ? [PAUSED, KEEPS_UNROUTABLE] : [PAUSED];
@@ -74,6 +76,12 @@ function leftOut(applyTo: ApplyTo, effective: readonly string[], idle: readonly 
 /** Returns warnings about the fields of an upstream or a set that have no effect. */
 export const idleWarnings = (component: string, value: JsonValue | undefined): string[] =>
   idleFields(component, value ?? null).map(field => `'${field}' has no effect here`);
+
+export function changeWarnings(before: Parameter | undefined, value: JsonValue): string[] {
+  const old = before?.component === UPSTREAM ? parseJson(before.value) : undefined;
+  if (!isJsonObject(old) || !isJsonObject(value)) return [];
+  return ['expires', 'message-ttl', 'queue-type'].some(field => old[field] !== value[field]) ? [KEEPS_ARGUMENTS] : [];
+}
 
 const hasNoEffect = (key: string): boolean =>
   key !== ALTERNATE_EXCHANGE && !key.startsWith(UPSTREAM) && POLICY_KEYS.get(key)?.precedence === undefined;

@@ -31,11 +31,20 @@ export class Consent {
     return { vhost, component: this.component, name, value: JSON.stringify(consent) };
   }
 
+  /** Replaces the consent when an operator pauses the work. Unlike imported work, it then has its queues on other brokers. */
+  pausing(parameter: Parameter): Parameter {
+    return { ...this.key(parameter), value: JSON.stringify({ paused: digestOf(parameter.value) }) };
+  }
+
+  isPaused(parameter: Parameter, parameters: Pick<ParametersView, 'get'>): boolean {
+    return parameters.get(this.key(parameter))?.value === this.pausing(parameter).value;
+  }
+
   key({ vhost, name }: Pick<ParameterKey, 'vhost' | 'name'>): ParameterKey {
     return { vhost, component: this.component, name };
   }
 
-  /** Returns undefined if the work is paused. */
+  /** Returns undefined if the work is paused or imported. */
   of(parameter: Parameter, parameters: Pick<ParametersView, 'get'>): Agreement | undefined {
     const text = parameters.get(this.key(parameter))?.value ?? '';
     const consent = parseJson(text);

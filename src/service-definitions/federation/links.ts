@@ -13,6 +13,7 @@ const ALL = 'all';
 const ID_LENGTH = 16;
 /** The prefix of all queues and exchanges that links declare on an upstream, as in RabbitMQ. */
 export const LINK_PREFIX = 'federation: ';
+export const KEEPS_ARGUMENTS = "changes of 'expires', 'message-ttl' and 'queue-type' do not apply to existing queues";
 
 /** Brings the messages of an exchange or a queue on an upstream to an exchange or a queue of this cluster. */
 export interface FederationLink {

@@ -6,6 +6,11 @@ import { SHOVEL } from './consent.ts';
 /** The global parameter that exists during a move from or to another broker. */
 export const MOVE: ParameterKey = { vhost: undefined, component: '', name: 'warren-migration' };
 
+/** The prefix of global parameters that record which definitions both brokers have had. They outlast the move, for the way back. */
+export const COPIED_PREFIX = 'warren-copied-';
+
+export const isOfMove = (name: string): boolean => name === MOVE.name || name.startsWith(COPIED_PREFIX);
+
 /** The prefix of shovels that connect two queues during a move. */
 export const BRIDGE_PREFIX = 'bridge-of-';
 
@@ -19,6 +24,8 @@ export interface KeptMove {
   readonly to: 'here' | 'there';
   /** Undefined for all virtual hosts. */
   readonly vhost?: string | undefined;
+  /** The broker, direction and virtual host with which a `begin` has completed. Undefined if release 0.5.0 began the move. */
+  readonly completed?: readonly string[] | undefined;
 }
 
 export function parseMove(value: string): KeptMove | undefined {
@@ -29,7 +36,8 @@ export function parseMove(value: string): KeptMove | undefined {
     return typeof text === 'string' ? text : undefined;
   };
   const to = fields.to === 'there' ? 'there' : 'here';
-  return { name: textOf('name'), management: fields.management, to, vhost: textOf('vhost') };
+  const completed = Array.isArray(fields.completed) ? fields.completed.map(String) : undefined;
+  return { name: textOf('name'), management: fields.management, to, vhost: textOf('vhost'), completed };
 }
 
 /** The current move, as shown to operators. */

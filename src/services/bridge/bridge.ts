@@ -1,11 +1,13 @@
+import { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { randomId } from '../../lib/random-id.ts';
+import { isSame } from '../../lib/same.ts';
 import { PublishNumbers } from '../../message/publish-numbers.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { BRIDGE_CONSUMER } from '../../service-definitions/shovel/bridge-names.ts';
-import type { ShovelDefinition, ShovelDestination, ShovelSource } from '../../service-definitions/shovel/definition.ts';
+import type { ShovelDefinition, ShovelDestination } from '../../service-definitions/shovel/definition.ts';
 import { openFirst } from '../ends/first-end.ts';
-import { openLocalTarget } from '../ends/local-end.ts';
+import { openLocalTarget, PASSIVE } from '../ends/local-end.ts';
 import { type LocalQueue, openLocalTap } from '../ends/local-tap.ts';
 import type { Reach } from '../ends/reach.ts';
 import { openRemoteFill, openRemoteTap, type TappedQueue } from '../ends/remote-tap.ts';
@@ -13,6 +15,7 @@ import type { GaugedTap, Tap } from '../ends/tap.ts';
 import type { Opened, PumpSource, PumpTarget, SourceListener, TargetListener } from '../pump/ends.ts';
 import { Pump } from '../pump/pump.ts';
 import { type QueueLevel, type ShovelDependencies, type ShovelProgress, STOP_WAIT_MS } from '../pump/work.ts';
+import type { SingletonDefinition } from '../singleton/singleton-service.ts';
 import { flowBetween, NO_FLOW } from './demand.ts';
 import { Portions } from './portions.ts';
 import { Room } from './room.ts';
@@ -30,6 +33,9 @@ interface RemoteQueue {
 
 export interface BridgeDependencies extends ShovelDependencies {
   readonly reach: Reach;
+  /** Has other connections than `reach`, because a broker with an alarm stops reading from those that publish. */
+  readonly reachToPublish: Reach;
+  readonly settings?: (queue: LocalQueue) => { readonly expiresMs?: number | undefined } | undefined;
   /** How messages are taken from the remote queue, if not as bridges do by default. */
   readonly tapped?: Omit<TappedQueue, 'queue'>;
 }
@@ -39,6 +45,8 @@ export class Bridge {
   readonly #definition: ShovelDefinition;
   readonly #deps: BridgeDependencies;
   readonly #name: string;
+  /** A paused bridge moves no messages, but keeps its queues from expiring. */
+  readonly #isPaused: boolean;
   readonly #here: LocalQueue;
   readonly #hereEnd: ShovelDestination;
   readonly #there: RemoteQueue;
@@ -57,15 +65,20 @@ export class Bridge {
   #checks = 0;
   #seen: readonly (QueueLevel | undefined)[] = [];
 
-  constructor({ name }: { readonly name: string }, definition: ShovelDefinition, deps: BridgeDependencies) {
+  constructor(
+    { name, isPaused }: Pick<SingletonDefinition, 'name' | 'isPaused'>,
+    definition: ShovelDefinition,
+    deps: BridgeDependencies,
+  ) {
     const { source, destination } = definition;
     const [here, there] = source.addresses[0]!.kind === 'local' ? [source, destination] : [destination, source];
     this.#definition = definition;
     this.#deps = deps;
     this.#name = `Bridge ${name}`;
+    this.#isPaused = isPaused === true;
     this.#here = { broker: deps.broker, vhost: here.addresses[0]!.vhost, queue: here.queue! };
     this.#hereEnd = { ...destination, queue: undefined, properties: {} };
-    this.#there = remoteQueue(there);
+    this.#there = { addresses: there.addresses as readonly RemoteAddress[], queue: there.queue! };
     this.#portions = definition.bridge === 'to-consumers-here' ? new Portions() : undefined;
     this.#toHere = this.#newDirection({
       openTap: ({ taken, lost }) =>
@@ -90,6 +103,13 @@ export class Bridge {
       sourceUri: source.addresses[0]!.shown,
       destinationUri: destination.addresses[0]!.shown,
     };
+  }
+
+  /** Keeps the local queue from expiring, because its clients may be at the other end. Reading the level does so for the remote queue. */
+  check(): void {
+    const { broker, vhost, queue } = this.#here;
+    if (this.#deps.settings?.(this.#here)?.expiresMs === undefined) return;
+    void InternalClient.ask(broker, { vhost }, session => session.declareQueue({ name: queue, ...PASSIVE }));
   }
 
   /** Resolves when no messages are in flight. */
@@ -135,8 +155,8 @@ export class Bridge {
     if (!isSame([here, there], this.#seen)) this.#checks = 0;
     this.#seen = [here, there];
     // With an unknown level, no more messages are taken until the next check.
-    const isKnown = here !== undefined && there !== undefined;
-    const { toHere, toThere } = isKnown
+    const mayMove = here !== undefined && there !== undefined && !this.#isPaused;
+    const { toHere, toThere } = mayMove
       ? flowBetween(this.#definition.bridge!, without(here, this.#toThere), without(there, this.#toHere))
       : NO_FLOW;
     const portion = here && this.#portions?.next(here, this.#toHere.pump.forwarded);
@@ -164,7 +184,7 @@ export class Bridge {
       openTap: listener => openLocalTap(this.#here, listener),
       openTarget: ({ held, lost }) =>
         this.#openFirst(lost, (address, over) =>
-          openRemoteFill(this.#deps.reach, address, this.#there.queue, { held, lost: over }),
+          openRemoteFill(this.#deps.reachToPublish, address, this.#there.queue, { held, lost: over }),
         ),
     });
   }
@@ -195,14 +215,6 @@ export class Bridge {
     return openFirst(this.#there.addresses, lost, (address, over) => open(address as RemoteAddress, over));
   }
 }
-
-const remoteQueue = ({ addresses, queue }: ShovelSource | ShovelDestination): RemoteQueue => ({
-  addresses: addresses as readonly RemoteAddress[],
-  queue: queue!,
-});
-
-const isSame = (some: readonly (QueueLevel | undefined)[], others: readonly (QueueLevel | undefined)[]): boolean =>
-  some.every((one, i) => one?.messages === others[i]?.messages && one?.consumers === others[i]?.consumers);
 
 /** The level of a queue, without the consumer of this direction. */
 const without = ({ messages, consumers }: QueueLevel, direction: Direction | undefined): QueueLevel => ({

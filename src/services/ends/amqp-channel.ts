@@ -1,6 +1,7 @@
 import { concatBytes } from '../../lib/bytes.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { withoutSections } from '../../message/properties.ts';
+import { KNOWS_NUMBERS } from '../../message/publish-header.ts';
 import { ContentAssembler } from '../../protocols/amqp/content-assembler.ts';
 import { ContentMemory } from '../../protocols/amqp/content-memory.ts';
 import type { Frame } from '../../protocols/amqp/frame-parser.ts';
@@ -29,17 +30,20 @@ export interface ChannelCarrier {
   /** From `connection.start`. */
   readonly serverProperties: FieldTable;
   readonly output: FrameWriter;
+  readonly hasRoom: boolean;
   /** Removes the password, because the other end knows it and may include it in its texts. */
   withoutPassword(text: string): string;
   /** Whether content on this channel is still incomplete. */
   isAssembling(channel: AmqpChannel, is: boolean): void;
   /** Stops reading while any channel is paused. */
   pauseFor(channel: AmqpChannel, isPaused: boolean): void;
+  openChannel(listener: AmqpChannelListener): Promise<AmqpChannel | string>;
   leave(channel: AmqpChannel): void;
   abort(reason: string): void;
 }
 
 export const CLOSED = 'this side has closed the channel';
+const NO_TIMEOUT = ['x-consumer-timeout', { type: 'int32', value: 0 }] as const;
 
 /** One channel of a client of another broker. */
 export class AmqpChannel {
@@ -51,6 +55,7 @@ export class AmqpChannel {
   #contentOf: MethodOf<'basic.deliver'> | MethodOf<'basic.return'> | undefined;
   /** Requests that wait for their answers. Answers arrive in the same order. */
   readonly #asked: { readonly method: Method; readonly answered: (answer: ChannelReply) => void }[] = [];
+  #isAsideBusy = false;
   #isClosing = false;
   #ended: string | undefined;
 
@@ -68,6 +73,11 @@ export class AmqpChannel {
     return this.#carrier.serverProperties;
   }
 
+  get isWarren(): boolean {
+    const capabilities = this.serverProperties.get('capabilities');
+    return capabilities?.type === 'table' && capabilities.value.has(KNOWS_NUMBERS);
+  }
+
   /** Opens the channel, also again after the other end has closed it with an answer. Returns the reason if that fails. */
   async open(): Promise<string | undefined> {
     this.isClosedThere = false;
@@ -81,6 +91,24 @@ export class AmqpChannel {
     return new Promise(resolve => {
       this.#asked.push({ method, answered: resolve });
     });
+  }
+
+  /** Sends a request on a channel of its own, so that a refusal does not close this one. */
+  async askAside(method: Method): Promise<void> {
+    if (this.#isOver || this.#isAsideBusy || !this.#carrier.hasRoom) return;
+    this.#isAsideBusy = true;
+    const aside = await this.#carrier.openChannel({ ...this.#listener, ended: () => {} });
+    if (typeof aside !== 'string') await aside.ask(method).then(() => aside.close());
+    this.#isAsideBusy = false;
+  }
+
+  /** Another cluster of Warren is asked not to take back the messages that this side holds. RabbitMQ has no such request. */
+  async consume(queue: string, consumerTag: string, prefetchCount: number, table: FieldTable): Promise<ChannelReply> {
+    const limited = await this.ask({ name: 'basic.qos', prefetchSize: 0, prefetchCount, global: false });
+    if (limited.name !== 'basic.qos-ok') return limited;
+    const flags = { noLocal: false, noAck: false, exclusive: false, noWait: false };
+    const all = this.isWarren ? new Map([NO_TIMEOUT, ...table]) : table;
+    return this.ask({ name: 'basic.consume', queue, consumerTag, ...flags, arguments: all });
   }
 
   /** Returns false if the properties do not fit into a frame of the other end. */

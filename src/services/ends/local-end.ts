@@ -38,11 +38,12 @@ import type {
 /** The node connects to itself, so users that are limited to its machine may log in. */
 const LOOPBACK = '127.0.0.1';
 /** The smallest window; 0 would be unlimited. */
-const PAUSED_WINDOW = 1;
+export const PAUSED_WINDOW = 1;
 /** The reason for refusing a message that no queue receives. */
 export const NO_QUEUE = 'no queue takes it';
-const DURABLE = { passive: false, durable: true, exclusive: false, autoDelete: false };
-const OWN = { passive: false, durable: false, exclusive: true, autoDelete: true };
+export const DURABLE = { passive: false, durable: true, exclusive: false, autoDelete: false };
+export const PASSIVE = { ...DURABLE, passive: true, arguments: EMPTY_TABLE };
+export const OWN = { passive: false, durable: false, exclusive: true, autoDelete: true };
 
 /** Only administrators define shovels without a login here, so their messages may contain any user name. */
 const ANYBODY: Author = { user: '', mayImpersonate: true };
@@ -55,7 +56,7 @@ export interface LocalEndContext {
 }
 
 /** A queue of this cluster, and the client that consumes from it. */
-export interface OpenQueue {
+export interface OpenQueue extends Required<Pick<PumpSource, 'rebind'>> {
   readonly client: InternalClient;
   readonly name: string;
   /** The number of messages that waited when the queue was opened. */
@@ -86,7 +87,8 @@ export async function openLocalQueue(
   const durable = ownQueue === undefined ? undefined : await durableQueueOf(client.session, source, ownQueue);
   const queue = durable ?? (await queueOf(client.session, source));
   if (queue.ok && !ownQueue?.isDeleted()) {
-    return { ok: true, end: { client, ...queue.value, close: () => client.close() } };
+    const rebind = (): void => void bindAgain(client, queue.value.name, source);
+    return { ok: true, end: { client, ...queue.value, rebind, close: () => client.close() } };
   }
   // The deletion of the shovel may have come before the queue existed.
   const last = queue.ok
@@ -106,7 +108,7 @@ export async function openLocalSource(
 ): Promise<Opened<PumpSource>> {
   const opened = await openLocalQueue(context, address, source, reason => listener.lost(reason), ownQueue);
   if (!opened.ok) return opened;
-  const { client, name, messageCount } = opened.end;
+  const { client, name, messageCount, rebind } = opened.end;
   const { consumerArguments, prefetch } = source;
   let consumer = 0;
   let window = isProbe ? 1 : prefetch;
@@ -128,6 +130,7 @@ export async function openLocalSource(
     ok: true,
     end: {
       messageCount,
+      rebind,
       start: () => void start(),
       settle: number => client.settle({ consumer, number }),
       pause: () => setConsumerPrefetch(PAUSED_WINDOW),
@@ -200,6 +203,14 @@ async function queueOf(session: BrokerSession, source: ShovelSource): Promise<Re
   return bound.ok ? own : bound;
 }
 
+/** An existing binding needs no request to group 0. After a refusal, the next attempt to open the source reports the reason. */
+async function bindAgain(client: InternalClient, queue: string, source: ShovelSource): Promise<void> {
+  const { exchange, exchangeKey: routingKey } = source;
+  const passive = { name: exchange, type: '', internal: false, ...PASSIVE };
+  if (source.queue !== undefined || !(await client.session.declareExchange(passive)).ok) return;
+  if (isDenied(await client.session.bindQueue({ queue, exchange, routingKey, arguments: EMPTY_TABLE }))) client.close();
+}
+
 const isDenied = (result: Result<unknown>): boolean => !result.ok && result.error.code === 'access-refused';
 
 /** Binds the queue to the source alone. Undefined if it is missing and the user may not use it: earlier releases needed no such permissions. */
@@ -226,7 +237,7 @@ async function declareMissing(
   name: string,
   { isPredeclared, queueArguments }: Pick<ShovelSource, 'isPredeclared' | 'queueArguments'>,
 ): Promise<Result<QueueDeclared>> {
-  const found = await session.declareQueue({ name, ...DURABLE, passive: true, arguments: EMPTY_TABLE });
+  const found = await session.declareQueue({ name, ...PASSIVE });
   if (found.ok || found.error.code !== 'no-queue' || isPredeclared) return found;
   return session.declareQueue({ name, ...DURABLE, arguments: queueArguments });
 }

@@ -1,15 +1,11 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
-import { EMPTY_TABLE } from '../../message/field-table.ts';
 import type { Opened, SourceListener } from '../pump/ends.ts';
-import { messageOf, refused } from './local-end.ts';
+import { messageOf, PASSIVE, PAUSED_WINDOW, refused } from './local-end.ts';
 import { LAST } from './remote-tap.ts';
 import type { Tap } from './tap.ts';
 
-const PASSIVE = { passive: true, durable: true, exclusive: false, autoDelete: false, arguments: EMPTY_TABLE };
-/** The smallest window; 0 would be unlimited. */
-const PAUSED_WINDOW = 1;
 /** The factor of the consumer in a tag. Each opening has its own consumer, whose delivery numbers begin at 1. */
 const NUMBERS = 2 ** 32;
 

@@ -1,16 +1,17 @@
 import { forEveryRelease } from '../../broker/arguments/consumer-arguments.ts';
-import { EMPTY_TABLE, type FieldTable } from '../../message/field-table.ts';
-import { KNOWS_NUMBERS, withPublishNumber } from '../../message/publish-header.ts';
+import { EMPTY_TABLE } from '../../message/field-table.ts';
+import { withPublishNumber } from '../../message/publish-header.ts';
 import { REPLIES } from '../../protocols/amqp/spec.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import type { ShovelDestination, ShovelSource } from '../../service-definitions/shovel/definition.ts';
 import type { Opened, PumpSource, PumpTarget, SourceListener, TargetListener } from '../pump/ends.ts';
 import type { AmqpChannel, AmqpChannelListener, ChannelReply } from './amqp-channel.ts';
+import { DURABLE, OWN, PASSIVE } from './local-end.ts';
 import type { Reach } from './reach.ts';
 import { Unconfirmed } from './unconfirmed.ts';
 
-const DURABLE = { passive: false, durable: true, exclusive: false, autoDelete: false, noWait: false };
-const OWN = { passive: false, durable: false, exclusive: true, autoDelete: true, noWait: false };
+/** AMQP cannot list bindings, so that of a temporary queue is repeated after this number of checks. */
+const REBIND_CHECKS = 5;
 
 export const failed = (reason: string): { readonly ok: false; readonly reason: string } => ({ ok: false, reason });
 
@@ -25,39 +26,31 @@ export async function openRemoteSource(
   if (typeof client === 'string') return failed(client);
   const queue = await queueOf(client, source);
   if (typeof queue === 'string') return failed(queue);
-  const limit = (prefetchCount: number): Promise<ChannelReply> =>
-    client.ask({ name: 'basic.qos', prefetchSize: 0, prefetchCount, global: false });
-  const qos = await limit(isProbe ? 1 : source.prefetch);
-  if (qos.name !== 'basic.qos-ok') return failed(client.giveUp(qos));
   let consumerTag = '';
-  const start = async (): Promise<void> => {
-    const consumed = await client.ask({
-      name: 'basic.consume',
-      queue: queue.name,
-      consumerTag: '',
-      noLocal: false,
-      noAck: false,
-      exclusive: false,
-      noWait: false,
-      arguments: forEveryRelease(source.consumerArguments),
-    });
+  const start = async (prefetch: number): Promise<void> => {
+    const consumed = await client.consume(queue.name, '', prefetch, forEveryRelease(source.consumerArguments));
     if (consumed.name === 'basic.consume-ok') consumerTag = consumed.consumerTag;
     else lost(client.giveUp(consumed));
   };
   // A new limit applies to new consumers only. Messages of the old one can still be acknowledged.
   const widen = async (): Promise<void> => {
     await client.ask({ name: 'basic.cancel', consumerTag, noWait: false });
-    await limit(source.prefetch);
-    await start();
+    await start(source.prefetch);
+  };
+  let checks = 0;
+  const rebind = (): void => {
+    if (source.queue === undefined && ++checks % REBIND_CHECKS === 0)
+      void client.askAside(bindingOf(queue.name, source));
   };
   return {
     ok: true,
     end: {
       messageCount: queue.messageCount,
-      start: () => void start(),
+      start: () => void start(isProbe ? 1 : source.prefetch),
       settle: tag => client.acknowledge(tag),
       pause: () => client.pause(),
       resume: () => client.resume(),
+      rebind,
       widen: () => void widen(),
       close: () => client.close(),
     },
@@ -97,11 +90,10 @@ export async function openPublisher(
   if (unprepared !== undefined) return failed(unprepared);
   const confirming = await client.ask({ name: 'confirm.select', noWait: false });
   if (confirming.name !== 'confirm.select-ok') return failed(client.giveUp(confirming));
-  const capabilities = client.serverProperties.get('capabilities');
-  const knowsNumbers = capabilities?.type === 'table' && capabilities.value.has(KNOWS_NUMBERS);
+  const { isWarren } = client;
   const publish: PumpTarget['publish'] = (message, decided) => {
     const { producerSequence, properties } = message;
-    const isNumbered = knowsNumbers && producerSequence !== undefined;
+    const isNumbered = isWarren && producerSequence !== undefined;
     const sent = isNumbered ? { ...message, properties: withPublishNumber(properties, producerSequence) } : message;
     if (client.publish(sent)) unconfirmed.add(message, decided);
     else decided('its properties are larger than the frames of the other end', true);
@@ -127,13 +119,20 @@ interface Declared {
 /** The queue of a shovel: the named one, or its own one behind an exchange. Otherwise, the reason why there is none. */
 async function queueOf(client: AmqpChannel, source: ShovelSource): Promise<Declared | string> {
   if (source.queue !== undefined) return declareMissing(client, source.queue, source);
-  const own = await declare(client, '', { ...OWN, arguments: source.queueArguments });
+  const own = await client.ask({
+    name: 'queue.declare',
+    queue: '',
+    ...OWN,
+    noWait: false,
+    arguments: source.queueArguments,
+  });
   if (own.name !== 'queue.declare-ok') return client.giveUp(own);
-  const { exchange, exchangeKey: routingKey } = source;
-  const binding = { queue: own.queue, exchange, routingKey, noWait: false, arguments: EMPTY_TABLE };
-  const bound = await client.ask({ name: 'queue.bind', ...binding });
+  const bound = await client.ask(bindingOf(own.queue, source));
   return bound.name === 'queue.bind-ok' ? { name: own.queue, messageCount: 0 } : client.giveUp(bound);
 }
+
+export const bindingOf = (queue: string, { exchange, exchangeKey }: Pick<ShovelSource, 'exchange' | 'exchangeKey'>) =>
+  ({ name: 'queue.bind', queue, exchange, routingKey: exchangeKey, noWait: false, arguments: EMPTY_TABLE }) as const;
 
 /** Uses an existing queue with its own arguments, and creates a missing one, as RabbitMQ's shovels do. */
 export async function declareMissing(
@@ -141,18 +140,21 @@ export async function declareMissing(
   name: string,
   { isPredeclared, queueArguments }: Pick<ShovelSource, 'isPredeclared' | 'queueArguments'>,
 ): Promise<Declared | string> {
-  let answer = await declare(client, name, { ...DURABLE, passive: true, arguments: EMPTY_TABLE });
+  let answer = await lookUp(client, name);
   const isMissing = answer.name === 'channel.close' && answer.replyCode === REPLIES['not-found'].code;
   if (isMissing && !isPredeclared) {
     const refused = await client.open();
     if (refused !== undefined) return refused;
-    answer = await declare(client, name, { ...DURABLE, arguments: queueArguments });
+    answer = await client.ask({
+      name: 'queue.declare',
+      queue: name,
+      ...DURABLE,
+      noWait: false,
+      arguments: queueArguments,
+    });
   }
   return answer.name === 'queue.declare-ok' ? { name, messageCount: answer.messageCount } : client.giveUp(answer);
 }
 
-const declare = (
-  client: AmqpChannel,
-  queue: string,
-  how: typeof DURABLE & { readonly arguments: FieldTable },
-): Promise<ChannelReply> => client.ask({ name: 'queue.declare', queue, ...how });
+export const lookUp = (client: AmqpChannel, queue: string): Promise<ChannelReply> =>
+  client.ask({ name: 'queue.declare', queue, ...PASSIVE, noWait: false });

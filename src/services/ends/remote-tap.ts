@@ -1,11 +1,10 @@
-import { createHash } from 'node:crypto';
+import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 import { EMPTY_TABLE, type FieldTable } from '../../message/field-table.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { BRIDGE_EXCHANGE } from '../../service-definitions/shovel/bridge-names.ts';
 import type { Opened, PumpTarget, SourceListener, TargetListener } from '../pump/ends.ts';
-import type { AmqpChannel } from './amqp-channel.ts';
 import type { Reach } from './reach.ts';
-import { declareMissing, failed, openPublisher, takerOf } from './remote-end.ts';
+import { bindingOf, declareMissing, failed, lookUp, openPublisher, takerOf } from './remote-end.ts';
 import type { GaugedTap } from './tap.ts';
 
 /**
@@ -17,9 +16,7 @@ export const LAST: FieldTable = new Map([
   ['x-release', { type: 'string', value: '0' }],
 ]);
 
-const PASSIVE = { durable: true, exclusive: false, autoDelete: false, noWait: false, arguments: EMPTY_TABLE };
 const OWN = { passive: false, durable: false, autoDelete: true, internal: false, noWait: false };
-const NAME_LENGTH_MAX = 60;
 
 export interface TappedQueue {
   readonly queue: string;
@@ -43,7 +40,7 @@ export async function openRemoteTap(
   if (typeof found === 'string') return failed(found);
   const tap: GaugedTap = {
     level: async () => {
-      const answer = await client.ask({ name: 'queue.declare', queue, passive: true, ...PASSIVE });
+      const answer = await lookUp(client, queue);
       if (answer.name === 'queue.declare-ok') {
         return { messages: answer.messageCount, consumers: answer.consumerCount };
       }
@@ -51,18 +48,7 @@ export async function openRemoteTap(
       return undefined;
     },
     open: async prefetchCount => {
-      const qos = await client.ask({ name: 'basic.qos', prefetchSize: 0, prefetchCount, global: false });
-      if (qos.name === 'ended') return;
-      const consumed = await client.ask({
-        name: 'basic.consume',
-        queue,
-        consumerTag,
-        noLocal: false,
-        noAck: false,
-        exclusive: false,
-        noWait: false,
-        arguments: LAST,
-      });
+      const consumed = await client.consume(queue, consumerTag, prefetchCount, LAST);
       if (consumed.name !== 'basic.consume-ok' && consumed.name !== 'ended') lost(client.giveUp(consumed));
     },
     shut: async () => {
@@ -86,11 +72,10 @@ export async function openRemoteFill(
   queue: string,
   listener: TargetListener,
 ): Promise<Opened<PumpTarget>> {
-  const isShort = queue.length <= NAME_LENGTH_MAX;
-  const exchange = `${BRIDGE_EXCHANGE}${isShort ? queue : createHash('sha256').update(queue).digest('base64url')}`;
+  const exchange = BRIDGE_EXCHANGE + nameOrDigest(queue);
   const opened = await openPublisher(reach, address, listener, async client => {
-    const missing = await findQueue(client, queue);
-    if (missing !== undefined) return missing;
+    const found = await declareMissing(client, queue, { isPredeclared: true, queueArguments: EMPTY_TABLE });
+    if (typeof found === 'string') return found;
     const made = await client.ask({
       name: 'exchange.declare',
       exchange,
@@ -99,8 +84,7 @@ export async function openRemoteFill(
       arguments: EMPTY_TABLE,
     });
     if (made.name !== 'exchange.declare-ok') return client.giveUp(made);
-    const binding = { queue, exchange, routingKey: '', noWait: false, arguments: EMPTY_TABLE };
-    const bound = await client.ask({ name: 'queue.bind', ...binding });
+    const bound = await client.ask(bindingOf(queue, { exchange, exchangeKey: '' }));
     return bound.name === 'queue.bind-ok' ? undefined : client.giveUp(bound);
   });
   if (!opened.ok) return opened;
@@ -112,9 +96,4 @@ export async function openRemoteFill(
       close: () => end.close(),
     },
   };
-}
-
-async function findQueue(client: AmqpChannel, queue: string): Promise<string | undefined> {
-  const found = await client.ask({ name: 'queue.declare', queue, passive: true, ...PASSIVE });
-  return found.name === 'queue.declare-ok' ? undefined : client.giveUp(found);
 }

@@ -20,8 +20,6 @@ export interface Carrier {
   stop(): Promise<void>;
   /** Ends at once, even with messages in flight, because another node may be about to take over. */
   abandon(): void;
-  /** Deletes everything that the link has created on the upstream. */
-  remove(): Promise<void>;
 }
 
 export interface LinkDependencies {

@@ -10,7 +10,7 @@ import { Pump } from '../pump/pump.ts';
 import { SETTLED, STOP_WAIT_MS } from '../pump/work.ts';
 import { AS_PUBLISHED, type Carrier, type LinkDependencies, type LinkProgress } from './carrier.ts';
 import { type ExchangeHop, received } from './hops.ts';
-import { openUpstreamExchange, removeFromUpstream, type UpstreamExchange } from './upstream-exchange.ts';
+import { openUpstreamExchange, type UpstreamExchange } from './upstream-exchange.ts';
 
 /** The intervals at which the link counts waiting messages, and checks that everything it has created still exists. */
 const COUNT_MS = 10_000;
@@ -59,7 +59,8 @@ export class ExchangeLink implements Carrier {
   get progress(): LinkProgress {
     const { state, forwarded, pending } = this.#pump;
     const waiting = this.#source === undefined ? undefined : this.#waiting;
-    return { ...state, forwarded, pending, waiting, lastMs: this.#lastMs, uri: this.#address.shown };
+    const reason = state.reason ?? this.#source?.remark;
+    return { ...state, reason, forwarded, pending, waiting, lastMs: this.#lastMs, uri: this.#address.shown };
   }
 
   check(): void {
@@ -72,11 +73,6 @@ export class ExchangeLink implements Carrier {
 
   abandon(): void {
     this.#pump.close();
-  }
-
-  async remove(): Promise<void> {
-    const { link, own } = { link: this.#link, own: this.#own };
-    await removeFromUpstream(this.#deps.reach, this.#address, { link, own });
   }
 
   async #reconcile(): Promise<void> {
@@ -92,19 +88,11 @@ export class ExchangeLink implements Carrier {
     this.#waiting = await source.waiting();
   }
 
-  get #own() {
-    return { cluster: this.#deps.broker.serverInfo.uniqueName, vhost: this.#link.vhost };
-  }
-
   async #openSource({ taken, lost }: SourceListener): Promise<Opened<PumpSource>> {
     const exchange = this.#deps.exchange(this.#link.id);
     if (exchange === undefined) return failed('the exchange is gone');
-    const linked = {
-      link: this.#link,
-      own: this.#own,
-      exchange,
-      bindings: () => this.#deps.bindings(this.#link),
-    };
+    const own = { cluster: this.#deps.broker.serverInfo.uniqueName, vhost: this.#link.vhost };
+    const linked = { link: this.#link, own, exchange, bindings: () => this.#deps.bindings(this.#link) };
     const over = (reason: string): void => {
       this.#source = undefined;
       lost(reason);

@@ -12,6 +12,7 @@ import type { SingletonDefinition, SingletonRun } from '../singleton/singleton-s
 import type { Carrier, LinkDependencies } from './carrier.ts';
 import { ExchangeLink } from './exchange-link.ts';
 import { QueueLink } from './queue-link.ts';
+import { removeFromUpstream } from './upstream-exchange.ts';
 
 export interface FederationControllerDependencies extends SingletonControllerDependencies {
   readonly logger: Logger;
@@ -70,13 +71,14 @@ const withHere =
     return reach({ ...address, ...place, login: address.login === UNLIMITED ? unlimited : address.login }, listener);
   };
 
-/** The links whose upstream an operator has approved. */
+/** The links whose upstream an operator has approved or paused. A paused link only cleans up when it is removed. */
 function wantedOf(links: readonly FederationLink[], parameters: ClusterGateway['parameters']): WantedLink[] {
   return links.flatMap(link => {
     const consent = upstreamConsent.of(link.parameter, parameters);
-    if (consent === undefined) return [];
-    const text = JSON.stringify([consent.text, link.id, link.upstreamName, link.upstream]);
-    return [{ vhost: link.vhost, name: linkId(link), text, link }];
+    const isPaused = upstreamConsent.isPaused(link.parameter, parameters);
+    if (consent === undefined && !isPaused) return [];
+    const text = JSON.stringify([consent?.text, link.id, link.upstreamName, link.upstream]);
+    return [{ vhost: link.vhost, name: linkId(link), text, link, isPaused }];
   });
 }
 
@@ -95,7 +97,8 @@ interface LinkRunDependencies extends Omit<LinkDependencies, 'changed'> {
 class LinkRun implements SingletonRun {
   readonly #wanted: WantedLink;
   readonly #deps: LinkRunDependencies;
-  readonly #carrier: Carrier;
+  /** Undefined while the link is paused. */
+  readonly #carrier: Carrier | undefined;
   #sinceMs: number;
 
   constructor(wanted: WantedLink, deps: LinkRunDependencies) {
@@ -103,32 +106,36 @@ class LinkRun implements SingletonRun {
     this.#deps = deps;
     this.#sinceMs = deps.clock.wallMs();
     const Link = wanted.link.type === 'exchange' ? ExchangeLink : QueueLink;
-    this.#carrier = new Link(wanted.link, { ...deps, changed: () => this.#tell() });
+    this.#carrier = wanted.isPaused ? undefined : new Link(wanted.link, { ...deps, changed: () => this.#tell() });
   }
 
   get row(): LinkRow {
     const { vhost, name } = this.#wanted;
-    return { vhost, name, sinceMs: this.#sinceMs, ...this.#carrier.progress };
+    return { vhost, name, sinceMs: this.#sinceMs, ...this.#carrier!.progress };
   }
 
   check(): void {
-    this.#carrier.check();
+    this.#carrier?.check();
   }
 
   async stop(): Promise<void> {
-    await this.#carrier.stop();
+    await this.#carrier?.stop();
     const { link, name } = this.#wanted;
-    if (link.upstream.isCleanedUp && !this.#deps.isWanted(name)) await this.#carrier.remove();
+    const { broker, reach, isWanted } = this.#deps;
+    // The upstream of a federated queue has its own clients.
+    if (link.type === 'queue' || !link.upstream.isCleanedUp || isWanted(name)) return;
+    const own = { cluster: broker.serverInfo.uniqueName, vhost: link.vhost };
+    await Promise.all(link.upstream.addresses.map(address => removeFromUpstream(reach, address, { link, own })));
   }
 
   abandon(): void {
-    this.#carrier.abandon();
+    this.#carrier?.abandon();
   }
 
   /** Logs one line for each change. */
   #tell(): void {
     const { clock, logger } = this.#deps;
-    const { state, reason } = this.#carrier.progress;
+    const { state, reason } = this.#carrier!.progress;
     const { type, name, vhost, upstream } = this.#wanted.link;
     this.#sinceMs = clock.wallMs();
     const what = `the link of ${type} '${name}' in vhost '${vhost}' to upstream '${upstream.name}' is ${state}`;

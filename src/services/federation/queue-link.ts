@@ -18,6 +18,7 @@ export class QueueLink implements Carrier {
     this.#bridge = new Bridge({ name: link.name }, definitionOf(link), {
       ...deps,
       finished: () => {},
+      reachToPublish: deps.reach,
       tapped: { consumerTag: link.upstream.consumerTag, missing },
       // Links of other clusters also consume from this queue. If they counted, messages would move back and forth.
       level: async place => {
@@ -46,9 +47,6 @@ export class QueueLink implements Carrier {
   abandon(): void {
     this.#bridge.abandon();
   }
-
-  /** The remote queue is kept, because it has its own clients. */
-  async remove(): Promise<void> {}
 }
 
 function definitionOf({ vhost, name, upstreamName, upstream }: FederationLink): ShovelDefinition {

@@ -2,11 +2,11 @@ import type { ExchangeRecord } from '../../broker/records/topology-records.ts';
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../message/field-table.ts';
 import type { Method } from '../../protocols/amqp/methods.ts';
 import { REPLIES } from '../../protocols/amqp/spec.ts';
-import { type FederationLink, LINK_PREFIX } from '../../service-definitions/federation/links.ts';
+import { type FederationLink, KEEPS_ARGUMENTS, LINK_PREFIX } from '../../service-definitions/federation/links.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import type { AmqpChannel } from '../ends/amqp-channel.ts';
 import type { Reach } from '../ends/reach.ts';
-import { failed, takerOf } from '../ends/remote-end.ts';
+import { bindingOf, declareMissing, failed, lookUp, takerOf } from '../ends/remote-end.ts';
 import type { Opened, PumpSource, SourceListener } from '../pump/ends.ts';
 import { type Binding, boundUpstream, type ClusterVhost, type ExchangeHop } from './hops.ts';
 
@@ -22,6 +22,8 @@ export interface LinkedExchange {
 /** An exchange of an upstream, as the source of a pump. */
 export interface UpstreamExchange extends PumpSource {
   readonly way: ExchangeHop;
+  /** Says that settings do not apply to the existing queue. */
+  readonly remark: string | undefined;
   /** Binds and unbinds on the upstream what has changed here. `isWhole`: also repeats existing bindings. */
   reconcile(isWhole: boolean): Promise<void>;
   /** Messages that wait on the upstream. Undefined: the connection has ended. */
@@ -68,6 +70,7 @@ export async function openUpstreamExchange(
     ok: true,
     end: {
       way,
+      remark: there.remark,
       messageCount: 0,
       start: () => void orLose(there.consume(upstream.prefetch, upstream.consumerTag)),
       reconcile: isWhole => orLose(reconcile(isWhole)),
@@ -80,7 +83,7 @@ export async function openUpstreamExchange(
   };
 }
 
-/** Deletes everything that a link has created on its upstream, including messages that wait there. */
+/** Deletes everything that a link has created at an address of its upstream, including messages that wait there. */
 export async function removeFromUpstream(
   reach: Reach,
   address: RemoteAddress,
@@ -117,6 +120,7 @@ const deleted = (exchange: string, ifUnused: boolean) =>
  * bound to the queue when it is complete.
  */
 class Upstream {
+  remark: string | undefined;
   readonly #channel: AmqpChannel;
   readonly #source: string;
   readonly #queue: string;
@@ -136,17 +140,13 @@ class Upstream {
     const isMissing = await this.#isRefused({ ...wanted, ...DURABLE, passive: true, arguments: table }, 'not-found');
     if (typeof isMissing === 'string') return isMissing;
     const made = isMissing ? await this.#ask({ ...wanted, ...DURABLE, arguments: table }) : undefined;
-    return (
-      made ??
-      this.#ask({
-        name: 'queue.declare',
-        queue: this.#queue,
-        exclusive: false,
-        autoDelete: false,
-        ...DURABLE,
-        arguments: queueArguments(upstream),
-      })
-    );
+    const how = { isPredeclared: false, queueArguments: queueArguments(upstream) };
+    const found = made ?? (await declareMissing(this.#channel, this.#queue, how));
+    if (typeof found === 'string') return found;
+    const queue = { queue: this.#queue, exclusive: false, autoDelete: false, arguments: how.queueArguments };
+    const differs = await this.#isRefused({ name: 'queue.declare', ...queue, ...DURABLE }, 'precondition-failed');
+    if (differs === true) this.remark = `queue '${this.#queue}' exists on the upstream: ${KEEPS_ARGUMENTS}`;
+    return typeof differs === 'string' ? differs : undefined;
   }
 
   async bindAnew(bindings: ReadonlyMap<string, Binding>): Promise<string | undefined> {
@@ -188,22 +188,17 @@ class Upstream {
   }
 
   async consume(prefetchCount: number, consumerTag: string): Promise<string | undefined> {
-    const how = { noLocal: false, noAck: false, exclusive: false, noWait: false, arguments: EMPTY_TABLE };
-    return (
-      (await this.#ask({ name: 'basic.qos', prefetchSize: 0, prefetchCount, global: false })) ??
-      this.#ask({ name: 'basic.consume', queue: this.#queue, consumerTag, ...how })
-    );
+    const answer = await this.#channel.consume(this.#queue, consumerTag, prefetchCount, EMPTY_TABLE);
+    return answer.name === 'basic.consume-ok' ? undefined : this.#channel.giveUp(answer);
   }
 
   async waiting(): Promise<number | undefined> {
-    const passive = { ...DURABLE, passive: true, exclusive: false, autoDelete: false, arguments: EMPTY_TABLE };
-    const answer = await this.#channel.ask({ name: 'queue.declare', queue: this.#queue, ...passive });
+    const answer = await lookUp(this.#channel, this.#queue);
     return answer.name === 'queue.declare-ok' ? answer.messageCount : undefined;
   }
 
   #leadOn(): Promise<string | undefined> {
-    const binding = { queue: this.#queue, exchange: this.#inner, routingKey: '', arguments: EMPTY_TABLE };
-    return this.#ask({ name: 'queue.bind', ...binding, noWait: false });
+    return this.#ask(bindingOf(this.#queue, { exchange: this.#inner, exchangeKey: '' }));
   }
 
   #between({ routingKey, arguments: table }: Binding) {

@@ -2,7 +2,7 @@ import type { PumpSource, PumpTarget, TakenMessage } from './ends.ts';
 import { Line, PAUSE_MAX_MS, PAUSE_MIN_MS } from './line.ts';
 import type { PumpDependencies, PumpOptions, PumpState } from './pump-options.ts';
 import { type InFlightMessage, RefusingDestinations } from './refusing-destinations.ts';
-import { fingerprintOf, hasComeBackOften, SettledMessages } from './settled-messages.ts';
+import { fingerprintOf, returnsOf, SettledMessages } from './settled-messages.ts';
 
 /** The maximum size of messages in flight. Above it, the source is paused until half of them are safe. */
 const BYTES_MAX = 64 * 1024 * 1024;
@@ -13,12 +13,15 @@ const BYTES_MAX = 64 * 1024 * 1024;
  */
 const STALL_TIMEOUT_MS = 5_000;
 
+/** A refused message with this number of returns stays with the pump. RabbitMQ's quorum queues drop it after 20, or fewer. */
+const RETURNS_MAX = 3;
+
 /** A message that is not safe yet, or not acknowledged to its source yet. */
 interface Entry<Message> extends InFlightMessage {
-  readonly message: Message;
+  message: Message;
   /** Undefined: the message is acknowledged, or its source was lost and will deliver it again. */
   tag: number | undefined;
-  /** The message is acknowledged, so only the pump has it. */
+  /** The message is acknowledged, or one of the copies, so the pump must transfer it. */
   isOurs: boolean;
   isSent: boolean;
   /** Why the target last refused the message. */
@@ -40,6 +43,8 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   readonly #entries = new Set<Entry<Message>>();
   /** Messages that were sent before their source was lost, and are not decided yet. */
   readonly #orphans = new Map<string, Entry<Message>>();
+  /** Messages that a source has taken back. It stays closed until they are safe, because each delivery counts towards its limit. */
+  readonly #copies = new Set<Entry<Message>>();
   readonly #settled: SettledMessages;
   readonly #caution: Caution;
   readonly #destinations: RefusingDestinations<Entry<Message>>;
@@ -119,6 +124,10 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     return entries.filter(({ refusal }) => refusal === reason).map(({ message }) => message);
   }
 
+  rebind(): void {
+    this.#source.end?.rebind?.();
+  }
+
   /** Stops taking messages, waits at most `waitMs` for those in flight, and ends. */
   async stop(waitMs: number): Promise<void> {
     if (this.#isClosed) return;
@@ -156,7 +165,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   #checkSource(): void {
     if (this.#isClosed || this.#isStopping) return;
     const mayTake = this.#stuck === undefined || (this.#probeReason !== undefined && !this.#stuck.isOurs);
-    if (this.#target.end !== undefined && this.#hold === undefined && mayTake) {
+    if (this.#target.end !== undefined && this.#hold === undefined && mayTake && this.#copies.size === 0) {
       this.#cancelTimeout?.();
       this.#cancelTimeout = undefined;
       if (!this.#source.isWanted) void this.#source.connect();
@@ -175,7 +184,9 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     if (this.#options.closesSource === 'never') return true;
     if (this.#doubtful > 0) return true;
     // One message shows whether the target accepts messages again.
-    return this.#stuck !== undefined && (this.#probeReason !== undefined || hasComeBackOften(this.#stuck.message));
+    return (
+      this.#stuck !== undefined && (this.#probeReason !== undefined || returnsOf(this.#stuck.message) >= RETURNS_MAX)
+    );
   }
 
   #closeSource(): void {
@@ -244,6 +255,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     if (orphan === undefined) return false;
     this.#orphans.delete(fingerprint!);
     orphan.tag = message.tag;
+    orphan.message = { ...orphan.message, isRedelivered: true, properties: message.properties };
     return true;
   }
 
@@ -256,7 +268,13 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
   }
 
   #sourceLost(): void {
-    if (this.#cancelTimeout === undefined) this.#sourceGone();
+    const taken = [...this.#entries].filter(({ tag }) => tag !== undefined);
+    for (const entry of taken.some(({ message }) => returnsOf(message) > 0) ? taken : []) {
+      entry.tag = undefined;
+      entry.isOurs = true;
+      this.#copies.add(entry);
+    }
+    if (this.#cancelTimeout === undefined && this.#copies.size === 0) this.#sourceGone();
     else this.#closeSource();
   }
 
@@ -359,14 +377,16 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     this.#target.proved();
     this.#source.proved();
     if (entry.tag !== undefined) this.#settle(entry);
-    else if (!entry.isOurs) {
+    else if (!entry.isOurs || this.#copies.has(entry)) {
       const fingerprint = fingerprintOf(entry.message);
       if (fingerprint !== undefined && this.#orphans.get(fingerprint) === entry) this.#orphans.delete(fingerprint);
       this.#settled.untold(entry.message);
     }
+    // A source that is opened from now on is not a probe.
+    const wasProbe = this.#probeReason !== undefined;
+    this.#probeReason = undefined;
     this.#forget(entry);
-    if (this.#probeReason !== undefined) {
-      this.#probeReason = undefined;
+    if (wasProbe) {
       this.#source.end?.widen?.();
       this.#reconcile();
     }
@@ -419,6 +439,7 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     if (entry.isDoubtful) this.#doubtful--;
     if (entry.refusal !== undefined && --this.#refused === 0) this.#reconcile();
     if (entry === this.#stuck) this.#unstick();
+    if (this.#copies.delete(entry)) this.#checkSource();
     this.#checkDrained();
   }
 
@@ -479,7 +500,8 @@ export class Pump<Message extends TakenMessage = TakenMessage> {
     // If a message broke the connection, the state names the message.
     if (trouble !== undefined && trouble !== refused?.refusal) return { state: 'starting', reason: trouble };
     if (this.#hold !== undefined) return { state: 'blocked', reason: this.#hold };
-    if (refused !== undefined) return { state: 'blocked', reason: reasonOf(refused) };
+    const more = this.#copies.size === 0 ? '' : '; no more messages are taken, because the source counts deliveries';
+    if (refused !== undefined) return { state: 'blocked', reason: reasonOf(refused) + more };
     if (this.#probeReason !== undefined) return { state: 'blocked', reason: this.#probeReason };
     if (this.#target.end !== undefined && this.#source.end !== undefined)
       return { state: 'running', reason: undefined };

@@ -16,8 +16,8 @@ export class SettledMessages {
   #told: string[] = [];
   /** How many messages with this fingerprint the source may deliver again. */
   readonly #doubtful = new Map<string, number>();
-  /** A message without an id that became safe after the source was closed. It is among the first that are delivered again. */
-  #copied: PumpedMessage | undefined;
+  /** Messages without an id that became safe after the source was closed. They are the first that are delivered again. */
+  #copied: PumpedMessage[] = [];
 
   constructor(countMax: number) {
     this.#countMax = countMax;
@@ -35,8 +35,8 @@ export class SettledMessages {
   /** Called when a message became safe, but could not be acknowledged. */
   untold(message: PumpedMessage): void {
     const fingerprint = fingerprintOf(message);
-    if (fingerprint === undefined) this.#copied = message;
-    else this.#doubt(fingerprint);
+    if (fingerprint !== undefined) this.#doubt(fingerprint);
+    else if (this.#copied.length < this.#countMax) this.#copied.push(message);
   }
 
   lineLost(): void {
@@ -46,9 +46,10 @@ export class SettledMessages {
 
   /** Whether the target certainly has this message. Returns true only once for each message. */
   has(message: TakenMessage): boolean {
-    if (!message.isRedelivered) this.#copied = undefined;
-    else if (this.#copied !== undefined && isSame(this.#copied, message)) {
-      this.#copied = undefined;
+    if (!message.isRedelivered && this.#copied.length > 0) this.#copied = [];
+    const at = this.#copied.findIndex(copied => isSame(copied, message));
+    if (at >= 0) {
+      this.#copied.splice(at, 1);
       return true;
     }
     if (!message.isRedelivered || this.#doubtful.size === 0) return false;
@@ -75,20 +76,20 @@ export function fingerprintOf({ exchange, routingKey, properties, body }: Pumped
   return JSON.stringify([id, exchange, routingKey, sum]);
 }
 
-/** Ignores headers, because brokers add to them when they deliver a message again. */
-const isSame = (one: PumpedMessage, other: PumpedMessage): boolean =>
-  isAlike(one, other) && bytesEqual(withoutHeaders(one), withoutHeaders(other));
+/** The headers that brokers change when they deliver a message again. The second one is that of RabbitMQ 4.3. */
+const COUNTS = ['x-delivery-count', 'x-acquired-count'] as const;
 
-function withoutHeaders({ properties }: PumpedMessage): Uint8Array {
-  const { headers: _, ...others } = decodeProperties(properties) ?? {};
-  return encodeProperties(others);
+const isSame = (one: PumpedMessage, other: PumpedMessage): boolean =>
+  isAlike(one, other) && bytesEqual(withoutCounts(one), withoutCounts(other));
+
+function withoutCounts({ properties }: PumpedMessage): Uint8Array {
+  const { headers = [], ...others } = decodeProperties(properties) ?? {};
+  const kept = [...headers].filter(([name]) => !COUNTS.some(count => count === name));
+  return encodeProperties({ ...others, headers: new Map(kept) });
 }
 
-/** A message with this number of returns is not taken while it may be refused. RabbitMQ's quorum queues drop it after 20, or fewer. */
-const RETURNS_MAX = 3;
-
-/** Whether the message was returned often, if its queue reports that. */
-export function hasComeBackOften({ isRedelivered, properties }: TakenMessage): boolean {
-  const count = isRedelivered ? decodeProperties(properties)?.headers?.get('x-delivery-count') : undefined;
-  return count !== undefined && 'value' in count && Number(count.value) >= RETURNS_MAX;
+/** How often the message was returned to its queue. 0 if the queue does not report that. */
+export function returnsOf({ isRedelivered, properties }: TakenMessage): number {
+  const count = isRedelivered ? decodeProperties(properties)?.headers?.get(COUNTS[0]) : undefined;
+  return count !== undefined && 'value' in count ? Number(count.value) : 0;
 }

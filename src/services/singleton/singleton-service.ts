@@ -1,6 +1,6 @@
-import { createHash } from 'node:crypto';
 import { type ClaimKind, claimName } from '../../broker/internal/claim.ts';
 import type { InternalClient } from '../../broker/internal/internal-client.ts';
+import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 
 /**
  * A shovel, a link, a task or the schedules of a vhost must run on one node, and another node must take over when that
@@ -27,6 +27,8 @@ export interface SingletonDefinition {
   readonly name: string;
   /** If this text changes, the work starts again. */
   readonly text: string;
+  /** Paused work only looks after its queues, and is not reported. */
+  readonly isPaused?: boolean;
   /** The node that starts the work, if that node is running. */
   readonly firstNode?: number;
 }
@@ -53,16 +55,13 @@ export interface SingletonDependencies<One extends SingletonDefinition, Doing ex
   readonly rank: () => number;
 }
 
-/** Longer names are replaced by a hash in the name of the claim's queue. */
-const NAME_LENGTH_MAX = 60;
-
 /** One singleton service. This node takes it if no other one has it. */
 export class SingletonService<One extends SingletonDefinition, Doing extends SingletonRun> {
   readonly #deps: SingletonDependencies<One, Doing>;
   #wanted: One;
   /** The client that holds the claim. */
   #holder: InternalClient | undefined;
-  #running: { readonly work: Doing; readonly text: string } | undefined;
+  #running: { readonly work: Doing; readonly wanted: One } | undefined;
   /** The number of consecutive checks in which no node had the work. */
   #freeChecks = 0;
   #isBusy = false;
@@ -79,7 +78,7 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
 
   /** Undefined if this node does not do the work. */
   get work(): Doing | undefined {
-    return this.#running?.work;
+    return this.#running?.wanted.isPaused ? undefined : this.#running?.work;
   }
 
   /** Called every second. */
@@ -114,8 +113,8 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
 
   async #reconcile(): Promise<void> {
     if (this.#running !== undefined) {
-      const { work, text } = this.#running;
-      if (text === this.#wanted.text) {
+      const { work, wanted } = this.#running;
+      if (wanted.text === this.#wanted.text) {
         work.check();
         return;
       }
@@ -124,7 +123,7 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
       if (this.#running?.work === work) this.#run(this.#holder!);
       return;
     }
-    const name = this.#claimName;
+    const name = claimName(this.#deps.kind, nameOrDigest(this.#wanted.name));
     if (this.#deps.isClaimed(name)) {
       this.#freeChecks = 0;
       return;
@@ -136,13 +135,6 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
   }
 
   #run(holder: InternalClient): void {
-    this.#running = { work: this.#deps.begin(this.#wanted, holder), text: this.#wanted.text };
-  }
-
-  /** The name of an exclusive queue that belongs to the node with the work. */
-  get #claimName(): string {
-    const { name } = this.#wanted;
-    const isShort = name.length <= NAME_LENGTH_MAX;
-    return claimName(this.#deps.kind, isShort ? name : createHash('sha256').update(name).digest('base64url'));
+    this.#running = { work: this.#deps.begin(this.#wanted, holder), wanted: this.#wanted };
   }
 }

@@ -208,6 +208,10 @@ export class Webhook {
     this.#caller.close();
   }
 
+  check(): void {
+    this.#line.end?.rebind();
+  }
+
   // ---- The queue ----
 
   #open(lost: (reason: string) => void): Promise<Opened<Source>> {

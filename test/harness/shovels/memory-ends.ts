@@ -22,6 +22,8 @@ export class MemorySource {
   isDeaf = false;
   /** Refused messages go to the end of the queue. */
   takesBack = false;
+  /** Whether messages have the header `x-delivery-count`, as those of quorum queues do. */
+  countsDeliveries = true;
   isPaused = false;
   isOpen = false;
   openings = 0;
@@ -105,7 +107,10 @@ export class MemorySource {
       const { id, body, returns } = message;
       const isRedelivered = returns > 0;
       const headers = new Map([['x-delivery-count', { type: 'int64', value: BigInt(returns) }]] as const);
-      const properties = encodeProperties({ ...(id !== undefined && { messageId: id }), headers });
+      const properties = encodeProperties({
+        ...(id !== undefined && { messageId: id }),
+        ...(this.countsDeliveries && { headers }),
+      });
       const bytes = utf8Encode(body);
       const content = {
         exchange: 'x',

@@ -154,3 +154,51 @@ describe('a pump whose target takes nothing', () => {
     expect([run.target.got, run.source.left]).toEqual([['a', 'b', 'odd', 'c'], []]);
   });
 });
+
+describe('a pump whose source takes back the messages that it holds', () => {
+  /** The source has a consumer timeout of ten minutes. */
+  async function passHours(hours: number, eachMinute: (minute: number) => void): Promise<void> {
+    for (let minute = 1; minute <= 60 * hours; minute++) {
+      eachMinute(minute);
+      if (minute % 10 === 0 && run.source.isOpen && run.pump.pending > 0) run.source.lose();
+      await run.pass(60_000);
+    }
+  }
+
+  const returnsMax = (): number => Math.max(...run.source.queue.map(({ returns }) => returns));
+
+  describe.each(['without the target', 'after any refusal'] as const)('and closes it %s', closesSource => {
+    it.each([
+      ['refuses', () => run.target.refuse('no queue takes it')],
+      ['does not answer', () => {}],
+    ])('stops taking them while the target %s', async (_, eachMinute) => {
+      await run.begin({ closesSource });
+      run.source.add('a', 'b');
+      run.source.addWithoutId('c');
+      await passHours(8, eachMinute);
+      expect([run.source.isOpen, run.source.left, returnsMax()]).toEqual([false, ['a', 'b', 'c'], 2]);
+      await passHours(1, () => run.target.take());
+      expect([new Set(run.target.got), run.source.left]).toEqual([new Set(['a', 'b', 'c']), []]);
+      expect(run.pump.state.state).toBe('running');
+    });
+  });
+
+  it('transfers each once, also without ids and if the target accepts few', async () => {
+    const bodies = ['a', 'b', 'c', 'c', 'd', 'e'];
+    await run.begin({ closesSource: 'without the target' });
+    for (const body of bodies) run.source.addWithoutId(body);
+    await passHours(5, minute => (minute % 60 === 0 ? run.target.take(1) : run.target.refuse('full')));
+    expect([returnsMax(), run.pump.state.reason]).toEqual([2, expect.stringMatching(/source counts deliveries$/)]);
+    await passHours(1, () => run.target.take());
+    expect([run.target.got, run.source.left]).toEqual([bodies, []]);
+  });
+
+  it('goes on taking from a source that does not count deliveries', async () => {
+    run.source.countsDeliveries = false;
+    await run.begin({ closesSource: 'without the target' });
+    run.source.add('a1');
+    await passHours(1, () => run.target.refuse('no queue takes it'));
+    run.source.add('b1');
+    expect(run.target.undecided).toContain('b1');
+  });
+});
