@@ -22,6 +22,7 @@ beforeAll(async () => {
   const calls: readonly (readonly [path: string, body: object])[] = [
     ['/api/vhosts/shop', {}],
     ['/api/users/mover', { password: PASSWORD, tags: 'administrator' }],
+    ['/api/users/former', { password: 'former', tags: '' }],
     ['/api/users/app', { password: 'app', tags: '' }],
     ...['%2F', 'shop'].flatMap(vhost =>
       ['mover', 'app'].map(user => [`/api/permissions/${vhost}/${user}`, all] as const),
@@ -54,9 +55,16 @@ it('a move by the guide: plan, begin, clients move one by one, finish; and all o
     code: 0,
     text: expect.stringMatching(/^joined 1 queue with 127/),
   });
+  const [near, far] = [here, there].map(({ ports }) => new HttpTestClient(ports[0]!.management));
+  await near!.ask('DELETE', '/api/permissions/%2F/app');
+  await far!.ask('DELETE', '/api/users/former');
   // It can be run again, and knows what it was told; a bridge that does not run for whatever reason does so then.
   await runWarren(here, 'shovels', 'pause', 'bridge-of-orders', '--vhost', 'shop');
-  expect((await migrate('begin')).code).toBe(0);
+  expect(await migrate('begin')).toEqual({
+    code: 0,
+    text: expect.stringContaining("permission of user 'app' in vhost '/': it is not copied again"),
+  });
+  expect((await near!.ask('GET', '/api/permissions/%2F/app')).status).toBe(404);
 
   // Operators who know nothing of the move are told of it, and see the queues that they know.
   const { out: status } = await runWarren(here, 'status');
@@ -107,14 +115,24 @@ it('a move by the guide: plan, begin, clients move one by one, finish; and all o
   };
   expect([await count(there), await count(here)]).toEqual([0, 1]);
 
+  await near!.ask('PUT', '/api/users/young', { password: 'young', tags: '' });
+  const shovel = { 'src-uri': 'amqp://', 'src-queue': 'a', 'dest-uri': 'amqp://', 'dest-queue': 'b' };
+  await near!.ask('POST', '/api/definitions', {
+    parameters: [{ vhost: '/', component: 'shovel', name: 'idle', value: shovel }],
+  });
+  expect((await migrate('plan', '--to', ...other)).text).toMatch(/Created:\n.*\n {4}user 'young'\n\n/);
   expect((await migrate('begin', '--to', ...other)).code).toBe(0);
+  const copied = ['users/young', 'users/former', 'parameters/shovel/%2F/idle'].map(path =>
+    far!.ask('GET', `/api/${path}`),
+  );
+  expect((await Promise.all(copied)).map(({ status }) => status)).toEqual([200, 404, 404]);
   expect((await migrate('finish')).text).toMatch(/now empty in this cluster/);
   expect([await count(there), await count(here)]).toEqual([1, 0]);
   const left = await new HttpTestClient(there.ports[0]!.management).get<readonly { readonly name: string }[]>(
     '/api/exchanges',
   );
   expect(left.filter(({ name }) => name.startsWith('warren-bridge'))).toEqual([]);
-  expect(JSON.stringify([said, here.warnings, there.warnings])).not.toMatch(/s3cret/);
+  expect(JSON.stringify([said, here.warnings, there.warnings])).not.toMatch(/s3cret|not used by Warren/);
 });
 
 it('says what is wrong with the other broker, and what to do', async () => {

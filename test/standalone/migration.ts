@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
 import { RabbitMq } from '../clients/rabbitmq.ts';
 import { below, type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { OperatorChanges } from '../harness/load/migration-changes.ts';
 import { Ledger, MovingConsumer, MovingPublisher } from '../harness/load/migration-clients.ts';
 import { BrokerName, LIMITED, WaitingQueue } from '../harness/load/migration-faults.ts';
 import { DevCluster, PROGRAM } from '../harness/nodes/warren-cluster.ts';
@@ -14,6 +15,8 @@ import { delay, eventually, nowMs } from '../harness/waiting.ts';
  *
  * On the way there the name of the old broker is pointed to the new cluster, the only node of a queue is down when the move should end, and a
  * queue has a length limit that both sides together exceed. `finish` must refuse each time.
+ *
+ * Each command is given twice. Before it, policies, users and permissions are changed and deleted on both sides, which no command may undo.
  *
  *   npm run long -- migration [--messages 100000 --queues 20 --with rabbitmq|warren]
  */
@@ -31,6 +34,7 @@ const WAIT_MS = 600_000;
 const TRIES_MAX = 5;
 /** The prefetch of one bridge: the maximum of messages that it returns when its node or connection is lost. */
 const PREFETCH = 1_000;
+const OVER = /no migration is in progress/;
 
 interface Other {
   readonly urls: readonly string[];
@@ -74,6 +78,20 @@ await runAcceptance(`${MESSAGES} messages in ${QUEUES.length} queues move from $
   try {
     const here = cluster.nodes.map(({ name }) => cluster.url(name));
     const warren = (...words: readonly string[]): Promise<Ended> => run(cluster.portOffset, words);
+    const changes = new OperatorChanges(Number(new URL(other.management).port), cluster.node('warren-0').management);
+    await changes.prepare();
+    const repeated: Ended[] = [];
+    /** Resolves with the first result. */
+    const twice = async (
+      words: readonly string[],
+      how: { expected?: RegExp; mayAdd?: boolean } = {},
+    ): Promise<Ended> => {
+      const first = await changes.around(() => insist(() => warren('migrate', ...words), how.expected), how);
+      const expected = how.expected ?? (words[0] === 'finish' ? OVER : undefined);
+      const second = await changes.around(() => insist(() => warren('migrate', ...words), expected));
+      if (!(expected?.test(second.text) ?? second.code === 0)) repeated.push(second);
+      return first;
+    };
     const ledger = new Ledger();
     const publishers = QUEUES.map(queue => new MovingPublisher(queue, ledger, PER_SECOND));
     const consumers = QUEUES.map(queue => new MovingConsumer(queue, ledger));
@@ -92,8 +110,8 @@ await runAcceptance(`${MESSAGES} messages in ${QUEUES.length} queues move from $
     const startMs = nowMs();
     const oldName = name.pointTo(other.urls[0]!, other.management);
     const ended = [
-      await warren('migrate', 'plan', '--from', ...oldName),
-      await insist(() => warren('migrate', 'begin', '--from', ...oldName)),
+      await twice(['plan', '--from', ...oldName]),
+      await twice(['begin', '--from', ...oldName], { mayAdd: true }),
     ];
     for (const [i, consumer] of consumers.entries()) {
       if (i === 5 % QUEUES.length) cluster.kill('warren-1');
@@ -101,27 +119,27 @@ await runAcceptance(`${MESSAGES} messages in ${QUEUES.length} queues move from $
       await consumer.moveTo(here);
     }
     name.pointTo(here[0]!, `http://127.0.0.1:${cluster.node('warren-0').management}`);
-    const renamed = await warren('migrate', 'finish');
-    ended.push(await insist(() => warren('migrate', 'begin', '--from', ...uri)));
-    await warren('migrate', 'status');
+    const renamed = await twice(['finish'], { expected: /leads to this cluster itself/ });
+    ended.push(await twice(['begin', '--from', ...uri]));
+    ended.push(await twice(['status']));
     for (const publisher of publishers) await publisher.moveTo(here);
     await other.second?.kill();
     const uncounted = other.second && (await warren('migrate', 'finish'));
     await other.second?.run();
     await short.fill(here[0]!);
-    const crowded = await insist(() => warren('migrate', 'finish'), /messages would be dropped/);
+    const crowded = await twice(['finish'], { expected: /messages would be dropped/ });
     consumers.push(short.consumer, kept.consumer);
     for (const { consumer } of [short, kept]) await consumer.moveTo(here);
-    ended.push(await insist(() => warren('migrate', 'finish')));
+    ended.push(await twice(['finish']));
     await name.close();
     const seconds = (nowMs() - startMs) / 1_000;
     progress(`moved after ${Math.round(seconds)} s; now back`);
 
     const wayThere = await settled(publishers, ledger, here);
-    ended.push(await insist(() => warren('migrate', 'begin', '--to', ...uri)));
+    ended.push(await twice(['plan', '--to', ...uri]), await twice(['begin', '--to', ...uri]));
     for (const consumer of consumers) await consumer.moveTo(other.urls);
     for (const publisher of publishers) await publisher.moveTo(other.urls);
-    ended.push(await insist(() => warren('migrate', 'finish')));
+    ended.push(await twice(['finish']));
     const wayBack = await settled(publishers, ledger, other.urls);
     await Promise.all([...publishers, ...consumers].map(client => client.leave()));
     return [
@@ -130,6 +148,8 @@ await runAcceptance(`${MESSAGES} messages in ${QUEUES.length} queues move from $
         ended.every(({ code }) => code === 0),
         ended.map(({ code }) => code).join(' '),
       ),
+      none('repeated commands that failed', repeated.length),
+      fact(`no change of ${changes.rounds} rounds was undone`, changes.undone.length === 0, changes.undone.join('; ')),
       fact('finish refuses this cluster behind the old name', /leads to this cluster itself/.test(renamed.text)),
       ...(uncounted === undefined
         ? []

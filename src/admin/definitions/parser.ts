@@ -31,7 +31,7 @@ import { type Definition, type DefinitionOf, itemName, SECTIONS, type Section } 
 /** The maximum number of problems in a list. Further ones are only counted. */
 const PROBLEMS_MAX = 20;
 /** Global parameters that identify the cluster that wrote the document. */
-const CLUSTER_PARAMETERS = ['cluster_name', 'internal_cluster_id', 'cluster_tags'];
+export const CLUSTER_PARAMETERS = ['cluster_name', 'internal_cluster_id', 'cluster_tags'];
 /** Top-level fields that describe the document or its vhost. */
 const DESCRIPTIVE_FIELDS = new Set([
   'rabbit_version',

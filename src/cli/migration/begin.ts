@@ -3,7 +3,7 @@ import type { AdminClient } from '../lib/admin-client.ts';
 import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { printable } from '../lib/table.ts';
 import { keepMove, putBridge, readMove, type WantedMove } from './bridges.ts';
-import { moveDefinitions } from './definitions.ts';
+import { importHere, importThere, readDefinitions, recordShared } from './definitions.ts';
 import { persistentFault } from './persistent-fault.ts';
 import { sidesOf } from './progress.ts';
 import { problemWith } from './recognition.ts';
@@ -13,13 +13,16 @@ import { isMeant, keyOf, queuesText } from './side.ts';
 /** The time limit for the start of all bridges. Those that do not run are then reported with their reasons. */
 const RUNNING_MS = 30_000;
 
-/** Imports the definitions, and creates bridges between the queues of both sides. */
+/** Copies missing definitions, and creates bridges between the queues of both sides. */
 export async function beginMove(client: AdminClient, wanted: WantedMove, clock: Clock): Promise<number> {
   const { other, vhost: only } = wanted;
   const problem = await problemWith(client, other, await sidesOf(client, wanted).old.queues());
   if (problem !== undefined) return complain(printable(`${problem}; nothing has been changed`));
-  const missing = await moveDefinitions(client, wanted);
-  for (const sentence of missing) complain(printable(sentence));
+  const { own, missing, differences } = await readDefinitions(client, wanted);
+  for (const { item, why } of differences) complain(printable(`${item}: ${why}`));
+  const refused = await (wanted.to === 'here' ? importHere(client, missing, own) : importThere(other, missing));
+  for (const sentence of refused) complain(printable(sentence));
+  await recordShared(client, wanted);
   await keepMove(client, wanted);
   const before = await readMove(client);
   const bridges = typeof before === 'object' ? before.bridges : [];
@@ -38,8 +41,9 @@ export async function beginMove(client: AdminClient, wanted: WantedMove, clock: 
       ? await persistentFault(client, begun, { clock, waitMs: RUNNING_MS }, idleAmong)
       : undefined;
   if (fault === undefined) {
+    await keepMove(client, wanted, { isComplete: refused.length === 0 });
     print(`${joined}: clients may move now\n`);
-    return missing.length === 0 ? EXIT_OK : EXIT_PARTLY;
+    return refused.length === 0 ? EXIT_OK : EXIT_PARTLY;
   }
   print(`${joined}\n`);
   complain(printable(`${fault}; move clients when warren migrate status tells you to`));

@@ -1,6 +1,6 @@
-import { createHash } from 'node:crypto';
 import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
 import { isSame } from '../../lib/same.ts';
+import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import type { BridgeMode } from '../../service-definitions/shovel/definition.ts';
 import { BRIDGE_PREFIX, type KeptMove, MOVE, parseMove } from '../../service-definitions/shovel/move.ts';
@@ -32,11 +32,6 @@ export interface Move {
 /** The settings of a new move. */
 export type WantedMove = Omit<Move, 'bridges'>;
 
-const NAME_LENGTH_MAX = 60;
-
-const bridgeName = (queue: string): string =>
-  BRIDGE_PREFIX + (queue.length <= NAME_LENGTH_MAX ? queue : createHash('sha256').update(queue).digest('base64url'));
-
 /** Creates a bridge between queues with the same name, in the direction of `mode`. An identical bridge is left unchanged. */
 export async function putBridge(
   client: AdminClient,
@@ -44,7 +39,7 @@ export async function putBridge(
   { vhost, queue }: Pick<StoredBridge, 'vhost' | 'queue'>,
   mode: BridgeMode,
 ): Promise<void> {
-  const name = bridgeName(queue);
+  const name = BRIDGE_PREFIX + nameOrDigest(queue);
   const value = JSON.stringify({
     bridge: mode,
     'dest-queue': queue,
@@ -84,9 +79,23 @@ async function keptMove(client: AdminClient): Promise<KeptMove | undefined> {
   return kept && parseMove(kept.value);
 }
 
+const stepOf = ({ other, to }: WantedMove, vhost?: string) => JSON.stringify([other.address.cluster?.id, to, vhost]);
+
+/** Release 0.5.0 has not recorded what it copied, so its moves count as completed in both directions. */
+async function completedSteps(client: AdminClient): Promise<readonly string[]> {
+  const kept = await keptMove(client);
+  return kept === undefined ? [] : (kept.completed ?? ['here', 'there']);
+}
+
+/** Whether a `begin` has completed in this direction. */
+export const hasBegun = async (client: AdminClient, move: WantedMove): Promise<boolean> =>
+  (await completedSteps(client)).some(step => [move.to, stepOf(move), stepOf(move, move.vhost)].includes(step));
+
 /** Stores the move in the cluster for the next commands. */
-export async function keepMove(client: AdminClient, { other, to, vhost }: WantedMove): Promise<void> {
-  const kept: KeptMove = { name: other.name, management: other.api.url, to, vhost };
+export async function keepMove(client: AdminClient, move: WantedMove, { isComplete = false } = {}): Promise<void> {
+  const { other, to, vhost } = move;
+  const completed = [...new Set([...(await completedSteps(client)), ...(isComplete ? [stepOf(move, vhost)] : [])])];
+  const kept: KeptMove = { name: other.name, management: other.api.url, to, vhost, completed };
   await sendChange(client, { kind: 'parameter', name: MOVE.name, value: JSON.stringify(kept) });
 }
 

@@ -2,46 +2,80 @@ import { policiesIn } from '../../admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { definitionParts } from '../../admin/definitions/parts.ts';
 import { longJsonText, parseLongJson } from '../../lib/exact-json.ts';
+import { UPSTREAM } from '../../service-definitions/federation/upstream.ts';
+import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
+import { COPIED_PREFIX } from '../../service-definitions/shovel/move.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
+import { sendChange } from '../lib/change-command.ts';
 import { type ImportedEntry, sendDefinitions } from '../lib/imported-definitions.ts';
+import { rowsOf } from '../lib/node-lists.ts';
 import { WITHOUT_ASKING, warnOfPolicies } from '../lib/policy-warnings.ts';
-import type { Move, WantedMove } from './bridges.ts';
-import { movedDefinitions } from './moved-definitions.ts';
+import { hasBegun, type Move, type WantedMove } from './bridges.ts';
+import { byMark, missingDefinitions } from './missing-definitions.ts';
+import { type Entry, entriesOf, movedDefinitions } from './moved-definitions.ts';
 import type { Definitions, OtherBroker } from './other-broker.ts';
 import { keyOf, queueText, type SideQueue } from './side.ts';
 
 const DONE = ['created', 'updated', 'existed', 'ignored'];
+/** The number of marks in one parameter, whose value has at most 32 KiB. */
+const MARKS_MAX = 2_500;
 
 /** Returns the definitions of this cluster. */
-export async function ownDefinitions(client: AdminClient): Promise<Definitions> {
+async function ownDefinitions(client: AdminClient): Promise<Definitions> {
   const pieces: Uint8Array[] = [];
   for await (const { json } of client.stream('exportDefinitions', {})) pieces.push(json);
   return parseLongJson(Buffer.concat(pieces).toString()) as Definitions;
 }
 
-/** Copies the definitions of one side to the other. Resolves with an error text for each one that is refused. */
-export async function moveDefinitions(
-  client: AdminClient,
-  { other, to, vhost }: WantedMove,
-): Promise<readonly string[]> {
+/** Returns the definitions of both sides, those that `begin` copies, and the other differences. */
+export async function readDefinitions(client: AdminClient, move: WantedMove) {
+  const { other, to, vhost } = move;
   const [own, others] = [await ownDefinitions(client), await other.definitions()];
-  if (to === 'there') return post(other, movedDefinitions(own, { vhost, there: others }));
+  const [source, there] = to === 'here' ? [others, own] : [own, others];
+  const records = entriesOf(own, 'global_parameters').filter(({ name }) => String(name).startsWith(COPIED_PREFIX));
+  const past = {
+    broker: other.address.cluster?.id ?? '',
+    marks: new Set(records.flatMap(({ value }) => value as readonly string[])),
+    hasBegun: await hasBegun(client, move),
+    paused: to === 'here' ? [] : await pausedWork(client),
+  };
+  return { own, others, past, ...missingDefinitions(movedDefinitions(source, { vhost, there }), there, past) };
+}
+
+async function pausedWork(client: AdminClient): Promise<readonly unknown[]> {
+  const shovels = (await rowsOf(client, 'shovels')).filter(({ state }) => state === 'paused');
+  const links = (await client.api<Entry[]>('GET', 'federation-links')).filter(({ status }) => status === 'paused');
+  return [
+    ...shovels.map(one => [one.vhost, SHOVEL, one.name]),
+    ...links.map(one => [one.vhost, UPSTREAM, one.upstream]),
+  ];
+}
+
+/** Records which definitions both sides have, so that no later command brings back one that is deleted. */
+export async function recordShared(client: AdminClient, move: WantedMove): Promise<void> {
+  const { own, others, past } = await readDefinitions(client, move);
+  const there = byMark(others, past);
+  const marks = [...new Set([...past.marks, ...[...byMark(own, past).keys()].filter(mark => there.has(mark))])];
+  for (let at = 0; at < marks.length; at += MARKS_MAX) {
+    const value = JSON.stringify(marks.slice(at, at + MARKS_MAX));
+    await sendChange(client, { kind: 'parameter', name: `${COPIED_PREFIX}${at / MARKS_MAX}`, value });
+  }
+}
+
+/** Imports definitions into this cluster, which has `own`. Resolves with an error text for each one that is refused. */
+export async function importHere(client: AdminClient, moved: Definitions, own: Definitions): Promise<string[]> {
   const declared = new Set(queuesIn(own).map(queue => `queue ${queueText(queue)}`));
   const missing: string[] = [];
-  const moved = movedDefinitions(others, { vhost, there: own });
   const parsed = parseDefinitions(moved, { vhost: undefined });
   if (parsed.ok)
     await warnOfPolicies(client, policiesIn(parsed.definitions), { flags: WITHOUT_ASKING, isImport: true });
   for await (const results of sendDefinitions(client, 'importDefinitions', moved)) {
     // If a queue cannot be imported, its client may have declared it in another form since the last attempt.
-    const unfit = results.filter(({ item, outcome }) => !DONE.includes(outcome) && !isMended(outcome, item, declared));
-    missing.push(...unfit.map(refusalText));
+    const open = results.filter(({ item, outcome }) => outcome !== 'unsupported' || !declared.has(item));
+    missing.push(...open.filter(({ outcome }) => !DONE.includes(outcome)).map(refusalText));
   }
   return missing;
 }
-
-const isMended = (outcome: ImportedEntry['outcome'], item: string, declared: ReadonlySet<string>): boolean =>
-  outcome === 'unsupported' && declared.has(item);
 
 /** Returns an error text for each of these queues that this cluster cannot import. */
 export async function refusedQueues(
@@ -72,7 +106,7 @@ const queuesIn = ({ queues }: Definitions): readonly { readonly vhost: string; r
   Array.isArray(queues) ? queues : [];
 
 /** Another broker refuses a document if one entry is invalid. Then each entry is sent separately. */
-async function post(other: OtherBroker, document: Definitions): Promise<readonly string[]> {
+export async function importThere(other: OtherBroker, document: Definitions): Promise<readonly string[]> {
   const missing: string[] = [];
   for (const part of definitionParts(document)) {
     if ((await other.api.post('/definitions', part)) === undefined) continue;

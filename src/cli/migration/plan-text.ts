@@ -1,3 +1,4 @@
+import { itemName } from '../../admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
@@ -5,8 +6,7 @@ import { AdminError } from '../lib/admin-error.ts';
 import { type ImportedEntry, sendDefinitions } from '../lib/imported-definitions.ts';
 import { printable } from '../lib/table.ts';
 import type { WantedMove } from './bridges.ts';
-import { ownDefinitions } from './definitions.ts';
-import { movedDefinitions } from './moved-definitions.ts';
+import { readDefinitions } from './definitions.ts';
 import {
   type MovePlan,
   missingPermissions,
@@ -25,13 +25,16 @@ import { isMeant, queuesText, type SideQueue } from './side.ts';
 /** Reads the definitions and queues of both sides without changes. */
 export async function readPlan(client: AdminClient, wanted: WantedMove): Promise<MovePlan> {
   const { other, to, vhost } = wanted;
-  const document = to === 'here' ? await other.definitions() : await ownDefinitions(client);
-  const moved = movedDefinitions(document, { vhost, there: {} });
+  const { others, missing: moved, differences } = await readDefinitions(client, wanted);
   const parsed = parseDefinitions(moved, { vhost: undefined });
   if (!parsed.ok) throw new AdminError(`the definitions cannot be read: ${parsed.problems.join('; ')}`);
   const queues = (await sidesOf(client, wanted).old.queues()).filter(queue => isMeant(queue.vhost, vhost));
-  const others = to === 'here' ? document : await other.definitions();
+  const users = parsed.definitions.filter(({ kind }) => kind === 'user');
   const first = [
+    ...differences,
+    ...users.map(
+      user => ({ item: itemName(user), verdict: 'created', why: 'with its password and its tags' }) as const,
+    ),
     ...missingPermissions(others, other.address.login.user, queues),
     ...(await unreachable(client, wanted, queues)),
     ...((await other.hasStatistics()) ? [] : [{ ...SHARED_LOGIN, item: `user '${other.address.login.user}'` }]),
@@ -73,6 +76,7 @@ const HEADINGS: Readonly<Record<PlanStage, string>> = {
   first: 'Do before the migration',
   meanwhile: 'Note while clients use both brokers',
   last: 'Do before you finish',
+  created: 'Created',
   different: 'Different afterwards',
   left: 'Not moved',
   client: 'Declared again by its client',

@@ -4,6 +4,7 @@ import { ADDITIVE_POLICY } from '../../broker/policies/parameter-records.ts';
 import type { ImportedEntry } from '../lib/imported-definitions.ts';
 import { DECLARE_OTHERWISE } from './definitions.ts';
 import { endOf, linksIn } from './links.ts';
+import { entriesOf } from './moved-definitions.ts';
 import type { Definitions } from './other-broker.ts';
 import { limitText, type QueueLimit } from './queue-limit.ts';
 import { queueText, type SideQueue } from './side.ts';
@@ -11,8 +12,9 @@ import { queueText, type SideQueue } from './side.ts';
 /**
  * `first`: must be changed before the move begins. `last`: must be done before it can end. `meanwhile`: matters while clients are on both
  * sides. `different`: is moved, but behaves differently afterwards. `left`: stays on the old broker. `client`: its client redeclares it.
+ * `created`: a user that the new broker gets.
  */
-export type PlanStage = 'first' | 'last' | 'meanwhile' | 'different' | 'left' | 'client';
+export type PlanStage = 'first' | 'last' | 'meanwhile' | 'different' | 'left' | 'client' | 'created';
 
 /** One warning in the plan of a move. */
 export interface PlanRow {
@@ -41,7 +43,6 @@ const REPLIES: PlanRow = {
   verdict: 'meanwhile',
   why: 'replies do not cross: move them together',
 };
-const OWN_USER = 'a user of this name is here already, and stays as it is, with its password';
 const LEFT: readonly ImportedEntry['outcome'][] = ['unsupported', 'dangling', 'failed'];
 
 /** Separates the queues that move from those that stay. `warnings` are about the definitions. */
@@ -77,10 +78,8 @@ export const warningsOnLinks = (others: Definitions, vhost: string | undefined):
 
 /** Bridges need permissions in each virtual host, which an administrator of RabbitMQ may not have. */
 export function missingPermissions(others: Definitions, user: string, queues: readonly SideQueue[]): PlanRow[] {
-  const entriesOf = (section: string): readonly Definitions[] =>
-    Array.isArray(others[section]) ? (others[section] as readonly Definitions[]) : [];
-  const known = new Set(entriesOf('vhosts').map(({ name }) => name));
-  const allowed = new Set(entriesOf('permissions').flatMap(({ user: whose, vhost }) => (whose === user ? vhost : [])));
+  const known = new Set(entriesOf(others, 'vhosts').map(({ name }) => name));
+  const allowed = new Set(entriesOf(others, 'permissions').flatMap(one => (one.user === user ? one.vhost : [])));
   const vhosts = new Set(queues.map(({ vhost }) => vhost).filter(vhost => known.has(vhost) && !allowed.has(vhost)));
   const why = `user '${user}' has no permissions there: give it all of them`;
   return [...vhosts].map(vhost => ({ item: `vhost '${vhost}'`, verdict: 'first', why }));
@@ -94,17 +93,10 @@ export function warningsOnImport(definitions: readonly Definition[], checked: re
 
 /** Returns warnings about definitions that the other broker does not support. It refuses further invalid ones during the import. */
 export function warningsOnExport(definitions: readonly Definition[], exchangeTypes: ReadonlySet<string>): PlanRow[] {
-  return definitions.flatMap(definition =>
-    definition.kind === 'exchange' && !exchangeTypes.has(definition.type)
-      ? [
-          {
-            item: itemName(definition),
-            verdict: 'left',
-            why: `there is no exchange type '${definition.type}'`,
-          } as const,
-        ]
-      : [],
-  );
+  return definitions
+    .filter(definition => definition.kind === 'exchange')
+    .filter(({ type }) => !exchangeTypes.has(type))
+    .map(one => ({ item: itemName(one), verdict: 'left', why: `there is no exchange type '${one.type}'` }));
 }
 
 /** Returns a row for each additive policy that the other broker would ignore. `others` are its definitions. */
@@ -123,13 +115,9 @@ function rowsOf(definition: Definition, result: ImportedEntry | undefined): Plan
     const hasRemedy = definition.kind === 'queue' && outcome === 'unsupported';
     return [{ item, verdict: 'left', why: hasRemedy ? `${why}: ${DECLARE_OTHERWISE}` : why }];
   }
-  if (definition.kind === 'user') {
-    return outcome === 'updated' ? [{ item, verdict: 'different', why: OWN_USER }] : [];
-  }
   if (outcome === 'differs') return [{ item, verdict: 'different', why: `it is here already, and stays: ${why}` }];
-  const isWarning = why !== '' && (definition.kind === 'parameter' || outcome === 'updated');
-  const warnings: PlanRow[] = isWarning ? [{ item, verdict: 'different', why }] : [];
-  if (definition.kind !== 'queue') return warnings;
+  if (definition.kind === 'parameter' && why !== '') return [{ item, verdict: 'different', why }];
+  if (definition.kind !== 'queue') return [];
   const type = definition.arguments.get('x-queue-type');
   const isStream = type?.type === 'string' && type.value === 'stream';
   return QUEUE_ARGUMENTS.filter(

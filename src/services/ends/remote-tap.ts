@@ -1,5 +1,5 @@
-import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 import { EMPTY_TABLE, type FieldTable } from '../../message/field-table.ts';
+import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { BRIDGE_EXCHANGE } from '../../service-definitions/shovel/bridge-names.ts';
 import type { Opened, PumpTarget, SourceListener, TargetListener } from '../pump/ends.ts';

@@ -13,7 +13,7 @@ import {
 import { RESTORE } from '../../../broker/policies/restore-note.ts';
 import { SCHEDULE } from '../../../service-definitions/schedule/definition.ts';
 import { SHOVEL } from '../../../service-definitions/shovel/consent.ts';
-import { MOVE } from '../../../service-definitions/shovel/move.ts';
+import { isOfMove } from '../../../service-definitions/shovel/move.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
 import {
   action,
@@ -124,13 +124,14 @@ function checkValue(component: string, value: JsonValue): void {
 const isLimits = ({ vhost, component }: ParameterKey): boolean => vhost !== undefined && component === VHOST_LIMITS;
 
 /** The global parameters that hold the results of administrators' commands. */
-const OF_ADMINISTRATORS: ReadonlySet<string> = new Set([CLUSTER_NAME.name, MOVE.name, RESTORE.name]);
+const isOfAdministrators = (name: string): boolean =>
+  [CLUSTER_NAME.name, RESTORE.name].includes(name) || isOfMove(name);
 
 /** Returns the key of a parameter that the caller may change. Objects with routes of their own need the same tag here as there. */
 function keyToChange(call: Call): ParameterKey {
   const key = keyOf(call);
   const isReserved =
-    key.vhost === undefined ? OF_ADMINISTRATORS.has(key.name) : key.component === OPERATOR_POLICY || isLimits(key);
+    key.vhost === undefined ? isOfAdministrators(key.name) : key.component === OPERATOR_POLICY || isLimits(key);
   if (isReserved) call.caller.require('administrator');
   return key;
 }

@@ -59,11 +59,11 @@ const queue = (name: string, more: Partial<SideQueue> = {}): SideQueue => ({
 
 const namesIn = (list: unknown): unknown[] => (list as { name: string }[]).map(({ name }) => name);
 
-it('definitions that move contain nothing that clients declare themselves, no bridges, and no users who exist there', () => {
-  const moved = movedDefinitions(DOCUMENT, { vhost: undefined, there: { users: [{ name: 'known' }] } });
+it('definitions that move contain nothing that clients declare themselves, and no bridges', () => {
+  const moved = movedDefinitions(DOCUMENT, { vhost: undefined, there: {} });
   expect(namesIn(moved.queues)).toEqual(['lazy', 'orders']);
   expect((moved.bindings as { destination: string }[]).map(({ destination }) => destination)).toEqual(['lazy']);
-  expect([namesIn(moved.users), moved.parameters]).toEqual([['app'], []]);
+  expect(moved.parameters).toEqual([]);
 });
 
 it('those of one virtual host move alone', () => {
@@ -84,7 +84,6 @@ const definitionsOf = (document: object) => {
 
 it('a plan names what is different, what stays and what clients declare again, and counts the rest', () => {
   const checked: ImportedEntry[] = [
-    { item: "user 'known'", outcome: 'updated', detail: 'has another password now' },
     { item: "exchange 'recent' in vhost '/'", outcome: 'unsupported', detail: 'there is no such type' },
     { item: "queue 'lazy' in vhost '/'", outcome: 'created', detail: '' },
     { item: "queue 'orders' in vhost 'shop'", outcome: 'failed', detail: 'too many' },
@@ -97,7 +96,6 @@ it('a plan names what is different, what stays and what clients declare again, a
   ];
   const plan = planMove(warningsOnImport(definitionsOf(DOCUMENT), checked), queues);
   expect(plan.rows.map(({ item, verdict, why }) => `${verdict}: ${item}: ${why.slice(0, 40)}`)).toEqual([
-    "different: user 'known': a user of this name is here already, and",
     "left: exchange 'recent' in vhost '/': there is no such type",
     "different: queue 'lazy' in vhost '/': x-queue-mode has no effect here. Bodies ",
     "left: queue 'orders' in vhost 'shop': too many",
