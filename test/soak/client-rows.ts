@@ -7,7 +7,8 @@ export const CLIENTS: readonly Row[] = [
     shows:
       "client libraries of six languages, Celery, and clients of MQTT, STOMP and AMQP 1.0 all pass the same list of tests; the documents' samples in other languages than JavaScript work",
     needs: 'root',
-    paths: 'src/protocols src/broker/session test/clients examples docs/use/connect.md docs/use/frameworks',
+    paths: `src/protocols src/broker/session test/clients examples docs/use/connect.md docs/use/frameworks
+      src/node/tokens src/broker/access/tokens`,
     short: [program('clients --install --client pika')],
     full: [program('clients --install'), program('clients --install --tls'), program('clients --install --tokens')],
   },
@@ -24,7 +25,7 @@ export const CLIENTS: readonly Row[] = [
     name: 'tutorial',
     shows: 'the programs and commands of the [tutorial](../use/tutorial.md) work as printed, in both languages',
     needs: 'python3-pika',
-    paths: 'docs/use/tutorial.md src/cli/commands src/cli/server src/protocols/amqp',
+    paths: 'docs/use/tutorial.md src/cli/commands src/cli/server src/protocols/amqp src/cli/lib',
     short: [program('tutorial')],
   },
   {
@@ -172,7 +173,8 @@ export const CLIENTS: readonly Row[] = [
     name: 'partitions',
     shows:
       'tests with real clients run again with three [partitions](../use/queues.md#partitions) in each queue; `test/harness/three-parts.ts` lists those that expect something else of such a queue',
-    paths: 'src/broker/topology/*partition* src/broker/session src/broker/gateway src/admin src/protocols',
+    paths: `src/broker/topology/*partition* src/broker/session src/broker/gateway src/admin src/protocols
+      src/protocols/amqp10 src/protocols/stomp`,
     short: [project('parts')],
   },
   {
@@ -186,7 +188,8 @@ export const CLIENTS: readonly Row[] = [
     name: 'schedules',
     shows:
       '1,000 [schedules](../use/delays.md#schedules) publish every ten seconds while the node that publishes for them is killed twenty times: each run comes once',
-    paths: 'src/services/schedules src/service-definitions/schedule src/services/singleton',
+    paths: `src/services/schedules src/service-definitions/schedule src/services/singleton
+      src/admin/parameters/schedule-*`,
     short: [program('schedules --schedules 20 --kills 1')],
     full: [program('schedules')],
   },
@@ -194,8 +197,9 @@ export const CLIENTS: readonly Row[] = [
     name: 'redrive',
     shows:
       '100,000 dead-lettered jobs [return to their queues](../use/dead-letters.md#redrive) while the node that moves them is killed: each returns once',
-    paths: 'src/services/redrive src/services/task* src/services/pump src/admin/tasks',
-    short: [only('SIGKILL: all', tests('serial', 'redrive'))],
+    paths: `src/services/redrive src/services/task* src/services/pump src/admin/tasks
+      src/service-definitions/requests`,
+    short: [only('those that match', tests('serial', 'redrive'))],
     full: [tests('serial', 'redrive'), program('redrive')],
   },
   {
@@ -203,7 +207,7 @@ export const CLIENTS: readonly Row[] = [
     shows:
       '1,000,000 finished jobs are [replayed](../use/history.md#replay), and the leader is killed in both halves: all of them arrive once and in order',
     paths: `src/services/replay src/services/task* src/queue/*/history* src/queue/*/stream-readers.ts
-      src/broker/topology/history-queues.ts`,
+      src/broker/topology/history-queues.ts src/service-definitions/requests`,
     short: [tests('serial', 'replay')],
     full: [tests('serial', 'replay history'), program('replay')],
   },

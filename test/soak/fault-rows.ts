@@ -133,7 +133,7 @@ export const FAULTS: readonly Row[] = [
     name: 'bad-starts',
     shows: 'a node that cannot start, or does not belong to the cluster of its peers, names the reason',
     paths: `src/node/config src/node/start-check.ts src/node/listeners src/node/node.ts src/cli/server
-      src/storage/files src/cluster/membership/refusals.ts src/replication/transport/handshake.ts`,
+      src/storage/files src/cluster/membership/refusals.ts src/replication/transport/handshake.ts src/node`,
     short: [tests('serial', 'bad-starts')],
   },
   {
@@ -220,7 +220,8 @@ export const FAULTS: readonly Row[] = [
     name: 'shared-limits',
     shows:
       '50 workers take jobs of three queues that share a limit, while two leaders are killed: the limit holds, and is used',
-    paths: 'src/cluster/shared-limits src/cluster/shard/limit-reporter.ts src/queue/*/permits.ts',
+    paths: `src/cluster/shared-limits src/cluster/shard/limit-reporter.ts src/queue/*/permits.ts
+      src/admin/parameters/shared-limit-*`,
     short: [program('shared-limits --minutes 0.6')],
     full: [program('shared-limits')],
   },

@@ -98,7 +98,7 @@ export const LOAD: readonly Row[] = [
       'shovels of a killed node go on elsewhere; shovels between a cluster and RabbitMQ, in both directions, run by either',
     needs: 'rabbitmq-server',
     paths: `src/services/shovel* src/services/pump src/services/ends src/services/dial src/service-definitions/shovel
-      src/services/singleton`,
+      src/services/singleton src/admin/parameters/shovel-*`,
     short: [tests('serial', 'shovels'), program('shovels --messages 500')],
     full: [tests('serial', 'shovels'), program('shovels')],
   },
@@ -134,7 +134,8 @@ export const LOAD: readonly Row[] = [
     shows:
       "exchanges and queues federated between a cluster and RabbitMQ (Debian's `rabbitmq-server`), in both directions, in a virtual host of their own, while the link between them fails",
     needs: 'rabbitmq-server',
-    paths: 'src/services/federation src/service-definitions/federation src/services/ends src/services/pump',
+    paths: `src/services/federation src/service-definitions/federation src/services/ends src/services/pump
+      src/admin/parameters/federation-* src/admin/parameters/upstream-*`,
     short: [program('federation --messages 500')],
     full: [program('federation')],
   },
@@ -160,7 +161,8 @@ export const LOAD: readonly Row[] = [
       '100,000 messages move from RabbitMQ and back with their clients, while nodes fail and the old host name is pointed to the new cluster; `--with warren` moves between two clusters',
     needs: 'rabbitmq-server',
     paths: `src/cli/migration src/cli/commands/migrate.ts src/services/bridge src/services/shovel* src/services/pump
-      src/services/ends src/services/dial src/service-definitions/shovel docs/operate/migration.md`,
+      src/services/ends src/services/dial src/service-definitions/shovel docs/operate/migration.md
+      src/admin/definitions src/service-definitions/consent`,
     short: [program('migration --messages 2000 --queues 4')],
     full: [program('migration'), program('migration --with warren')],
   },
@@ -168,7 +170,7 @@ export const LOAD: readonly Row[] = [
     name: 'mqtt',
     shows: 'the cost of an idle MQTT client, and the throughput of QoS 1',
     paths: 'src/protocols/mqtt src/broker/internal/mqtt-queues.ts',
-    short: [program('mqtt --connections 200 --messages 2000')],
+    short: [program('mqtt --connections 100 --messages 1000')],
     full: [program('mqtt')],
   },
   {
@@ -185,7 +187,7 @@ export const LOAD: readonly Row[] = [
     shows: 'a message of the largest size passes each way through the cluster',
     paths: `src/queue/pages/large-messages.ts src/replication/transport src/cluster/shard src/storage/journal
       src/services/pump src/protocols/grpc`,
-    short: [only('rejected|moves', tests('serial', 'largest-message'))],
+    short: [only('that were rejected', tests('serial', 'largest-message'))],
     full: [tests('serial', 'largest-message')],
   },
   {

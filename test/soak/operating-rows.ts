@@ -65,7 +65,7 @@ export const OPERATING: readonly Row[] = [
     name: 'web-ui',
     shows: 'the tests of the [web UI](../operate/web-ui.md) in a browser; `CHROMIUM` names another one',
     needs: 'chromium',
-    paths: 'web src/protocols/http src/admin',
+    paths: 'web src/protocols/http src/admin src/admin/diagnostics src/services/clearing src/node/tokens',
     short: [tests('page', 'overview actions')],
     full: [tests('page')],
   },
@@ -81,7 +81,7 @@ export const OPERATING: readonly Row[] = [
     name: 'prometheus',
     shows: 'Prometheus scrapes three nodes: the dashboard has data, and an alert fires when one node is killed',
     needs: 'prometheus',
-    paths: 'deploy/prometheus deploy/grafana src/protocols/monitor src/admin/rows/queue-numbers.ts',
+    paths: 'deploy/prometheus deploy/grafana src/protocols/monitor src/admin/rows/queue-numbers.ts src/node/health',
     short: [program('prometheus')],
   },
 ];

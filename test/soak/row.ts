@@ -25,6 +25,8 @@ export interface Step {
   readonly files: readonly string[];
   /** The project of `vitest.config.ts`, if the step runs all of it. */
   readonly project?: string;
+  /** If it is there, the step runs only the tests whose names contain it. */
+  readonly words?: string;
 }
 
 export const wordsOf = (text = ''): string[] => text.split(/\s+/).filter(word => word !== '');
@@ -50,10 +52,11 @@ export const project = (name: string): Step => ({
   project: name,
 });
 
-/** Only the tests of the step whose names contain a match of `pattern`. */
-export const only = (pattern: string, { command, files }: Step): Step => ({
-  command: `${command} --testNamePattern '${pattern}'`,
+/** Only the tests of the step whose names contain the words. */
+export const only = (words: string, { command, files }: Step): Step => ({
+  command: `${command} --testNamePattern '${words}'`,
   files,
+  words,
 });
 
 /** Random tests take the seed of the run, and make `factor` times their usual number of runs. */

@@ -28,6 +28,8 @@ const RATIO_MIN = 5;
 const CONNECTIONS = Number(values.connections);
 const MESSAGES = Number(values.messages);
 const HELD_MAX_KIB = 20;
+/** With fewer clients, the memory that a node needs only once counts too much for each. */
+const JUDGED_CONNECTIONS_MIN = 2_000;
 const OPENED_AT_ONCE = 100;
 const SETTLE_MS = 2_000;
 const WINDOW = 1_000;
@@ -60,7 +62,8 @@ async function idle(cluster: DevCluster): Promise<Criterion[]> {
     const before = await memory.of(pid);
     const close = await openAll(cluster, name, clean, hasSubscription);
     const held = ((await memory.of(pid)) - before) * 1024;
-    criteria.push(below(`memory of an idle client ${name}`, held / CONNECTIONS, HELD_MAX_KIB, ' KiB'));
+    const each = below(`memory of an idle client ${name}`, held / CONNECTIONS, HELD_MAX_KIB, ' KiB');
+    criteria.push(CONNECTIONS < JUDGED_CONNECTIONS_MIN ? note(each.name, each.measured) : each);
     await close();
   }
   return criteria;

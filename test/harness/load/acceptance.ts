@@ -76,7 +76,7 @@ function renderTable(criteria: readonly Criterion[]): string {
 }
 
 /**
- * Runs a script's body and ends the process: 0 when every criterion holds, 1 when one does not or the body failed.
+ * Runs a script's body and ends the process: 0 when every criterion holds, 1 when one does not, there is none, or the body failed.
  * Output of the body goes to stderr, so that stdout holds the table alone.
  */
 export async function runAcceptance(title: string, body: () => Promise<readonly Criterion[]>): Promise<never> {
@@ -84,7 +84,7 @@ export async function runAcceptance(title: string, body: () => Promise<readonly 
   try {
     const criteria = await body();
     console.log(`${title}\n${renderTable(criteria)}`);
-    failed = criteria.some(({ holds }) => !holds);
+    failed = criteria.length === 0 || criteria.some(({ holds }) => !holds);
   } catch (error) {
     console.error(`${title} could not be finished:`, error);
   }

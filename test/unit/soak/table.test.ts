@@ -10,9 +10,8 @@ import { ROWS } from '../../soak/table.ts';
 const root = join(import.meta.dirname, '../../..');
 const { files } = new Checkout(root);
 const names = ROWS.map(({ name }) => name);
-const fullSteps = ROWS.flatMap(row => stepsOf(row, 'full'));
-const namedIn = (path: string, pattern: RegExp): string[] =>
-  [...readFileSync(join(root, path), 'utf8').matchAll(pattern)].map(match => match[1]!);
+const fullSteps = ROWS.flatMap(row => stepsOf(row, 'full')).filter(({ words }) => words === undefined);
+const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
 it('each test file runs in `npm test`, in `.ci/run` or in the full form of a row, in each of its projects', () => {
   const words = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--json'];
@@ -25,7 +24,8 @@ it('each test file runs in `npm test`, in `.ci/run` or in the full form of a row
 
   const ofRows = fullSteps.flatMap(({ project }) => project ?? []);
   expect(ofRows.filter(name => !runs.some(({ project }) => project === name))).toEqual([]);
-  const projects = [...namedIn('scripts/run-tests.ts', /--project ([\w-]+)/g), ...ofRows];
+  const ofCi = [...read('scripts/run-tests.ts').matchAll(/--project ([\w-]+)/g)].map(match => match[1]!);
+  const projects = [...ofCi, ...ofRows];
   const inRows = new Set(fullSteps.flatMap(step => step.files).flatMap(path => filesIn(path, files)));
   expect(runs.filter(({ file, project }) => !projects.includes(project) && !inRows.has(file))).toEqual([]);
 });
@@ -42,6 +42,13 @@ it('each path of a row exists', () => {
       .map(path => `${row.name}: ${path}`),
   );
   expect(missing).toEqual([]);
+});
+
+it('each step that selects tests by their names finds one', () => {
+  const empty = ROWS.flatMap(row => [...row.short, ...stepsOf(row, 'full')]).filter(
+    ({ files, words }) => words !== undefined && !files.some(file => read(file).includes(words)),
+  );
+  expect(empty).toEqual([]);
 });
 
 it('each row has a name of its own, and the ledger has no other rows', () => {
