@@ -94,6 +94,11 @@ export class ShardReader {
     return this.#liveSession(node, incarnation)?.lastSequence;
   }
 
+  /** The nodes that have a client session. */
+  sessionNodes(): NodeId[] {
+    return [...new Set(this.state.sessions.all().map(({ node }) => node))];
+  }
+
   isFenced(node: NodeId, incarnation: Incarnation): boolean {
     return this.state.sessions.isFenced(node, incarnation);
   }

@@ -1,7 +1,7 @@
 import type { QueueCount } from '../../broker/gateway/gateway.ts';
 import { assert } from '../../lib/assert.ts';
 import { ByteWriter } from '../../lib/bytes.ts';
-import type { GroupId, LogIndex, NodeId, QueueId } from '../../lib/ids.ts';
+import type { GroupId, LogIndex, NodeId, QueueId, Term } from '../../lib/ids.ts';
 import { type Pause, runSteps } from '../../lib/pause.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
@@ -78,6 +78,8 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   readonly departures: ShardDepartures;
   /** The current leader, or the last one. */
   #leader: NodeId | undefined;
+  /** The term of the last applied command, or of the checkpoint that the machine was restored from. */
+  #commandTerm: Term;
   #lastRead = 0;
   /** Reads that wait until a majority has confirmed that this replica leads. */
   readonly #reads = new Map<number, (isConfirmed: boolean) => void>();
@@ -102,6 +104,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
         return { take: restoring.take, prepare: at => this.#prepare(restoring, at, pause) };
       },
     });
+    this.#commandTerm = this.driver.applied.term;
     const bodies = new BodyReader(
       { cacheBytesMax: options.bodyCacheBytesMax },
       {
@@ -126,6 +129,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       bodies,
       log: this.replica,
       epoch: () => epochOf(this.driver.raft.term),
+      isJustRecovered: () => epochOf(this.#commandTerm) < this.leaderRole.epoch,
       timeMs,
       version,
       fenced,
@@ -197,6 +201,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   applied(id: EntryId, effects: ShardEffects, leading: boolean): void {
     const { store, diverged, machine, monotonicMs } = this.#deps;
     const { journal } = store;
+    this.#commandTerm = id.term;
     if (!this.driver.isServing) this.#time.follow(machine.timeMs, monotonicMs());
     const { bodiesAdded, bodiesReleased, divergence } = effects;
     if (divergence !== undefined) {
@@ -290,6 +295,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     const live = await runSteps(liveByEntry(other), pause);
     return () => {
       machine.become(other);
+      this.#commandTerm = at.term;
       this.#time.follow(machine.timeMs, monotonicMs());
       store.journal.checkpointed(group, at.index);
       store.resetLive(group);

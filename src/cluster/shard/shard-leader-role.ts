@@ -47,6 +47,8 @@ export interface ShardLeaderRoleDependencies {
   readonly log: { propose(batch: Uint8Array): boolean };
   /** The epoch of this replica; without it, the shard is never recovered. */
   readonly epoch?: () => number;
+  /** Whether the shard has applied no command since its recovery. */
+  readonly isJustRecovered?: () => boolean;
   /** The cluster's version according to group 0. */
   readonly version: () => number;
   /** Nodes whose incarnations up to `through` are fenced (R24). `isRemoved`: the node has left the cluster, as all do in a failover. */
@@ -163,6 +165,8 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.#isServing = true;
     this.#raisedTo = 0;
     this.#fencing.clear();
+    // The first commands of an epoch: all client sessions are then fenced or restarted.
+    if (this.#deps.isJustRecovered?.()) this.#keepQueuesOf(this.#deps.machine.sessionNodes());
     this.#proposePendingChanges();
     for (const { request, link } of this.#early.values()) this.attach(request, link);
     this.#early.clear();
@@ -327,16 +331,19 @@ export class ShardLeaderRole implements ShardLeaderPort {
     for (const { node, through, isRemoved } of this.#deps.fenced()) {
       if (through === 0 || (this.#fencing.get(node) ?? 0) >= through) continue;
       if (this.#deps.machine.isFenced(node, incarnation(through))) continue;
+      const fence = { kind: 'fence', node, incarnation: incarnation(through) } as const;
       const keeps = isRemoved === true && version >= VERSIONS.v0_5_0;
-      const write = (out: ByteWriter): void => {
-        if (keeps) writeCommand(out, { kind: 'keep-queues-of', node });
-        writeCommand(out, { kind: 'fence', node, incarnation: incarnation(through) });
-      };
-      if (this.#propose(write, keeps ? 2 : 1)) this.#fencing.set(node, through);
+      const mayFence = !keeps || this.#keepQueuesOf([node]);
+      if (mayFence && this.#propose(out => writeCommand(out, fence))) this.#fencing.set(node, through);
       this.#endAttachment(node, through);
     }
     this.#removeNames();
     this.#settings.step();
+  }
+
+  /** Keeps the auto-delete queues of the nodes' consumers: see `keepQueues`. Returns false if the log has no room now. */
+  #keepQueuesOf(nodes: readonly NodeId[]): boolean {
+    return nodes.every(node => this.#propose(out => writeCommand(out, { kind: 'keep-queues-of', node })));
   }
 
   /** Tells an attached incarnation that it was fenced: it may have no command to send that would be refused. */

@@ -314,7 +314,7 @@ const COMMANDS = new Variants({
   divide: [76, departure],
   /** Like `end-part`, but the partition may still have messages: the queue was deleted, or a recovery has brought them back. */
   'drop-part': [77, { queue, topologyIndex }],
-  /** Like `keep-queues`, for a node that a failover or an operator has removed. Its `fence` follows. */
+  /** Like `keep-queues`, for a node that has been removed, and for all nodes after a recovery. A `fence` or `restart-session` follows. */
   'keep-queues-of': [81, { node: number<NodeId>('u32') }],
   /** After a recovery of the shard, the node has given up its commands up to `through`, and its consumers. */
   'restart-session': [

@@ -114,7 +114,12 @@ export function stopConsumer(state: ShardState, consumer: QueueConsumer, mayDele
   if (mayDelete && queue.consumerCount === 0 && queue.config.autoDelete) deleteQueue(state, queue);
 }
 
-/** Stops the session's consumers of auto-delete queues, so that closing them deletes no queue. */
+/**
+ * A durable auto-delete queue is deleted when its last consumer or its client ends, also through the crash or restart of a node. It
+ * stays when an operator's command ends the consumer: a failover, a switchover, the removal of a node, and the recovery of a shard or
+ * of the cluster. Each of these first calls this function, which stops the session's consumers of auto-delete queues. Closing a stopped
+ * consumer deletes no queue.
+ */
 export function keepQueues(state: ShardState, session: ClientSession): void {
   for (const consumer of session.consumers.values())
     if (consumer.queue?.config.autoDelete) stopConsumer(state, consumer, false);
