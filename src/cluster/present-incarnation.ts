@@ -1,6 +1,6 @@
 import type { QueueHome } from '../broker/records/topology-records.ts';
 import { DeadLetterRouter } from '../broker/service/dead-letter-publisher.ts';
-import type { GroupId, NodeId } from '../lib/ids.ts';
+import type { NodeId } from '../lib/ids.ts';
 import type { Pulse } from '../lib/pulse.ts';
 import type { GroupHost } from '../replication/replica/group-host.ts';
 import type { ClusterOptions } from './cluster-options.ts';
@@ -13,6 +13,7 @@ import type { Replicas } from './node-session/replicas.ts';
 import type { LeaderDirectory } from './peers/leader-directory.ts';
 import type { LoadExchange } from './peers/load-exchange.ts';
 import type { ShardClocks } from './peers/shard-clocks.ts';
+import type { QueuePlacement } from './placement/queue-placement.ts';
 import type { SpillFile } from './shard/volatile-log.ts';
 import { VolatileShard } from './shard/volatile-shard.ts';
 
@@ -36,7 +37,7 @@ export interface IncarnationDependencies {
   readonly leaderContext: LeaderContext;
   readonly isShortOfMemory: (home: QueueHome) => boolean;
   readonly shardClocks: ShardClocks;
-  readonly shardForQueue: () => GroupId | undefined;
+  readonly placement: Pick<QueuePlacement, 'place' | 'usable'>;
   readonly roomMade: () => void;
   readonly ended: (reason: string) => void;
 }
@@ -46,7 +47,7 @@ export function beginIncarnation(
   options: Pick<ClusterOptions, 'volatile' | 'nodeSession' | 'tracer'>,
   deps: IncarnationDependencies,
 ): PresentIncarnation {
-  const { self, replicas, load, leaders, relay, host, clock, isShortOfMemory, shardForQueue, ended } = deps;
+  const { self, replicas, load, leaders, relay, host, clock, isShortOfMemory, placement, ended } = deps;
   const { metadata } = replicas;
   const { topology, access, parameters, settings } = metadata.machine;
   const volatile = new VolatileShard(options.volatile, {
@@ -73,8 +74,12 @@ export function beginIncarnation(
       isShortOfMemory,
       inShardTime: (message, home) => deps.shardClocks.converted(message, home),
       aheadMs: home => deps.shardClocks.aheadMs(home),
-      shardForQueue,
-      delayShards: delayShards(() => metadata.machine.shards, self),
+      placeQueue: () => placement.place(),
+      delayShards: delayShards(
+        () => metadata.machine.shards,
+        self,
+        () => placement.usable(),
+      ),
       isAlive: start => metadata.machine.members.isCurrent(start),
       sendMetadata: request => relay.request(request),
       wakeClient: client => host.wakeClient(client),

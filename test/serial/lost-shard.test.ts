@@ -15,6 +15,7 @@ it('recovers the shards that two lost disks of five have hit, and no queue loses
     const client = await connect(cluster.url(name));
     const channel = await client.createConfirmChannel();
     await channel.assertQueue(queues[i]!);
+    await channel.assertExchange('later', 'x-delayed-message', { arguments: { 'x-delayed-type': 'fanout' } });
     channel.sendToQueue(queues[i]!, Buffer.from('an order'));
     await channel.waitForConfirms();
     await client.close();
@@ -45,6 +46,7 @@ it('recovers the shards that two lost disks of five have hit, and no queue loses
   });
   expect(told).toMatch(new RegExp(`queues of shard ${hit} are not available: .*${queues[0]}`));
   expect(await recover(hit)).toMatch(new RegExp(`replica on ${survivor}.*${queues[0]} in /.*Nothing was changed`, 's'));
+  for (const text of [told, await recover(hit)]) expect(text).toMatch(/holds up delayed exchanges[^:]*:\s+later/);
   for (const { id } of shards) expect(await recover(id, '--accept-loss')).toContain(`Shard ${id} continues from`);
 
   await eventually('the shards to have three replicas', async () =>

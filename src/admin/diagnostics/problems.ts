@@ -9,6 +9,7 @@ import {
   type Problem,
   timeText,
 } from '../../broker/operators/problem.ts';
+import { DEPENDENTS } from '../../broker/operators/shard-recovery.ts';
 import { BEHIND_REPORTED_MS, standbyAlarmText, standbyState } from '../../broker/operators/standby-row.ts';
 import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
@@ -253,29 +254,46 @@ function* ofSchedules({ waitingSchedules }: Facts): Generator<Problem> {
   };
 }
 
-/** The maximum number of virtual hosts whose queues are named for a lost shard, and of the queues of each. */
+/** The maximum number of virtual hosts whose objects of one kind are named for a lost shard, and of the objects of each. */
 const LOST_LISTED_MAX = 20;
 
 /** Each virtual host has its own problem, because users may see the queues of some virtual hosts only. */
 function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Generator<Problem> {
   // The recovery of a single shard needs group 0.
   if (lostMajority !== undefined) return;
-  for (const { shard, queues } of lostShards) {
+  for (const { shard, queues, dependents = [], hasAuditTrail } of lostShards) {
     const remedy = {
       next: 'start the nodes that hold it; if their data is lost, see what a recovery of the shard would cost',
       command: `warren cluster recover --shard ${shard}`,
     };
     const text = `no leader for shard ${shard}, which has lost its majority: ${shards.find(({ id }) => id === shard)!.problem}`;
     yield { level: 'error', text, ...remedy, about: { kind: 'shard', name: String(shard) } };
-    const vhosts = new Map<string, string[]>();
-    for (const { vhost, name } of queues) getOrCreate(vhosts, vhost, () => []).push(name);
-    for (const [vhost, names] of [...vhosts].slice(0, LOST_LISTED_MAX)) {
-      const more = names.length > LOST_LISTED_MAX ? ` and ${formatCount(names.length - LOST_LISTED_MAX)} more` : '';
-      const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
-      const text = `queues of shard ${shard}${place} are not available: ${names.slice(0, LOST_LISTED_MAX).join(', ')}${more}`;
-      yield { level: 'error', text, ...remedy, about: { kind: 'queue', vhost, name: names[0]! } };
+    if (hasAuditTrail) {
+      const text = `the audit trail is not available, because it is in shard ${shard}`;
+      yield { level: 'error', text, ...remedy, about: { kind: 'shard', name: String(shard) } };
+    }
+    for (const { place, list, ...first } of byVhost(queues)) {
+      const text = `queues of shard ${shard}${place} are not available: ${list}`;
+      yield { level: 'error', text, ...remedy, about: { kind: 'queue', ...first } };
+    }
+    for (const [kind, { about, text: objects }] of Object.entries(DEPENDENTS)) {
+      for (const { place, list, ...first } of byVhost(dependents.filter(one => one.kind === kind))) {
+        const text = `shard ${shard} holds up ${objects}${place}: ${list}`;
+        yield { level: 'error', text, ...remedy, about: { kind: about, ...first } };
+      }
     }
   }
+}
+
+/** Returns the list of names for each virtual host, with its first name. */
+function byVhost(objects: readonly QueueInVhost[]) {
+  const vhosts = new Map<string, string[]>();
+  for (const { vhost, name } of objects) getOrCreate(vhosts, vhost, () => []).push(name);
+  return [...vhosts].slice(0, LOST_LISTED_MAX).map(([vhost, names]) => {
+    const more = names.length > LOST_LISTED_MAX ? ` and ${formatCount(names.length - LOST_LISTED_MAX)} more` : '';
+    const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
+    return { vhost, name: names[0]!, place, list: `${names.slice(0, LOST_LISTED_MAX).join(', ')}${more}` };
+  });
 }
 
 function* ofShards({ shards, nodes, lostShards = [], lostMajority }: Facts): Generator<Problem> {

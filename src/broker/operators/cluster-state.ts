@@ -2,7 +2,7 @@ import type { MessageCounts } from '../../queue/rules/managing/queue-counts.ts';
 import type { NodeFacts } from './node-facts.ts';
 import type { FoundProblem } from './problem.ts';
 import type { Samples } from './samples.ts';
-import type { ShardRecovery } from './shard-recovery.ts';
+import type { LostShard } from './shard-recovery.ts';
 import type { StandbyRow } from './standby-row.ts';
 
 /** The state of the cluster, combined from the answers of all nodes. Numbers are safe integers. */
@@ -16,7 +16,7 @@ export interface ClusterState {
     readonly waitsFor: readonly { readonly name: string }[];
   };
   /** The shards that cannot elect a leader with the running nodes, and their queues. Missing if there are none. */
-  readonly lostShards?: readonly Pick<ShardRecovery, 'shard' | 'queues'>[];
+  readonly lostShards?: readonly LostShard[];
   /** The members whose nodes run with empty data directories, if the other voters of group 0 are too few to add them again. */
   readonly lostMajority?: readonly string[] | undefined;
   readonly queueCount: number;

@@ -1,5 +1,5 @@
 import type { NodeStart } from '../../broker/records/topology-records.ts';
-import { type Incarnation, incarnation, type LogIndex, type NodeId } from '../../lib/ids.ts';
+import { type GroupId, type Incarnation, incarnation, type LogIndex, type NodeId } from '../../lib/ids.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { refusalOfStanding, refusalToJoin } from './leaving.ts';
 import type { MemberList, MemberRecord } from './member-list.ts';
@@ -139,6 +139,33 @@ export function setShardReplicas(
   return DONE;
 }
 
+/** One node at a time may fence a shard, and only that node lifts the fence. */
+export function fenceShard(
+  machine: ChangedMachine,
+  { group, node, isFenced }: CommandOf<'fence-shard'>,
+): MetadataReply {
+  const { members, shards } = machine.state;
+  const holder = shards.fences.get(group);
+  if (!isFenced) {
+    if (holder === node) liftFence(machine, group);
+    return DONE;
+  }
+  if (holder !== undefined) {
+    const text = `${members.get(holder)!.name} is recovering shard ${group} already; try again in 10 seconds`;
+    return refused({ code: 'unavailable', text });
+  }
+  machine.pages.beforeClusterChange('shards');
+  shards.fence(group, node);
+  machine.effects.shardsChanged = true;
+  return DONE;
+}
+
+function liftFence(machine: ChangedMachine, group: GroupId): void {
+  machine.pages.beforeClusterChange('shards');
+  machine.state.shards.lift(group);
+  machine.effects.shardsChanged = true;
+}
+
 /** Refused if a node has returned since the replicas were compared: the shard may have its majority again. */
 export function recoverShard(machine: ChangedMachine, command: CommandOf<'recover-shard'>): MetadataReply {
   const { group, epoch, survivor, running } = command;
@@ -166,9 +193,10 @@ function fenceLast(machine: ChangedMachine, { id, lastIncarnation, fencedThrough
 
 /** Fences this incarnation and all earlier ones, and removes everything that depends on them (R4, R24). */
 function fence(machine: ChangedMachine, node: NodeId, through: Incarnation): void {
-  const { members, requests } = machine.state;
+  const { members, requests, shards } = machine.state;
   machine.pages.beforeClusterChange('members');
   members.fence(node, through);
+  for (const [group, by] of shards.fences) if (by === node) liftFence(machine, group);
   endQueues(machine, node);
   machine.pages.beforeSessionChange(node);
   requests.end(node);

@@ -14,6 +14,7 @@ import { type GroupId, groupId, type Incarnation, type NodeId, type QueueId } fr
 import {
   added,
   flag,
+  flagged,
   flags,
   type Layout,
   layout,
@@ -114,7 +115,7 @@ const COMMANDS = new Variants({
     {
       vhost: text(),
       name: text(),
-      flags: flags('durable', 'exclusive', 'autoDelete', 'serverNamed'),
+      flags: flags('durable', 'exclusive', 'autoDelete', 'serverNamed', 'lostShards'),
       arguments: table,
       owner,
       /** The shard that the declaring node has chosen (R5); undefined if it knows none. */
@@ -122,6 +123,8 @@ const COMMANDS = new Variants({
         (out, shard) => out.u32(shard ?? 0),
         from => groupId(from.u32()) || undefined,
       ),
+      /** The shards that get no partition of the queue, because they have no majority. */
+      lostShards: flagged(list('u32', number<GroupId>('u32'))),
       isUnprioritized: added(flag),
     },
   ],
@@ -153,6 +156,8 @@ const COMMANDS = new Variants({
   'hand-over': [25, { step: oneOf(['begin', 'seal', 'decline', 'revoke'] as const), node, clusterId: text() }],
   /** Lets a shard continue from one replica, for an operator. `running`: the nodes whose replicas were compared. */
   'recover-shard': [30, { group: number<GroupId>('u32'), ...recoveryFields, running: list('u32', node) }],
+  /** Fences a shard before its recovery, or lifts that fence. `node` sends the command; its fence also ends with its incarnation. */
+  'fence-shard': [31, { group: number<GroupId>('u32'), node, isFenced: flag }],
 });
 type Stored = ValueOf<typeof COMMANDS>;
 
@@ -188,6 +193,7 @@ export const setStanding = make('set-standing');
 export const setZone = make('set-zone');
 export const setShardReplicas = make('set-shard-replicas');
 export const recoverShard = make('recover-shard');
+export const fenceShard = make('fence-shard');
 export const changeAccess = (change: AccessCommand) => make('change-access')({ change });
 export const changeParameter = (change: ParameterCommand) => make('change-parameter')({ change });
 export const declareExchange = make('declare-exchange');

@@ -28,6 +28,7 @@ import {
   type ChangedMachine,
   changeMember,
   expireIncarnation,
+  fenceShard,
   join,
   promoteStandby,
   recoverShard,
@@ -260,6 +261,8 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
         return setStanding(machine, command);
       case 'set-shard-replicas':
         return setShardReplicas(machine, command);
+      case 'fence-shard':
+        return fenceShard(machine, command);
       case 'recover-shard':
         return recoverShard(machine, command);
       case 'raise-version':
@@ -341,7 +344,8 @@ export class MetadataMachine implements StateMachine<MetadataEffects>, Checkpoin
       if (group !== undefined) return { ok: true, value: { kind: 'shard', group } };
       return { ok: false, error: { code: 'unavailable', text: 'the cluster has no shard' } };
     };
-    const result = topology.declareQueue(command, chooseHome, this.version, shards.groups);
+    const usable = shards.groups.filter(group => !command.lostShards?.includes(group));
+    const result = topology.declareQueue(command, chooseHome, this.version, usable);
     return result.ok ? { kind: 'queue-declared', ...result.value } : refused(result.error);
   }
 

@@ -70,16 +70,16 @@ export function chooseShard(
 }
 
 /**
- * Chooses the shards for delayed messages. A node prefers shards whose preferred leader it is. It never changes its choice for an exchange,
- * even if leaders or the number of shards change, so that messages keep their order.
+ * Chooses the shards for delayed messages. Among the `usable` ones, a node prefers those whose preferred leader it is. It never changes its
+ * choice for an exchange, even if leaders or the number of shards change, so that messages keep their order.
  */
-export function delayShards(shards: () => ShardMapView, node: NodeId): DelayShards {
+export function delayShards(shards: () => ShardMapView, node: NodeId, usable: () => readonly GroupId[]): DelayShards {
   const chosen = new Map<number, GroupId>();
   const choose = (exchange: number): GroupId => {
-    const all = shards().list();
-    const own = all.filter(({ preferredLeader }) => preferredLeader === node);
+    const all = usable();
+    const own = all.filter(group => shards().get(group)!.preferredLeader === node);
     const choice = own.length > 0 ? own : all;
-    const { group } = choice[exchange % choice.length]!;
+    const group = choice[exchange % choice.length]!;
     chosen.set(exchange, group);
     return group;
   };

@@ -26,11 +26,12 @@ export const recoveryFields = { epoch: number('u32'), survivor: number<NodeId>('
 const recovery = record(recoveryFields);
 const recoveries = map('u32', number<GroupId>('u32'), recovery);
 type Recovery = ValueOf<typeof recovery>;
+const fences = map('u32', number<GroupId>('u32'), number<NodeId>('u32'));
 
 /** Marks the end of a list; no shard has this number. */
 const END_OF_LIST = 0;
 
-export type ShardMapView = Omit<ShardMap, 'set' | 'replace' | 'recover' | 'restore'>;
+export type ShardMapView = Omit<ShardMap, 'set' | 'replace' | 'fence' | 'lift' | 'recover' | 'restore'>;
 
 /** The shards and their nodes. Shards are added, but never removed. */
 export class ShardMap {
@@ -42,6 +43,7 @@ export class ShardMap {
   /** Shards that were created after the cluster was formed, each with the lowest id of the exchanges declared after it. */
   readonly #youngerExchanges = new Map<GroupId, number>();
   readonly #recoveries = new Map<GroupId, Recovery>();
+  readonly #fences = new Map<GroupId, NodeId>();
 
   /** The number of changes. */
   get version(): number {
@@ -63,6 +65,11 @@ export class ShardMap {
 
   get recoveries(): ReadonlyMap<GroupId, Recovery> {
     return this.#recoveries;
+  }
+
+  /** The shards that no node may use, each with the node that is choosing its survivor (R37). */
+  get fences(): ReadonlyMap<GroupId, NodeId> {
+    return this.#fences;
   }
 
   /** Returns 0 for a shard that was never recovered. */
@@ -124,8 +131,17 @@ export class ShardMap {
     }
   }
 
-  /** Makes the survivor the only replica. */
+  fence(group: GroupId, by: NodeId): void {
+    this.#fences.set(group, by);
+  }
+
+  lift(group: GroupId): void {
+    this.#fences.delete(group);
+  }
+
+  /** Makes the survivor the only replica. The new epoch replaces the fence. */
   recover(group: GroupId, { epoch, survivor, lastIndex }: Recovery): void {
+    this.lift(group);
     this.#recoveries.set(group, { epoch, survivor, lastIndex });
     this.set({ group, replicas: [survivor], preferredLeader: survivor });
   }
@@ -137,15 +153,16 @@ export class ShardMap {
       out.u32(group);
       nodes.write(out, founders);
     }
-    if (this.#youngerExchanges.size + this.#recoveries.size === 0) return;
+    if (this.#youngerExchanges.size + this.#recoveries.size + this.#fences.size === 0) return;
     out.u32(END_OF_LIST);
     for (const [group, exchange] of this.#youngerExchanges) {
       out.u32(group);
       out.u48(exchange);
     }
-    if (this.#recoveries.size === 0) return;
+    if (this.#recoveries.size + this.#fences.size === 0) return;
     out.u32(END_OF_LIST);
     recoveries.write(out, this.#recoveries);
+    if (this.#fences.size > 0) fences.write(out, this.#fences);
   }
 
   restore(reader: ByteReader): void {
@@ -162,6 +179,7 @@ export class ShardMap {
       this.#youngerExchanges.set(groupId(group), reader.u48());
     }
     if (reader.remaining > 0) for (const [group, last] of recoveries.read(reader)) this.#recoveries.set(group, last);
+    if (reader.remaining > 0) for (const [group, by] of fences.read(reader)) this.fence(group, by);
     this.#version = version;
   }
 }

@@ -40,11 +40,12 @@ export class LeaderDirectory {
     return isOwn ? volatile()?.leaderRole : undefined;
   }
 
-  /** A replica from before a recovery of its shard may still take itself for the leader. */
+  /** A fenced shard has none. A replica from before a recovery of its shard may still take itself for the leader. */
   leaderFor(home: QueueHome): ShardLeaderPort | undefined {
     const leader = this.#latestLeader(home);
-    const epoch = home.kind === 'shard' ? this.#deps.replicas().metadata.machine.shards.epochOf(home.group) : 0;
-    return leader !== undefined && leader.epoch >= epoch ? leader : undefined;
+    if (leader === undefined || home.kind !== 'shard') return leader;
+    const { shards } = this.#deps.replicas().metadata.machine;
+    return leader.epoch < shards.epochOf(home.group) || shards.fences.has(home.group) ? undefined : leader;
   }
 
   #latestLeader(home: QueueHome): ShardLeaderPort | undefined {

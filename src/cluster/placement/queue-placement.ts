@@ -1,7 +1,10 @@
 import type { Clock } from '../../lib/clock.ts';
-import type { GroupId } from '../../lib/ids.ts';
+import type { GroupId, NodeId } from '../../lib/ids.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import type { MemberOverview } from '../membership/member-overview.ts';
 import type { Replicas } from '../node-session/replicas.ts';
+import type { LeaderDirectory } from '../peers/leader-directory.ts';
+import type { Peers } from '../peers/peers.ts';
 
 /** The time for which this node uses the loads that it knows. */
 const KNOWN_MS = 20_000;
@@ -9,6 +12,9 @@ const KNOWN_MS = 20_000;
 const BUSY_PER_SECOND = 100;
 /** A shard that this node leads is chosen up to this multiple of the average load and number of queues: its queues need one hop less. */
 const NEAR = 1.25;
+/** A shard without a leader counts as lost after this time, which is longer than an election. */
+const ELECTION_MS = 3_000;
+const CHECK_MS = 1_000;
 
 interface Candidate {
   readonly group: GroupId;
@@ -34,27 +40,76 @@ export function shardWithLeastWork(candidates: readonly Candidate[]): GroupId | 
 }
 
 export interface QueuePlacementDependencies {
+  readonly self: NodeId;
   readonly replicas: Replicas;
+  readonly leaders: Pick<LeaderDirectory, 'leaderFor'>;
+  readonly peers: Pick<Peers, 'link'>;
   readonly overview: Pick<MemberOverview, 'reports'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
 }
 
-/** Chooses the shards of queues that clients of this node declare (R5). */
+/** Chooses the shards of queues that clients of this node declare, and knows the shards in which nothing new may be placed (R5). */
 export class QueuePlacement {
   readonly #deps: QueuePlacementDependencies;
   #loads: ReadonlyMap<GroupId, number> = new Map();
   #askedMs = Number.NEGATIVE_INFINITY;
+  #checkedMs = Number.NEGATIVE_INFINITY;
+  readonly #leaderlessSinceMs = new Map<GroupId, number>();
 
   constructor(deps: QueuePlacementDependencies) {
     this.#deps = deps;
   }
 
-  shard(): GroupId | undefined {
+  tick(nowMs: number): void {
+    if (nowMs - this.#checkedMs < CHECK_MS) return;
+    this.#checkedMs = nowMs;
+    for (const group of this.#groups) {
+      if (this.#hasLeader(group)) this.#leaderlessSinceMs.delete(group);
+      else if (!this.#leaderlessSinceMs.has(group)) this.#leaderlessSinceMs.set(group, nowMs);
+    }
+  }
+
+  /** Returns the shards that have a leader and a majority now; all shards if there are none. */
+  usable(): readonly GroupId[] {
+    const working = this.#groups.filter(group => this.#hasLeader(group) && this.#reachesMajority(group));
+    return working.length > 0 ? working : this.#groups;
+  }
+
+  /** Returns the shards without a majority. A shard that is electing a leader is not among them, so an election costs no queue a partition. */
+  lost(): GroupId[] {
+    const nowMs = this.#deps.clock.monotonicMs();
+    const isLeaderless = (group: GroupId): boolean =>
+      nowMs - (this.#leaderlessSinceMs.get(group) ?? nowMs) >= ELECTION_MS && !this.#hasLeader(group);
+    return this.#groups.filter(group => isLeaderless(group) || !this.#reachesMajority(group));
+  }
+
+  /** Returns the shard for a new queue, and those that its further partitions must avoid. */
+  place(): { readonly preferredShard: GroupId | undefined; readonly lostShards: GroupId[] | undefined } {
+    const lost = this.#deps.replicas.metadata.machine.version >= VERSIONS.v0_6_0 ? this.lost() : [];
+    return { preferredShard: this.#shard(), lostShards: lost.length > 0 ? lost : undefined };
+  }
+
+  get #groups(): readonly GroupId[] {
+    return this.#deps.replicas.metadata.machine.shards.groups;
+  }
+
+  #hasLeader(group: GroupId): boolean {
+    return this.#deps.leaders.leaderFor({ kind: 'shard', group }) !== undefined;
+  }
+
+  /** Links close before a leader notices that it has lost its majority. */
+  #reachesMajority(group: GroupId): boolean {
+    const { self, replicas, peers } = this.#deps;
+    const nodes = replicas.metadata.machine.shards.get(group)!.replicas;
+    return nodes.filter(node => node === self || peers.link(node) !== undefined).length * 2 > nodes.length;
+  }
+
+  #shard(): GroupId | undefined {
     const { replicas, clock } = this.#deps;
     if (clock.monotonicMs() - this.#askedMs >= KNOWN_MS) void this.#ask();
     const { machine } = replicas.metadata;
     return shardWithLeastWork(
-      machine.shards.groups.map(group => ({
+      this.usable().map(group => ({
         group,
         isLedHere: replicas.shard(group)?.driver.isServing === true,
         load: this.#loads.get(group) ?? 0,

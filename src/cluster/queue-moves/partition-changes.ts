@@ -62,6 +62,8 @@ export interface PartitionChangesDependencies {
   readonly nodeSession: () => NodeSession | undefined;
   readonly calls: NodeCalls;
   readonly replacer: Replacer;
+  /** Returns the shards that get no new partitions. */
+  readonly lostShards: () => readonly GroupId[];
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
   readonly logger: Logger;
 }
@@ -112,6 +114,7 @@ export class PartitionChanges {
   async longTermRefusal(queue: QueueRecord, wanted: number): Promise<string | undefined> {
     if ((await this.#states(partitionsOf(queue))).some(state => state?.hasOwnRate === true)) return MOVE_REFUSALS.rate;
     const count = Math.min(wanted, this.#deps.replicas.metadata.machine.shards.count);
+    if (this.#furtherShards(queue, wanted).length + 1 < count) return 'too few shards have a majority';
     return (await this.#handover.leavesDelayed(queue, count)) ? MOVE_REFUSALS.delayed : undefined;
   }
 
@@ -136,12 +139,9 @@ export class PartitionChanges {
   /** Undefined: another step of a change came first, so this request had no effect. */
   async #ask(queue: QueueRecord, wanted: number): Promise<Result<void> | undefined> {
     const present = this.#deps.nodeSession();
-    const { shards } = this.#deps.replicas.metadata.machine;
     if (present === undefined) return failed(NOT_SERVING);
     const { id, partCount = 1, partsChange } = queue;
-    const known = groupsOf(queue);
-    const free = shardsAfter(shardOf(queue)!, shards.groups).filter(one => !known.includes(one));
-    const groups = [...known, ...free.slice(0, Math.max(0, wanted - known.length - 1))];
+    const groups = this.#furtherShards(queue, wanted);
     const count = Math.min(wanted, groups.length + 1);
     // A queue that was declared with one partition becomes an ordinary one, too.
     const isOrdinary = partsChange !== undefined || count > 1 || !queue.arguments.has(PARTITIONS);
@@ -150,6 +150,17 @@ export class PartitionChanges {
     const asked = await present.changePlaces(changePartitions(step));
     const now = this.#recordOf(id);
     return asked.ok && now !== undefined && (now.partsChange?.wanted ?? 1) !== count ? undefined : asked;
+  }
+
+  /** Returns the shards of the queue's further partitions, and of as many new ones as it needs and can get. */
+  #furtherShards(queue: QueueRecord, wanted: number): GroupId[] {
+    const { replicas, lostShards } = this.#deps;
+    const known = groupsOf(queue);
+    const excluded = [...known, ...lostShards()];
+    const free = shardsAfter(shardOf(queue)!, replicas.metadata.machine.shards.groups).filter(
+      one => !excluded.includes(one),
+    );
+    return [...known, ...free.slice(0, Math.max(0, wanted - known.length - 1))];
   }
 
   tick(nowMs: number): void {

@@ -4,7 +4,7 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { policyPartitions } from '../../broker/policies/effective-settings.ts';
 import { isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { partitionsRefusal } from '../../broker/topology/partition-refusals.ts';
-import { type QueueId, queueId } from '../../lib/ids.ts';
+import { type GroupId, type QueueId, queueId } from '../../lib/ids.ts';
 
 /** The maximum number of queues that one tick checks, and the maximum time for it: names are matched with patterns (R10). */
 const QUEUES_PER_TICK = 1_000;
@@ -14,6 +14,7 @@ type Gateway = Pick<ClusterGateway, 'topology' | 'settings' | 'parameters' | 'ho
 
 export interface PolicyRoundsDependencies {
   readonly changePartitions: (queue: QueueRecord, wanted: number) => void;
+  readonly lostShards: () => readonly GroupId[];
   readonly monotonicMs: () => number;
 }
 
@@ -30,6 +31,8 @@ export class PolicyRounds {
   #firstNew = queueId(1);
   /** Queues that have just moved. Their number of partitions can change when their former shards have nothing of them any more. */
   readonly #moved = new Set<QueueId>();
+  /** Shards that were lost when a queue asked for partitions. A new round begins when one of them works again. */
+  #missed: readonly GroupId[] = [];
 
   constructor(deps: PolicyRoundsDependencies) {
     this.#deps = deps;
@@ -43,7 +46,9 @@ export class PolicyRounds {
       return;
     }
     const { settings, topology } = gateway;
-    if (this.#version !== settings.version) {
+    const hasMoreShards = this.#missed.some(group => !this.#deps.lostShards().includes(group));
+    if (this.#version !== settings.version || hasMoreShards) {
+      this.#missed = [];
       this.#version = settings.version;
       this.#left = presentAndLater(topology);
       this.#firstNew = topology.counters.nextQueue;
@@ -69,6 +74,7 @@ export class PolicyRounds {
     const wanted = policyPartitions(settings.policies.ofQueue(queue));
     if (wanted === undefined || (wanted === 1 && !queue.arguments.has(PARTITIONS))) return;
     if (partitionsRefusal(queue, settings, wanted) !== undefined) return;
+    this.#missed = [...new Set([...this.#missed, ...this.#deps.lostShards()])];
     if (isInFormerShard(queue)) this.#moved.add(queue.id);
     else this.#deps.changePartitions(queue, wanted);
   }

@@ -1,36 +1,42 @@
-import type { ShardRecovery, ShardRecoveryRequest } from '../../broker/operators/shard-recovery.ts';
+import type { LostShard, ShardRecovery, ShardRecoveryRequest } from '../../broker/operators/shard-recovery.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
-import { placesOf, shardOf } from '../../broker/records/topology-records.ts';
+import { shardOf } from '../../broker/records/topology-records.ts';
 import { type Clock, until } from '../../lib/clock.ts';
-import { type GroupId, groupId, type LogIndex, type NodeId, type Term } from '../../lib/ids.ts';
+import { type GroupId, groupId, type LogIndex, type NodeId, type QueueId, type Term } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { EPOCH_MAX, epochOf, firstTermOf } from '../../raft/epochs.ts';
 import { NO_MEMBERS } from '../../raft/membership.ts';
 import type { EntryId, Membership } from '../../raft/messages.ts';
 import { voteResult } from '../../raft/quorum.ts';
 import { NOTHING } from '../../replication/replica/raft-start.ts';
 import type { MemberOverview } from '../membership/member-overview.ts';
+import { fenceShard, recoverShard } from '../metadata/metadata-commands.ts';
 import type { NodeSession } from '../node-session/node-session.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
+import { dependentsOf, isMoveAtRisk } from './shard-dependents.ts';
 
 /**
  * A shard can lose its majority while group 0 keeps its own. An operator then lets the shard continue from its best
  * replica, or empty, while the rest of the cluster keeps working (R37):
  *
- * 1. The operator's node asks all running nodes for their replicas, and chooses the one with the newest entry.
- * 2. Group 0 records a new epoch of the shard (`raft/epochs.ts`), with the survivor as its only replica. Each node that
- *    applies this fences its old replica.
- * 3. The survivor begins the epoch and leads. The shard then gets further replicas like any other that has too few.
- * 4. Each node starts its stream to the shard again, because the survivor may lack commands that were answered
+ * 1. Group 0 fences the shard: no node uses a leader of it. So the shard confirms nothing, even if missing replicas return.
+ * 2. The operator's node asks all running nodes for their replicas, and chooses the one with the newest entry.
+ * 3. Group 0 records a new epoch of the shard (`raft/epochs.ts`), with the survivor as its only replica. Each node that
+ *    applies this fences its old replica, and uses the leaders of the new epoch.
+ * 4. The survivor begins the epoch and leads. The shard then gets further replicas like any other that has too few.
+ * 5. Each node starts its stream to the shard again, because the survivor may lack commands that were answered
  *    (`cluster/shard/shard-client.ts`).
  *
- * Step 2 is the only decision; the others follow from it, also after restarts. If the survivor is lost before the shard
- * has other replicas, the operator repeats the command, which chooses again.
+ * Step 3 is the only decision; the later steps follow from it, also after restarts. Without a decision, the operator's node
+ * lifts the fence, or group 0 does when that node's incarnation ends. If the survivor is lost before the shard has other
+ * replicas, the operator repeats the command, which chooses again.
  */
 
 const REPLICA = 'replica-of-shard';
+const MOVES = 'moves-at-risk';
 /** The time for which the command waits for the survivor to lead. */
 const LEADS_WITHIN_MS = 20_000;
 const MOVES_CHECK_MS = 1_000;
@@ -44,6 +50,8 @@ interface ReplicaFacts {
   readonly durable: LogIndex;
   readonly membership: Membership;
   readonly isServing: boolean;
+  /** Whether the node has applied a fence of the shard. Missing in 0.5.0. */
+  readonly isFenced?: boolean;
   /** `damaged`: it cannot vote, and may have fewer entries than it acknowledged. `unusable`: it cannot be applied. */
   readonly health: 'whole' | 'damaged' | 'unusable';
 }
@@ -51,7 +59,7 @@ interface ReplicaFacts {
 export interface LostShardsDependencies {
   readonly self: NodeId;
   readonly replicas: Replicas;
-  readonly calls: Pick<NodeCalls, 'answer' | 'all'>;
+  readonly calls: Pick<NodeCalls, 'answer' | 'call' | 'all'>;
   readonly overview: Pick<MemberOverview, 'reports'>;
   readonly nodeSession: () => NodeSession | undefined;
   readonly clock: Pick<Clock, 'monotonicMs' | 'after'>;
@@ -61,6 +69,9 @@ export interface LostShardsDependencies {
 const isUsable = ({ health }: ReplicaFacts): boolean => health !== 'unusable';
 const newestFirst = ({ last: a }: ReplicaFacts, { last: b }: ReplicaFacts): number =>
   b.term - a.term || b.index - a.index;
+
+const bestOf = (replicas: readonly ReplicaFacts[]): ReplicaFacts =>
+  replicas.filter(isUsable).sort((a, b) => newestFirst(a, b) || a.node - b.node)[0]!;
 
 /** Whether these replicas have a leader in the shard's epoch, or can elect one. */
 function hasMajority(replicas: readonly ReplicaFacts[], epoch: number): boolean {
@@ -79,6 +90,7 @@ export class LostShards {
   constructor(deps: LostShardsDependencies) {
     this.#deps = deps;
     deps.calls.answer(REPLICA, (group: GroupId) => this.#replicaOf(group));
+    deps.calls.answer(MOVES, (group: GroupId) => this.#movesAtRisk(group), VERSIONS.v0_6_0);
   }
 
   /** Undefined while the replica is being opened or deleted, and without an incarnation: the node may not know all shards yet. */
@@ -88,52 +100,88 @@ export class LostShards {
     const { raft, isServing = false } = replicas.driver(group) ?? {};
     const { term = 0, lastId: last = NOTHING, durable = 0, membership = NO_MEMBERS, damaged } = raft ?? {};
     const health = damaged ? 'damaged' : replicas.problems().has(group) ? 'unusable' : 'whole';
-    return { node, term, last, durable, membership, isServing, health };
+    const isFenced = replicas.metadata.machine.shards.fences.has(group);
+    return { node, term, last, durable, membership, isServing, isFenced, health };
+  }
+
+  /** Returns the queues whose moves this node's replica may have missed. */
+  #movesAtRisk(group: GroupId): QueueId[] {
+    const { replicas } = this.#deps;
+    const replica = replicas.shard(group)?.machine;
+    const queues = replicas.metadata.machine.topology.queues();
+    return queues.filter(queue => isMoveAtRisk(queue, group, replica)).map(({ id }) => id);
   }
 
   /** Returns those of the shards that `recover` would accept. */
-  async among(groups: readonly GroupId[]): Promise<Pick<ShardRecovery, 'shard' | 'queues'>[]> {
+  async among(groups: readonly GroupId[]): Promise<LostShard[]> {
     const surveys = await Promise.all(groups.map(group => this.#survey(group)));
-    return groups.filter((_, i) => surveys[i]!.ok).map(shard => ({ shard, queues: this.#queuesOf(shard) }));
-  }
-
-  #queuesOf(group: GroupId): ShardRecovery['queues'] {
-    const { topology } = this.#deps.replicas.metadata.machine;
-    return topology
-      .queues()
-      .filter(queue => placesOf(queue).some(place => shardOf(place) === group))
-      .map(({ vhost, name }) => ({ vhost, name }));
+    const { machine } = this.#deps.replicas.metadata;
+    return groups.filter((_, i) => surveys[i]!.ok).map(group => dependentsOf(group, machine));
   }
 
   /** Changes nothing unless the request accepts the loss. */
   async recover({ shard, acceptsLoss }: ShardRecoveryRequest): Promise<Result<ShardRecovery>> {
-    const { replicas, nodeSession, overview, clock, logger } = this.#deps;
+    const { overview, clock } = this.#deps;
     const group = groupId(shard);
+    // A shard that works is not fenced, not even for a moment.
     const found = await this.#survey(group);
     if (!found.ok) return found;
+    if (!acceptsLoss) return { ok: true, value: await this.#describe(group, found.value) };
+    const decided = await this.#decideBehindFence(group);
+    if (!decided.ok) return decided;
+    const leads = async (): Promise<boolean> => (await overview.reports()).has(group);
+    if (await until(clock, leads, { forMs: LEADS_WITHIN_MS, everyMs: 100 })) return decided;
+    return unavailable(`${decided.value.node} does not lead shard ${group} yet; if that lasts, repeat the command`);
+  }
+
+  /** All steps belong to one incarnation, so group 0 refuses the decision when the fence has ended with it. */
+  async #decideBehindFence(group: GroupId): Promise<Result<ShardRecovery>> {
+    const { self: node, nodeSession } = this.#deps;
+    const present = nodeSession();
+    if (present === undefined) return failed(NOT_SERVING);
+    // The upgrade cannot be finished while nodes are missing, so the recovery must work without the fence.
+    if (present.version < VERSIONS.v0_6_0) return this.#decide(group, present, await this.#survey(group));
+    const fenced = await present.recoveryStep(fenceShard({ group, node, isFenced: true }));
+    if (!fenced.ok) return fenced;
+    const decided = await this.#decide(group, present, await this.#survey(group, { isFenced: true }));
+    if (!decided.ok) await present.recoveryStep(fenceShard({ group, node, isFenced: false }));
+    return decided;
+  }
+
+  async #decide(group: GroupId, present: NodeSession, found: Result<ReplicaFacts[]>): Promise<Result<ShardRecovery>> {
+    if (!found.ok) return found;
+    const { replicas, logger } = this.#deps;
+    const { lastEpoch } = replicas.metadata.machine.shards;
+    const epoch = 1 + Math.max(lastEpoch, ...found.value.map(({ term }) => epochOf(term)));
+    if (epoch > EPOCH_MAX) return refused(`a cluster can recover shards at most ${EPOCH_MAX} times`);
+    const recovery = await this.#describe(group, found.value);
+    const { node: survivor, durable: lastIndex } = bestOf(found.value);
+    const running = found.value.map(({ node }) => node);
+    const decided = await present.recoveryStep(recoverShard({ group, epoch, survivor, lastIndex, running }));
+    if (!decided.ok) return decided;
+    logger.warn({ group, peer: recovery.node, index: lastIndex }, 'an operator has recovered a shard');
+    return { ok: true, value: recovery };
+  }
+
+  async #describe(group: GroupId, found: readonly ReplicaFacts[]): Promise<ShardRecovery> {
+    const { replicas, calls } = this.#deps;
     const { machine } = replicas.metadata;
     const nameOf = (node: NodeId): string => machine.members.get(node)!.name;
-    const best = found.value.filter(isUsable).sort((a, b) => newestFirst(a, b) || a.node - b.node)[0]!;
-    const running = found.value.map(({ node }) => node);
+    const best = bestOf(found);
     const holders = new Set([...machine.shards.get(group)!.replicas, ...best.membership.voters]);
-    const recovery: ShardRecovery = {
-      shard,
+    const atRisk = (await calls.call(best.node, MOVES, group)) as QueueId[] | undefined;
+    // Without an answer, the survivor may have missed any move.
+    const moved =
+      atRisk?.flatMap(id => machine.topology.queueById(id) ?? []) ??
+      machine.topology.queues().filter(queue => isMoveAtRisk(queue, group, undefined));
+    return {
+      ...dependentsOf(group, machine),
       node: nameOf(best.node),
       lastEntry: best.last.index === 0 ? null : best.last,
-      absent: [...holders].filter(node => !running.includes(node)).map(nameOf),
-      damaged: found.value.filter(({ health }) => health !== 'whole').map(({ node }) => nameOf(node)),
-      queues: this.#queuesOf(group),
+      absent: [...holders].filter(holder => found.every(({ node }) => node !== holder)).map(nameOf),
+      damaged: found.filter(({ health }) => health !== 'whole').map(({ node }) => nameOf(node)),
+      movedQueues: moved.map(({ vhost, name }) => ({ vhost, name })),
     };
-    if (!acceptsLoss) return { ok: true, value: recovery };
-    const epoch = 1 + Math.max(machine.shards.lastEpoch, ...found.value.map(({ term }) => epochOf(term)));
-    if (epoch > EPOCH_MAX) return refused(`a cluster can recover shards at most ${EPOCH_MAX} times`);
-    const decision = { group, epoch, survivor: best.node, lastIndex: best.durable, running };
-    const decided = (await nodeSession()?.recoverShard(decision)) ?? failed(NOT_SERVING);
-    if (!decided.ok) return decided;
-    logger.warn({ group, peer: recovery.node, index: best.durable }, 'an operator has recovered a shard');
-    const leads = async (): Promise<boolean> => (await overview.reports()).has(group);
-    if (await until(clock, leads, { forMs: LEADS_WITHIN_MS, everyMs: 100 })) return { ok: true, value: recovery };
-    return unavailable(`${recovery.node} does not lead shard ${group} yet; if that lasts, repeat the command`);
   }
 
   /** Begins the epochs in which this node is the survivor. */
@@ -170,15 +218,15 @@ export class LostShards {
     return !hasBegun && last.index >= recovery.lastIndex;
   }
 
-  /** Returns what each running node has of a shard without a majority. */
-  async #survey(group: GroupId): Promise<Result<ReplicaFacts[]>> {
+  /** Returns what each running node has of a shard without a majority. `isFenced`: all of them must know of the fence. */
+  async #survey(group: GroupId, { isFenced = false } = {}): Promise<Result<ReplicaFacts[]>> {
     const { replicas, calls } = this.#deps;
     const { machine, driver } = replicas.metadata;
     if (driver.leader === undefined)
       return unavailable('the cluster itself has no majority; start its nodes, or see docs/operate/recovery.md');
     if (machine.shards.get(group) === undefined) return refused(`there is no shard ${group}; warren status lists them`);
     const answers = await calls.all<ReplicaFacts>(REPLICA, group);
-    const found = answers.flatMap(({ answer }) => answer ?? []);
+    const found = answers.flatMap(({ answer }) => answer ?? []).filter(one => !isFenced || one.isFenced === true);
     if (hasMajority(found, machine.shards.epochOf(group)))
       return refused(`shard ${group} has a majority of its replicas, and needs no recovery`);
     // Another choice now would lose what the survivor confirms until it hears of that.

@@ -61,7 +61,7 @@ describe('an unused queue', () => {
       await reconcile();
     }
   }
-  const rounds = new PolicyRounds({ changePartitions: () => {}, monotonicMs: () => 0 });
+  const rounds = new PolicyRounds({ changePartitions: () => {}, lostShards: () => [], monotonicMs: () => 0 });
   /** To their home. */
   const known = () => shardOverview(gateway.machine('shard')).queues.map(({ name }) => name);
 

@@ -1,4 +1,4 @@
-import type { ShardRecovery } from '../../../broker/operators/shard-recovery.ts';
+import { DEPENDENTS, type ShardRecovery } from '../../../broker/operators/shard-recovery.ts';
 import { withAdmin } from '../../lib/admin-client.ts';
 import { wholeNumber } from '../../lib/arguments.ts';
 import { complain, EXIT_OK, print } from '../../lib/command.ts';
@@ -21,12 +21,32 @@ const source = ({ node, lastEntry }: ShardRecovery): string =>
     ? `empty on ${node}, because no replica has survived`
     : `from the replica on ${node}, whose last entry has term ${lastEntry.term} and index ${lastEntry.index}`;
 
+const listed = (title: string, objects: ShardRecovery['queues']): string[] =>
+  objects.length === 0 ? [] : [title, ...objects.map(({ vhost, name }) => `    ${name} in ${vhost}`)];
+
+const dependentLines = ({ dependents = [], hasAuditTrail }: ShardRecovery): string[] => [
+  ...(hasAuditTrail ? ['It has the audit trail.'] : []),
+  ...Object.entries(DEPENDENTS).flatMap(([kind, { text }]) =>
+    listed(
+      `It holds up ${text}:`,
+      dependents.filter(one => one.kind === kind),
+    ),
+  ),
+];
+
+const moveLines = ({ movedQueues = [] }: ShardRecovery): string[] =>
+  listed(
+    'A move of these queues may be lost. If they then refuse publishes or cannot move, see docs/reference/recovery.md:',
+    movedQueues,
+  );
+
 function warning(recovery: ShardRecovery): string[] {
   const { shard, lastEntry, absent, damaged, queues } = recovery;
   return [
     `Shard ${shard} has lost its majority. It can continue ${source(recovery)}.`,
-    queues.length === 0 ? 'It has no queues.' : 'Its queues:',
-    ...queues.map(({ vhost, name }) => `    ${name} in ${vhost}`),
+    ...(queues.length === 0 ? ['It has no queues.'] : listed('Its queues:', queues)),
+    ...dependentLines(recovery),
+    ...moveLines(recovery),
     'Confirmed data that may be lost:',
     ...(lastEntry === null
       ? ['  - all messages of these queues, and the delayed messages in this shard.']
@@ -51,4 +71,5 @@ function warning(recovery: ShardRecovery): string[] {
 const done = (recovery: ShardRecovery): string[] => [
   `Shard ${recovery.shard} continues ${source(recovery)}.`,
   'The cluster now copies it to other nodes; warren status shows its replicas.',
+  ...moveLines(recovery),
 ];

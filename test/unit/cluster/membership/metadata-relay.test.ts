@@ -35,7 +35,7 @@ function sessionOf(started: number): NodeSession {
       isShortOfMemory: () => false,
       aheadMs: () => 0,
       inShardTime: message => message,
-      shardForQueue: () => undefined,
+      placeQueue: () => ({ preferredShard: undefined }),
       delayShards: ONE_SHARD,
       isAlive: () => true,
       roomMade: () => {},

@@ -77,6 +77,7 @@ const STORED: { readonly [Kind in MetadataCommand['kind']]: readonly [Omit<Comma
   ],
   'take-over': [{ node }, '1800000001'],
   'hand-over': [{ step: 'seal', node, clusterId: 'c' }, '190100000001000163'],
+  'fence-shard': [{ group: groupId(5), node, isFenced: true }, '1f000000050000000101'],
   'recover-shard': [
     { group: groupId(5), epoch: 2, survivor: node, lastIndex: 3, running: [node] },
     '1e000000050000000200000001(5)030000000100000001',

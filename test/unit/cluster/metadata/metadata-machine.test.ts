@@ -10,6 +10,7 @@ import {
   declareExchange,
   declareQueue,
   expireIncarnation,
+  fenceShard,
   join,
   type MetadataCommand,
   moveQueue,
@@ -441,4 +442,17 @@ it('finds requests too large to be replicated before they are', () => {
   expect(checkCommand(declare('q'.repeat(256)))).toMatchObject({ code: 'invalid' });
   expect(checkCommand(bind(binding('amq.direct', 'q', 'k'.repeat(256))))).toMatchObject({ code: 'invalid' });
   expect(checkCommand(declare('q'))).toBeUndefined();
+});
+
+it('keeps the fence of a shard in its pages, until the node that holds it lifts it or ends', () => {
+  const log = formedCluster();
+  const fence = (group: number, node: number, isFenced = true) =>
+    log.run(fenceShard({ group: groupId(group), node: nodeId(node), isFenced })).kind;
+  expect([fence(1, 1), fence(1, 2), fence(1, 2, false), fence(2, 2)]).toEqual(['done', 'refused', 'done', 'done']);
+  log.machine = restoredFrom(log.machine);
+  expect(Object.fromEntries(log.machine.shards.fences)).toEqual({ 1: 1, 2: 2 });
+  log.run(expireIncarnation({ node: nodeId(1), incarnation: incarnation(1) }));
+  expect([...log.machine.shards.fences.keys()]).toEqual([2]);
+  fence(2, 2, false);
+  expect(restoredFrom(log.machine).shards.fences.size).toBe(0);
 });

@@ -67,7 +67,11 @@ describe('the shard for delayed messages of an exchange', () => {
 
   it('stays the same when there are more shards, and others lead them', () => {
     const { map, groupsBefore } = grown();
-    const delays = delayShards(() => map, nodeId(1));
+    const delays = delayShards(
+      () => map,
+      nodeId(1),
+      () => map.groups,
+    );
     const before = delays.preferred(OLD);
     expect(map.get(before)?.preferredLeader).toBe(1);
     map.set(newShard, NEXT);
@@ -79,6 +83,11 @@ describe('the shard for delayed messages of an exchange', () => {
   it('may be a new one for an exchange that is younger', () => {
     const { map } = grown();
     map.set(newShard, NEXT);
-    expect(delayShards(() => map, nodeId(1)).all(NEXT)).toEqual([1, 2, 3, 4, 5, 6, 7]);
+    const delays = delayShards(
+      () => map,
+      nodeId(1),
+      () => map.groups,
+    );
+    expect(delays.all(NEXT)).toEqual([1, 2, 3, 4, 5, 6, 7]);
   });
 });

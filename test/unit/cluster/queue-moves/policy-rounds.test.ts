@@ -1,11 +1,12 @@
 import { beforeEach, expect, it } from 'vitest';
 import { PolicyRounds } from '../../../../src/cluster/queue-moves/policy-rounds.ts';
-import { groupId } from '../../../../src/lib/ids.ts';
+import { type GroupId, groupId } from '../../../../src/lib/ids.ts';
 import { policySet } from '../../../harness/broker/policy-commands.ts';
 import { begin, Client, gateway } from '../../../harness/broker/session-client.ts';
 
 let client: Client;
 let divided: string[];
+let lost: GroupId[];
 let rounds: PolicyRounds;
 /** Passes with each look at the clock. */
 let nowMs = 0;
@@ -14,7 +15,12 @@ beforeEach(async () => {
   begin();
   client = await Client.connect();
   divided = [];
-  rounds = new PolicyRounds({ changePartitions: ({ name }) => divided.push(name), monotonicMs: () => nowMs++ });
+  lost = [];
+  rounds = new PolicyRounds({
+    changePartitions: ({ name }) => divided.push(name),
+    lostShards: () => lost,
+    monotonicMs: () => nowMs++,
+  });
 });
 
 const names = (prefix: string) => Array.from({ length: 10 }, (_, i) => `${prefix}${i}`);
@@ -43,6 +49,17 @@ it('begins again when this node leads group 0 again', async () => {
   await declareAll(['a']);
   await gateway.changeParameter(policySet('p', { parts: 2 }));
   for (const present of [gateway, gateway, undefined, gateway]) rounds.tick(present);
+  expect(divided).toEqual(['a', 'a']);
+});
+
+it('begins again when a shard works that was lost during the last round', async () => {
+  await declareAll(['a']);
+  await gateway.changeParameter(policySet('p', { parts: 2 }));
+  lost = [groupId(2)];
+  for (let i = 0; i < 3; i++) rounds.tick(gateway);
+  expect(divided).toEqual(['a']);
+  lost = [];
+  for (let i = 0; i < 3; i++) rounds.tick(gateway);
   expect(divided).toEqual(['a', 'a']);
 });
 
