@@ -11,4 +11,20 @@ export const LOST_SHARD_MUTANTS: readonly Mutant[] = [
     also: [{ file: 'src/raft/core.ts', find: ' || this.#term < this.firstTerm', replace: '' }],
     runsMax: 30,
   },
+  {
+    name: 'recovery-deletes-auto-delete-queues',
+    breaks: 'the recovery of a shard ends its consumers, and so deletes their auto-delete queues (R37)',
+    file: 'src/cluster/shard/shard-leader-role.ts',
+    find: 'if (this.#deps.isJustRecovered?.())',
+    replace: 'if (false)',
+    runsMax: 20,
+  },
+  {
+    name: 'recovery-without-fence',
+    breaks: 'missing nodes that return while a shard is recovered confirm messages that the survivor lacks (R37)',
+    file: 'src/cluster/recovery/lost-shards.ts',
+    find: 'if (present.version < VERSIONS.v0_6_0)',
+    replace: 'if (true)',
+    runsMax: 80,
+  },
 ];

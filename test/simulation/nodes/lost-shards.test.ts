@@ -1,9 +1,14 @@
 import { expect, it } from 'vitest';
+import { changePartitions } from '../../../src/admin/collect/queue-places.ts';
+import { placesOf, shardOf } from '../../../src/broker/records/topology-records.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import type { GroupId } from '../../../src/lib/ids.ts';
 import { SeededRandom } from '../../../src/lib/random.ts';
+import { VERSIONS } from '../../../src/lib/versions.ts';
+import { encodeProperties } from '../../../src/message/properties.ts';
 import { epochOf } from '../../../src/raft/epochs.ts';
-import { table, text } from '../../harness/broker/metadata.ts';
+import { int, table, text } from '../../harness/broker/metadata.ts';
+import { holdDecision } from './late-decision.ts';
 import { runLostShards, withShortTimes } from './lost-shards.ts';
 import { type Received, ShellCluster } from './shell-cluster.ts';
 
@@ -129,7 +134,7 @@ it('starts empty without a survivor, and takes no old number for a new message',
   await world.run(500);
   await loseDisks(cluster, holders);
 
-  expect(await ask(true)).toMatchObject({ value: { lastEntry: null } });
+  expect(await ask(true)).toMatchObject({ value: { lastEntry: null, movedQueues: [{ vhost: '/', name: 'moved' }] } });
   await world.run(1_000);
   expect(await client.count('hit')).toBe(0);
   await confirmed('hit', 'second letter');
@@ -199,11 +204,129 @@ it('is refused while the survivor of an earlier command is about to lead', async
   await world.until('it leads', () => cluster.leaderOf(shard)?.name === survivor);
 });
 
+it('keeps auto-delete queues, wherever their consumers were, until a later consumer ends', async () => {
+  const { cluster, world, shard, holders, client, ask, confirmed } = await fiveNodes();
+  const [survivor, ...old] = holders;
+  // A node chooses the shard that it leads only while that has no more than its share of the queues.
+  for (const name of cluster.names) await (await cluster.client(name)).declare(`of-${name}`);
+  for (const name of cluster.names.slice(1)) await (await cluster.client(name)).declare(`also-of-${name}`);
+  const owner = await cluster.client(cluster.leaderOf(shard)!.name);
+  const consumers = { near: client, far: await cluster.client(old[0]) };
+  for (const [queue, consumer] of Object.entries(consumers)) {
+    await owner.declare(queue, { autoDelete: true });
+    expect(cluster.homeOf(queue)).toBe(shard);
+    await consumer.consume(queue, 1);
+    await confirmed(queue, queue);
+  }
+  await world.run(500);
+  for (const name of old) cluster.kill(name);
+  await world.run(6_000);
+  expect(await ask(true)).toMatchObject({ ok: true });
+  await world.run(1_000);
+  expect([await client.count('near'), await client.count('far')]).toEqual([1, 1]);
+
+  // A later leader of the epoch leaves the consumers alone.
+  await client.consume('far', 2);
+  for (const name of old) cluster.start(name);
+  await world.until('any disk may be lost again', () => cluster.isRedundant);
+  cluster.kill(survivor);
+  cluster.start(survivor);
+  await confirmed('far', 'later');
+  await world.until('it is delivered', () => client.bodies.includes('later'));
+  await world.answer('the client closes', client.connection.close());
+  await world.until('the queue is deleted', () => client.gateway.topology.queue('/', 'far') === undefined);
+});
+
+it('keeps auto-delete queues when the whole cluster continues from one disk', async () => {
+  const cluster = await ShellCluster.formed({ change: withShortTimes });
+  for (const name of cluster.names) {
+    const client = await cluster.client(name);
+    await client.declare(name, { autoDelete: true });
+    await client.consume(name, 1);
+    await cluster.world.until('the client may publish', () => client.connection.mayPublish);
+    client.publish(name, 'kept');
+  }
+  await cluster.world.run(1_000);
+  for (const name of cluster.names) cluster.kill(name);
+  await cluster.recover('node-0');
+  cluster.start('node-0');
+  await cluster.allReady();
+  await cluster.world.run(6_000);
+  const client = await cluster.client('node-0');
+  for (const name of cluster.names) expect(await client.count(name)).toBe(1);
+});
+
+it.each(['is refused', 'loses its node'])('confirms nothing behind the fence until the command %s', async end => {
+  const { cluster, world, shard, holders, client, ask } = await fiveNodes();
+  const [, ...old] = holders;
+  for (const name of old) cluster.kill(name);
+  await world.run(6_000);
+  const operator = cluster.running().find(node => node !== client.node && node !== cluster.leaderOf())!;
+  const held = holdDecision(cluster.network);
+  const command = operator.cluster!.members.lostShards.recover({ shard, acceptsLoss: true });
+  await world.until('the survivor is chosen', () => held.isChosen);
+  expect(await ask(true)).toMatchObject({ error: { text: expect.stringContaining(`${operator.name} is recovering`) } });
+  for (const name of old) cluster.start(name);
+  await cluster.allReady();
+  const waiting = client.publish('hit', 'waiting') as number;
+  await world.run(1_000);
+  expect([cluster.leaderOf(shard) !== undefined, client.unanswered]).toEqual([true, 1]);
+
+  if (end === 'loses its node') cluster.kill(operator.name);
+  held.release();
+  if (end === 'is refused') expect(await world.answer('the command', command)).toMatchObject({ ok: false });
+  await world.until('the publish is confirmed', () => client.confirmedNumbers.has(waiting));
+});
+
+it('works without the fence until the upgrade is finished', async () => {
+  const { cluster, world, holders, ask, confirmed } = await fiveNodes({ version: VERSIONS.v0_5_0 });
+  for (const name of holders.slice(1)) cluster.kill(name);
+  await world.run(6_000);
+  expect(await ask(true)).toMatchObject({ ok: true });
+  await world.run(500);
+  await confirmed('hit', 'after');
+});
+
+it.each(['down', 'empty'])('places nothing new in a shard whose other nodes are %s', async how => {
+  const { cluster, world, shard, holders } = await fiveNodes();
+  const survivor = cluster.leaderOf(shard)!.name;
+  for (const name of holders.filter(one => one !== survivor)) {
+    cluster.kill(name);
+    if (how === 'down') continue;
+    cluster.replaceDisk(name);
+    cluster.start(name);
+  }
+  await world.run(12_000);
+  for (const { name, cluster: node } of cluster.running().filter(({ isReady }) => isReady)) {
+    const client = await cluster.client(name);
+    const { topology, shards } = node!.replicas.metadata.machine;
+    const working = shards.groups.filter(group => cluster.leaderOf(group) !== undefined);
+    const placed = (queue: string) => placesOf(topology.queue('/', `${queue}-${name}`)!).map(shardOf);
+    const change = (count: number) =>
+      changePartitions(node!.members.partitionChanges, client.gateway, topology.queue('/', `plain-${name}`)!, count);
+    await client.declare(`parted-${name}`, { arguments: table({ 'x-parts': int(5) }) });
+    expect(placed('parted').sort()).toEqual(working);
+    await client.declare(`plain-${name}`);
+    expect(working).toContain(placed('plain')[0]);
+    expect(await client.answer('a change', change(5))).toMatchObject({
+      error: { text: expect.stringContaining('too few shards have a majority') },
+    });
+    expect(await client.answer('a change', change(working.length))).toMatchObject({ ok: true });
+    expect(placed('plain').sort()).toEqual(working);
+
+    await client.declareExchange('later', 'x-delayed-message', table({ 'x-delayed-type': text('fanout') }));
+    const headers = table({ 'x-delay': int(60_000) });
+    const more = { headers: () => headers, properties: encodeProperties({ headers }) };
+    const delayed = client.publish('', 'delayed', 'later', more) as number;
+    await world.until('the delayed message is confirmed', () => client.confirmedNumbers.has(delayed), 2_000);
+  }
+});
+
 /**
- * `npm run long -- simulate-lost-shards` runs more. With seed 2004, a node hears of a leader before it knows that member.
- * With the last two, the old majority returns with a leader before all nodes know of the recovery.
+ * `npm run long -- simulate-lost-shards` runs more. With seed 1, a recovered shard has an auto-delete queue.
+ * With seed 12, the missing nodes return and fail again between the choice of the survivor and the decision.
  */
-it.each([3, 2004, 1043220323, 1043220374])('loses only what the command announces, with seed %i', async seed => {
+it.each([1, 3, 12])('loses only what the command announces, with seed %i', async seed => {
   const report = await runLostShards(seed);
   expect(report.violation).toBeUndefined();
   expect(report.recoveries).toBeGreaterThan(0);

@@ -40,7 +40,7 @@ class End implements PeerLink {
   }
 
   send(lane: Lane, kind: number, group: number, payload: Uint8Array, more: readonly Uint8Array[] = []): void {
-    if (!this.isOpen || this.#place.life.isOver) return;
+    if (!this.isOpen || this.#place.life.isOver || this.#network.loses?.(kind, payload)) return;
     const bytes = new Uint8Array(payload.length + more.reduce((sum, piece) => sum + piece.length, 0));
     bytes.set(payload);
     let at = payload.length;
@@ -109,6 +109,8 @@ export class Network {
   delayMsMax = 1;
   /** Additional delays, by `keyOf` the two nodes. */
   readonly slowLinks = new Map<string, number>();
+  /** Chooses frames that are lost. Only for frames that their senders repeat. */
+  loses: ((kind: number, payload: Uint8Array) => boolean) | undefined;
 
   constructor(world: World, random: Random) {
     this.world = world;
