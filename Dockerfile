@@ -24,16 +24,18 @@ COPY proto proto
 COPY docs docs
 COPY examples examples
 COPY deploy/image/warren.yaml /etc/warren/warren.yaml
-# Probes of Helm charts call curl in the container.
+# Probes of Helm charts call curl in the container. A new volume gets the mode of its path, and start scripts write to /etc/rabbitmq.
 RUN ln -s /opt/warren/bin/warren.js /usr/local/bin/warren \
   && ln -s /opt/warren/bin/rabbitmqctl /opt/warren/bin/rabbitmqadmin /opt/warren/bin/rabbitmq-* /usr/local/bin/ \
+  && ln -s /opt/warren/bin/docker-entrypoint.sh /usr/local/bin/ \
   && apt-get update && apt-get install --yes --no-install-recommends curl && rm -rf /var/lib/apt/lists/* \
-  && install -d -o node -g node -m 1777 /var/lib/warren
-# `node`, by number: Kubernetes wants to see that it is not root. Nothing but /var/lib/warren is written to, which any uid may do.
+  && install -d -o node -g node -m 1777 /var/lib/warren /var/lib/rabbitmq /etc/rabbitmq
+# `node`, by number: Kubernetes wants to see that it is not root. The node writes only to its data directory, which any uid may do.
 USER 1000:1000
+# /var/lib/rabbitmq must not be a volume of the image: a node takes a mount there for the user's choice.
 VOLUME /var/lib/warren
 EXPOSE 5672 7672 1883 61613 15672 15692 25672
 # Healthy: clients can log in.
 HEALTHCHECK --interval=30s --timeout=15s --start-period=60s CMD ["rabbitmq-diagnostics", "-q", "check_running"]
-ENTRYPOINT ["warren"]
+ENTRYPOINT ["docker-entrypoint.sh"]
 CMD ["server", "--config", "/etc/warren/warren.yaml"]

@@ -139,7 +139,7 @@ const ROOMS: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/service-definitions': ['.', 'requests', 'federation', 'schedule', 'shovel', 'consent'],
   'src/cli': ['commands', 'migration', 'rabbitmq', 'server', 'perf', 'lib'],
-  'src/node': ['listeners', 'directory', 'tokens', 'tracing', 'tls', 'store', 'health', 'log', 'config'],
+  'src/node': ['listeners', 'definitions', 'directory', 'tokens', 'tracing', 'tls', 'store', 'health', 'log', 'config'],
   'src/queue': ['views', 'rules', 'state', 'pages', 'commands'],
   'src/broker': [
     'operators',

@@ -13,6 +13,10 @@ export async function runCommand(given: readonly string[]): Promise<number> {
   if (first === undefined || first === '--help') return help([]);
   if (first === 'help') return help(rest);
   if (first === 'version' || first === '--version') return printed(`${VERSION}\n`);
+  if (first === 'rabbitmq-server') {
+    const { runRabbitmqServer } = await import('./server/rabbitmq-server.ts');
+    return runRabbitmqServer(rest, options => runCommand(['server', ...options]));
+  }
   if (PROGRAM.test(first)) {
     const { PROGRAMS, runProgram } = await import('./rabbitmq/programs.ts');
     const program = PROGRAMS.find(name => name === first);

@@ -1,7 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { Management } from '../admin/management.ts';
 import type { AccessAdministration } from '../broker/access/administration.ts';
-import { GUEST } from '../broker/access/initial-access.ts';
 import { auditStreamConfig } from '../broker/audit/audit-stream.ts';
 import { AuditTrail } from '../broker/audit/audit-trail.ts';
 import { AuditWriter } from '../broker/audit/audit-writer.ts';
@@ -29,9 +28,12 @@ import { newTaskController, type TaskController } from '../services/task-control
 import { createClientService } from './client-service.ts';
 import { addressList, isListed } from './config/address-list.ts';
 import type { ClientPorts } from './config/client-ports.ts';
-import { type Config, SECRET_LENGTH_MIN } from './config/config.ts';
+import type { Config } from './config/config.ts';
 import { TIMING } from './config/limits.ts';
-import { FirstDefinitions, readFirstDefinitions } from './first-definitions.ts';
+import { ChangedDefinitions } from './definitions/changed-definitions.ts';
+import { type DefinitionsFile, readDefinitionsFile } from './definitions/definitions-file.ts';
+import { FirstDefinitions } from './definitions/first-definitions.ts';
+import { firstAccessWarnings } from './first-access.ts';
 import { AlarmLog, alarmText } from './health/alarms.ts';
 import { groupFacts, peerFacts } from './health/group-facts.ts';
 import { LoopDelay } from './health/loop-delay.ts';
@@ -47,6 +49,7 @@ import { type NodeResources, openResources } from './resources.ts';
 import { SECRET_HOLDER, secretPassword } from './secret-login.ts';
 import { NodeServerInfo } from './server-info.ts';
 import { StoredPast } from './store/stored-past.ts';
+import { loginSecret } from './tools-token.ts';
 
 export interface NodePorts extends ClientPorts {
   readonly cluster: number;
@@ -92,6 +95,7 @@ export class RunningNode {
   readonly #shovels: ShovelController;
   readonly #federation: FederationController;
   readonly #definitions: FirstDefinitions;
+  readonly #changedDefinitions: ChangedDefinitions;
   readonly #audit: AuditTrail;
   /** Undefined while the node has no place in the cluster, or stores no events. */
   #auditWriter: AuditWriter | undefined;
@@ -110,9 +114,14 @@ export class RunningNode {
   /** Whether publishes are held until the clients are disconnected. */
   #takesNothing = false;
 
-  private constructor(config: Config, resources: NodeResources, deps: NodeDependencies) {
+  private constructor(
+    config: Config,
+    resources: NodeResources,
+    definitions: DefinitionsFile | undefined,
+    deps: NodeDependencies,
+  ) {
     this.#config = config;
-    this.#secret = secretOf(config);
+    this.#secret = loginSecret(config, deps.logger);
     this.#deps = deps;
     this.#resources = resources;
     const { clock, logger, memoryGauge } = deps;
@@ -166,6 +175,7 @@ export class RunningNode {
       totals: () => this.#totals.now(),
       trends: () => this.#totals.trends(),
       tracing: () => resources.tracing?.facts(),
+      definitionsProblems: () => this.#changedDefinitions.problems(),
     });
     const kept = {
       broker: this.#broker,
@@ -177,7 +187,14 @@ export class RunningNode {
     this.#definitions = new FirstDefinitions(config, {
       broker: this.#broker,
       logger,
+      nextTurn,
       gateway: () => this.#membership?.cluster.nodeSession,
+      management: () => this.#management,
+    });
+    this.#changedDefinitions = new ChangedDefinitions(config, definitions, {
+      clock,
+      logger,
+      nextTurn,
       management: () => this.#management,
     });
     this.#shovels = newShovelController({
@@ -210,10 +227,9 @@ export class RunningNode {
   static async start(config: Config, deps: NodeDependencies): Promise<NodeStartResult> {
     const opened = await openResources(config, deps);
     if (!opened.ok) return opened;
-    const isNew = opened.resources.formation === undefined && config.definitionsFile !== '';
-    const definitions = isNew ? readFirstDefinitions(config.definitionsFile) : undefined;
-    if (typeof definitions === 'string') return { ok: false, error: definitions };
-    const node = new RunningNode(config, opened.resources, deps);
+    const definitions = config.definitionsFile === '' ? undefined : readDefinitionsFile(config.definitionsFile);
+    if (definitions?.ok === false && opened.resources.formation === undefined) return definitions;
+    const node = new RunningNode(config, opened.resources, definitions, deps);
     const listening = await node.#network.listen();
     if (!listening.ok) return listening;
     node.#clusterPort = listening.port;
@@ -282,6 +298,7 @@ export class RunningNode {
   async #stop(): Promise<void> {
     const { stopTimeoutMs } = this.#config;
     this.#isStopping = true;
+    this.#changedDefinitions.close();
     this.#listeners.setServing(false);
     this.#listeners.refuse();
     await Promise.all([
@@ -453,8 +470,9 @@ export class RunningNode {
     if (refusal !== undefined) return refusal;
     if (this.#hold()?.kind === 'no-routing-lease') return 'the node has no contact with the leader of the cluster';
     if (this.#isReady) return undefined;
-    return this.#definitions.areAwaited
-      ? 'the cluster is importing its first definitions'
+    if (this.#definitions.areAwaited) return 'the cluster is importing its first definitions';
+    return this.#changedDefinitions.isImporting
+      ? 'the node is importing its definitions'
       : 'the shards have no leaders yet';
   }
 
@@ -475,8 +493,14 @@ export class RunningNode {
       this.#definitions.read();
       return;
     }
+    if (this.#changedDefinitions.areAwaited) {
+      this.#changedDefinitions.import();
+      return;
+    }
+    const { administration } = this;
+    if (administration === undefined) return;
     this.#isReady = true;
-    this.#checkDefaultUser();
+    for (const text of firstAccessWarnings(this.#config, administration)) this.#deps.logger.warn({}, text);
     for (const resolve of this.#readyWaiters) resolve();
     this.#readyWaiters = [];
   }
@@ -490,14 +514,6 @@ export class RunningNode {
     if (this.#isReady && !this.#isStopping) this.#listeners.setServing(standbys.refusal === undefined);
     for (const object of standbys.takeJoined())
       this.#audit.actor(undefined)?.did({ event: 'member.joined', object, after: 'standby' });
-  }
-
-  /** If a container uses an existing volume, the stored users apply, not those in its environment. */
-  #checkDefaultUser(): void {
-    const { defaultUser } = this.#config;
-    if (defaultUser === GUEST || this.#membership?.cluster.nodeSession?.access.user(defaultUser) !== undefined) return;
-    const text = `the cluster has no user ${defaultUser}: "defaultUser" is created with a new cluster only; create it as an existing administrator: warren users add ${defaultUser} --tags administrator --user ADMINISTRATOR`;
-    this.#deps.logger.warn({}, text);
   }
 
   /** Returns why publishes on this node must wait (R2, R18). */
@@ -550,10 +566,6 @@ function newAuditWriter(
 
 /** Addresses that stand for all of the machine, and one of them to connect to. */
 const ANY_ADDRESS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' };
-
-/** The cluster's secret. A single node may have none or a short one, and then uses a random one for itself. */
-const secretOf = ({ secret }: Config): string =>
-  secret.length < SECRET_LENGTH_MIN ? randomBytes(32).toString('hex') : secret;
 
 /** This node as a broker for its own links. */
 function ownBroker(

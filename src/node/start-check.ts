@@ -4,7 +4,7 @@ import { dirname, resolve } from 'node:path';
 import type { Logger } from '../lib/logger.ts';
 import { PORT_NAMES, socketsOf } from './config/client-ports.ts';
 import type { Config } from './config/config.ts';
-import { readFirstDefinitions } from './first-definitions.ts';
+import { readDefinitionsFile } from './definitions/definitions-file.ts';
 import { type ListenAddresses, listenAddresses } from './listeners/listen-addresses.ts';
 import { readStoredFormation } from './store/stored-formation.ts';
 import { readTlsFiles, understandTls } from './tls/files.ts';
@@ -19,8 +19,8 @@ export type StartCheck =
 export async function checkStart(config: Config, logger: Logger): Promise<StartCheck> {
   const stored = readStoredFormation(config);
   if (!stored.ok) return stored;
-  const isNew = stored.formation === undefined && config.definitionsFile !== '';
-  const definitions = isNew ? readFirstDefinitions(config.definitionsFile) : undefined;
+  const definitions = config.definitionsFile === '' ? undefined : readDefinitionsFile(config.definitionsFile);
+  const definitionsFault = definitions?.ok === false ? definitions.error : undefined;
   // Without a secret, the node cannot belong to an existing cluster.
   const isFounder = stored.formation === undefined && config.secret === '';
   const fault =
@@ -29,10 +29,12 @@ export async function checkStart(config: Config, logger: Logger): Promise<StartC
     (await tlsFault(config)) ??
     (await loginFault(config)) ??
     (await authorityFault('tracing.authorityFile', config.tracing.authorityFile)) ??
-    (typeof definitions === 'string' ? definitions : undefined);
+    (stored.formation === undefined ? definitionsFault : undefined);
   if (fault !== undefined) return { ok: false, error: fault };
   const addresses = await listenAddresses(config.listen, { logger });
-  return typeof addresses === 'string' ? { ok: false, error: addresses } : checkPorts(config, addresses);
+  if (typeof addresses === 'string') return { ok: false, error: addresses };
+  const checked = await checkPorts(config, addresses);
+  return checked.ok && definitionsFault ? { ok: true, warnings: [definitionsFault, ...checked.warnings] } : checked;
 }
 
 /** Returns an error if the directory cannot be used. The start creates it, so its parent must be writable. */

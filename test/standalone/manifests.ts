@@ -44,6 +44,7 @@ const VALUES: Readonly<Record<string, object>> = {
       'listen.stompWebPort': OFF,
     },
     definitions: { queues: [{ name: 'jobs', vhost: '/', durable: true }] },
+    importChangedDefinitions: true,
     networkPolicy: { enabled: false },
     image: { tag: 20_260_101, pullPolicy: 'Always', pullSecrets: ['registry'] },
   },

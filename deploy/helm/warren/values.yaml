@@ -42,6 +42,8 @@ extraVolumeMounts: []
 
 # Definitions that a new cluster imports, in RabbitMQ's format: as values, or with --set-file definitions=FILE.
 definitions: {}
+# Changed definitions restart the nodes one after the other, and the changed entries are imported. Nothing is deleted.
+importChangedDefinitions: false
 
 # TLS ports in addition to the plain ones, and TLS between nodes.
 tls:

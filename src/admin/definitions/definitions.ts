@@ -118,7 +118,13 @@ export const policiesIn = (definitions: readonly Definition[]): PolicyChange[] =
     return vhost !== undefined && isPolicyComponent(component) ? { vhost, component, name, value } : [];
   });
 
-export function itemName(definition: Definition): string {
+/** The names of an object that other entries refer to. */
+type Owner =
+  | Pick<DefinitionOf<'vhost'>, 'kind' | 'vhost'>
+  | Pick<DefinitionOf<'user'>, 'kind' | 'user'>
+  | Pick<DefinitionOf<'exchange' | 'queue'>, 'kind' | 'vhost' | 'name'>;
+
+export function itemName(definition: Definition | Owner): string {
   switch (definition.kind) {
     case 'vhost':
       return `vhost '${definition.vhost}'`;

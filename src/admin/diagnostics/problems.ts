@@ -1,6 +1,7 @@
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { alarmsIn } from '../../broker/operators/node-facts.ts';
 import {
+  CONFIGURATION,
   commandIn,
   durationText,
   failureIn,
@@ -378,6 +379,20 @@ function ofQueuesAndClients({ problems, hasFailed, failedJobs = [] }: Facts): Pr
   });
 }
 
+function* ofConfigurations({ nodes }: Facts): Generator<Problem> {
+  for (const { name, facts } of nodes) {
+    for (const { text, next } of facts?.configurationProblems ?? []) {
+      yield {
+        level: 'warning',
+        text: `node ${name} ${text}`,
+        next,
+        kind: CONFIGURATION,
+        about: { kind: 'node', name },
+      };
+    }
+  }
+}
+
 function* ofLogins({ nodes }: Facts): Generator<Problem> {
   for (const { name, facts } of nodes) {
     const { slowed = [], issuerTrouble, directoryTrouble } = facts?.logins ?? {};
@@ -452,6 +467,7 @@ const PROBLEMS: readonly ((facts: Facts) => Iterable<Problem>)[] = [
   ofStandbys,
   ofLostShards,
   ofShards,
+  ofConfigurations,
   ofLogins,
   ofTracing,
   ofTopology,

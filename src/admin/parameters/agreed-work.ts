@@ -39,7 +39,7 @@ export abstract class AgreedWork {
   }
 
   /** Returns an error if the setter may not start this work. */
-  protected abstract refusalOf(parameter: Parameter, setter: Setter): Result<never> | undefined;
+  abstract refusalOf(parameter: Parameter, setter: Setter): Result<never> | undefined;
 
   /** Called with the former definition when it has been replaced or deleted. */
   async replaced(_before: Parameter | undefined): Promise<Result<void>> {
@@ -85,9 +85,14 @@ export abstract class AgreedWork {
     return paused;
   }
 
+  /** Whether the work has a consent to its current definition. */
+  isAgreed(parameter: Parameter): boolean {
+    return this.#consent.of(parameter, this.#work.gateway.parameters) !== undefined;
+  }
+
   #isPaused(place: NameInVhost): boolean {
     const parameter = this.find(place);
-    return parameter === undefined || this.#consent.of(parameter, this.#work.gateway.parameters) === undefined;
+    return parameter === undefined || !this.isAgreed(parameter);
   }
 
   #note(event: 'parameter.paused' | 'parameter.resumed', { vhost, name: object }: NameInVhost): void {

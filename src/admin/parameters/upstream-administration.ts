@@ -12,10 +12,7 @@ export class UpstreamAdministration extends AgreedWork {
     super(UPSTREAM, upstreamConsent, deps);
   }
 
-  protected override refusalOf(
-    { vhost, name, value }: Parameter,
-    { isAdministrator }: Setter,
-  ): Result<never> | undefined {
+  override refusalOf({ vhost, name, value }: Parameter, { isAdministrator }: Setter): Result<never> | undefined {
     const parsed = parseUpstream(name, parseJson(value) ?? null, vhost!);
     if (!parsed.ok) return invalid(`Validation failed\n\n${parsed.problems.join('\n')}`);
     const isOpen = parsed.value.addresses.some(({ login }) => login === UNLIMITED);

@@ -61,6 +61,13 @@ export interface Trends {
   readonly memoryPerHour: number | undefined;
 }
 
+/** Something that a node was given, and does not use. */
+export interface ConfigurationProblem {
+  /** Continues the name of the node. */
+  readonly text: string;
+  readonly next: string;
+}
+
 /** Information about one node: its version, its limits, and its use of the machine. */
 export interface NodeFacts {
   readonly version: string;
@@ -96,6 +103,8 @@ export interface NodeFacts {
   readonly logins: LoginFacts;
   /** Sentences about protections in the configuration that the node cannot give. Missing before 0.5.0. */
   readonly unfollowed?: readonly string[];
+  /** Missing before 0.6.0. */
+  readonly configurationProblems?: readonly ConfigurationProblem[];
   /** Absent if the node reports no spans. */
   readonly tracing?: TracingFacts | undefined;
 }

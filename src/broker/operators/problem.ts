@@ -63,6 +63,9 @@ export const STALLED = 'stalled';
 /** This number of different failed jobs shows that the cause is not one invalid job. */
 export const SEVERAL = 3;
 
+/** The kind of problem with the files or volumes of a node. Its text may name users and queues. */
+export const CONFIGURATION = 'configuration';
+
 /** A problem as nodes report it. */
 export interface FoundProblem extends Problem {
   /** The problem to show instead if the queue contains dead letters of other queues. */
@@ -74,8 +77,8 @@ export const nextStepText = ({ next, command }: Pick<Problem, 'next' | 'command'
   command === undefined ? next : `${next}: ${command}`;
 
 /** Whether all users may read the problem. Names of queues and clients require the tag `monitoring`. */
-export const isOfCluster = ({ about }: Problem): boolean =>
-  about === undefined || about.kind === 'node' || about.kind === 'shard';
+export const isOfCluster = ({ about, kind }: Problem): boolean =>
+  kind !== CONFIGURATION && (about === undefined || about.kind === 'node' || about.kind === 'shard');
 
 /**
  * Returns a command that runs in a shell as it stands, whatever characters the names contain. Commands work in the vhost `/` unless another

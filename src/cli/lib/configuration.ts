@@ -13,6 +13,7 @@ import {
   unusedMounts,
 } from '../../node/config/conf-mounted.ts';
 import { type Config, type ConfigResult, OPTIONS, parseConfig } from '../../node/config/config.ts';
+import { withDataVolume } from '../../node/config/data-volume.ts';
 import { type Environment, environmentName, withoutLineBreak } from '../../node/config/environment.ts';
 import { givenKeys, isRecord } from '../../node/config/given-keys.ts';
 import { withoutOverridden } from '../../node/config/given-values.ts';
@@ -48,8 +49,10 @@ export function givenConfig(
   environment: Environment = process.env,
   only?: readonly string[],
 ): ConfigResult {
-  const read = readConfig(flags.get('config'), environment, only);
   const instance = flags.get('instance');
+  // The directories of instances follow from "dataDir" alone.
+  const variables = instance === undefined ? environment : { ...environment, [environmentName('rabbitmqVolume')]: '' };
+  const read = readConfig(flags.get('config'), variables, only && [...only, 'rabbitmqVolume']);
   if (!read.ok || instance === undefined) return read;
   if (!/^\d{1,2}$/.test(instance) || Number(instance) < 1 || Number(instance) > INSTANCES_MAX)
     return { ok: false, error: `--instance is ${instance}; it must be a whole number from 1 to ${INSTANCES_MAX}` };
@@ -63,6 +66,8 @@ export function configWarnings(
   environment: Environment = process.env,
 ): readonly string[] {
   const warnings = [...readFiles(path, environment).warnings, ...ignoredVariables(environment)];
+  const { volumeProblem } = config;
+  if (volumeProblem !== undefined) warnings.push(`this node ${volumeProblem.text}; ${volumeProblem.next}`);
   if (/^\s|\s$/.test(config.defaultPassword))
     warnings.push('the password of "defaultUser" begins or ends with a space');
   const { keepMs } = config.audit;
@@ -134,11 +139,14 @@ function readFiles(path: string | undefined, environment: Environment, only?: re
         ? { result: parseConfig(own.value, environment, only), warnings: [] }
         : readTogether(own.value, files, environment, only);
     if (!result.ok) return { result, warnings: [] };
-    const { config } = result;
+    const config = withDataVolume(result.config);
     const isEmpty = path !== undefined && files.length === 0 && (own.value ?? undefined) === undefined;
     const empty = `the configuration file ${path} has no settings; the data directory is ${config.dataDir}`;
     const unused = directory === '' ? [] : unusedMounts(directory, config);
-    return { result, warnings: [...warnings, ...mounted.warnings, ...unused, ...(isEmpty ? [empty] : [])] };
+    return {
+      result: { ok: true, config },
+      warnings: [...warnings, ...mounted.warnings, ...unused, ...(isEmpty ? [empty] : [])],
+    };
   } catch (error) {
     if (error instanceof WrongInput) return { result: { ok: false, error: error.message }, warnings: [] };
     throw error;

@@ -4,12 +4,20 @@ import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
 import type { TlsFiles } from '../../node/config/tls-options.ts';
 import { SECRET_HOLDER, secretPassword } from '../../node/secret-login.ts';
 import { readTlsFiles, understandTls } from '../../node/tls/files.ts';
+import { readToolsToken } from '../../node/tools-token.ts';
 import { readConfig } from './configuration.ts';
+import { readInstalledConfig } from './installed-node.ts';
 
 /** Returns the settings in the environment if they include a cluster's secret, as in a container of a node. */
 export function nodeSettings(): Config | undefined {
   const read = readConfig(undefined, process.env);
   return read.ok && read.config.secret.length >= SECRET_LENGTH_MIN ? read.config : undefined;
+}
+
+/** Returns the token of the node on this machine or in this container, if this user may read it. */
+export function installedToken(): string | undefined {
+  const read = readInstalledConfig(process.env);
+  return read.ok && read.config.secret.length < SECRET_LENGTH_MIN ? readToolsToken(read.config.dataDir) : undefined;
 }
 
 /** Returns a login with the secret as `user:password`. It is valid for a minute. */

@@ -3,8 +3,8 @@ import { request as requestPlain } from 'node:http';
 import { type RequestOptions, request as requestSecured } from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import type { Environment } from '../../node/config/environment.ts';
+import { readInstalledConfig } from '../lib/installed-node.ts';
 import type { AdminOptions } from './admin-options.ts';
-import { readInstalledConfig } from './installed-node.ts';
 import { OwnNode } from './own-node.ts';
 import { EXIT, Fault } from './tool.ts';
 
@@ -25,11 +25,9 @@ export class AdminTarget {
   readonly base: string;
   readonly vhost: string | undefined;
   readonly #options: AdminOptions;
-  /** The node whose default login is used. */
-  readonly #own: OwnNode | undefined;
   /** The node whose address is used. */
   readonly #local: OwnNode | undefined;
-  #login: string;
+  readonly #logins: () => Iterable<string>;
 
   /** Without an address, the node in this container or on this machine is used. */
   constructor(options: AdminOptions, environment: Environment) {
@@ -48,24 +46,24 @@ export class AdminTarget {
     this.base = `${(own?.managementUrl ?? address).replace(/\/$/, '')}${prefix}/api`;
     const user = decodeURIComponent(uri?.username ?? '') || username;
     const secret = decodeURIComponent(uri?.password ?? '') || password;
-    this.#own = user === undefined ? own : undefined;
-    this.#login = this.#own?.login() ?? `${user ?? 'guest'}:${secret ?? 'guest'}`;
+    this.#logins = () =>
+      own !== undefined && user === undefined ? own.logins() : [`${user ?? 'guest'}:${secret ?? 'guest'}`];
   }
 
   /** Resolves with the text of the answer. Rejects with a `Fault` if the request is refused. */
   async ask(method: string, path: string, body?: unknown): Promise<string> {
-    const { status, text } = await this.#send(method, path, typeof body === 'string' ? body : JSON.stringify(body));
-    if (status < 400) return text;
-    if (status === 401 && this.#own?.fallBack() === true) {
-      this.#login = this.#own.login();
-      return this.ask(method, path, body);
+    const sent = typeof body === 'string' ? body : JSON.stringify(body);
+    for (const login of this.#logins()) {
+      const { status, text } = await this.#send(login, method, path, sent);
+      if (status < 400) return text;
+      if (status === 404) throw new RefusedRequest(status, `Not found: ${path}`);
+      if (status !== 401) throw new RefusedRequest(status, reasonIn(text) ?? `the node answers ${status}`);
     }
-    if (status === 401) throw new RefusedRequest(status, `Access refused: ${path}`);
-    if (status === 404) throw new RefusedRequest(status, `Not found: ${path}`);
-    throw new RefusedRequest(status, reasonIn(text) ?? `the node answers ${status}`);
+    throw new RefusedRequest(401, `Access refused: ${path}`);
   }
 
   async #send(
+    login: string,
     method: string,
     path: string,
     body?: string,
@@ -78,7 +76,7 @@ export class AdminTarget {
     return new Promise((resolve, reject) => {
       const request = send(`${this.base}${path}`, {
         method,
-        auth: this.#login,
+        auth: login,
         headers: { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body ?? '') },
         signal: AbortSignal.timeout(Number(options['request-timeout'] ?? TIMEOUT_SECONDS) * 1_000),
         ca: read(options['ssl-ca-cert-file']),

@@ -8,10 +8,11 @@ import { longJsonText } from '../../lib/exact-json.ts';
 import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
 import { type Environment, withoutLineBreak } from '../../node/config/environment.ts';
 import { parseAddress, type SocketAddress } from '../../node/tls/node-links.ts';
+import { readToolsToken } from '../../node/tools-token.ts';
 import { rabbitName } from '../../protocols/http/rows/node-names.ts';
+import { readInstalledConfig } from '../lib/installed-node.ts';
 import { TLS_SCHEME } from '../lib/node-address.ts';
 import { ownTls, secretCredentials } from '../lib/own-way.ts';
-import { readInstalledConfig } from './installed-node.ts';
 import { EXIT, Fault } from './tool.ts';
 
 const HEALTH_TIMEOUT_MS = 10_000;
@@ -50,14 +51,11 @@ export class OwnNode {
   readonly #config: Config;
   readonly #environment: Environment;
   readonly #named: SocketAddress | undefined;
-  /** The configuration that names the first administrator. */
-  #loginConfig: Config;
   /** The warnings about policies so far, such as what a change has deleted. */
   readonly warnings: string[] = [];
 
   private constructor(config: Config, environment: Environment, named: SocketAddress | undefined) {
     this.#config = config;
-    this.#loginConfig = config;
     this.#environment = environment;
     this.#named = named;
   }
@@ -75,6 +73,11 @@ export class OwnNode {
   /** The name as in the HTTP API. Scripts look for `NAME@HOST`. A node at another address is called by its host. */
   get name(): string {
     return rabbitName(this.#named === undefined ? this.#config.nodeName : this.host);
+  }
+
+  /** Undefined for a node at another address. */
+  get dataDir(): string | undefined {
+    return this.#named === undefined ? this.#config.dataDir : undefined;
   }
 
   /** The ports for clients on which the node listens when it runs. */
@@ -103,8 +106,8 @@ export class OwnNode {
   }
 
   /**
-   * Returns the answer of the HTTP API as JSON. Logs in with the secret of the cluster, as the user in the environment, or as the first
-   * administrator. Rejects with an `ApiFault` if the API refuses.
+   * Returns the answer of the HTTP API as JSON. Logs in with the secret of the cluster, as the user in the environment, with the node's
+   * token, or as the first administrator. Rejects with an `ApiFault` if the API refuses.
    */
   async ask(
     method: 'GET' | 'PUT' | 'POST' | 'DELETE',
@@ -116,11 +119,12 @@ export class OwnNode {
         method,
         headers: { authorization: `Basic ${Buffer.from(as).toString('base64')}`, ...headers },
       });
-    const first = login ?? this.login();
-    let answer = await send(first);
-    // A concurrent request may have fallen back already.
-    if (answer.status === UNAUTHORIZED && login === undefined && (this.fallBack() || this.login() !== first))
-      answer = await send(this.login());
+    const logins = login === undefined ? this.logins() : [login];
+    let answer!: Response;
+    for (const one of logins) {
+      answer = await send(one);
+      if (answer.status !== UNAUTHORIZED) break;
+    }
     const warnings = OF_POLICIES.test(path) ? (answer.headers.get('warning') ?? '') : '';
     for (const [, quoted] of warnings.matchAll(/299 - "((?:[^"\\]|\\.)*)"/g)) {
       this.warnings.push(quoted!.replace(/\\(.)/g, '$1'));
@@ -136,25 +140,23 @@ export class OwnNode {
     throw new ApiFault(answer.status, error, isOwnLogin ? `${told}; set WARREN_USER and WARREN_PASSWORD` : told);
   }
 
-  /** With the cluster's secret, no user is needed. */
-  login(): string {
-    const { defaultUser, defaultPassword, secret } = this.#loginConfig;
-    if (this.#named === undefined && secret.length >= SECRET_LENGTH_MIN) return secretCredentials(secret);
-    const { WARREN_USER: user = defaultUser, WARREN_PASSWORD: password = defaultPassword || defaultUser } =
-      this.#environment;
-    return `${user}:${password}`;
-  }
-
-  /**
-   * Changes `login` to the first administrator without mounted files, and returns whether that is another one. A cluster that is older than the
-   * files does not have their user.
-   */
-  fallBack(): boolean {
-    const read = readInstalledConfig({ ...this.#environment, WARREN_RABBITMQ_DIRECTORY: '' });
-    if (!read.ok) return false;
-    const { defaultUser, defaultPassword } = this.#loginConfig;
-    this.#loginConfig = read.config;
-    return read.config.defaultUser !== defaultUser || read.config.defaultPassword !== defaultPassword;
+  /** Returns the logins to try, each as `user:password`. With the cluster's secret or the node's token, no user is needed. */
+  *logins(): Generator<string> {
+    const { secret } = this.#config;
+    const { dataDir } = this;
+    if (dataDir !== undefined && secret.length >= SECRET_LENGTH_MIN) {
+      yield secretCredentials(secret);
+      return;
+    }
+    const { WARREN_USER: user, WARREN_PASSWORD: password } = this.#environment;
+    const token = dataDir !== undefined && (user ?? password) === undefined ? readToolsToken(dataDir) : undefined;
+    if (token !== undefined) yield secretCredentials(token);
+    const loginOf = ({ defaultUser, defaultPassword }: Config): string =>
+      `${user ?? defaultUser}:${password ?? (defaultPassword || defaultUser)}`;
+    yield loginOf(this.#config);
+    // A cluster that is older than the mounted files does not have their first administrator.
+    const unmounted = readInstalledConfig({ ...this.#environment, WARREN_RABBITMQ_DIRECTORY: '' });
+    if (unmounted.ok && loginOf(unmounted.config) !== loginOf(this.#config)) yield loginOf(unmounted.config);
   }
 
   /** TLS is used only if the port without TLS is off. */

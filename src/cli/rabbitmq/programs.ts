@@ -1,7 +1,8 @@
+import { parseConfig } from '../../node/config/config.ts';
 import { print as printHere } from '../lib/command.ts';
+import { readInstalledConfig } from '../lib/installed-node.ts';
 import { CHECK_TOOLS } from './checks.ts';
 import { CLUSTER_TOOLS } from './cluster-status.ts';
-import { readInstalledConfig } from './installed-node.ts';
 import { LIMIT_TOOLS } from './limits.ts';
 import { LIST_TOOLS } from './lists.ts';
 import { NODE_TOOLS, QUEUE_TOOLS, UPGRADE_TOOLS } from './maintenance.ts';
@@ -12,6 +13,7 @@ import { PERMISSION_TOOLS } from './permissions.ts';
 import { PLUGIN_TOOLS } from './plugins.ts';
 import { runAdmin } from './rabbitmqadmin.ts';
 import { STATUS } from './status.ts';
+import { STOP_TOOLS } from './stop.ts';
 import { EXIT, Fault, type Tools } from './tool.ts';
 import { USER_TOOLS } from './users.ts';
 import { VHOST_TOOLS } from './vhosts.ts';
@@ -20,6 +22,7 @@ import { checkWords, readWords, usageOf } from './words.ts';
 const BROKER_TOOLS: Tools = {
   ...CHECK_TOOLS,
   ...NODE_TOOLS,
+  ...STOP_TOOLS,
   status: STATUS,
   ...CLUSTER_TOOLS,
   ...USER_TOOLS,
@@ -89,9 +92,9 @@ async function run(
   }
   const tool = tools[command]!;
   checkWords(words, tool);
-  const config = readInstalledConfig(environment);
+  const config = tool.needsNoNode ? parseConfig({}, {}) : readInstalledConfig(environment);
   if (!config.ok) throw new Fault(EXIT.usage, config.error);
-  const node = OwnNode.of(config.config, environment);
+  const node = OwnNode.of(config.config, tool.needsNoNode ? {} : environment);
   if (typeof node === 'string') throw new Fault(EXIT.usage, node);
   if (tool.heading !== undefined && !isQuiet && formatter !== 'json' && formatter !== 'csv') {
     print(`${tool.heading(words, node)}\n`);

@@ -11,6 +11,8 @@ export interface Tool {
   readonly usage?: string;
   /** Options of this command that not all commands have, without their dashes. */
   readonly options?: readonly string[];
+  /** The command also works while the configuration is incomplete, because scripts use it to write one. */
+  readonly needsNoNode?: true;
   /** Returns the first line of the output, which `--quiet` leaves out. */
   readonly heading?: (words: Words, node: OwnNode) => string;
   /** Resolves with the rest of the output, if there is any. Rejects with a `Fault` if the command fails. */

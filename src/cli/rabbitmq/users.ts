@@ -1,3 +1,4 @@
+import { SystemPasswordHasher } from '../../node/password-hasher.ts';
 import { readNewPassword, readPassword } from '../lib/passwords.ts';
 import { tableText, unlessQuiet } from './output.ts';
 import { ApiFault, at, type OwnNode, orMissing } from './own-node.ts';
@@ -97,6 +98,17 @@ export const USER_TOOLS: Tools = {
     run: async (node, { rest: [user, given] }) => {
       const password = given ?? (await newPassword(user!));
       return changeUser(node, user!, () => ({ password }));
+    },
+  },
+  hash_password: {
+    usage: '[<cleartext_password>]',
+    needsNoNode: true,
+    heading: ({ rest: [given] }) =>
+      given === undefined ? 'Will hash provided password' : `Will hash password ${given}`,
+    run: async (_node, { rest: [given] }) => {
+      const password = given ?? (await readPassword('Password: '));
+      if (password === '') throw new Fault(EXIT.software, 'password cannot be an empty string');
+      return `${new SystemPasswordHasher().hash(password).hash}\n`;
     },
   },
   clear_password: {

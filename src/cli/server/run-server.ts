@@ -1,3 +1,4 @@
+import { resolve as absolute } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import { SystemClock } from '../../lib/clock.ts';
 import { ProcessMemory } from '../../node/health/process-memory.ts';
@@ -33,6 +34,7 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
   if (!read.ok) return complain(read.error);
   const { config } = read;
   const logger = createLogger(config);
+  logger.info({}, `the data directory is ${absolute(config.dataDir)}`);
   // A warning may be about the loss of data, so no log level hides it.
   const level = config.log.level === 'error' ? 'error' : 'warn';
   for (const warning of configWarnings(flags.get('config'), config)) logger[level]({}, warning);

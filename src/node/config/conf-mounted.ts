@@ -2,12 +2,13 @@ import { existsSync, readFileSync, statSync } from 'node:fs';
 import { basename, join, resolve } from 'node:path';
 import { type ConfText, filesLike } from './conf-files.ts';
 import { isErlang, type LineOrigin } from './conf-lines.ts';
+import { volumesAt } from './data-volume.ts';
 import { type Environment, environmentName } from './environment.ts';
 import { readTextFile, WrongInput } from './text-input.ts';
 
 /** The setting that names the directory in which compose files for RabbitMQ mount their configuration. */
 export const MOUNTED = 'rabbitmqDirectory';
-/** RabbitMQ's image keeps its data here. Warren's image has no such directory, unless a volume is mounted. */
+/** RabbitMQ's image keeps its data here. */
 const VOLUME = '/var/lib/rabbitmq';
 
 /** How a node starts although a mounted file has something that it cannot follow. */
@@ -90,15 +91,15 @@ export const isForNewCluster = ({ key }: LineOrigin): boolean => FIRST_USER.test
 export function unusedMounts(
   directory: string,
   { dataDir, definitionsFile }: { readonly dataDir: string; readonly definitionsFile: string },
-  volume = VOLUME,
+  volumes: readonly string[] = volumesAt(VOLUME),
 ): readonly string[] {
   const warnings: string[] = [];
   const definitions = join(directory, 'definitions.json');
   if (definitionsFile === '' && existsSync(definitions))
     warnings.push(`${definitions} is not imported; name it in load_definitions, or in WARREN_DEFINITIONS_FILE`);
-  if (existsSync(volume) && !`${resolve(dataDir)}/`.startsWith(`${volume}/`)) {
+  if (volumes.length > 0 && !volumes.some(volume => `${resolve(dataDir)}/`.startsWith(`${volume}/`))) {
     warnings.push(
-      `the node stores nothing in ${volume}: its data is in ${dataDir}, and is lost with the container unless a volume holds it; mount the volume at /var/lib/warren`,
+      `the node stores nothing in ${volumes[0]}: its data is in ${dataDir}, and is lost with the container unless a volume holds it; mount the volume at /var/lib/warren`,
     );
   }
   return warnings;

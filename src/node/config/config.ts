@@ -1,4 +1,5 @@
 import { GUEST } from '../../broker/access/initial-access.ts';
+import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts';
 import { DEFAULT_QUEUE_TYPES, type DefaultQueueType } from '../../broker/policies/vhost-settings.ts';
 import { DEFAULT_VHOST, NAME_BYTES_MAX } from '../../broker/port/names.ts';
 import { splitNames } from '../../lib/typed-values.ts';
@@ -43,6 +44,10 @@ export interface Config extends ProtocolConfig {
   readonly clusterName: string;
   /** The data directory of this node. It is created if it is missing. */
   readonly dataDir: string;
+  /** Where containers have their volume for RabbitMQ. Empty outside the image. */
+  readonly rabbitmqVolume: string;
+  /** Why the data is not in that volume. */
+  readonly volumeProblem?: ConfigurationProblem;
   /** All members of a new cluster, including this node. Empty for a single node. */
   readonly peers: readonly Peer[];
   /** The secret that all nodes of a cluster share. It may be empty only on a single node. */
@@ -106,6 +111,8 @@ export interface Config extends ProtocolConfig {
   readonly audit: AuditConfig;
   /** A file with the first definitions of a new cluster. Empty for none. */
   readonly definitionsFile: string;
+  /** Whether a node of an existing cluster imports the entries of that file that have changed since its last start. */
+  readonly importChangedDefinitions: boolean;
   /** Users that may only log in from the machine itself. */
   readonly loopbackUsers: readonly string[];
   /** A consumer that does not acknowledge a message within this time loses its channel. 0 for no limit. */
@@ -273,12 +280,22 @@ export const OPTIONS: readonly Option[] = [
   text(
     'definitionsFile',
     '',
-    "definitions that a new cluster imports, in RabbitMQ's format, or a directory with several files; has no effect on an existing one. Use the same file on all nodes",
+    "definitions that a new cluster imports, in RabbitMQ's format, or a directory with several files. Use the same file on all nodes",
+  ),
+  flag(
+    'importChangedDefinitions',
+    false,
+    'whether a node imports, at its start, the entries of definitionsFile that have changed; true if rabbitmq.conf names the file',
   ),
   text(
     'rabbitmqDirectory',
     '',
     'directory whose rabbitmq.conf and conf.d/*.conf are read if they exist; /etc/rabbitmq in the image',
+  ),
+  text(
+    'rabbitmqVolume',
+    '',
+    "if a volume is mounted at or below this path, a new node uses its folder warren instead of the image's dataDir; /var/lib/rabbitmq in the image",
   ),
   names('loopbackUsers', GUEST, "users that can log in only from the node's own machine"),
   milliseconds(
@@ -376,6 +393,7 @@ function build(
     nodeName: string('nodeName'),
     clusterName: string('clusterName'),
     dataDir: string('dataDir'),
+    rabbitmqVolume: string('rabbitmqVolume'),
     peers,
     secret: string('secret'),
     listen: {
@@ -414,6 +432,7 @@ function build(
     ...buildLogins(values),
     audit: buildAudit(values, given.has('audit.keep')),
     definitionsFile: string('definitionsFile'),
+    importChangedDefinitions: values.get('importChangedDefinitions') as boolean,
     loopbackUsers: list('loopbackUsers'),
     consumerTimeoutMs: number('consumerTimeoutMs'),
     diskFreeBytesMin: number('diskFreeBytesMin'),

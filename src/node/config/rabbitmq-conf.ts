@@ -101,6 +101,8 @@ export function convertRabbitmqConf(
     const line = conf.take(key);
     if (line !== undefined) conf.set(path, line.value, line);
   }
+  // RabbitMQ imports its definitions at each start.
+  if (conf.sources.has('definitionsFile')) conf.set('importChangedDefinitions', true);
   for (const [section, path] of Object.entries(LISTS)) {
     const all = conf.takeAll(section);
     if (all.length > 0) conf.set(path, valuesOf(all), all[0]);

@@ -1,6 +1,7 @@
 import { statfsSync } from 'node:fs';
 import { availableParallelism, hostname } from 'node:os';
 import type {
+  ConfigurationProblem,
   ListenerFacts,
   LoginFacts,
   NodeFacts,
@@ -31,6 +32,7 @@ export interface OwnFactsDependencies {
   readonly logins: () => LoginFacts;
   readonly loginAttempts: () => LoginCounts;
   readonly tracing: () => TracingFacts | undefined;
+  readonly definitionsProblems: () => readonly ConfigurationProblem[];
 }
 
 function diskFreeBytes(dataDir: string): number {
@@ -86,6 +88,7 @@ export class OwnFacts {
       trends: this.#deps.trends(),
       logins: this.#deps.logins(),
       unfollowed: this.#config.unfollowed,
+      configurationProblems: [this.#config.volumeProblem ?? [], this.#deps.definitionsProblems()].flat(),
     };
   }
 

@@ -19,21 +19,23 @@ const CLUSTER_PORT = 25_672;
  */
 export class RunningCluster {
   static #shared: Promise<RunningCluster> | undefined;
-  readonly nodes: readonly RunningNode[];
-  readonly ports: readonly Required<NodePorts>[];
+  readonly nodes: RunningNode[];
+  readonly ports: Required<NodePorts>[];
   /** The memory usage that each node sees. */
   readonly memory: readonly SetMemory[];
   /** The warnings of the nodes. */
-  readonly warnings: readonly string[];
+  readonly warnings: string[];
+  readonly #settings: readonly Readonly<Record<string, unknown>>[];
   readonly #directory: string;
   readonly #offset: number;
   readonly #clients: ChannelModel[] = [];
 
   private constructor(
-    nodes: readonly RunningNode[],
-    ports: readonly Required<NodePorts>[],
+    nodes: RunningNode[],
+    ports: Required<NodePorts>[],
     memory: readonly SetMemory[],
-    warnings: readonly string[],
+    warnings: string[],
+    settings: readonly Readonly<Record<string, unknown>>[],
     directory: string,
     offset: number,
   ) {
@@ -41,6 +43,7 @@ export class RunningCluster {
     this.ports = ports;
     this.memory = memory;
     this.warnings = warnings;
+    this.#settings = settings;
     this.#directory = directory;
     this.#offset = offset;
   }
@@ -69,7 +72,7 @@ export class RunningCluster {
     const names = Array.from({ length: count }, (_, i) => `node-${i}`);
     const peers = names.map((name, i) => ({ name, address: `127.0.0.1:${CLUSTER_PORT + offset + i}` }));
     const memory = names.map(() => new SetMemory());
-    const begun = names.map((name, i) => {
+    const settings = names.map((name, i) => {
       const listen = {
         amqpPort: 0,
         grpcPort: 0,
@@ -85,15 +88,19 @@ export class RunningCluster {
       // With a secret, a lone node listens for three seconds before it serves.
       const secret = names.length === 1 ? '' : 'a secret of tests';
       const given = { nodeName: name, dataDir: join(directory, name), secret, peers, listen };
-      return startNode({ ...given, ...options }, memory[i]!, warnings);
+      return { ...given, ...options };
     });
-    const nodes = await Promise.all(begun);
-    const ready = await Promise.all(nodes.map(node => node.ready()));
-    const opened = ready.map(node => {
-      if (!node.ok) throw new Error(node.error);
-      return node.ports as Required<NodePorts>;
-    });
-    return new RunningCluster(nodes, opened, memory, warnings, directory, offset);
+    const nodes = await Promise.all(settings.map((given, i) => startNode(given, memory[i]!, warnings)));
+    const opened = await Promise.all(nodes.map(portsOf));
+    return new RunningCluster(nodes, opened, memory, warnings, settings, directory, offset);
+  }
+
+  /** Disconnects all clients, and starts a node again with some other settings. It gets other ports. */
+  async restart(node: number, options: Readonly<Record<string, unknown>>): Promise<void> {
+    await Promise.all(this.#clients.splice(0).map(left));
+    await this.nodes[node]!.end();
+    this.nodes[node] = await startNode({ ...this.#settings[node], ...options }, this.memory[node]!, this.warnings);
+    this.ports[node] = await portsOf(this.nodes[node]);
   }
 
   administration(node = 0): AccessAdministration {
@@ -129,6 +136,12 @@ export class RunningCluster {
     await administration.putUser({ user: 'guest', password: { clear: 'guest' }, tags: ['administrator'] });
     await administration.setPermissions({ user: 'guest', vhost: '/', configure: '.*', write: '.*', read: '.*' });
   }
+}
+
+async function portsOf(node: RunningNode): Promise<Required<NodePorts>> {
+  const ready = await node.ready();
+  if (!ready.ok) throw new Error(ready.error);
+  return ready.ports as Required<NodePorts>;
 }
 
 async function startNode(

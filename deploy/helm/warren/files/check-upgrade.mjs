@@ -25,7 +25,7 @@ for (const pod of checkedPods) {
     ...placeholders,
     WARREN_NODE_NAME: pod.name,
     WARREN_LISTEN_CLUSTER_ADDRESS: given === first.address ? pod.address : given.replace(first.name, pod.name),
-    // An existing cluster does not read its definitions.
+    // An existing cluster starts whatever its definitions are.
     WARREN_DEFINITIONS_FILE: '',
   };
   const words = ['server', '--check', '--config', '/etc/warren/warren.yaml'];

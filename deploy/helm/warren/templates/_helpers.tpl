@@ -68,6 +68,7 @@ labels:
   {{- $_ := set $config "peers" $peers -}}
 {{- end -}}
 {{- if .Values.definitions }}{{ $_ := set $config "definitionsFile" "/etc/warren-definitions/definitions.json" }}{{ end -}}
+{{- if .Values.importChangedDefinitions }}{{ $_ := set $config "importChangedDefinitions" true }}{{ end -}}
 {{- /* A section whose lines are all comments is null, and must not replace the chart's own. */ -}}
 {{- range $key, $value := .Values.config -}}
   {{- if not (kindIs "invalid" $value) }}{{ $config = mergeOverwrite $config (dict $key $value | deepCopy) }}{{ end -}}

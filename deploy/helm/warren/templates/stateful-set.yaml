@@ -22,6 +22,9 @@ spec:
         {{- end }}
       annotations:
         checksum/config: {{ include "warren.config" . | sha256sum }}
+        {{- if .Values.importChangedDefinitions }}
+        checksum/definitions: {{ toJson .Values.definitions | sha256sum }}
+        {{- end }}
         {{- range $key, $value := .Values.podAnnotations }}
         {{ $key }}: {{ $value | quote }}
         {{- end }}

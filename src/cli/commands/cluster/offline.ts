@@ -5,7 +5,7 @@ import { type Environment, environmentName, withoutLineBreak } from '../../../no
 import { readTextFile, WrongInput } from '../../../node/config/text-input.ts';
 import { createLogger, type RootLogger } from '../../../node/log/logging.ts';
 import { givenConfig, settingInFile } from '../../lib/configuration.ts';
-import { INSTALLED_DIRECTORY, parseEnvironmentFile } from '../../rabbitmq/installed-node.ts';
+import { INSTALLED_DIRECTORY, parseEnvironmentFile } from '../../lib/installed-node.ts';
 
 type Flags = ReadonlyMap<string, string>;
 

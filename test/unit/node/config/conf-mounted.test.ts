@@ -168,10 +168,19 @@ cluster_name = shop`;
 });
 
 it('says that a volume for RabbitMQ does not hold the data', () => {
-  const warnings = (dataDir: string, volume: string) => unusedMounts(root, { dataDir, definitionsFile: '' }, volume);
+  const warnings = (dataDir: string, ...volumes: string[]) =>
+    unusedMounts(root, { dataDir, definitionsFile: '' }, volumes);
   expect(warnings('/var/lib/warren/data', root)).toEqual([
     expect.stringMatching(/stores nothing in .*at \/var\/lib\/warren$/),
   ]);
   expect(warnings(join(root, 'data'), root)).toEqual([]);
-  expect(warnings('/var/lib/warren/data', join(root, 'none'))).toEqual([]);
+  expect(warnings('/var/lib/warren/data')).toEqual([]);
+});
+
+it("imports changes of the definitions that RabbitMQ's keys name, unless a setting of Warren says otherwise", () => {
+  const imports = (line: string, variables = {}) => read(line, { variables }).config?.importChangedDefinitions;
+  for (const key of ['load_definitions', 'management.load_definitions', 'definitions.local.path'])
+    expect(imports(`${key} = /shop.json`)).toBe(true);
+  expect(imports('load_definitions = /shop.json', { WARREN_IMPORT_CHANGED_DEFINITIONS: 'false' })).toBe(false);
+  expect(imports('load_definitions = /shop.json', { WARREN_DEFINITIONS_FILE: '/other.json' })).toBe(false);
 });

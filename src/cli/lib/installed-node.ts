@@ -3,20 +3,31 @@ import { join } from 'node:path';
 import type { ConfigResult } from '../../node/config/config.ts';
 import type { Environment } from '../../node/config/environment.ts';
 import { readTextFile } from '../../node/config/text-input.ts';
-import { readConfig } from '../lib/configuration.ts';
+import { readConfig } from './configuration.ts';
 
 /** The directory of a node's configuration in images and in `deploy/systemd`. */
 export const INSTALLED_DIRECTORY = '/etc/warren';
 
-/** Returns the configuration of the node on this machine or in this container. The environment overrides the files. */
-export function readInstalledConfig(environment: Environment, directory = INSTALLED_DIRECTORY): ConfigResult {
+/** The configuration file of a node, if it has one, and its variables. */
+type InstalledNode =
+  | { readonly ok: true; readonly file: string | undefined; readonly environment: Environment }
+  | { readonly ok: false; readonly error: string };
+
+/** Finds the node on this machine or in this container. The environment overrides the files. */
+export function installedNode(environment: Environment, directory = INSTALLED_DIRECTORY): InstalledNode {
   const [file, variables] = [join(directory, 'warren.yaml'), join(directory, 'environment')];
   const more = existsSync(variables) ? readTextFile(variables) : { text: '' };
   if ('fault' in more) {
     const advice = more.fault.includes('EACCES') ? '; run this command as root' : '';
     return { ok: false, error: `${variables} ${more.fault}${advice}` };
   }
-  return readConfig(existsSync(file) ? file : undefined, { ...parseEnvironmentFile(more.text), ...environment });
+  const all = { ...parseEnvironmentFile(more.text), ...environment };
+  return { ok: true, file: existsSync(file) ? file : undefined, environment: all };
+}
+
+export function readInstalledConfig(environment: Environment, directory = INSTALLED_DIRECTORY): ConfigResult {
+  const node = installedNode(environment, directory);
+  return node.ok ? readConfig(node.file, node.environment) : node;
 }
 
 /**

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { parseEnvironmentFile, readInstalledConfig } from '../../../../src/cli/rabbitmq/installed-node.ts';
+import { parseEnvironmentFile, readInstalledConfig } from '../../../../src/cli/lib/installed-node.ts';
 
 let directory = '';
 beforeAll(() => {

@@ -1,0 +1,243 @@
+/**
+ * Follows edits of the definitions file. An import of the whole file at each start would bring back deleted users, and a node with an old
+ * file would undo a newer one. So each node keeps the hashes of the entries that it saw last, and imports only the others, before it serves
+ * clients. The hashes are written after the import, so a crash repeats it.
+ *
+ * An entry that is left out stays due, and is reported. It stops being due when the cluster gets another value for it, because that value
+ * is newer than the entry.
+ */
+import { type Definition, itemName } from '../../admin/definitions/definitions.ts';
+import type { Management } from '../../admin/management.ts';
+import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts';
+import { formatCount } from '../../broker/operators/problem.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { Config } from '../config/config.ts';
+import { type DefinitionsFile, type FileEntry, hashOfJson } from './definitions-file.ts';
+import { checkEntries, type EntryImportDependencies, importHarmless, isImported, isUnchanged } from './entry-import.ts';
+import { DONE, readSeen, type SeenDefinitions, writeSeen } from './seen-definitions.ts';
+
+/** How often a node checks whether an operator has imported the entries that it has left out. */
+const REVIEW_MS = 5_000;
+/** The maximum number of entries that are named. Further ones are only counted. */
+const NAMED_MAX = 5;
+
+type Settings = Pick<Config, 'dataDir' | 'definitionsFile' | 'importChangedDefinitions'>;
+
+export interface ChangedDefinitionsDependencies {
+  readonly clock: Pick<Clock, 'after'>;
+  readonly logger: Logger;
+  readonly nextTurn: () => Promise<void>;
+  /** Undefined while the node has no place in the cluster. */
+  readonly management: () => Management | undefined;
+}
+
+interface LeftOut {
+  readonly entry: FileEntry;
+  readonly reason: string;
+  /** The hash of what the cluster has instead. */
+  readonly mark: string;
+}
+
+export class ChangedDefinitions {
+  readonly #config: Settings;
+  readonly #file: DefinitionsFile | undefined;
+  readonly #deps: ChangedDefinitionsDependencies;
+  #state: 'due' | 'importing' | 'done' | 'closed';
+  #leftOut: readonly LeftOut[] = [];
+  /** Why the hashes could not be read or written. */
+  #storeFault: string | undefined;
+  #cancelReview = (): void => {};
+
+  /** `file` is undefined if the configuration names none. */
+  constructor(config: Settings, file: DefinitionsFile | undefined, deps: ChangedDefinitionsDependencies) {
+    this.#config = config;
+    this.#file = file;
+    this.#deps = deps;
+    this.#state = file === undefined ? 'done' : 'due';
+  }
+
+  /** Whether the node must not serve clients yet. */
+  get areAwaited(): boolean {
+    return this.#state !== 'done';
+  }
+
+  get isImporting(): boolean {
+    return this.#state === 'importing';
+  }
+
+  /** Must be called again while the definitions are awaited, because the node may lose its place in the cluster during the import. */
+  import(): void {
+    const { logger, nextTurn } = this.#deps;
+    const management = this.#deps.management();
+    if (this.#state !== 'due' || management === undefined) return;
+    this.#state = 'importing';
+    const entries = this.#file?.ok === true ? this.#file.entries : undefined;
+    const imported = entries === undefined ? Promise.resolve([]) : this.#import(entries, management, nextTurn);
+    void imported.then(leftOut => {
+      if (this.#state === 'closed') return;
+      this.#state = management === this.#deps.management() ? 'done' : 'due';
+      if (this.#state === 'due') return;
+      this.#record(leftOut);
+      for (const { text, next } of this.problems()) logger.warn({}, `this node ${text}; ${next}`);
+    });
+  }
+
+  close(): void {
+    this.#state = 'closed';
+    this.#cancelReview();
+  }
+
+  problems(): ConfigurationProblem[] {
+    const { definitionsFile: path, importChangedDefinitions } = this.#config;
+    const problems: ConfigurationProblem[] = [];
+    if (this.#file?.ok === false) {
+      const next = 'correct the file, and restart the node; the cluster keeps its definitions';
+      problems.push({ text: `cannot use its definitions: ${this.#file.error}`, next });
+    }
+    if (this.#leftOut.length > 0 && importChangedDefinitions) {
+      const reasons = this.#leftOut.map(({ entry, reason }) => `${entry.item} (${reason})`);
+      const next = `change the file or remove the cause, and restart the node; to delete data on purpose, use warren definitions import`;
+      problems.push({ text: `has left out changed definitions of ${path}: ${listText(reasons)}`, next });
+    } else if (this.#leftOut.length > 0) {
+      const items = this.#leftOut.map(({ entry }) => entry.item);
+      const next = 'set importChangedDefinitions and restart the node, or use warren definitions import';
+      problems.push({ text: `has not imported the changed definitions of ${path}: ${listText(items)}`, next });
+    }
+    if (this.#storeFault !== undefined) {
+      const next = `check the data directory, and compare the cluster with the file: warren definitions import --dry-run ${path}`;
+      problems.push({ text: `cannot tell which definitions have changed: ${this.#storeFault}`, next });
+    }
+    return problems;
+  }
+
+  async #import(all: readonly FileEntry[], management: Management, nextTurn: () => Promise<void>): Promise<LeftOut[]> {
+    const { logger } = this.#deps;
+    const { definitionsFile: path, importChangedDefinitions } = this.#config;
+    const deps = { management, nextTurn };
+    const seen = this.#readSeen();
+    if (seen === undefined) {
+      const results = [...(await checkEntries(all, deps)).values()];
+      const items = results.filter(result => isImported(result) && !isUnchanged(result)).map(({ item }) => item);
+      const text = `this node sees the definitions of ${path} for the first time, and an existing cluster gets only later changes`;
+      if (items.length > 0) logger.warn({}, `${text}; to import ${listText(items)}, use warren definitions import`);
+      return [];
+    }
+    const isDue = (entry: FileEntry): boolean => {
+      const mark = seen.get(entry.hash);
+      return mark === undefined || (mark !== DONE && mark === markOf(entry, management));
+    };
+    const changed = all.filter(isDue);
+    const leave = (entry: FileEntry, reason: string): LeftOut => ({ entry, reason, mark: markOf(entry, management) });
+    if (!importChangedDefinitions) {
+      const supported = changed.filter(({ definitions }) => definitions[0]!.kind !== 'unsupported');
+      return stillLeftOut(
+        supported.map(entry => leave(entry, '')),
+        deps,
+      );
+    }
+    const entries = await withDependents(changed, all, deps);
+    const results = await importHarmless(entries, deps);
+    const count = [...results.values()].filter(result => isImported(result) && !isUnchanged(result)).length;
+    if (count > 0) logger.info({}, `imported ${formatCount(count)} changed definitions from ${path}`);
+    return entries.flatMap(entry => {
+      const result = results.get(entry.item)!;
+      return isImported(result) ? [] : leave(entry, result.detail);
+    });
+  }
+
+  #readSeen(): SeenDefinitions | undefined {
+    try {
+      return readSeen(this.#config.dataDir);
+    } catch (error) {
+      this.#storeFault = (error as Error).message;
+      return undefined;
+    }
+  }
+
+  #record(leftOut: readonly LeftOut[]): void {
+    if (this.#file?.ok !== true) return;
+    this.#leftOut = leftOut;
+    const seen = new Map(this.#file.entries.map(({ hash }) => [hash, DONE]));
+    for (const { entry, mark } of leftOut) seen.set(entry.hash, mark);
+    try {
+      writeSeen(this.#config.dataDir, seen);
+    } catch (error) {
+      this.#storeFault = (error as Error).message;
+    }
+    this.#reviewLater();
+  }
+
+  #reviewLater(): void {
+    if (this.#leftOut.length === 0) return;
+    this.#cancelReview = this.#deps.clock.after(REVIEW_MS, async () => {
+      const { nextTurn } = this.#deps;
+      const management = this.#deps.management();
+      const rest = management ? await stillLeftOut(this.#leftOut, { management, nextTurn }) : this.#leftOut;
+      if (this.#state === 'closed') return;
+      if (rest.length < this.#leftOut.length) this.#record(rest);
+      else this.#reviewLater();
+    });
+  }
+}
+
+async function stillLeftOut(leftOut: readonly LeftOut[], deps: EntryImportDependencies): Promise<LeftOut[]> {
+  const results = await checkEntries(
+    leftOut.map(({ entry }) => entry),
+    deps,
+  );
+  return leftOut.filter(
+    ({ entry, mark }) => !isUnchanged(results.get(entry.item)!) && mark === markOf(entry, deps.management),
+  );
+}
+
+const markOf = ({ definitions }: FileEntry, management: Management): string =>
+  hashOfJson(valueInCluster(definitions[0]!, management) ?? null);
+
+/** The value that an import would replace. Queues, exchanges and bindings are never replaced. */
+function valueInCluster(definition: Definition, { parameters, administration: { view } }: Management): unknown {
+  switch (definition.kind) {
+    case 'parameter':
+      return parameters.get(definition)?.value;
+    case 'vhost':
+    case 'vhost-limits':
+      return view.vhost(definition.vhost);
+    case 'user':
+      return view.user(definition.user);
+    case 'permission':
+      return view.permission(definition.user, definition.vhost);
+    case 'topic-permission':
+      return view.topicPermission(definition.user, definition.vhost, definition.exchange);
+    default:
+      return undefined;
+  }
+}
+
+/** Adds the entries that belong to the objects that the changes create: a deleted queue has lost its bindings, a user its permissions. */
+async function withDependents(
+  changed: readonly FileEntry[],
+  all: readonly FileEntry[],
+  deps: EntryImportDependencies,
+): Promise<readonly FileEntry[]> {
+  if (changed.length === 0) return changed;
+  const results = await checkEntries(changed, deps);
+  const isCreated = (item: string): boolean => results.get(item)?.outcome === 'created';
+  const isChanged = new Set(changed);
+  return all.filter(entry => isChanged.has(entry) || ownersOf(entry.definitions[0]!).some(isCreated));
+}
+
+/** The items of the objects whose deletion removes this one, too. */
+function ownersOf(definition: Definition): string[] {
+  const vhost = 'vhost' in definition ? definition.vhost : undefined;
+  if (vhost === undefined) return [];
+  const owners = [itemName({ kind: 'vhost', vhost })];
+  if ('user' in definition) owners.push(itemName({ kind: 'user', user: definition.user }));
+  if (definition.kind !== 'binding') return owners;
+  const { source, destination } = definition;
+  return [...owners, itemName({ kind: 'exchange', vhost, name: source }), itemName({ ...destination, vhost })];
+}
+
+function listText(texts: readonly string[]): string {
+  const more = texts.length > NAMED_MAX ? [`and ${formatCount(texts.length - NAMED_MAX)} more`] : [];
+  return [...texts.slice(0, NAMED_MAX), ...more].join(', ');
+}

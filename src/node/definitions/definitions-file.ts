@@ -1,0 +1,96 @@
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Definition, itemName, SECTIONS } from '../../admin/definitions/definitions.ts';
+import { parseDefinitions } from '../../admin/definitions/parser.ts';
+import { isObject } from '../../broker/records/json-arguments.ts';
+import { assert } from '../../lib/assert.ts';
+import { longJsonText } from '../../lib/exact-json.ts';
+import { getOrCreate } from '../../lib/maps.ts';
+import { parseJsonInput } from '../config/json-input.ts';
+import { readTextFile } from '../config/text-input.ts';
+
+type Document = Readonly<Record<string, unknown>>;
+
+/** What the file says about one object, such as a user or a binding. */
+export interface FileEntry {
+  /** For example `queue 'q' in vhost '/'`. */
+  readonly item: string;
+  /** Several if the file repeats the object. */
+  readonly definitions: readonly Definition[];
+  /** The hash of the JSON, not of the definitions, whose form may differ in the next release. The order of fields does not count. */
+  readonly hash: string;
+}
+
+/** The entries are in an order in which they can be imported. */
+export type DefinitionsFile =
+  | { readonly ok: true; readonly entries: readonly FileEntry[] }
+  | { readonly ok: false; readonly error: string };
+
+const hashOf = (text: string): string => createHash('sha256').update(text).digest('base64url').slice(0, 22);
+
+export const hashOfJson = (value: unknown): string => hashOf(longJsonText(withSortedFields(value)));
+
+/** Reads the file, or all files of the directory in the order of their names. */
+export function readDefinitionsFile(path: string): DefinitionsFile {
+  const refused = (why: string): DefinitionsFile => ({ ok: false, error: `"definitionsFile" ${why}` });
+  let files: readonly string[];
+  try {
+    files = filesOf(path);
+  } catch (error) {
+    return refused(`${path} cannot be read: ${(error as Error).message}`);
+  }
+  const read: Document[] = [];
+  for (const file of files) {
+    const input = parseJsonInput(readTextFile(file));
+    // Node.js quotes the text around a mistake, which may be a password.
+    if ('fault' in input) return refused(`${file} ${input.fault.replace(/, (\.{3})?".* is not valid JSON/, '')}`);
+    const parsed = parseDefinitions(input.value, { vhost: undefined });
+    if (!parsed.ok) return refused(`${file}: ${parsed.problems.join('; ')}`);
+    read.push(input.value as Document);
+  }
+  return { ok: true, entries: entriesOf(read) };
+}
+
+/** Hidden files are left out: Kubernetes mounts some. */
+function filesOf(path: string): readonly string[] {
+  if (!existsSync(path) || !statSync(path).isDirectory()) return [path];
+  const names = readdirSync(path).filter(name => !name.startsWith('.'));
+  return names
+    .sort()
+    .map(name => join(path, name))
+    .filter(file => statSync(file).isFile());
+}
+
+function entriesOf(documents: readonly Document[]): FileEntry[] {
+  const found = new Map<string, { readonly item: string; readonly definitions: Definition[]; json: string }>();
+  for (const section of new Set([...SECTIONS, ...documents.flatMap(Object.keys)])) {
+    for (const { rabbit_version, rabbitmq_version, [section]: given = [] } of documents) {
+      for (const value of Array.isArray(given) ? given.map(entry => [entry]) : [given]) {
+        const parsed = parseDefinitions({ rabbit_version, rabbitmq_version, [section]: value }, { vhost: undefined });
+        assert(parsed.ok, 'each entry of a valid document is valid');
+        const json = longJsonText(withSortedFields(value));
+        for (const definition of parsed.definitions) {
+          const item = itemName(definition);
+          // Bindings with the same name differ in their arguments.
+          const key = definition.kind === 'binding' ? json : item;
+          const entry = getOrCreate(found, key, () => ({ item, definitions: [], json: '' }));
+          entry.definitions.push(definition);
+          entry.json += json;
+        }
+      }
+    }
+  }
+  return Array.from(found.values(), ({ item, definitions, json }) => ({
+    item,
+    definitions,
+    hash: hashOf(item + json),
+  }));
+}
+
+function withSortedFields(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(withSortedFields);
+  if (!isObject(value)) return value;
+  const names = Object.keys(value).sort();
+  return Object.fromEntries(names.map(name => [name, withSortedFields(value[name])]));
+}

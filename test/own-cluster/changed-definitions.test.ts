@@ -1,0 +1,171 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, expect, it } from 'vitest';
+import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { eventually } from '../harness/waiting.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'warren-changed-definitions-'));
+let cluster: RunningCluster;
+let fileCount = 0;
+
+afterEach(() => cluster.stop());
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const user = (name: string, password = name) => ({ name, password, tags: 'administrator' });
+const permission = (name: string) => ({ user: name, vhost: '/', configure: '.*', write: '.*', read: '.*' });
+const queue = (name: string, more = {}) => ({ vhost: '/', name, arguments: more });
+const binding = (destination: string) => ({
+  vhost: '/',
+  source: 'amq.topic',
+  destination,
+  destination_type: 'queue',
+  routing_key: '#',
+});
+const policy = (name: string, definition: object, priority = 0) => ({
+  vhost: '/',
+  name,
+  pattern: `^${name}`,
+  definition,
+  priority,
+});
+
+/** The settings for a file with these definitions. */
+function settings(definitions: object | string, importChangedDefinitions = true) {
+  const definitionsFile = join(folder, `${++fileCount}.json`);
+  writeFileSync(definitionsFile, typeof definitions === 'string' ? definitions : JSON.stringify(definitions));
+  return { definitionsFile, importChangedDefinitions };
+}
+
+const http = (login = 'guest:guest') => new HttpTestClient(cluster.ports[0]!.management, login);
+const names = async (path: string): Promise<string[]> =>
+  (await http().get<{ readonly name: string }[]>(`/api/${path}`)).map(({ name }) => name);
+
+async function problems(login?: string): Promise<string[]> {
+  const all = await http(login).get<{ readonly kind?: string; readonly text: string }[]>('/api/warren/attention');
+  return all.filter(({ kind }) => kind === 'configuration').map(({ text }) => text);
+}
+
+it('keeps a change through a rolling restart in which one node has the old file', async () => {
+  const people = ['guest', 'ada', 'bob', 'eve'];
+  const old = {
+    users: people.map(name => user(name)),
+    permissions: people.map(permission),
+    queues: [queue('shipping')],
+    policies: [policy('shipping', { 'max-length': 10 })],
+  };
+  const edited = {
+    ...old,
+    // The order of entries and fields is no change.
+    users: [{ tags: 'administrator', password: 'bob', name: 'bob' }, user('ada', 'new'), user('eve', 'new')],
+    queues: [queue('shipping'), queue('invoices')],
+    bindings: [binding('invoices')],
+    policies: [policy('shipping', { 'max-length': 20 })],
+  };
+  cluster = await RunningCluster.start(3, settings(old));
+  for (const name of ['bob', 'eve']) await cluster.administration().deleteUser(name);
+  for (const [node, file] of [edited, old, edited].entries()) {
+    await cluster.restart(node, settings(file));
+    expect(await names('users')).toEqual(['ada', 'eve', 'guest']);
+    expect(await http().get('/api/policies')).toMatchObject([{ definition: { 'max-length': 20 } }]);
+    await expect(cluster.connect('ada', { node })).rejects.toThrow(/ACCESS_REFUSED/);
+    const channel = await (await cluster.connect('eve', { node, password: 'new' })).createConfirmChannel();
+    channel.publish('amq.topic', 'order.paid', Buffer.from('x'));
+    await channel.waitForConfirms();
+    expect(await channel.checkQueue('invoices')).toMatchObject({ messageCount: node + 1 });
+  }
+  expect(await problems()).toEqual([]);
+});
+
+it('leaves out a policy that deletes messages, and does not set it over a newer value', async () => {
+  const queues = [queue('jobs'), queue('mails')];
+  cluster = await RunningCluster.start(1, settings({ queues }));
+  const channel = await (await cluster.connect('guest')).createConfirmChannel();
+  for (const name of ['jobs', 'jobs', 'jobs', 'mails', 'mails']) channel.sendToQueue(name, Buffer.from('x'));
+  await channel.waitForConfirms();
+  const edited = settings({
+    queues: [...queues, queue('new')],
+    policies: [policy('jobs', { 'max-length': 1 }), policy('mails', { overflow: 'reject-publish' })],
+    additive_policies: [policy('mails', { 'max-length': 1 })],
+  });
+  for (let start = 0; start < 2; start++) {
+    await cluster.restart(0, edited);
+    expect(await problems()).toEqual([
+      expect.stringMatching(/left out .*: policy 'jobs' in vhost '\/' \(.*2 messages.*\)$/),
+    ]);
+  }
+  expect([await names('policies'), await names('warren/additive-policies')]).toEqual([['mails'], ['mails']]);
+  const again = await (await cluster.connect('guest')).createChannel();
+  const counts = await Promise.all(['jobs', 'mails', 'new'].map(name => again.checkQueue(name)));
+  expect(counts.map(({ messageCount }) => messageCount)).toEqual([3, 2, 0]);
+
+  await cluster.administration().putUser({ user: 'ui', password: { clear: 'ui' }, tags: ['management'] });
+  expect(await problems('ui:ui')).toEqual([]);
+
+  await http().ask('PUT', '/api/policies/%2F/jobs', { pattern: '^jobs', definition: { 'max-length': 50 } });
+  await again.purgeQueue('jobs');
+  await cluster.restart(0, edited);
+  expect(await http().get('/api/policies/%2F/jobs')).toMatchObject({ definition: { 'max-length': 50 } });
+  expect(await problems()).toEqual([]);
+});
+
+it('reports other arguments for a queue, and creates it with its bindings when it has been deleted', async () => {
+  const bindings = [binding('jobs')];
+  cluster = await RunningCluster.start(1, settings({ queues: [queue('jobs')], bindings }));
+  const edited = settings({ queues: [queue('jobs', { 'x-max-priority': 5 })], bindings });
+  await cluster.restart(0, edited);
+  expect(await problems()).toEqual([expect.stringMatching(/queue 'jobs' .*x-max-priority/)]);
+  await http().ask('DELETE', '/api/queues/%2F/jobs');
+  await cluster.restart(0, edited);
+  expect(await http().get('/api/exchanges/%2F/amq.topic/bindings/source')).toMatchObject([{ destination: 'jobs' }]);
+  expect(await problems()).toEqual([]);
+});
+
+it('starts new work, keeps paused work paused, and does not replace work by an invalid entry', async () => {
+  const shovel = (name: string, to: string | undefined) => ({
+    vhost: '/',
+    component: 'shovel',
+    name,
+    value: { 'src-uri': 'amqp://', 'src-queue': name, 'dest-uri': to && 'amqp://', 'dest-queue': to },
+  });
+  const parameters = ['mistyped', 'paused', 'running'].map(name => shovel(name, 'old'));
+  cluster = await RunningCluster.start(1, settings({ parameters }));
+  expect((await http().ask('PUT', '/api/shovels/vhost/%2F/paused/pause', {})).status).toBeLessThan(300);
+  const edited = [
+    shovel('mistyped', undefined),
+    ...['new', 'paused', 'running'].map(name => shovel(name, 'new-target')),
+  ];
+  await cluster.restart(0, settings({ parameters: edited }));
+  const stored = await http().get<{ readonly value: Record<string, string> }[]>('/api/parameters/shovel');
+  expect(stored.map(({ value }) => value['dest-queue'])).toEqual(['old', 'new-target', 'new-target', 'new-target']);
+  const shovels = await http().get<{ readonly name: string; readonly state: string }[]>('/api/shovels');
+  expect(shovels.filter(({ state }) => !['starting', 'running'].includes(state))).toMatchObject([{ name: 'paused' }]);
+  expect(await problems()).toEqual([expect.stringMatching(/parameter 'mistyped' of shovel/)]);
+});
+
+it('only records the first file of an existing cluster, and starts with an invalid one', async () => {
+  cluster = await RunningCluster.start(1);
+  const first = { users: [user('ada')], queues: [queue('first')] };
+  await cluster.restart(0, settings(first));
+  expect(cluster.warnings).toContainEqual(expect.stringMatching(/for the first time.* user 'ada', queue 'first'/));
+  await cluster.restart(0, settings('{"users": [{"password": hunter2}]}'));
+  expect(await problems()).toEqual([expect.stringMatching(/is not valid JSON/)]);
+  expect((await problems()).join()).not.toContain('hunter2');
+  await cluster.restart(0, settings({ users: [user('ada'), user('bob')], queues: [queue('first'), queue('second')] }));
+  expect([await names('users'), await names('queues')]).toEqual([['bob', 'guest'], ['second']]);
+});
+
+it('without the switch, reports a change until it is imported', async () => {
+  cluster = await RunningCluster.start(1, settings({ queues: [queue('first')] }, false));
+  const edited = { queues: [queue('first'), queue('second')] };
+  await cluster.restart(0, settings(edited, false));
+  expect(await names('queues')).toEqual(['first']);
+  expect(await problems()).toEqual([expect.stringMatching(/has not imported .*: queue 'second' in vhost '\/'$/)]);
+  await http().ask('POST', '/api/definitions', edited);
+  await eventually('the problem to end', async () => (await problems()).length === 0, { pauseMs: 250 });
+  const later = { queues: [...edited.queues, queue('third')] };
+  await cluster.restart(0, settings(later, false));
+  await cluster.restart(0, settings(later));
+  expect(await names('queues')).toEqual(['first', 'second', 'third']);
+});
