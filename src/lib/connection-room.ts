@@ -59,7 +59,7 @@ export class ConnectionRoom {
     this.#taken--;
   }
 
-  /** Also called for clients that share a socket, which the broker refuses at the same limit. */
+  /** This is also called for clients that share a socket, which the broker refuses at the same limit. */
   countRefusal(): void {
     const nowMs = this.#clock.monotonicMs();
     this.#refused++;

@@ -1,5 +1,5 @@
 import { VERSIONS } from '../../lib/versions.ts';
-import { isClaimName } from '../internal/claim.ts';
+import { isClaimName } from '../internal/claim-names.ts';
 import type { BrokerError } from '../port/broker-error.ts';
 import { REPLY_QUEUE_PREFIX, withoutLineBreaks } from '../port/names.ts';
 import type { TopologyView } from '../topology/topology.ts';

@@ -1,6 +1,6 @@
 import { textOf } from '../../message/field-table.ts';
 import { exchangeType } from '../exchange-types/exchange-type.ts';
-import { isClaimName } from '../internal/claim.ts';
+import { isClaimName } from '../internal/claim-names.ts';
 import type {
   BindingRequest,
   ExchangeBindingRequest,

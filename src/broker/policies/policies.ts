@@ -1,6 +1,6 @@
 import { argumentsOfPartitions } from '../arguments/partition-arguments.ts';
 import { type QueueType, queueType } from '../arguments/queue-type.ts';
-import { isClaim } from '../internal/claim.ts';
+import { isClaim } from '../internal/claim-names.ts';
 import { LONG_RETAINED_PREFIX, RETAINED_PREFIX, WILLS_PREFIX } from '../internal/mqtt-queues.ts';
 import type { ExchangeRecord, QueueRecord } from '../records/topology-records.ts';
 import { effectiveArguments, effectiveDefinition, type Matched, type SettingSource } from './effective-settings.ts';

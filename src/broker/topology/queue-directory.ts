@@ -1,7 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
-import { isClaim } from '../internal/claim.ts';
+import { isClaim } from '../internal/claim-names.ts';
 import { REPLY_QUEUE_PREFIX } from '../port/names.ts';
 import {
   arePartitionsChanging,

@@ -12,7 +12,7 @@ import { readTextFile } from '../config/text-input.ts';
 
 type Document = Readonly<Record<string, unknown>>;
 
-/** What the file says about one object, such as a user or a binding. */
+/** The file's entry for one object, such as a user or a binding. */
 export interface FileEntry {
   /** For example `queue 'q' in vhost '/'`. */
   readonly item: string;

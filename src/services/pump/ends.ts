@@ -37,7 +37,7 @@ export interface PumpSource {
   refused?(tag: number, refusal: string, isOdd: boolean): boolean;
   /** Takes as many messages as usual from now on. Called if the source was opened for one message at a time. */
   widen?(): void;
-  /** Binds the source's own queue to its exchange again, which may have been deleted and declared anew. Called every second. */
+  /** Binds the source's own queue to its exchange, which may have been deleted and declared again. Called every second. */
   rebind?(): void;
   /** Stops deliveries until `resume`, except for messages in flight. */
   pause(): void;

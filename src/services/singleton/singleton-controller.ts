@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { type ClaimKind, claim } from '../../broker/internal/claim.ts';
+import { claim } from '../../broker/internal/claim.ts';
+import type { ClaimKind } from '../../broker/internal/claim-names.ts';
 import type { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import type { InternalBroker, InternalRequest } from '../../broker/port/broker.ts';

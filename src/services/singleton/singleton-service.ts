@@ -1,4 +1,4 @@
-import { type ClaimKind, claimName } from '../../broker/internal/claim.ts';
+import { type ClaimKind, claimName } from '../../broker/internal/claim-names.ts';
 import type { InternalClient } from '../../broker/internal/internal-client.ts';
 import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 

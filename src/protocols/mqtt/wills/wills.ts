@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
-import { claim, claimName, isClaimed } from '../../../broker/internal/claim.ts';
+import { claim, isClaimed } from '../../../broker/internal/claim.ts';
+import { claimName } from '../../../broker/internal/claim-names.ts';
 import { InternalClient } from '../../../broker/internal/internal-client.ts';
 import { WILLS_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
 import type { AbsentClient, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
