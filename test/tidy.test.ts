@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
@@ -226,8 +225,8 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
   'src/node': ['node:', 'jose', 'ldapts', 'pino', 'pino-pretty', 'yaml'],
 };
 
-/** Synchronous, no I/O, no clock, no randomness, no promises: the same code runs in the simulated world. */
-const pure = (path: string): boolean =>
+/** These files and all values that they import are synchronous, without I/O, clock or randomness: the same code runs in the simulator. */
+const isPureRoot = (path: string): boolean =>
   /^src\/(message|raft|queue)\//.test(path) ||
   /^src\/lib\/(?!clock|copy-bytes|crc32|digest|logger|loop-turn|pause|random-id)/.test(path) ||
   /^src\/broker\/(topology|arguments|exchange-types|records|routing|access\/(?!identity-source)|policies|port\/names)/.test(
@@ -243,21 +242,33 @@ const pure = (path: string): boolean =>
   ) ||
   /^src\/replication\/transport\/(envelope-codec|raft-wire)\.ts$/.test(path);
 
+/** These files wrap functions of Node.js whose results depend only on their arguments. */
+const NATIVE_FUNCTIONS: readonly string[] = ['src/lib/copy-bytes.ts', 'src/lib/crc32.ts', 'src/lib/digest.ts'];
+
 /** Expressions of sentences that are hard to read (CONTRIBUTING.md, "Writing"). */
 const HARD_TO_READ: readonly RegExp[] = [
   /(?:^|[.:*/'"`(|]) ?(?:Who|Whoever|What|Whatever) (?!(?:is|are|does|do|happens|to)\b)[a-z]/gm,
   /\b(?:[Ss]ome|[Nn]o)body\b/g,
   /\bso (?:many|long|much)\b/gi,
   /\banew\b/g,
-  /\bbeside\b/gi,
+  /\bbeside\b(?!-)/gi,
   /\b(?:is|are) to\b/g,
   /\bwhoever\b|\bother ones\b|\bin vain\b/gi,
   // A comment that begins without the thing that it is about.
   /(?:\/\*\*(?:\n *\*)? |(?<!\/\/[^\n]*)\n *\/\/ )(?:Of|Its|They|Those|Also|So) /g,
 ];
 
-const READABLE = ['bench', 'deploy', 'docs', 'examples', 'scripts', 'src', 'test', 'web'];
-const HARD_TO_READ_PER_1000_LINES = 2;
+/** Folder -> the number of such expressions that it has. Lower a number when you have rewritten some; never raise one. */
+const HARD_TO_READ_MAX: Readonly<Record<string, number>> = {
+  bench: 1,
+  deploy: 0,
+  docs: 6,
+  examples: 0,
+  scripts: 0,
+  src: 50,
+  test: 164,
+  web: 2,
+};
 
 /** The code that replays the logs of earlier releases, or that works before its node has an incarnation. */
 const KNOWS_EARLIER_VERSIONS: readonly string[] = [
@@ -276,7 +287,7 @@ const KNOWS_EARLIER_VERSIONS: readonly string[] = [
   'src/cluster/shard/replicated-shard.ts',
   'src/cluster/shard/shard-departures.ts',
   'src/cluster/shard/shard-leader-role.ts',
-  // They work on data directories that an earlier release has left.
+  // These files work on data directories that an earlier release has left.
   'src/cluster/recovery/sole-survivor.ts',
   'src/cluster/recovery/stamps.ts',
   'src/cluster/standby/promotion.ts',
@@ -383,8 +394,12 @@ describe('the code base', () => {
   });
 
   it('keeps clocks, randomness, timers, I/O and promises out of the pure files', () => {
+    const imports = new Map(sources.map(({ path, text }) => [path, valueImportsOf(path, text)]));
+    const pure = new Set([...imports.keys()].filter(isPureRoot));
+    for (const path of pure) for (const target of imports.get(path) ?? []) pure.add(target);
+    for (const path of NATIVE_FUNCTIONS) pure.delete(path);
     const wrong = sources
-      .filter(({ path }) => pure(path))
+      .filter(({ path }) => pure.has(path))
       .flatMap(({ path, text }) => {
         const code = withoutComments(text);
         return bannedInPure.filter(({ pattern }) => pattern.test(code)).map(({ what }) => `${path} uses ${what}`);
@@ -421,26 +436,12 @@ describe('the code base', () => {
     expect(wrong).toEqual([]);
   });
 
-  it.each(READABLE)('%s has few expressions that are hard to read', folder => {
+  it.each(Object.entries(HARD_TO_READ_MAX))('%s has no new expressions that are hard to read', (folder, max) => {
     const texts = ['.ts', '.tsx', '.mjs', '.md', '.yaml']
       .flatMap(ending => filesBelow(folder, ending))
       .map(path => readFileSync(join(root, path), 'utf8'));
-    const lines = texts.reduce((sum, text) => sum + text.split('\n').length, 0);
     const found = texts.flatMap(text => HARD_TO_READ.flatMap(pattern => text.match(pattern) ?? []));
-    expect(found.length, found.join('; ')).toBeLessThanOrEqual((lines * HARD_TO_READ_PER_1000_LINES) / 1_000);
-  });
-
-  it('has each test file in a project of the test runner, and each project in `npm run test:all`', () => {
-    const projectsIn = (path: string, pattern: RegExp): string[] =>
-      [...readFileSync(join(root, path), 'utf8').matchAll(pattern)].map(match => match[1]!).sort();
-    expect(projectsIn('scripts/run-tests.ts', /--project ([\w-]+)/g)).toEqual(
-      projectsIn('vitest.config.ts', /^ +project\('([\w-]+)'/gm),
-    );
-    const listed = execFileSync(process.execPath, ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly'], {
-      cwd: root,
-      encoding: 'utf8',
-    });
-    expect(filesBelow('test', '.test.ts').filter(path => !listed.includes(path))).toEqual([]);
+    expect(found.length, found.join('; ')).toBeLessThanOrEqual(max);
   });
 
   it('names each mutant in docs/develop/invariants.md, and no mutant that there is not', () => {

@@ -186,7 +186,7 @@ describe('a shovel', () => {
 
   it.each(['here', 'there'])('goes on after its exchange %s was deleted and declared again', async side => {
     const [cluster, from] = side === 'here' ? [here, 'amqp://'] : [there, uri];
-    const name = `anew-${side}`;
+    const name = `again-${side}`;
     const client = await cluster.connect('guest');
     const channel = await client.createConfirmChannel();
     await channel.assertExchange(name, 'fanout');

@@ -65,7 +65,7 @@ export class Checkout {
   }
 }
 
-/** Those of the files that a path of a row names. */
+/** The files that a path of a row names. */
 export function filesIn(path: string, files: readonly string[]): string[] {
   const pattern = new RegExp(`^${path.replaceAll('.', '\\.').replaceAll('*', '.*')}(/|$)`);
   return files.filter(file => pattern.test(file));

@@ -106,7 +106,7 @@ it('reports queues whose jobs only fail, until one succeeds or the work is gone,
   await scene.done(client.session.deleteQueue({ name: 'deleted', ifUnused: false, ifEmpty: false }));
   await shell.world.run(NOTICED_MS);
   expect((await reports(scene)).filter(report => report !== ofQueue('retried'))).toEqual([]);
-  // Its last job was dead-lettered a minute ago.
+  // The queue's last job was dead-lettered a minute ago.
   await shell.world.run(NOTICED_MS);
   expect(await reports(scene)).toEqual([]);
 });

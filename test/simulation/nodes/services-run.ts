@@ -1,4 +1,4 @@
-import { claimName } from '../../../src/broker/internal/claim.ts';
+import { claimName } from '../../../src/broker/internal/claim-names.ts';
 import { DEFAULT_VHOST } from '../../../src/broker/port/names.ts';
 import { type Random, SeededRandom } from '../../../src/lib/random.ts';
 import { type NodeServices, startServices } from './node-services.ts';

@@ -1,6 +1,7 @@
 import { expect } from 'vitest';
 import { ADMINISTRATOR } from '../../../src/admin/parameters/agreed-work.ts';
-import { claim, claimName } from '../../../src/broker/internal/claim.ts';
+import { claim } from '../../../src/broker/internal/claim.ts';
+import { claimName } from '../../../src/broker/internal/claim-names.ts';
 import type { JsonObject } from '../../../src/broker/policies/json-value.ts';
 import type { Result } from '../../../src/broker/port/broker.ts';
 import type { QueueRecord } from '../../../src/broker/records/topology-records.ts';
