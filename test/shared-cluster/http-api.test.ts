@@ -239,23 +239,3 @@ it('counts what goes through a queue, and tells how fast', async () => {
   const idle = { idle_since: expect.any(String), message_stats: { publish_details: { rate: 0 } } };
   await expect.poll(row).toMatchObject(idle);
 });
-
-it('orders queues by how long their messages have waited, and those without any last', async () => {
-  const sinceOf = async (queue: string): Promise<number> =>
-    Date.parse((await http.get<{ waiting_since: string }>(`/api/queues/%2F/${queue}`)).waiting_since);
-  await expect.poll(async () => Date.now() - (await sinceOf('a'))).toBeGreaterThan(11_000);
-  const channel = await (await cluster.connect('guest')).createConfirmChannel();
-  const sentMs = Date.now();
-  channel.sendToQueue('b', Buffer.from('later'));
-  await channel.waitForConfirms();
-  // Shards keep a time every five seconds.
-  expect(await sinceOf('b')).toBeGreaterThanOrEqual(sentMs - 6_000);
-  for (const [reverse, expected] of [
-    [false, ['a', 'b', 'c d/e']],
-    [true, ['b', 'a', 'c d/e']],
-  ] as const) {
-    const path = `/api/queues/%2F?sort=waiting_since&sort_reverse=${reverse}&columns=name`;
-    const names = (await http.get<{ name: string }[]>(path)).map(({ name }) => name);
-    expect(names.filter(name => ['a', 'b', 'c d/e'].includes(name))).toEqual(expected);
-  }
-});

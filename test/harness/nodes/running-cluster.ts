@@ -3,11 +3,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ChannelModel, connect } from 'amqplib';
 import type { AccessAdministration } from '../../../src/broker/access/administration.ts';
-import { SystemClock } from '../../../src/lib/clock.ts';
 import { parseConfig } from '../../../src/node/config/config.ts';
 import { type NodePorts, RunningNode } from '../../../src/node/node.ts';
 import { declarePartitions } from '../clients/declared-partitions.ts';
 import { left } from '../clients/left.ts';
+import { MovableClock } from '../movable-clock.ts';
 import { freePortOffset, releasePorts } from './free-ports.ts';
 import { SetMemory } from './set-memory.ts';
 
@@ -25,6 +25,8 @@ export class RunningCluster {
   readonly memory: readonly SetMemory[];
   /** The warnings of the nodes. */
   readonly warnings: string[];
+  /** The clock of all nodes. The shared cluster keeps its time, so only a test with a cluster of its own may move it. */
+  readonly clock: MovableClock;
   readonly #settings: readonly Readonly<Record<string, unknown>>[];
   readonly #directory: string;
   readonly #offset: number;
@@ -35,6 +37,7 @@ export class RunningCluster {
     ports: Required<NodePorts>[],
     memory: readonly SetMemory[],
     warnings: string[],
+    clock: MovableClock,
     settings: readonly Readonly<Record<string, unknown>>[],
     directory: string,
     offset: number,
@@ -43,6 +46,7 @@ export class RunningCluster {
     this.ports = ports;
     this.memory = memory;
     this.warnings = warnings;
+    this.clock = clock;
     this.#settings = settings;
     this.#directory = directory;
     this.#offset = offset;
@@ -90,16 +94,22 @@ export class RunningCluster {
       const given = { nodeName: name, dataDir: join(directory, name), secret, peers, listen };
       return { ...given, ...options };
     });
-    const nodes = await Promise.all(settings.map((given, i) => startNode(given, memory[i]!, warnings)));
+    const clock = new MovableClock();
+    const nodes = await Promise.all(settings.map((given, i) => startNode(given, clock, memory[i]!, warnings)));
     const opened = await Promise.all(nodes.map(portsOf));
-    return new RunningCluster(nodes, opened, memory, warnings, settings, directory, offset);
+    return new RunningCluster(nodes, opened, memory, warnings, clock, settings, directory, offset);
   }
 
   /** Disconnects all clients, and starts a node again with some other settings. It gets other ports. */
   async restart(node: number, options: Readonly<Record<string, unknown>>): Promise<void> {
     await Promise.all(this.#clients.splice(0).map(left));
     await this.nodes[node]!.end();
-    this.nodes[node] = await startNode({ ...this.#settings[node], ...options }, this.memory[node]!, this.warnings);
+    this.nodes[node] = await startNode(
+      { ...this.#settings[node], ...options },
+      this.clock,
+      this.memory[node]!,
+      this.warnings,
+    );
     this.ports[node] = await portsOf(this.nodes[node]);
   }
 
@@ -146,6 +156,7 @@ async function portsOf(node: RunningNode): Promise<Required<NodePorts>> {
 
 async function startNode(
   given: Readonly<Record<string, unknown>>,
+  clock: MovableClock,
   memoryGauge: SetMemory,
   warnings: string[],
 ): Promise<RunningNode> {
@@ -157,7 +168,7 @@ async function startNode(
   };
   const logger = { info: silent, warn, error: warn };
   const started = await RunningNode.start(parsed.config, {
-    clock: new SystemClock(),
+    clock,
     memoryGauge,
     logger: { ...logger, child: () => logger },
     fatal: sentence => {

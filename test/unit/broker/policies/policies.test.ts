@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from 'vitest';
-import { claimName } from '../../../../src/broker/internal/claim.ts';
+import { claimName } from '../../../../src/broker/internal/claim-names.ts';
 import type { JsonObject } from '../../../../src/broker/policies/json-value.ts';
 import { Parameters } from '../../../../src/broker/policies/parameters.ts';
 import { Policies, selectionOf } from '../../../../src/broker/policies/policies.ts';

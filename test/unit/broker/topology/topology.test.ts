@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { claimName } from '../../../../src/broker/internal/claim.ts';
+import { claimName } from '../../../../src/broker/internal/claim-names.ts';
 import { groupId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { AccessCommand } from '../../../../src/broker/access/access-commands.ts';
-import { claimName } from '../../../../src/broker/internal/claim.ts';
+import { claimName } from '../../../../src/broker/internal/claim-names.ts';
 import {
   changeAccess,
   changeParameter,
