@@ -43,6 +43,14 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'src/protocols/grpc': ['src/lib', 'src/message', 'src/broker', 'src/admin', 'src/gen', 'src/protocols/socket'],
   'src/protocols/socket': ['src/lib', 'src/message', 'src/broker'],
   'src/protocols/stomp': ['src/lib', 'src/message', 'src/broker', 'src/protocols/amqp', 'src/protocols/socket'],
+  'src/protocols/stream': [
+    'src/lib',
+    'src/message',
+    'src/broker',
+    'src/protocols/amqp',
+    'src/protocols/amqp10',
+    'src/protocols/socket',
+  ],
   'src/protocols/websocket': ['src/lib', 'src/protocols/socket'],
   'src/protocols/mqtt': ['src/lib', 'src/message', 'src/broker', 'src/protocols/socket'],
   'src/protocols/http': [
@@ -203,6 +211,7 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/protocols/socket': ['node:net', 'node:stream'],
   'src/protocols/stomp': ['node:net', 'node:stream', 'node:crypto'],
+  'src/protocols/stream': ['node:crypto', 'node:zlib'],
   'src/protocols/websocket': ['node:http', 'node:net', 'node:stream', 'node:buffer', 'ws'],
   'src/protocols/mqtt': ['node:net', 'node:stream', 'node:crypto'],
   'src/protocols/http': ['node:', 'fastify'],

@@ -73,7 +73,7 @@ export function beginIncarnation(
       count: (home, queue) => leaders.count(home, queue),
       isShortOfMemory,
       inShardTime: (message, home) => deps.shardClocks.converted(message, home),
-      aheadMs: home => deps.shardClocks.aheadMs(home),
+      aheadMs: (home, minMs) => deps.shardClocks.aheadMs(home, minMs),
       placeQueue: () => placement.place(),
       delayShards: delayShards(
         () => metadata.machine.shards,

@@ -7,11 +7,13 @@ import type { IdentitySource } from '../broker/access/identity-source.ts';
 import { StoredUsers } from '../broker/access/stored-users.ts';
 import type { AuditTrail } from '../broker/audit/audit-trail.ts';
 import type { ServerInfo } from '../broker/port/broker.ts';
+import type { Request } from '../broker/service/broker-events.ts';
 import { BrokerService } from '../broker/service/broker-service.ts';
 import type { Tracer } from '../broker/spans/tracer.ts';
 import type { NodeSession } from '../cluster/node-session/node-session.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Logger } from '../lib/logger.ts';
+import { VERSIONS } from '../lib/versions.ts';
 import { checkBroker } from '../services/broker-check.ts';
 import { logInLocally } from '../services/ends/local-end.ts';
 import type { Config } from './config/config.ts';
@@ -50,6 +52,8 @@ export interface ClientServiceDependencies {
 }
 
 const TASK_ID_BYTES = 5;
+/** The call that tells other nodes which user deletes a queue. */
+const EVENT_REQUEST = 'event-request';
 
 export function createClientService(config: Config, deps: ClientServiceDependencies): ClientService {
   const { audit, serverInfo, clock, logger, nodeSession, secret, tokens } = deps;
@@ -69,6 +73,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       connectionsMax: config.connectionsMax,
       loopbackUsers: config.loopbackUsers,
       consumerTimeoutMs: config.consumerTimeoutMs,
+      eventVhost: config.eventVhost,
       ahead: {
         messagesMax: LIMITS.consumerAheadMessagesMax,
         bytesMax: LIMITS.consumerAheadBytesMax,
@@ -86,6 +91,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       sources: [new SecretLogin(secret, clock), ...config.authOrder.map(name => sources[name]())],
       loginRefused: (connection, reason) => logger.warn({ connection }, `login refused: ${reason}`),
       displaceElsewhere: client => namedClients.displaceElsewhere(client),
+      tellRequest: request => void cluster.calls.all(EVENT_REQUEST, request, cluster.peers.nodes()),
       giveBackElsewhere: queue => questions.lists.giveBack(queue),
       wallMs: () => clock.wallMs(),
       tracer: deps.tracer,
@@ -93,6 +99,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       after: (delayMs, callback) => clock.after(delayMs, callback),
     },
   );
+  cluster.calls.answer(EVENT_REQUEST, (request: Request) => service.events?.requested(request), VERSIONS.v0_6_0);
   const administration = new AccessAdministration(nodeSession, passwords);
   const planned = new SwitchoverCoordinator(cluster, { state: () => questions.state(), clock, newClusterId });
   const management = new Management({

@@ -364,6 +364,7 @@ export class RunningNode {
         roomMade: () => this.#broker.service?.roomMade(),
         accessChanged: () => this.#broker.service?.recheckAccess(),
         queueMoved: queue => this.#broker.service?.queueMoved(queue),
+        topologyChanged: (changes, asked) => this.#broker.service?.topologyChanged(changes, asked),
         membersChanged: () => links.membersChanged(),
         switchoverAccepted: () => this.#deps.switchoverAccepted?.(),
         superseded: (reason, endsInMs) => this.#network.supersede(reason, endsInMs),
@@ -482,6 +483,8 @@ export class RunningNode {
     this.#broker.service?.roomMade();
     this.#broker.service?.offerRefused();
     this.#broker.service?.checkTimeouts();
+    // The first clients and the first definitions may bind to the exchange.
+    if (this.#broker.service?.events?.provideExchange() === false) return;
     if (
       this.#isReady ||
       this.#isStopping ||

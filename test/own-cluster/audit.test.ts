@@ -462,6 +462,8 @@ const OPERATIONS: Readonly<Record<keyof BrokerSession, readonly [Run, ...string[
   publish: undefined,
   checkPublish: undefined,
   queuesNamed: undefined,
+  stream: undefined,
+  streamBindings: undefined,
   bindings: undefined,
   consume: undefined,
   consumeReplies: undefined,

@@ -161,3 +161,17 @@ it('fails while the node does not serve', async () => {
   expect(await run('rabbitmq-diagnostics -q ping')).toMatchObject({ status: 69, out: '' });
   expect(await run('rabbitmq-diagnostics -q check_running')).toMatchObject({ status: 69 });
 });
+
+it('writes enabled_plugins without a node, as in the build of an image', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'warren-plugins-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const plugins = (words: string) => run(`rabbitmq-plugins -q ${words}`, { WARREN_RABBITMQ_DIRECTORY: directory });
+  const written = (): string => readFileSync(join(directory, 'enabled_plugins'), 'utf8');
+  expect((await plugins('is_enabled rabbitmq_stream')).status).toBe(69);
+  expect((await plugins('enable --offline rabbitmq_mqtt rabbitmq_stream rabbitmq_event_exchange')).status).toBe(0);
+  expect(written()).toBe('[rabbitmq_stream,rabbitmq_event_exchange].\n');
+  expect((await plugins('list -E -m')).out).toContain('rabbitmq_stream\n');
+  expect((await plugins('disable rabbitmq_stream')).status).toBe(0);
+  expect(written()).toBe('[rabbitmq_event_exchange].\n');
+  expect((await run('rabbitmq-plugins enable rabbitmq_stream')).err).toContain('add listen.streamPort: 5552');
+});

@@ -410,8 +410,9 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
   },
 };
 
-/** Programs of `npm run long -- clients` run those of docs/use/frameworks. */
-const samples = new Map([...samplesIn('js', 'ts')].filter(([place]) => !place.startsWith('docs/use/frameworks/')));
+/** Programs of `npm run long -- clients` run those of docs/use/frameworks, and `stream-protocol.test.ts` runs that of its protocol. */
+const RUN_ELSEWHERE = /^docs\/use\/(frameworks\/|streams\.md, The stream protocol$)/;
+const samples = new Map([...samplesIn('js', 'ts')].filter(([place]) => !RUN_ELSEWHERE.test(place)));
 samples.set(OUTBOX, readFileSync(join(root, OUTBOX), 'utf8'));
 
 it('each sample in JavaScript has a program around it', () => {

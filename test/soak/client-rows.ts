@@ -51,9 +51,9 @@ export const CLIENTS: readonly Row[] = [
     name: 'fuzz-wire',
     shows: '100,000 malformed conversations with a live node: no crash, no leak, no stuck connection',
     paths: `src/protocols/amqp src/protocols/socket src/message/field-table* src/message/properties.ts
-      src/message/header-scan.ts`,
-    short: [program('fuzz-wire --seed $SEED --inputs 1000')],
-    full: [program('fuzz-wire --seed $SEED')],
+      src/message/header-scan.ts src/protocols/stream`,
+    short: ['amqp', 'stream'].map(protocol => program(`fuzz-wire --seed $SEED --inputs 1000 --protocol ${protocol}`)),
+    full: ['amqp', 'stream'].map(protocol => program(`fuzz-wire --seed $SEED --protocol ${protocol}`)),
   },
   {
     name: 'bad-input',

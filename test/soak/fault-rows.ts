@@ -11,6 +11,13 @@ export const FAULTS: readonly Row[] = [
     full: [program('kill --seed $SEED --rounds 30')],
   },
   {
+    name: 'stream-kills',
+    shows: 'a named publisher and a group of readers with the stream protocol, while nodes are killed',
+    paths: 'src/protocols/stream src/queue/*/stream-names.ts src/message/named-publishers.ts src/broker/internal',
+    short: [program('stream-kills --seed $SEED --kills 4')],
+    full: [program('stream-kills --seed $SEED')],
+  },
+  {
     name: 'chaos',
     shows: 'crashes, stops, network partitions and lost packets, one after the other, under load',
     needs: 'root nftables libfaketime vde-wirefilter vdeplug',

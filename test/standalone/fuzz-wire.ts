@@ -4,26 +4,34 @@ import { parseArgs } from 'node:util';
 import fc from 'fast-check';
 import { joined } from '../harness/clients/amqp-client.ts';
 import { HELLO_BYTES } from '../harness/clients/raw-amqp-client.ts';
+import { streamConversationArb } from '../harness/clients/stream-arbitraries.ts';
 import { conversationArb } from '../harness/clients/wire-arbitraries.ts';
 import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { LatencyProbe } from '../harness/load/latency-probe.ts';
+import { streamPortOf } from '../harness/nodes/stream-ports.ts';
 import { type ClusterNode, DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { HeldMemory } from '../harness/process/held-memory.ts';
 import { residentMiB } from '../harness/process/process-resources.ts';
 import { eventually, nowMs } from '../harness/waiting.ts';
 
 /**
- * Conversations that are malformed in every way the structure of AMQP has, each on a connection of its own to a live
+ * Conversations that are malformed in every way the structure of AMQP or of the stream protocol has, each on a connection of its own to a live
  * node, while a well-behaved client publishes and consumes on the same node. The same seed sends the same bytes.
  *
- *   npm run long -- fuzz-wire [--inputs 100000] [--seed N]
+ *   npm run long -- fuzz-wire [--inputs 100000] [--seed N] [--protocol amqp|stream]
  */
 const { values } = parseArgs({
   args: process.argv.slice(2),
-  options: { inputs: { type: 'string', default: '100000' }, seed: { type: 'string', default: '1' } },
+  options: {
+    inputs: { type: 'string', default: '100000' },
+    seed: { type: 'string', default: '1' },
+    protocol: { type: 'string', default: 'amqp' },
+  },
 });
 const INPUTS = Number(values.inputs);
 const SEED = Number(values.seed);
+const IS_STREAM = values.protocol === 'stream';
+const CONVERSATIONS = IS_STREAM ? streamConversationArb : conversationArb.map(input => joined(HELLO_BYTES, input));
 const AT_ONCE = 32;
 /** Made at a time: making them must not keep the probe, which lives in this process, from its work. */
 const SAMPLES = 10;
@@ -41,7 +49,7 @@ const SEEDS_APART = 500_000_000;
 
 await runAcceptance(`${INPUTS} malformed conversations, seed ${SEED}`, async () => {
   const memory = new HeldMemory();
-  const cluster = await DevCluster.start({ environment: memory.environment });
+  const cluster = await DevCluster.start({ environment: { ...memory.environment, WARREN_LISTEN_STREAM_PORT: '5552' } });
   try {
     return await harass(cluster, memory);
   } finally {
@@ -86,16 +94,18 @@ async function harass(cluster: DevCluster, memory: HeldMemory): Promise<Criterio
 }
 
 /** Returns how many connections the node did not close. */
-async function sendAll({ amqp, pid }: ClusterNode, count: number, seed: number): Promise<number> {
+async function sendAll(node: ClusterNode, count: number, seed: number): Promise<number> {
+  const { pid } = node;
+  const port = IS_STREAM ? streamPortOf(node) : node.amqp;
   let stuck = 0;
   let sent = 0;
   const worker = async (number: number): Promise<void> => {
     for (let round = 0; sent < count; round++) {
-      const inputs = fc.sample(conversationArb, { seed: seed + number * 1_000_003 + round, numRuns: SAMPLES });
+      const inputs = fc.sample(CONVERSATIONS, { seed: seed + number * 1_000_003 + round, numRuns: SAMPLES });
       for (const input of inputs) {
         if (sent >= count) return;
         if (++sent % 10_000 === 0) progress(`${sent} sent, ${residentMiB(pid).toFixed(0)} MiB`);
-        if (!(await converse(amqp, input, sent))) stuck++;
+        if (!(await converse(port, input, sent))) stuck++;
       }
     }
   };
@@ -104,7 +114,7 @@ async function sendAll({ amqp, pid }: ClusterNode, count: number, seed: number):
 }
 
 /** Some clients say goodbye to the socket, some just vanish. Whether the node closed the connection. */
-function converse(port: number, input: Uint8Array, number: number): Promise<boolean> {
+function converse(port: number, bytes: Uint8Array, number: number): Promise<boolean> {
   return new Promise(resolve => {
     const socket = connectSocket(port, '127.0.0.1');
     const timer = setTimeout(() => end(false), TIMEOUT_MS);
@@ -116,7 +126,6 @@ function converse(port: number, input: Uint8Array, number: number): Promise<bool
     socket.on('error', () => {});
     socket.on('close', () => end(true));
     socket.resume();
-    const bytes = joined(HELLO_BYTES, input);
     if (number % 4 === 0) socket.write(bytes, () => end(true));
     else socket.end(bytes);
   });

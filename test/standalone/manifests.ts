@@ -50,6 +50,7 @@ const VALUES: Readonly<Record<string, object>> = {
   },
   production: {
     replicas: 5,
+    stream: { enabled: true },
     storage: { size: '100Gi', className: 'fast-ssd' },
     tls: { enabled: true, nodes: 'required', dnsNames: ['broker.example.com'] },
     scheduling: {

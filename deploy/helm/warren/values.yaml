@@ -45,6 +45,10 @@ definitions: {}
 # Changed definitions restart the nodes one after the other, and the changed entries are imported. Nothing is deleted.
 importChangedDefinitions: false
 
+# RabbitMQ's stream protocol on port 5552, and with `tls` on 5551. For clients outside the cluster, set config.streamAdvertisedHost.
+stream:
+  enabled: false
+
 # TLS ports in addition to the plain ones, and TLS between nodes.
 tls:
   enabled: false

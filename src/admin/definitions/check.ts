@@ -4,6 +4,7 @@ import { NO_USER_LIMITS, NO_VHOST_LIMITS } from '../../broker/access/access-reco
 import { checkQueueLimit } from '../../broker/access/queue-limit.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed } from '../../broker/port/broker-error.ts';
+import { EVENT_EXCHANGE } from '../../broker/port/names.ts';
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { Topology } from '../../broker/topology/topology.ts';
 import { VERSIONS } from '../../lib/versions.ts';
@@ -43,7 +44,7 @@ export function unchanging({
   const copyExchange = (vhost: string, name: string): void => {
     const record = copy.exchange(vhost, name) === undefined ? topology.exchange(vhost, name)?.record : undefined;
     // The record may have arguments of an earlier release that are refused today.
-    if (record !== undefined) copy.declareExchange(record, VERSIONS.liveSettings);
+    if (record !== undefined) copy.declareExchange(record, name === EVENT_EXCHANGE ? version : VERSIONS.liveSettings);
   };
   const copyQueue = (vhost: string, name: string): void => {
     const record = copy.queue(vhost, name) === undefined ? topology.queue(vhost, name) : undefined;

@@ -33,11 +33,16 @@ export const FREE = 'free';
 const asyncFailure = (error: BrokerError | undefined): Promise<Result<never>> | undefined =>
   error && Promise.resolve(failed(error));
 
+const checkPublish = (
+  access: SessionAccess,
+  { exchange, routingKey, moreRoutingKeys, isToStream }: Publish,
+): BrokerError | undefined =>
+  isToStream ? access.queue('write', routingKey) : access.publish(exchange, routingKey, moreRoutingKeys);
+
 /** The permission that each operation of a session needs. An operation that is not in this table does not compile. */
 export const SESSION_PERMISSIONS = {
-  publish: (access, { exchange, routingKey, moreRoutingKeys }) => access.publish(exchange, routingKey, moreRoutingKeys),
-  checkPublish: (access, { exchange, routingKey, moreRoutingKeys }) =>
-    access.publish(exchange, routingKey, moreRoutingKeys),
+  publish: checkPublish,
+  checkPublish,
 
   declareExchange: (access, request) => asyncFailure(access.declareExchange(request)),
   deleteExchange: (access, { name }) => asyncFailure(access.deleteExchange(name)),
@@ -52,6 +57,12 @@ export const SESSION_PERMISSIONS = {
   queuesNamed: FREE,
   bindings: (access, queue) => {
     const error = access.queue('read', queue);
+    return error && failed(error);
+  },
+  /** As in RabbitMQ, every user may ask for the partitions of a super stream, and whether a stream exists. */
+  streamBindings: FREE,
+  stream: (access, name, operation) => {
+    const error = operation && access.queue(operation, name);
     return error && failed(error);
   },
 

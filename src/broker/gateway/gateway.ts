@@ -37,6 +37,8 @@ export interface HomeDelivery {
   readonly deliveryCount: number;
   /** The offset in a stream; `NO_OFFSET` in other queues. */
   readonly offset: number;
+  /** See `Delivery`. */
+  readonly arrivedMs?: number | undefined;
   readonly content: Uint8Array;
   readonly more: readonly Uint8Array[];
 }
@@ -121,8 +123,8 @@ export interface ClusterGateway extends AccessGateway {
    * every home then understands it.
    */
   readonly version: number;
-  /** Returns how far the time of a home is ahead of the time of day (R28). */
-  aheadMs(home: QueueHome): number;
+  /** Returns how far the time of a home is ahead of the time of day (R28); 0 below `minMs`, which is a second by default. */
+  aheadMs(home: QueueHome, minMs?: number): number;
   /** The current start of this node. */
   readonly self: NodeStart;
   /** Whether this incarnation has ended, so that the cluster accepts nothing more from it. */

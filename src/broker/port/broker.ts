@@ -2,8 +2,9 @@ import type { FieldTable } from '../../message/field-table.ts';
 import type { ProducerSequence, ResultOf, StoredAgain } from '../../message/message-block.ts';
 import type { BrokerError } from './broker-error.ts';
 import type { ConnectionLink } from './connection-link.ts';
-import type { Credentials, Identity, NoCredentials, Origin } from './identity.ts';
+import type { Credentials, Identity, NoCredentials, Operation, Origin } from './identity.ts';
 import type { Routable } from './routable.ts';
+import type { OpenStream, StreamClients, StreamOffset } from './stream.ts';
 
 export { NO_OFFSET } from '../../queue/commands/effects.ts';
 export { NOTES_BYTES_MAX } from '../../queue/commands/limits.ts';
@@ -75,6 +76,8 @@ export interface ConnectRequest {
   readonly link?: ConnectionLink;
   /** Set by adapters that write refused operations to the audit trail themselves. */
   readonly notesRefusals?: boolean;
+  /** Set by the stream protocol. */
+  readonly streamClients?: () => StreamClients | undefined;
 }
 
 /** RabbitMQ's name for the connections of its own shovels. */
@@ -119,6 +122,8 @@ export interface ConnectionListener {
   dismissed(text: string, why: Dismissal): void | Promise<void>;
   /** The user's permissions may have changed. Called at most once a second. */
   permissionsChanged?(): void;
+  /** A stream was deleted. */
+  streamRemoved?(): void;
 }
 
 /**
@@ -208,6 +213,8 @@ export interface Publish extends Routable {
   readonly exchange: string;
   /** The only queue that gets the message, whatever the exchange routes to. Set if the message was routed before. */
   readonly into?: string | undefined;
+  /** The routing key is the name of a stream. The publisher needs the permission for that stream, not for the default exchange. */
+  readonly isToStream?: boolean | undefined;
   /** The message comes from the history of its target queue, which does not record it again. */
   readonly isReplayed?: boolean | undefined;
   /** The message comes from another broker. It is accepted whatever its headers contain that have a meaning only in this one. */
@@ -266,6 +273,8 @@ export interface Delivery {
   readonly releases: number;
   /** The offset in a stream, or for a webhook the position in `part`; otherwise `NO_OFFSET`. */
   readonly offset: number;
+  /** The time at which the message arrived in its stream. Undefined in other queues, and while the cluster is upgraded. */
+  readonly arrivedMs?: number | undefined;
   /** The partition of the queue that has the message. Undefined for `get`. */
   readonly part?: { readonly id: number; readonly moves?: number | undefined };
   /** Whether clients find the count in a header, as with RabbitMQ's quorum queues. */
@@ -350,6 +359,10 @@ export interface BrokerSession {
   queuesNamed(prefix: string): readonly string[];
   /** The bindings of a queue, as this node knows them now, without that of the default exchange. */
   bindings(queue: string): Result<readonly BindingRequest[]>;
+  /** The bindings of an exchange to streams, as this node knows them now. */
+  streamBindings(exchange: string): Result<readonly BindingRequest[]>;
+  /** Finds a stream. `operation` is the permission that the user needs for it. */
+  stream(name: string, operation?: Operation): Result<OpenStream>;
   bindExchange(request: ExchangeBindingRequest): Promise<Result<void>>;
   unbindExchange(request: ExchangeBindingRequest): Promise<Result<void>>;
 
@@ -450,6 +463,8 @@ export interface ConsumeRequest {
   readonly window: number | undefined;
   /** The consumer receives only what `setCredit` permits, whatever its window is. */
   readonly isCredited?: boolean;
+  /** Where a reader of a stream begins, in place of the argument, whose times have only seconds. */
+  readonly start?: StreamOffset | undefined;
 }
 
 export interface Consuming {

@@ -13,6 +13,8 @@ export const DEFAULT_EXCHANGE_ALIAS = 'amq.default';
 export const TRACE_EXCHANGE = 'amq.rabbitmq.trace';
 /** RabbitMQ can publish its log there. In Warren, it gets no messages, and is created when a client first declares or binds it. */
 export const LOG_EXCHANGE = 'amq.rabbitmq.log';
+/** Receives events about clients and declarations if the configuration enables it. Clients can only bind to it. */
+export const EVENT_EXCHANGE = 'amq.rabbitmq.event';
 /** The pseudo queue for the channel's own replies (RabbitMQ, "Direct Reply-to"). With a dot and a token, it is the queue of one channel. */
 export const REPLY_QUEUE = 'amq.rabbitmq.reply-to';
 export const REPLY_QUEUE_PREFIX = `${REPLY_QUEUE}.`;

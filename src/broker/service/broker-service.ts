@@ -4,6 +4,8 @@ import { getOrCreate } from '../../lib/maps.ts';
 import { identify } from '../access/identity-source.ts';
 import { checkChannelLimit, checkConnectionLimits, refusedVhost } from '../access/load.ts';
 import { SessionAccess } from '../access/session-access.ts';
+import type { StateChange } from '../access/state-change.ts';
+import { isStream } from '../arguments/queue-type.ts';
 import type { Actor, AuditTrail } from '../audit/audit-trail.ts';
 import type { ClusterGateway } from '../gateway/gateway.ts';
 import type {
@@ -22,7 +24,7 @@ import type { BrokerError } from '../port/broker-error.ts';
 import { CERTIFIED, type Credentials, type Identity, NO_IDENTITY, type NoCredentials } from '../port/identity.ts';
 import { generatedQueueName } from '../port/names.ts';
 import { NO_EVENTS } from '../port/no-events.ts';
-import type { ConnectionOwner } from '../records/topology-records.ts';
+import type { ConnectionOwner, TopologyChange } from '../records/topology-records.ts';
 import { IsolatedDelivery } from '../session/consuming/isolated-delivery.ts';
 import { type NodeConsumers, nodeConsumers } from '../session/consuming/node-consumers.ts';
 import { isReplicatedJobQueue, type SuspendedWorkers } from '../session/consuming/suspended-workers.ts';
@@ -48,6 +50,7 @@ import { Traffic } from '../session/listing/traffic.ts';
 import { type UnconfirmedPublisher, UnconfirmedPublishers } from '../session/listing/unconfirmed-publishers.ts';
 import { Session } from '../session/session.ts';
 import type { Tracer } from '../spans/tracer.ts';
+import { BrokerEvents, type BrokerEventsDependencies } from './broker-events.ts';
 import { Connection } from './connection.ts';
 import { type LoginDependencies, Logins } from './logins.ts';
 import { MessageTrace } from './message-trace.ts';
@@ -61,6 +64,8 @@ export interface BrokerServiceOptions {
   readonly loopbackUsers: readonly string[];
   /** The default time for which clients may keep a message without acknowledging it; 0 is unlimited. */
   readonly consumerTimeoutMs: number;
+  /** The virtual host of `amq.rabbitmq.event`. Undefined: the node publishes no events. */
+  readonly eventVhost?: string | undefined;
 }
 
 export interface BrokerServiceDependencies extends LoginDependencies {
@@ -77,6 +82,7 @@ export interface BrokerServiceDependencies extends LoginDependencies {
   /** Asks other nodes to return the messages of a queue that wait there for room in its consumers (`ParkedDeliveries`). */
   readonly giveBackElsewhere: (queue: QueueId) => Promise<boolean>;
   readonly wallMs: () => number;
+  readonly tellRequest?: BrokerEventsDependencies['tellOthers'];
   /** Undefined: the node reports no spans. */
   readonly tracer?: Tracer | undefined;
 }
@@ -110,6 +116,7 @@ export class BrokerService implements InternalBroker {
   readonly #sockets = new Map<string, { readonly isolated: IsolatedDelivery; connections: number }>();
   readonly #consumers: NodeConsumers;
   readonly #trace: MessageTrace;
+  readonly events: BrokerEvents | undefined;
   readonly churn = new Churn();
   readonly logins: Logins;
   readonly #unconfirmed = new UnconfirmedPublishers();
@@ -130,6 +137,15 @@ export class BrokerService implements InternalBroker {
       nodeName: options.serverInfo.nodeName,
       openSession: vhost => this.openOperatorSession(vhost),
     });
+    const { eventVhost } = options;
+    this.events =
+      eventVhost === undefined
+        ? undefined
+        : new BrokerEvents(eventVhost, {
+            ...deps,
+            openSession: vhost => this.openOperatorSession(vhost),
+            tellOthers: request => deps.tellRequest?.(request),
+          });
   }
 
   get suspendedWorkers(): SuspendedWorkers {
@@ -221,6 +237,8 @@ export class BrokerService implements InternalBroker {
         isStopping: () => this.#isStopping,
         churn: this.churn,
         trace: this.#trace,
+        events: this.events,
+        nodeName: this.serverInfo.nodeName,
         tracer: this.#deps.tracer,
         waiting: waiting => this.#waiting.add(waiting),
         sessionEnded: (ended, session) => {
@@ -349,6 +367,13 @@ export class BrokerService implements InternalBroker {
   /** Called when the queue has moved to another shard, so that its consumers follow. */
   queueMoved(queue: QueueId): void {
     for (const connection of this.#connections) for (const session of connection.sessions()) session.queueMoved(queue);
+  }
+
+  /** Called when the topology has changed. `asked` has the changes of each request of this node. */
+  topologyChanged(changes: readonly TopologyChange[], asked: readonly (readonly StateChange[])[]): void {
+    for (const ofRequest of asked) this.events?.changed(ofRequest);
+    if (!changes.some(change => change.kind === 'queue-removed' && isStream(change.queue.arguments))) return;
+    for (const connection of this.#clientConnections()) connection.streamRemoved();
   }
 
   /** A page of this node's connections, channels or consumers. */
@@ -490,6 +515,7 @@ export class BrokerService implements InternalBroker {
         listener: NO_EVENTS,
         generateQueueName: () => generatedQueueName(randomBytes()),
         churn: this.churn,
+        events: by?.user === undefined ? undefined : this.events?.of(vhost, by.user, ''),
         backlog: () => {},
         observers: [],
         justDelivered: new Set(),

@@ -24,6 +24,7 @@ import { nameOfWorker } from '../session/consuming/suspended-workers.ts';
 import type { Churn } from '../session/listing/churn.ts';
 import {
   type ConnectionRow,
+  connectionName,
   type LinkRow,
   type ListedConnection,
   workerName,
@@ -31,6 +32,8 @@ import {
 import { Session } from '../session/session.ts';
 import { clientAttributes } from '../spans/client-attributes.ts';
 import type { Tracer } from '../spans/tracer.ts';
+import type { BrokerEvents } from './broker-events.ts';
+import { connectionHeaders, newConnectionHeaders, pidOf } from './event-headers.ts';
 import { type MessageTrace, SessionTrace } from './message-trace.ts';
 import { SessionSpans } from './session-spans.ts';
 import { TracedSession } from './traced-session.ts';
@@ -63,6 +66,9 @@ export interface ConnectionDependencies {
   readonly waiting: (connection: Connection) => void;
   readonly churn: Churn;
   readonly trace: MessageTrace;
+  /** Undefined: the node publishes no events. */
+  readonly events: BrokerEvents | undefined;
+  readonly nodeName: string;
   /** Undefined: the node reports no spans. */
   readonly tracer: Tracer | undefined;
   /** Not called for internal connections. */
@@ -72,6 +78,9 @@ export interface ConnectionDependencies {
 
 /** Tools clear the permissions of a user before they set new ones. Clients without any are closed after this time. */
 const CLEARED_MS = 30_000;
+
+/** As in RabbitMQ, the sessions of other protocols have no events. */
+const WITH_CHANNELS = 'AMQP 0-9-1';
 
 /** As in RabbitMQ, administrators do not have this tag automatically. */
 const IMPERSONATOR = 'impersonator';
@@ -129,6 +138,13 @@ export class Connection implements BrokerConnection, ListedConnection {
     deps.churn.connectionsOpened++;
     load.add('vhost-connections', options.request.vhost, 1);
     load.add('user-connections', this.user, 1);
+    const headers = () => ({ ...connectionHeaders(this.row(), deps.nodeName), ...newConnectionHeaders(this.row()) });
+    this.#linkEvents?.send('connection.created', headers, this.user);
+  }
+
+  /** A request to the HTTP API has no link, and is no connection for the event exchange. */
+  get #linkEvents(): BrokerEvents | undefined {
+    return this.request.link && this.#deps.events;
   }
 
   get owner(): ConnectionOwner {
@@ -186,6 +202,9 @@ export class Connection implements BrokerConnection, ListedConnection {
     const { gateway, generateQueueName } = this.#deps;
     const { request, isInternal, by, owner, bodyBytesMax, node, wallMs } = this.#options;
     const spans = isInternal ? undefined : this.#newSpans();
+    const serial = ++this.#lastSession;
+    const pid = pidOf(owner, serial);
+    const channelEvents = request.protocol === WITH_CHANNELS ? this.#linkEvents : undefined;
     const tap = new SessionTrace(this.#deps.trace, this, channel, () => session.lastRoute);
     const session = new Session(
       {
@@ -198,13 +217,14 @@ export class Connection implements BrokerConnection, ListedConnection {
         node,
         wallMs,
         channel,
-        serial: ++this.#lastSession,
+        serial,
       },
       {
         gateway,
         listener,
         generateQueueName,
         churn: this.#deps.churn,
+        events: isInternal ? undefined : this.#deps.events?.of(request.vhost, this.user, pid),
         backlog: home => this.#backlog(home),
         observers: spans === undefined ? [tap] : [tap, spans],
         justDelivered: this.#justDelivered,
@@ -219,6 +239,7 @@ export class Connection implements BrokerConnection, ListedConnection {
           if (this.isCounted) this.#deps.sessionEnded(this, closed);
           if (isInternal) return;
           this.#deps.churn.channelsClosed++;
+          channelEvents?.send('channel.closed', () => ({ pid }), this.user);
           gateway.load.add('user-channels', this.user, -1);
         },
       },
@@ -226,6 +247,12 @@ export class Connection implements BrokerConnection, ListedConnection {
     this.#sessions.add(session);
     if (isInternal) return session;
     this.#deps.churn.channelsOpened++;
+    const about = { number: channel, pid, connection: pidOf(owner), user: this.user, vhost: request.vhost };
+    channelEvents?.send(
+      'channel.created',
+      () => ({ name: `${connectionName(this.row())} (${channel})`, ...about }),
+      this.user,
+    );
     gateway.load.add('user-channels', this.user, 1);
     if (spans === undefined) return new GuardedSession(session, this.#access, tap);
     const queue = (name: string) => gateway.topology.queue(request.vhost, name);
@@ -271,6 +298,10 @@ export class Connection implements BrokerConnection, ListedConnection {
     if (hold === undefined) this.#isPublishing = false;
     if (hold === undefined && before !== undefined) this.#deps.listener.resumed();
     else if (hold !== undefined && hold.kind !== before?.kind) this.#deps.listener.held(hold);
+  }
+
+  streamRemoved(): void {
+    this.#deps.listener.streamRemoved?.();
   }
 
   /** Resets the connection, because the node may no longer serve it (R24). */
@@ -383,7 +414,9 @@ export class Connection implements BrokerConnection, ListedConnection {
       this.#deps.gateway.load.add('vhost-connections', this.request.vhost, -1);
       this.#deps.gateway.load.add('user-connections', this.user, -1);
     }
-    await Promise.all([...this.#sessions].map(session => session.close(end)));
+    const closing = [...this.#sessions].map(session => session.close(end));
+    this.#linkEvents?.send('connection.closed', () => connectionHeaders(this.row(), this.#deps.nodeName));
+    await Promise.all(closing);
     // Other nodes never end these queues. They must be deleted even if this node does not know them yet.
     if (this.#mayOwnQueues) await this.#deps.gateway.connectionClosed(this.owner);
     this.#deps.closed(this);

@@ -11,6 +11,7 @@ const NAMES = {
   amqp10: 'AMQP',
   mqtt: 'MQTT',
   stomp: 'STOMP',
+  stream: 'stream',
   http: 'HTTP',
   grpc: 'gRPC',
 } as const;

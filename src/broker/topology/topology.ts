@@ -12,6 +12,7 @@ import {
   checkNotReserved,
   DEFAULT_EXCHANGE,
   described,
+  EVENT_EXCHANGE,
   LOG_EXCHANGE,
   RESERVED_PREFIX,
   TRACE_EXCHANGE,
@@ -118,7 +119,10 @@ export class Topology extends TopologyView {
     const name = withoutLineBreaks(request.name);
     const declared: Declared = { kind: 'exchange', vhost, name };
     const type = exchangeType(request.type)!;
-    const error = checkNotReserved('exchange', name) ?? checkNewExchange(declared, type, request.arguments, version);
+    // Nodes declare the exchange for events. Sessions refuse that of a client.
+    const reserved =
+      name === EVENT_EXCHANGE && version >= VERSIONS.v0_6_0 ? undefined : checkNotReserved('exchange', name);
+    const error = reserved ?? checkNewExchange(declared, type, request.arguments, version);
     if (error) return failed(error);
     const { durable, autoDelete, internal } = request;
     const flags = { durable, autoDelete, internal, arguments: request.arguments };

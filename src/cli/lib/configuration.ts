@@ -14,6 +14,7 @@ import {
 } from '../../node/config/conf-mounted.ts';
 import { type Config, type ConfigResult, OPTIONS, parseConfig } from '../../node/config/config.ts';
 import { withDataVolume } from '../../node/config/data-volume.ts';
+import { pluginWarnings, withPlugins } from '../../node/config/enabled-plugins.ts';
 import { type Environment, environmentName, withoutLineBreak } from '../../node/config/environment.ts';
 import { givenKeys, isRecord } from '../../node/config/given-keys.ts';
 import { withoutOverridden } from '../../node/config/given-values.ts';
@@ -70,6 +71,7 @@ export function configWarnings(
   if (volumeProblem !== undefined) warnings.push(`this node ${volumeProblem.text}; ${volumeProblem.next}`);
   if (/^\s|\s$/.test(config.defaultPassword))
     warnings.push('the password of "defaultUser" begins or ends with a space');
+  warnings.push(...pluginWarnings(config));
   const { keepMs } = config.audit;
   if (keepMs > 0 && keepMs < DAY_MS) {
     warnings.push(`"audit.keep" is ${keepMs / MINUTE_MS} minutes; months are written with a capital M, such as 6M`);
@@ -83,7 +85,7 @@ export function configWarnings(
 /** Returns the configuration of a node from its file, the environment, and the files that these name. */
 export function readConfig(path: string | undefined, environment: Environment, only?: readonly string[]): ConfigResult {
   const { result } = readFiles(path, environment, only);
-  const placed = result.ok ? withZone(result.config) : result;
+  const placed = result.ok ? withZone(withPlugins(result.config)) : result;
   return placed.ok ? withPassword(placed.config) : placed;
 }
 

@@ -80,6 +80,11 @@ export class OwnNode {
     return this.#named === undefined ? this.#config.dataDir : undefined;
   }
 
+  /** The configuration on this machine, also for a node at another address. */
+  get config(): Config {
+    return this.#config;
+  }
+
   /** The ports for clients on which the node listens when it runs. */
   get ports(): readonly number[] {
     const { amqpPort, managementPort, mqttPort } = this.#config.listen;

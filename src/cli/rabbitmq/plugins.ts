@@ -1,5 +1,7 @@
+import { writeFileSync } from 'node:fs';
 import { BUILT_IN_PLUGINS } from '../../broker/port/rabbitmq-plugins.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
+import { activePlugins, OPTIONAL_PLUGINS, pluginsFile, pluginsIn } from '../../node/config/enabled-plugins.ts';
 import { unlessQuiet } from './output.ts';
 import type { OwnNode } from './own-node.ts';
 import { EXIT, Fault, type Tool, type Tools } from './tool.ts';
@@ -10,6 +12,7 @@ import type { Words } from './words.ts';
  * shows, so that tools see the effect of `disable`.
  */
 const ENABLED = '/global-parameters/enabled_plugins';
+const KNOWN = [...BUILT_IN_PLUGINS, ...OPTIONAL_PLUGINS.keys()];
 
 /** Returns all plugins if none was disabled, or if no node answers, as in the build of an image. */
 async function enabledByName(node: OwnNode): Promise<readonly string[]> {
@@ -26,6 +29,27 @@ async function enableOnly(node: OwnNode, names: readonly string[], before: reado
   await node.ask('PUT', ENABLED, { body: { value: names } });
 }
 
+/** The built-in plugins, and the optional ones that are on. */
+const present = ({ config }: OwnNode): readonly string[] => [...BUILT_IN_PLUGINS, ...activePlugins(config)].sort();
+
+/** Writes the optional plugins to `enabled_plugins`, and returns whether they have changed. `active` are those that are on now. */
+function writeOptional({ config }: OwnNode, wanted: readonly string[], active: readonly string[]): boolean {
+  const path = pluginsFile(config);
+  const before = (path === undefined ? undefined : pluginsIn(path)) ?? [];
+  const added = wanted.filter(name => !active.includes(name) && !before.includes(name));
+  const kept = before.filter(name => !active.includes(name) || wanted.includes(name));
+  if (added.length === 0 && kept.length === before.length) return false;
+  const settings = new Set(added.map(name => OPTIONAL_PLUGINS.get(name)!).map(one => `${one.path}: ${one.value}`));
+  const remedy = added.length === 0 ? '' : `; add ${[...settings].join(' and ')} to the settings of the node`;
+  if (path === undefined) throw new Fault(EXIT.software, `this node reads no enabled_plugins${remedy}`);
+  try {
+    writeFileSync(path, `[${[...kept, ...added].join(',')}].\n`);
+  } catch (error) {
+    throw new Fault(EXIT.software, `${(error as Error).message}${remedy}`);
+  }
+  return true;
+}
+
 function change(
   verb: string,
   changed: (before: readonly string[], named: readonly string[]) => readonly string[],
@@ -36,7 +60,15 @@ function change(
     run: async (node, words) => {
       const named = words.options.has('all') ? BUILT_IN_PLUGINS : words.rest;
       const before = await enabledByName(node);
-      await enableOnly(node, changed(before, named), before);
+      const active = activePlugins(node.config);
+      const after = changed([...before, ...active], named);
+      const isOptional = (name: string): boolean => OPTIONAL_PLUGINS.has(name);
+      const isWritten = writeOptional(node, after.filter(isOptional), active);
+      await enableOnly(
+        node,
+        after.filter(name => !isOptional(name)),
+        before,
+      );
       return unlessQuiet(
         words,
         [
@@ -45,7 +77,7 @@ function change(
           'The following plugins have been configured:',
           ...BUILT_IN_PLUGINS.map(name => `  ${name}`),
           `Applying plugin configuration to ${node.name}...`,
-          'Plugin configuration unchanged.',
+          isWritten ? 'The change takes effect at the next start of the node.' : 'Plugin configuration unchanged.',
         ].join('\n'),
       );
     },
@@ -53,17 +85,16 @@ function change(
 }
 
 function checkKnown(names: readonly string[]): readonly string[] {
-  const unknown = names.filter(name => !BUILT_IN_PLUGINS.includes(name));
+  const unknown = names.filter(name => !KNOWN.includes(name));
   if (unknown.length === 0) return names;
-  throw new Fault(EXIT.software, `plugins not found: ${unknown.join(', ')}. There are ${BUILT_IN_PLUGINS.join(', ')}`);
+  throw new Fault(EXIT.software, `plugins not found: ${unknown.join(', ')}. There are ${KNOWN.join(', ')}`);
 }
 
-function listText(words: Words, nodeName: string, enabled: readonly string[]): string {
+function listText(words: Words, node: OwnNode, byName: readonly string[]): string {
+  const enabled = [...byName, ...activePlugins(node.config)];
   const { options, formatter } = words;
   const pattern = patternOf(words.rest[0] ?? '');
-  const shown = BUILT_IN_PLUGINS.filter(
-    name => pattern.test(name) && (!options.has('enabled') || enabled.includes(name)),
-  );
+  const shown = present(node).filter(name => pattern.test(name) && (!options.has('enabled') || enabled.includes(name)));
   if (formatter === 'json') {
     const plugins = shown.map(name => ({
       name,
@@ -78,7 +109,7 @@ function listText(words: Words, nodeName: string, enabled: readonly string[]): s
   const width = Math.max(...shown.map(({ length }) => length));
   const legend = [
     ' Configured: E = explicitly enabled; e = implicitly enabled',
-    ` | Status: * = running on ${nodeName}`,
+    ` | Status: * = running on ${node.name}`,
     ' |/',
   ];
   const lines = shown.map(name => `[${enabled.includes(name) ? 'E' : 'e'}*] ${name.padEnd(width)} ${RABBITMQ_VERSION}`);
@@ -98,11 +129,11 @@ export const PLUGIN_TOOLS: Tools = {
     usage: '[<pattern>]',
     options: ['enabled', 'implicitly-enabled', 'minimal', 'verbose', 'online', 'offline'],
     heading: ({ rest: [pattern = '.*'] }) => `Listing plugins with pattern "${pattern}" ...`,
-    run: async (node, words) => listText(words, node.name, await enabledByName(node)),
+    run: async (node, words) => listText(words, node, await enabledByName(node)),
   },
   enable: change('Enabling', (before, named) => {
     const wanted = checkKnown(named);
-    return BUILT_IN_PLUGINS.filter(name => before.includes(name) || wanted.includes(name));
+    return KNOWN.filter(name => before.includes(name) || wanted.includes(name));
   }),
   disable: change('Disabling', (before, named) => before.filter(name => !named.includes(name))),
   set: change('Enabling', (_before, named) => checkKnown(named)),
@@ -112,7 +143,7 @@ export const PLUGIN_TOOLS: Tools = {
     heading: ({ rest }, node) => `Asking node ${node.name} if plugin ${rest.join(', ')} is enabled...`,
     run: async (node, words) => {
       const { rest } = words;
-      const missing = rest.filter(name => !BUILT_IN_PLUGINS.includes(name));
+      const missing = rest.filter(name => !present(node).includes(name));
       if (missing.length === 0) return unlessQuiet(words, `Plugin ${rest.join(', ')} is enabled on node ${node.name}`);
       throw new Fault(EXIT.unavailable, `Plugin ${missing.join(', ')} is not enabled on node ${node.name}`);
     },

@@ -1,6 +1,7 @@
 import { networkInterfaces } from 'node:os';
-import { CLIENT_PORTS, PORT_NAMES, type PortName, portOption } from '../../node/config/client-ports.ts';
+import { CLIENT_PORTS, isOffByDefault, PORT_NAMES, type PortName, portOption } from '../../node/config/client-ports.ts';
 import { environmentName } from '../../node/config/environment.ts';
+import { OFF } from '../../node/config/option-kinds.ts';
 import { usableBytes } from '../../node/health/process-memory.ts';
 
 /** The maximum number of nodes of `warren dev`. */
@@ -37,9 +38,13 @@ export interface DevOptions {
 
 export const nodeName = (i: number): string => `warren-${i}`;
 
+/** A port that is off by default opens if the environment sets it. Each node has its own number, as for all ports. */
+const isWanted = (name: PortName): boolean =>
+  !isOffByDefault(name) || (process.env[environmentName(portOption(name))] ?? OFF) !== OFF;
+
 /** The ports that every node of this cluster opens. */
 const portNames = ({ hasTls }: DevOptions): typeof PORT_NAMES =>
-  PORT_NAMES.filter(name => hasTls || !name.endsWith('Tls'));
+  PORT_NAMES.filter(name => isWanted(name) && (hasTls || !name.endsWith('Tls')));
 
 export function portOf(name: PortName, i: number, offset: number): number {
   const { port } = CLIENT_PORTS[name];

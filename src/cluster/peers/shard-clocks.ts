@@ -63,10 +63,10 @@ export class ShardClocks {
     };
   }
 
-  /** Returns how far a home is ahead; 0 if it is not. */
-  aheadMs(home: QueueHome): number {
+  /** Returns how far a home is ahead; 0 if that is less than `minMs`. */
+  aheadMs(home: QueueHome, minMs = AHEAD_MIN_MS): number {
     const aheadMs = this.#clockLeadMs(home);
-    return aheadMs < AHEAD_MIN_MS ? 0 : aheadMs;
+    return aheadMs < minMs ? 0 : aheadMs;
   }
 
   #clockLeadMs(home: QueueHome): number {

@@ -17,6 +17,7 @@ type Item =
       readonly number: number;
       readonly deliveryCount: number;
       readonly offset: number;
+      readonly arrivedMs?: number | undefined;
       readonly mayLeap: boolean;
       readonly body: BodyReference;
       /** The pieces of the body that were read already: a large body need not fit into the reader's cache as a whole. */
@@ -79,6 +80,7 @@ export class DeliveryPipeline {
         delivery.number = list.numbers[i]!;
         delivery.deliveryCount = list.deliveryCounts[i]!;
         delivery.offset = list.offsetAt(i);
+        delivery.arrivedMs = list.arrivals[i];
         delivery.mayLeap = mayLeap;
         delivery.content = content;
         delivery.more = NO_MORE;
@@ -92,6 +94,7 @@ export class DeliveryPipeline {
       number: list.numbers[i]!,
       deliveryCount: list.deliveryCounts[i]!,
       offset: list.offsetAt(i),
+      arrivedMs: list.arrivals[i],
       mayLeap,
       body: list.bodyAt(i),
       blocks: [],
@@ -178,11 +181,11 @@ export class DeliveryPipeline {
       // Copied, because a view is valid only until the next call, and further pieces may have to be read.
       blocks.push(pieces.length === 1 ? block : passingMemory.copy(block));
     }
-    const { consumer, number, deliveryCount, offset, mayLeap } = item;
+    const { consumer, number, deliveryCount, offset, arrivedMs, mayLeap } = item;
     const [first, ...more] = blocks.slice(0, pieces.length - noted.length);
     assert(first !== undefined, 'each body has a piece');
     const content = notes === undefined ? first : withNotes(first, noteBlocks(notes, blocks.slice(-noted.length)));
-    this.#link.deliver({ consumer, number, deliveryCount, offset, mayLeap, content, more });
+    this.#link.deliver({ consumer, number, deliveryCount, offset, arrivedMs, mayLeap, content, more });
     if (pieces.length > 1) for (const block of blocks) Arena.release(block);
     return true;
   }

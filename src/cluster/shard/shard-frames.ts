@@ -90,7 +90,7 @@ export const decodeConsumerCancelled = (payload: Uint8Array, link: ShardLink): v
   link.consumerCancelled(consumerId(new ByteReader(payload).u32()));
 
 /** The maximum size of one delivery in a frame, without its content. */
-export const DELIVERY_HEAD_BYTES = 25;
+export const DELIVERY_HEAD_BYTES = 33;
 const MAY_LEAP = 1;
 /** Flag: the content continues in `deliveryPiece` frames, the last of which is marked. */
 const IN_PARTS = 2;
@@ -100,10 +100,12 @@ const IN_STREAM = 4;
 const WAS_RELEASED = 8;
 /** Flag: the message is delivered alone. */
 const IS_ISOLATED = 16;
+/** Flag: the time at which the message arrived in its stream follows. */
+const HAS_ARRIVAL = 32;
 
 /** Writes a delivery without `more`, which follows in separate frames. */
 export function writeDelivery(out: ByteWriter, delivery: Readonly<ShardDelivery>): void {
-  const { consumer, number, deliveryCount, offset, mayLeap, content, more } = delivery;
+  const { consumer, number, deliveryCount, offset, arrivedMs, mayLeap, content, more } = delivery;
   const isInStream = offset !== NO_OFFSET;
   const releases = releasesIn(deliveryCount);
   out.u32(consumer);
@@ -114,10 +116,12 @@ export function writeDelivery(out: ByteWriter, delivery: Readonly<ShardDelivery>
       (more.length > 0 ? IN_PARTS : 0) |
       (isInStream ? IN_STREAM : 0) |
       (releases > 0 ? WAS_RELEASED : 0) |
-      (deliveryCount >= ISOLATED ? IS_ISOLATED : 0),
+      (deliveryCount >= ISOLATED ? IS_ISOLATED : 0) |
+      (arrivedMs === undefined ? 0 : HAS_ARRIVAL),
   );
   if (isInStream) out.u48(offset);
   if (releases > 0) out.u16(releases);
+  if (arrivedMs !== undefined) out.f64(arrivedMs);
   out.block(content);
 }
 
@@ -144,6 +148,7 @@ export class DeliveryAssembler {
       delivery.offset = (flags & IN_STREAM) !== 0 ? reader.u48() : NO_OFFSET;
       if ((flags & WAS_RELEASED) !== 0) delivery.deliveryCount = countOf(delivery.deliveryCount, reader.u16());
       if ((flags & IS_ISOLATED) !== 0) delivery.deliveryCount += ISOLATED;
+      delivery.arrivedMs = (flags & HAS_ARRIVAL) !== 0 ? reader.f64() : undefined;
       delivery.content = reader.block();
       delivery.more = [];
       if ((flags & IN_PARTS) === 0) this.#link.deliver(delivery);

@@ -29,6 +29,7 @@ export class ShardDelivery implements HomeDelivery {
   number = 0;
   deliveryCount = 0;
   offset = NO_OFFSET;
+  arrivedMs?: number | undefined = undefined;
   /** Whether numbers may be missing before this one because they were withdrawn; true only in the answer to an attach. */
   mayLeap = false;
   content: Uint8Array = new Uint8Array(0);

@@ -16,6 +16,8 @@ export const CLIENT_PORTS = {
   stompTls: { port: 61_614, help: 'STOMP with TLS' },
   stompWeb: { port: 15_674, help: 'STOMP over WebSocket, path /ws' },
   stompWebTls: { port: 15_677, help: 'STOMP over WebSocket with TLS' },
+  stream: { port: 5552, help: "RabbitMQ's stream protocol" },
+  streamTls: { port: 5551, help: "RabbitMQ's stream protocol with TLS" },
   management: { port: 15_672, help: "RabbitMQ's HTTP API" },
   managementTls: { port: 15_671, help: "RabbitMQ's HTTP API with TLS" },
   metrics: { port: 15_692, help: 'health checks and metrics for Prometheus' },
@@ -60,14 +62,16 @@ export function socketsOf(
 
 export const portOption = <Name extends PortName>(name: Name): `listen.${Name}Port` => `listen.${name}Port`;
 
+export const isOffByDefault = (name: PortName): boolean => name === 'stream' || name === 'streamTls';
+
 export const PORT_OPTIONS: readonly Option[] = PORT_NAMES.map(name =>
-  port(portOption(name), CLIENT_PORTS[name].port, CLIENT_PORTS[name].help),
+  port(portOption(name), isOffByDefault(name) ? OFF : CLIENT_PORTS[name].port, CLIENT_PORTS[name].help),
 );
 
 const PROXIED_NAMES = names(
   'listen.proxiedPorts',
-  LISTENER_NAMES.join(','),
-  'ports, with and without TLS, to which listen.proxies applies',
+  LISTENER_NAMES.filter(name => name !== 'stream').join(','),
+  'ports, with and without TLS, to which listen.proxies applies; without this setting, also stream',
 );
 
 export const PROXIED_PORTS_OPTION: Option = {

@@ -9,6 +9,7 @@ const hasNewerAddresses = Object.values(networkInterfaces()).some(all => all?.so
 /** Where a listener without an address listens: at all addresses of the machine. */
 export const EVERYWHERE = hasNewerAddresses ? '::' : '0.0.0.0';
 const ADDRESS = /^(?:(.+):)?(\d{1,5})$/;
+const WANTED_ADDRESS = 'it must be a port, or an IP address with a port';
 
 /** Sections with lists of listeners, and the ports of Warren. */
 const LISTS: readonly (readonly [section: string, port: PortName])[] = [
@@ -18,6 +19,11 @@ const LISTS: readonly (readonly [section: string, port: PortName])[] = [
   ['mqtt.listeners.ssl', 'mqttTls'],
   ['stomp.listeners.tcp', 'stomp'],
   ['stomp.listeners.ssl', 'stompTls'],
+];
+
+const STREAM_LISTS: typeof LISTS = [
+  ['stream.listeners.tcp', 'stream'],
+  ['stream.listeners.ssl', 'streamTls'],
 ];
 
 /** Sections with one listener each, without TLS and with it. */
@@ -33,6 +39,7 @@ const PROXIED: readonly (readonly [key: string, listener: ListenerName])[] = [
   ['proxy_protocol', 'amqp'],
   ['mqtt.proxy_protocol', 'mqtt'],
   ['stomp.proxy_protocol', 'stomp'],
+  ['stream.proxy_protocol', 'stream'],
   ['web_mqtt.proxy_protocol', 'mqttWeb'],
   ['web_stomp.proxy_protocol', 'stompWeb'],
 ];
@@ -69,6 +76,32 @@ export function convertListeners(conf: ConfSettings): ConfLine | undefined {
   return encrypted === undefined ? undefined : conf.sources.get(portOption(encrypted as PortName));
 }
 
+/**
+ * Converts the listeners of the stream protocol, after those of AMQP and the certificate. Its other keys open the usual port, unless that of
+ * AMQP may be off. Earlier releases start with any of these lines, so a wrong one is only a warning.
+ */
+export function convertStreamListeners(conf: ConfSettings): void {
+  const has = (path: string): boolean => conf.document[path] !== undefined || conf.isGiven(path);
+  const isImplied =
+    !conf.hasSection('stream.listeners') &&
+    [...conf.sources.values()].some(({ key }) => key.startsWith('stream.')) &&
+    !has(portOption('amqp'));
+  if (isImplied) setListenAddresses(conf, 'stream', [[{ port: CLIENT_PORTS.stream.port }, undefined]]);
+  for (const [section, port] of STREAM_LISTS) {
+    const none = conf.take(section);
+    const places = conf.takeAll(section).flatMap(line => {
+      const address = readAddress(line);
+      if (address === undefined) conf.warn(line, `it has no effect; ${WANTED_ADDRESS}`);
+      else if (port === 'stream' || has('tls.certificateFile')) return [[address, line] as const];
+      else conf.warn(line, 'it has no effect without ssl_options.certfile');
+      return [];
+    });
+    if (none?.value === 'none') conf.set(portOption(port), OFF, none);
+    else if (none !== undefined) conf.warn(none, 'it has no effect; it must be none, or a name must follow the key');
+    else if (places.length > 0) setListenAddresses(conf, port, places);
+  }
+}
+
 /** RabbitMQ demands the header from all addresses, at the ports of single protocols. */
 function convertProxies(conf: ConfSettings): void {
   const proxied = PROXIED.flatMap(([key, listener]) => {
@@ -90,13 +123,13 @@ interface ListenAddress {
   readonly port: number;
 }
 
-function addressOf(line: ConfLine): ListenAddress {
+const addressOf = (line: ConfLine): ListenAddress => readAddress(line) ?? refuse(line, WANTED_ADDRESS);
+
+function readAddress(line: ConfLine): ListenAddress | undefined {
   const [, host, port] = ADDRESS.exec(line.value) ?? [];
   const address = host?.replace(/^\[(.*)\]$/, '$1');
-  if (port === undefined || Number(port) > 65_535 || (address !== undefined && isIP(address) === 0)) {
-    refuse(line, 'it must be a port, or an IP address with a port');
-  }
-  return { host: address, port: Number(port) };
+  const isWrong = port === undefined || Number(port) > 65_535 || (address !== undefined && isIP(address) === 0);
+  return isWrong ? undefined : { host: address, port: Number(port) };
 }
 
 /** Converts `SECTION.listener`, or `SECTION.ip` and `SECTION.port`. */

@@ -29,7 +29,7 @@ const REPLACED: ReadonlyMap<string, string> = new Map([
 /** Keys about the first administrator, who is created only with a new cluster. */
 const FIRST_USER = /^default_(user|pass|user_tags|permissions)\b/;
 const IN_ERLANG = ['advanced.config', 'rabbitmq.config'];
-const WITHOUT_EFFECT = ['enabled_plugins', 'rabbitmq-env.conf'];
+const WITHOUT_EFFECT = ['rabbitmq-env.conf'];
 
 /** The files in the directory that a node reads, and sentences about the others. */
 export interface MountedFiles {

@@ -5,6 +5,7 @@ import { OPTIONS } from './config.ts';
 /** Keys whose values are used as they are, and the paths of Warren's settings. */
 const SAME: Readonly<Record<string, string>> = {
   default_queue_type: 'defaultQueueType',
+  'event_exchange.vhost': 'eventExchangeVhost',
   'management.path_prefix': 'managementPathPrefix',
   'mqtt.ssl_cert_login': 'mqttCertificateLogin',
   'mqtt.vhost': 'mqttVhost',
@@ -15,6 +16,10 @@ const SAME: Readonly<Record<string, string>> = {
   'stomp.default_user': 'stompAnonymousUser',
   'stomp.default_vhost': 'stompVhost',
   'stomp.ssl_cert_login': 'stompCertificateLogin',
+  'stream.advertised_host': 'streamAdvertisedHost',
+  'stream.advertised_port': 'streamAdvertisedPort',
+  'stream.advertised_tls_host': 'streamAdvertisedTlsHost',
+  'stream.advertised_tls_port': 'streamAdvertisedTlsPort',
   'web_mqtt.ws_path': 'mqttWebPath',
   'web_stomp.ws_path': 'stompWebPath',
 };
@@ -24,6 +29,8 @@ const NUMBERS: readonly (readonly [key: string, path: string, factor: number])[]
   ['management.login_session_timeout', 'managementLoginMs', 60_000],
   ['mqtt.max_session_expiry_interval_seconds', 'mqttSessionExpirySeconds', 1],
   ['mqtt.prefetch', 'mqttPrefetch', 1],
+  ['stream.frame_max', 'streamFrameBytesMax', 1],
+  ['stream.heartbeat', 'streamHeartbeatSeconds', 1],
 ];
 
 /** Converts the defaults of single protocols. Earlier releases start with any value of these keys, so a wrong one is only a warning. */
@@ -41,8 +48,8 @@ export function convertProtocols(conf: ConfSettings): void {
   for (const [key, path, factor] of NUMBERS) {
     const line = conf.take(key);
     if (line === undefined) continue;
-    // A prefetch of 0 means no limit.
-    const isUnlimited = line.value === 'infinity' || (path === 'mqttPrefetch' && line.value === '0');
+    // For the prefetch and the size of frames, 0 means no limit.
+    const isUnlimited = line.value === 'infinity' || (/prefetch|frame_max/.test(key) && line.value === '0');
     if (isUnlimited) setNearest(conf, path, Number.POSITIVE_INFINITY, line);
     else if (/^\d+$/.test(line.value)) setNearest(conf, path, Number(line.value) * factor, line);
     else conf.warn(line, 'it has no effect; it must be a whole number');

@@ -402,7 +402,7 @@ function build(
       clusterHost: string('listen.clusterHost'),
       ...buildPorts(values),
       proxies: list('listen.proxies'),
-      proxiedPorts: list('listen.proxiedPorts'),
+      proxiedPorts: [...list('listen.proxiedPorts'), ...(given.has('listen.proxiedPorts') ? [] : ['stream'])],
       clusterPort: number('listen.clusterPort'),
       clusterAddress: string('listen.clusterAddress'),
     },

@@ -77,8 +77,8 @@ export const oddInteger = (path: string, fallback: number, max: number, help: st
 };
 
 /** The port of a listener that can be disabled. */
-export const port = (path: string, fallback: number, help: string): Option => {
-  const { wanted, parse } = integer(path, fallback, 0, 65_535, help);
+export const port = (path: string, fallback: number | typeof OFF, help: string): Option => {
+  const { wanted, parse } = integer(path, 0, 0, 65_535, help);
   return { path, help, fallback, wanted: `${wanted}, or ${OFF}`, parse: raw => (raw === OFF ? OFF : parse(raw)) };
 };
 export const OFF = 'off';

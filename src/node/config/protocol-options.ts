@@ -1,8 +1,9 @@
+import { hostname } from 'node:os';
 import { GUEST } from '../../broker/access/initial-access.ts';
 import { CERTIFIED, type Credentials } from '../../broker/port/identity.ts';
 import type { LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { DEFAULT_VHOST } from '../../broker/port/names.ts';
-import { flag, integer, milliseconds, type Option, type OptionValue, secret, text } from './option-kinds.ts';
+import { bytes, flag, integer, milliseconds, type Option, type OptionValue, secret, text } from './option-kinds.ts';
 
 /** The settings of single protocols. */
 export interface ProtocolConfig {
@@ -12,6 +13,12 @@ export interface ProtocolConfig {
     readonly sessionExpirySeconds: number;
   };
   readonly stomp: LoginDefaults & { readonly webPath: string; readonly isNackRequeued: boolean };
+  readonly stream: {
+    readonly limits: { readonly frameBytesMax: number; readonly heartbeatSeconds: number };
+    readonly advertised: Readonly<Record<'plain' | 'tls', { readonly host: string; readonly port: number }>>;
+  };
+  /** The virtual host of `amq.rabbitmq.event`. Undefined: the node publishes no events. */
+  readonly eventVhost: string | undefined;
   readonly management: { readonly pathPrefix: string; readonly loginMs: number };
   readonly metrics: { readonly path: string; readonly isPerObject: boolean };
 }
@@ -52,6 +59,40 @@ export const PROTOCOL_OPTIONS: readonly Option[] = [
     fallback: GUEST,
   }),
   flag('stompNackRequeue', true, 'whether NACK without the header requeue requeues the message'),
+  text(
+    'streamAdvertisedHost',
+    '',
+    'host to which clients of the stream protocol are sent; empty: the address that the client has reached',
+  ),
+  integer(
+    'streamAdvertisedPort',
+    0,
+    0,
+    65_535,
+    'port to which these clients are sent; 0: the port that the client has reached',
+  ),
+  text(
+    'streamAdvertisedTlsHost',
+    '',
+    'host for clients with TLS; empty: streamAdvertisedHost, or the name of the machine',
+  ),
+  integer(
+    'streamAdvertisedTlsPort',
+    0,
+    0,
+    65_535,
+    'port for clients with TLS; 0: the port that the client has reached',
+  ),
+  bytes('streamFrameBytesMax', 1024 * 1024, 8_192, 128 * 1024 * 1024, 'maximum size of a frame of the stream protocol'),
+  integer(
+    'streamHeartbeatSeconds',
+    60,
+    0,
+    86_400,
+    'heartbeat interval that clients of the stream protocol are offered; 0: none',
+  ),
+  flag('eventExchange', false, 'whether events are published to amq.rabbitmq.event. Use the same value on all nodes'),
+  text('eventExchangeVhost', '', 'virtual host of amq.rabbitmq.event; empty: defaultVhost'),
   urlPath('managementPathPrefix', '', 'path below which the HTTP API and the web UI answer, too'),
   milliseconds('managementLoginMs', 12 * HOUR_MS, 60_000, 12 * HOUR_MS, 'time after which a login to the web UI ends'),
   urlPath('metricsPath', '/metrics', 'path of the metrics; /metrics answers, too'),
@@ -84,6 +125,18 @@ export function buildProtocols(values: ReadonlyMap<string, OptionValue>): Protoc
       sessionExpirySeconds: number('mqttSessionExpirySeconds'),
     },
     stomp: { ...common('stomp'), isNackRequeued: isOn('stompNackRequeue') },
+    stream: {
+      limits: { frameBytesMax: number('streamFrameBytesMax'), heartbeatSeconds: number('streamHeartbeatSeconds') },
+      advertised: {
+        plain: { host: string('streamAdvertisedHost'), port: number('streamAdvertisedPort') },
+        // A certificate rarely names an address.
+        tls: {
+          host: string('streamAdvertisedTlsHost') || string('streamAdvertisedHost') || hostname(),
+          port: number('streamAdvertisedTlsPort'),
+        },
+      },
+    },
+    eventVhost: isOn('eventExchange') ? string('eventExchangeVhost') || string('defaultVhost') : undefined,
     management: { pathPrefix: string('managementPathPrefix'), loginMs: number('managementLoginMs') },
     metrics: { path: string('metricsPath'), isPerObject: isOn('metricsPerObject') },
   };

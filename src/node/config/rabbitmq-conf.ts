@@ -1,6 +1,6 @@
 import { convertLimits } from './conf-limits.ts';
 import type { ConfLine } from './conf-lines.ts';
-import { convertListeners } from './conf-listeners.ts';
+import { convertListeners, convertStreamListeners } from './conf-listeners.ts';
 import { convertLogins } from './conf-logins.ts';
 import { hasNoEffect, noteUnfollowed } from './conf-protections.ts';
 import { convertProtocols } from './conf-protocols.ts';
@@ -96,6 +96,7 @@ export function convertRabbitmqConf(
   convertLogins(conf);
   convertLimits(conf, memoryBytes);
   convertProtocols(conf);
+  convertStreamListeners(conf);
   noteUnfollowed(conf);
   for (const [key, path] of Object.entries(SAME)) {
     const line = conf.take(key);

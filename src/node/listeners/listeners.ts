@@ -25,6 +25,7 @@ import type { MonitorSources } from '../../protocols/monitor/sources.ts';
 import { MqttServer } from '../../protocols/mqtt/mqtt-server.ts';
 import { UploadBudget, uploadLimits } from '../../protocols/socket/upload-budget.ts';
 import { StompServer } from '../../protocols/stomp/stomp-server.ts';
+import { streamServer } from '../../protocols/stream/stream-server.ts';
 import { WebSocketServer } from '../../protocols/websocket/websocket-server.ts';
 import { addressList } from '../config/address-list.ts';
 import { type ClientPorts, type ListenerName, type PortName, portOption, socketsOf } from '../config/client-ports.ts';
@@ -272,6 +273,20 @@ export class Listeners {
           { clock, room },
         ),
         applicationProtocols: ['http/1.1'],
+      },
+      {
+        name: 'stream',
+        protocol: 'the stream protocol',
+        isNeeded: false,
+        hosts: deps.addresses.all,
+        server: streamServer(config.stream, {
+          broker: this.#attempts.counting(broker, 'stream'),
+          clock,
+          logger: logger.child({ component: 'stream' }),
+          uploads,
+          room,
+          certificateLogin,
+        }),
       },
       {
         name: 'management',

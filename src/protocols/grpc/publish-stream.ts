@@ -14,6 +14,7 @@ import type { Message } from '../../gen/warren/v1/message_pb.ts';
 import { ByteReader, UINT48_MAX } from '../../lib/bytes.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { LASTING, type ProducerSequence } from '../../message/message-block.ts';
+import { isNamed } from '../../message/named-publishers.ts';
 import { CallRequests, type CallRequestsDeps, type RequestReceiver } from './call-requests.ts';
 import { decodePublishRequest } from './message-wire.ts';
 import { OutcomeLedger } from './outcome-ledger.ts';
@@ -34,12 +35,12 @@ const PUBLISHER_WINDOW = 2_000;
 
 /**
  * Reads 48 bits from each end, because some bits in the middle of a UUID are not random. A client cannot use the producer sequences of an outbox
- * (`LASTING`).
+ * (`LASTING`), or of a stream's named publisher.
  */
 function readPublisher(bytes: Uint8Array): ProducerSequence['publisher'] | undefined {
   if (bytes.length !== PUBLISHER_BYTES) return undefined;
   const low = new ByteReader(bytes, PUBLISHER_BYTES - 6).u48();
-  return [new ByteReader(bytes).u48(), low === LASTING ? 0 : low];
+  return [new ByteReader(bytes).u48(), low === LASTING || isNamed(low) ? 0 : low];
 }
 
 /** Returns why these numbers cannot be used to recognise repeated messages. */

@@ -33,6 +33,7 @@ import { SCHEDULES } from './endpoints/schedules.ts';
 import { SEARCH } from './endpoints/search.ts';
 import { SHARED_LIMITS } from './endpoints/shared-limits.ts';
 import { SHOVELS } from './endpoints/shovels.ts';
+import { STREAM_CLIENTS } from './endpoints/stream-clients.ts';
 import { TASKS } from './endpoints/tasks.ts';
 import { USERS } from './endpoints/users.ts';
 import { VHOSTS } from './endpoints/vhosts.ts';
@@ -49,6 +50,7 @@ export const ENDPOINTS: Endpoints = {
   ...SEARCH,
   ...RESENDING,
   ...CLIENTS,
+  ...STREAM_CLIENTS,
   ...CLUSTER,
   ...COMMAND_LINE,
   ...DEFINITIONS,

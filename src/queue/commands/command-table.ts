@@ -28,7 +28,7 @@ import { NEWEST_VERSION } from '../../lib/versions.ts';
 import { isReleaseNumber, RELEASE_BYTES_MAX } from '../../message/worker-release.ts';
 import { type DeadLetterEnd, InPlaceKind } from './commands.ts';
 import { storedGroup } from './group-number.ts';
-import { MOVED_STATE_BYTES_MAX, RATE_MAX, REMEMBERED_MAX, REMOVED_MAX } from './limits.ts';
+import { MOVED_STATE_BYTES_MAX, RATE_MAX, REMEMBERED_MAX, REMOVED_MAX, STREAM_NAME_LENGTH_MAX } from './limits.ts';
 import { storedEnds } from './message-status.ts';
 import { type PartitionNumbers, storedHeldGroups, storedPartitionNumbers } from './partition-numbers.ts';
 import { NAME_BYTES_MAX, type QueueConfig } from './queue-config.ts';
@@ -270,6 +270,13 @@ const COMMANDS = new Variants({
   'give-permits': [29, { term: number('u48'), to: number<QueueId>('u48'), count: number('u32') }],
   /** Like `grant`, for a client that needs the answer. The outcome is `late` if a later entry may bring a message. */
   drain: [32, { consumer, credit }],
+  /** Stores the offset of a reader in a stream. The outcome is `refused` if the stream has `STREAM_NAMES_MAX` other names. */
+  'store-offset': [
+    40,
+    { queue, name: text(STREAM_NAME_LENGTH_MAX), offset: checked(number('f64'), Number.isSafeInteger) },
+  ],
+  /** Asks a stream for its offsets, and for the numbers of the reader and the publisher with this name. */
+  'stream-state': [41, { queue, name: text(STREAM_NAME_LENGTH_MAX) }],
   /** Stops the client session's consumers of auto-delete queues, and keeps these queues. Sent before a switchover closes all clients. */
   'keep-queues': [34, {}],
   /** Restores the ends of earlier messages from a backup, or their failed attempts, the oldest first. */

@@ -179,6 +179,11 @@ export const PUBLISHER_RANGES_MAX = 1_000;
 /** The separate maximum for publishers that are marked as `LASTING`. */
 export const LASTING_PUBLISHERS_MAX = 1_000;
 
+/** The maximum number of stored offsets of a stream, and of its named publishers. Further offsets are refused. */
+export const STREAM_NAMES_MAX = 1_000;
+/** The maximum length of such a name, as in RabbitMQ. */
+export const STREAM_NAME_LENGTH_MAX = 256;
+
 /** Entries between two marks of the running hash, and the number of marks that are kept (R22). */
 export const HASH_MARK_ENTRIES = 1_024;
 export const HASH_MARKS_KEPT = 8;

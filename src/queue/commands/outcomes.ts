@@ -1,6 +1,6 @@
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type ConsumerId, consumerId } from '../../lib/ids.ts';
-import { layout, number, shared, type ValueOf, Variants } from '../../lib/layout.ts';
+import { layout, number, optional, shared, type ValueOf, Variants } from '../../lib/layout.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { BodyReference } from './effects.ts';
 import { countOf, ISOLATED, releasesIn } from './limits.ts';
@@ -93,6 +93,16 @@ export const OUTCOMES = new Variants({
   outdated: [21, {}],
   /** Answers a `get` that came with a late entry, from a queue with a rate. The client session tries again. */
   late: [22, {}],
+  /** Answers a `stream-state`. `first` is the offset of the oldest message, and `end` that of the next one. */
+  'stream-state': [
+    23,
+    {
+      first: number('u48'),
+      end: number('u48'),
+      storedOffset: optional(number('f64')),
+      publishingId: optional(number('u48')),
+    },
+  ],
 });
 export type Outcome = ValueOf<typeof OUTCOMES>;
 

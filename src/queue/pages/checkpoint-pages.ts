@@ -22,6 +22,7 @@ export const PageKind = {
   failures: 21,
   ends: 22,
   attempts: 23,
+  streamNames: 24,
 } as const;
 
 const DIRTY = 1;

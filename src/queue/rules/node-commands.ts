@@ -20,6 +20,7 @@ import { adopt, followed, notePartition } from './moving/moving.ts';
 import { takeOver } from './moving/partition-changes.ts';
 import { rememberIds } from './moving/remembered-ids.ts';
 import { rememberEnds } from './remembering/remembered-ends.ts';
+import { storeOffset, streamState } from './remembering/stream-names.ts';
 import { messageStatus } from './settling/cancellation.ts';
 import { wake } from './waiting/delayed-messages.ts';
 import { forgetRelease, isStranded } from './waiting/needed-releases.ts';
@@ -133,6 +134,10 @@ function executeIn(
       return rememberIds(state, queue, command.ids);
     case 'remember-ends':
       return rememberEnds(state, queue, command);
+    case 'store-offset':
+      return storeOffset(state, queue, command);
+    case 'stream-state':
+      return streamState(queue, command.name);
     case 'take-over':
       return takeOver(state, queue, command);
     default:

@@ -31,6 +31,7 @@ import { type KnownRepeats, QueueState } from '../state/queue-state.ts';
 import { QueueTotals } from '../state/queue-totals.ts';
 import type { ReadyList } from '../state/ready-list.ts';
 import { ShardState } from '../state/shard-state.ts';
+import { StreamNames } from '../state/stream-names.ts';
 import { restoreIds } from './arriving/deduplication.ts';
 import { joinSingleActive } from './delivering/single-active.ts';
 import { restoreFailures } from './failing/failures.ts';
@@ -70,6 +71,7 @@ export class Restorer {
   /** The tables of queues that came from other shards. */
   readonly #repeats = new Map<QueueId, KnownRepeats>();
   readonly #failures: QueueFailures[] = [];
+  readonly #names: StreamNames[] = [];
   readonly #largePages: { readonly number: number; readonly bytes: Uint8Array }[] = [];
   #withoutQueue: readonly DecodedConsumer[] = [];
   #pending: DecodedPendingWork = { returns: [], drops: [], touched: [], regroups: [] };
@@ -150,6 +152,9 @@ export class Restorer {
       case PageKind.failures:
         this.#failures.push(QueueFailures.decode(from));
         break;
+      case PageKind.streamNames:
+        this.#names.push(StreamNames.decode(from));
+        break;
       default:
         assert(false, () => `page of kind ${key.kind}`);
     }
@@ -173,6 +178,10 @@ export class Restorer {
       state.tracker.restored(queue);
     }
     for (const id of state.departures.sealed.keys()) state.queues.get(id)!.isSealed = true;
+    for (const names of this.#names) {
+      state.queues.get(names.queue)!.names = names;
+      state.tracker.restored(names);
+    }
     for (const [id, repeats] of this.#repeats) {
       const queue = state.queues.get(id)!;
       queue.repeats = repeats;

@@ -21,6 +21,7 @@ import type { QueueFailures } from './queue-failures.ts';
 import type { QueueTotals } from './queue-totals.ts';
 import type { QueuedIds } from './queued-ids.ts';
 import { StreamList } from './stream-list.ts';
+import type { StreamNames } from './stream-names.ts';
 import { Tracking } from './tracking.ts';
 import { TurnList } from './turn-list.ts';
 
@@ -102,6 +103,9 @@ export class QueueState extends StatePage implements ConsumerRings {
 
   /** Undefined until an attempt has failed. */
   failures: QueueFailures | undefined = undefined;
+
+  /** Undefined until a client of a stream has stored an offset, or has published with a name. */
+  names: StreamNames | undefined = undefined;
 
   /** A stream that also stores the messages of this queue, if the settings request it. */
   history: QueueState | undefined = undefined;

@@ -183,6 +183,7 @@ export class ShardState extends StatePage {
       if (queue.idWindow) yield* queue.idWindow.pages();
       if (queue.tracking) yield* queue.tracking.pages();
       if (queue.failures) yield queue.failures;
+      if (queue.names) yield queue.names;
       if (queue.consumers) for (const consumer of queue.consumers.values()) yield* consumer.unsettled.pages();
     }
     for (const queue of this.pending.deletedQueues()) if (queue.messages.chunks) yield* queue.messages.chunks.values();

@@ -53,6 +53,15 @@ export class MemorySession implements BrokerSession {
     return count;
   }
 
+  /** This broker has no streams. */
+  stream(name: string): Result<never> {
+    return bad(noQueue(name));
+  }
+
+  streamBindings(): Result<never[]> {
+    return good([]);
+  }
+
   publish(publish: Publish): PublishResult {
     if (publish.resultOf !== undefined) {
       if (publish.sequence > 0) this.#confirmLater(publish.sequence);

@@ -51,12 +51,25 @@ labels:
 - { name: stomp-web-tls, port: 15677, appProtocol: tls }
 - { name: management-tls, port: 15671, appProtocol: tls }
 {{- end }}
+{{- if (.Values.stream).enabled }}
+- { name: stream, port: 5552, appProtocol: tcp }
+{{- if .Values.tls.enabled }}
+- { name: stream-tls, port: 5551, appProtocol: tls }
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{/* The configuration file of the nodes. The first three pods form the cluster, and further ones join it. */}}
 {{- define "warren.config" -}}
 {{- $name := include "warren.name" . -}}
 {{- $config := dict "dataDir" "/var/lib/warren/data" "listen" (dict "host" "0.0.0.0") -}}
+{{- if (.Values.stream).enabled -}}
+  {{- $_ := set $config.listen "streamPort" 5552 -}}
+  {{- if .Values.tls.enabled -}}
+    {{- $_ := set $config.listen "streamTlsPort" 5551 -}}
+    {{- $_ := set $config "streamAdvertisedTlsHost" ((.Values.config).streamAdvertisedHost | default (printf "%s.%s.svc" $name .Release.Namespace)) -}}
+  {{- end -}}
+{{- end -}}
 {{- if .Values.standby.enabled -}}
   {{- $_ := set $config "standby" true -}}
   {{- $_ := set $config "peers" .Values.standby.peers -}}

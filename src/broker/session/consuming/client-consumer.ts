@@ -181,7 +181,7 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
       tag,
       exclusive,
       priority: consumerPriority(table),
-      offset: streamOffset(table),
+      offset: this.request.start ?? streamOffset(table),
       worker: this.#options.worker,
     };
     return new Promise(resolve =>

@@ -135,7 +135,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
   }
 
   /** Called when the credit permits the client to have the delivery. */
-  sendToClient({ number, deliveryCount: count, offset, content, more }: HomeDelivery): void {
+  sendToClient({ number, deliveryCount: count, offset, arrivedMs, content, more }: HomeDelivery): void {
     const { request, isCountShown, taken, justDelivered, observers, listener } = this.#options;
     if (request.autoAck) taken.deliveredAutoAck++;
     else taken.delivered++;
@@ -148,6 +148,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
       deliveryCount: failuresIn(count),
       releases: releasesIn(count),
       offset,
+      arrivedMs,
       part: this.queue,
       isCountShown,
       content,

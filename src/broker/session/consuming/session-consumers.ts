@@ -19,12 +19,14 @@ import { checkOnePartition } from '../../topology/queue-partitions.ts';
 import { checkNotStream, checkReader, tooManyReaders } from '../../topology/stream-requests.ts';
 import { SharedPrefetch } from '../credit/shared-prefetch.ts';
 import { type ChannelRow, longest, QUEUES_NAMED_MAX, type Taker } from '../listing/client-listing.ts';
+import type { SessionEvents } from '../listing/session-events.ts';
 import type { Holder } from '../publishing/session-publisher.ts';
 import { ClientConsumer, type ClientConsumerDependencies, type ClientConsumerListener } from './client-consumer.ts';
 import type { WorkerName } from './suspended-workers.ts';
 
 export interface SessionConsumersDependencies extends ClientConsumerDependencies {
   readonly client: WorkerName;
+  readonly events?: SessionEvents | undefined;
   /** Called when the consumer was cancelled and has lost its messages. */
   readonly cancelled?: ((consumer: ConsumerHandle) => void) | undefined;
 }
@@ -36,6 +38,8 @@ export class SessionConsumers implements ClientConsumerListener {
   readonly #consumers = new Map<ConsumerHandle, ClientConsumer>();
   /** Consumers that the client has cancelled while messages were unsettled. */
   readonly #lingering = new Map<ConsumerHandle, ClientConsumer>();
+  /** Consumers with the event `consumer.created`, which still need the other one. */
+  readonly #announced = new WeakSet<ClientConsumer>();
   #prefetchOfConsumers = 0;
   replyConsumer: ConsumerHandle | undefined;
   #isClosed = false;
@@ -128,6 +132,10 @@ export class SessionConsumers implements ClientConsumerListener {
     if (this.#isClosed || this.#consumerOf(handle) !== consumer) await consumer.close();
     // The queue may have moved since then.
     else consumer.follow();
+    if (consumer.isConsuming && this.#deps.events !== undefined) {
+      this.#announced.add(consumer);
+      this.#deps.events.consumer('consumer.created', request, limits.prefetch);
+    }
     return { ok: true, value: { offset: outcome?.offset } };
   }
 
@@ -141,6 +149,7 @@ export class SessionConsumers implements ClientConsumerListener {
     if (consumer === undefined) return;
     await consumer.cancel();
     if (!this.#consumers.delete(handle)) return;
+    this.#announceEnd(consumer);
     this.#lingering.set(handle, consumer);
     await consumer.closeFinished();
     if (consumer.isFinished) this.finished(consumer);
@@ -210,6 +219,7 @@ export class SessionConsumers implements ClientConsumerListener {
   lost(consumer: ClientConsumer): void {
     const { handle } = consumer;
     this.#deps.cancelled?.(handle);
+    this.#announceEnd(consumer);
     if (this.#lingering.get(handle) === consumer) this.#lingering.delete(handle);
     if (this.#consumers.get(handle) !== consumer) return;
     this.#consumers.delete(handle);
@@ -239,10 +249,15 @@ export class SessionConsumers implements ClientConsumerListener {
   async close(end: ClientEnd): Promise<void> {
     this.#isClosed = true;
     this.#channelPrefetch.clear();
+    for (const consumer of this.#consumers.values()) this.#announceEnd(consumer);
     const closed = Array.from(this.#holders(), consumer => consumer.close(end));
     this.#consumers.clear();
     this.#lingering.clear();
     await Promise.all(closed);
+  }
+
+  #announceEnd(consumer: ClientConsumer): void {
+    if (this.#announced.delete(consumer)) this.#deps.events?.consumer('consumer.deleted', consumer.request, 0);
   }
 
   #prefetchOf(request: ConsumeRequest): number {

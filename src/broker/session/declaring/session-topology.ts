@@ -1,3 +1,4 @@
+import { isStream } from '../../arguments/queue-type.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
 import { auditBindings, auditChanges, isTemporary, queueEntry } from '../../audit/change-notes.ts';
 import { type DeclaredQueue, declareQueue } from '../../gateway/declare-queue.ts';
@@ -13,14 +14,17 @@ import type {
   Result,
 } from '../../port/broker.ts';
 import { type BrokerError, failed } from '../../port/broker-error.ts';
-import { LOG_EXCHANGE } from '../../port/names.ts';
-import type { QueueRecord } from '../../records/topology-records.ts';
+import { checkNotReserved, EVENT_EXCHANGE, LOG_EXCHANGE, withoutLineBreaks } from '../../port/names.ts';
+import type { OpenStream } from '../../port/stream.ts';
+import { destinationQueue, type QueueRecord } from '../../records/topology-records.ts';
 import { type BindRequest, logExchangeOf } from '../../topology/declarations.ts';
 import { checkNoHistory } from '../../topology/history-queues.ts';
 import { checkOnePartition } from '../../topology/queue-partitions.ts';
 import { checkNotStream, checkServerNamed } from '../../topology/stream-requests.ts';
 import type { ParkedDeliveries } from '../credit/read-ahead.ts';
 import type { Churn } from '../listing/churn.ts';
+import type { SessionEvents } from '../listing/session-events.ts';
+import { openStream } from './open-stream.ts';
 import { carryOut } from './queue-orders.ts';
 import { SessionQueues } from './session-queues.ts';
 import { checkReplyQueue, exchangeBinding, isReplyQueue, queueBinding, type SessionScope } from './session-requests.ts';
@@ -39,6 +43,7 @@ export interface SessionTopologyOptions extends SessionScope {
 export interface SessionTopologyDependencies {
   readonly gateway: ClusterGateway;
   readonly churn: Churn;
+  readonly events?: SessionEvents | undefined;
   /** Generates a queue name from 16 random bytes. */
   readonly generateQueueName: () => string;
   /** Called when the connection may have declared exclusive queues, which end with it. */
@@ -61,8 +66,13 @@ export class SessionTopology {
 
   async declareExchange(request: ExchangeDeclareRequest): Promise<Result<void>> {
     const { vhost, by } = this.#options;
-    if (!request.passive) return this.#deps.gateway.declareExchange({ ...request, vhost }, auditChanges(by));
     const found = this.#deps.gateway.topology.checkExchange(vhost, request.name);
+    if (!request.passive) {
+      if (!found.ok && withoutLineBreaks(request.name) === EVENT_EXCHANGE)
+        return failed(checkNotReserved('exchange', EVENT_EXCHANGE)!);
+      if (!found.ok) this.#deps.events?.requested('exchange.created', request.name);
+      return this.#deps.gateway.declareExchange({ ...request, vhost }, auditChanges(by));
+    }
     if (found.ok) return DONE;
     const isLog = request.name === LOG_EXCHANGE;
     return isLog ? this.#deps.gateway.declareExchange(logExchangeOf(vhost), auditChanges(by)) : found;
@@ -70,6 +80,7 @@ export class SessionTopology {
 
   deleteExchange(request: { readonly name: string; readonly ifUnused: boolean }): Promise<Result<void>> {
     const { vhost, by } = this.#options;
+    this.#deps.events?.requested('exchange.deleted', request.name);
     return this.#deps.gateway.deleteExchange({ ...request, vhost }, auditChanges(by));
   }
 
@@ -100,6 +111,7 @@ export class SessionTopology {
   protected async declare(request: QueueDeclareRequest, serverNamed: boolean): Promise<Result<DeclaredQueue>> {
     if (request.exclusive) this.#deps.exclusiveDeclared();
     const { vhost, owner, by } = this.#options;
+    this.#deps.events?.requested('queue.created', request.name);
     const declaring = declareQueue(this.#deps.gateway, { ...request, serverNamed, vhost, owner }, auditChanges(by));
     this.declaring.add(declaring);
     const declared = await declaring;
@@ -123,6 +135,7 @@ export class SessionTopology {
         text: 'a node did not answer whether it holds messages of the queue for its clients',
       });
     }
+    this.#deps.events?.requested('queue.deleted', queue.name);
     const outcome = await this.queues.delete(queue, request);
     const { vhost, name } = queue;
     if (outcome?.kind === 'in-use') return failed({ code: 'in-use', kind: 'queue', vhost, name });
@@ -180,12 +193,14 @@ export class SessionTopology {
   }
 
   #bind(request: BindRequest): Promise<Result<void>> {
-    const { gateway } = this.#deps;
+    const { gateway, events } = this.#deps;
+    events?.requested('binding.created', request.source, request.destination.name);
     return gateway.bind(request, auditBindings(this.#options.by, request, gateway.topology));
   }
 
   #unbind(request: BindRequest): Promise<Result<void>> {
-    const { gateway } = this.#deps;
+    const { gateway, events } = this.#deps;
+    events?.requested('binding.deleted', request.source, request.destination.name);
     return gateway.unbind(request, auditBindings(this.#options.by, request, gateway.topology));
   }
 
@@ -204,6 +219,25 @@ export class SessionTopology {
       arguments: binding.arguments,
     }));
     return { ok: true, value: bindings };
+  }
+
+  streamBindings(exchange: string): Result<readonly BindingRequest[]> {
+    const { topology } = this.#deps.gateway;
+    const { vhost } = this.#options;
+    const found = topology.checkExchange(vhost, exchange);
+    if (!found.ok) return found;
+    const bindings: BindingRequest[] = [];
+    for (const { destination, routingKey, arguments: table } of topology.bindingsOfExchange(vhost, found.value.name)) {
+      const id = destinationQueue(destination);
+      const queue = id === undefined ? undefined : topology.queueById(id);
+      if (queue !== undefined && isStream(queue.arguments))
+        bindings.push({ queue: queue.name, exchange, routingKey, arguments: table });
+    }
+    return { ok: true, value: bindings };
+  }
+
+  stream(name: string): Result<OpenStream> {
+    return openStream(this.#deps.gateway, this.queues, { vhost: this.#options.vhost, name });
   }
 
   bindExchange(request: ExchangeBindingRequest): Promise<Result<void>> {

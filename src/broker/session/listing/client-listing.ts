@@ -1,8 +1,9 @@
 import type { ConsumerId, Incarnation, QueueId } from '../../../lib/ids.ts';
 import { shortened } from '../../../message/text.ts';
 import { WORKER_BYTES_MAX } from '../../../queue/commands/settle-terms.ts';
-import type { ConnectionDetails } from '../../port/broker.ts';
+import type { ConnectionDetails, ConnectRequest } from '../../port/broker.ts';
 import type { ConnectionLink, PacketCounts } from '../../port/connection-link.ts';
+import type { StreamClients } from '../../port/stream.ts';
 import type { ConnectionOwner } from '../../records/topology-records.ts';
 import type { ClientWait } from '../credit/partition-credit.ts';
 import type { ChannelTraffic } from './traffic.ts';
@@ -32,6 +33,8 @@ export interface ConnectionRow {
   readonly connectedAtMs: number;
   /** Absent for some protocols. */
   readonly link?: LinkRow | undefined;
+  /** Only for the stream protocol, in the list of connections. */
+  readonly stream?: StreamClients | undefined;
 }
 
 /** The name of a connection as in RabbitMQ: `client:port -> server:port`. */
@@ -182,6 +185,7 @@ export interface ClientPage<List extends ClientList> {
 export interface ListedConnection {
   readonly owner: ConnectionOwner;
   row(): ConnectionRow;
+  readonly request?: Pick<ConnectRequest, 'streamClients'>;
   sessions(): Iterable<ListedSession>;
 }
 
@@ -230,6 +234,7 @@ export function clientPage<List extends ClientList>(
     }
     rows.push(row);
     bytes += ROW_BYTES + ('arguments' in row ? row.arguments.length : 0);
+    if ('stream' in row) bytes += JSON.stringify(row.stream).length;
     last = position;
   }
   return { rows: rows as ClientRows[List][], next: undefined };
@@ -247,7 +252,8 @@ function* rowsBehind(
     if (number < connectionAfter || (list === 'connections' && number === connectionAfter)) continue;
     const connectionRow = connection.row();
     if (list === 'connections') {
-      yield [[number, 0, 0], connectionRow];
+      const stream = connection.request?.streamClients?.();
+      yield [[number, 0, 0], stream === undefined ? connectionRow : { ...connectionRow, stream }];
       continue;
     }
     const { user, vhost, clientName } = connectionRow;

@@ -216,22 +216,23 @@ function converted(basic: BasicProperties, own: readonly Entry[], body: readonly
     const joined = join(body);
     if (isEncodedBody(joined)) return [joined];
   }
-  let bytes = 0;
-  for (const piece of body) bytes += piece.length;
-  writeDataHead(bytes);
+  writeDataHead(writer, body);
   return body;
 }
 
-function writeDataHead(bytes: number): void {
-  writer.u8(0x00);
-  writer.u8(0x53);
-  writer.u8(Section.data);
+/** Writes the bytes before a body in its data section. */
+export function writeDataHead(out: AmqpWriter, body: readonly Uint8Array[]): void {
+  let bytes = 0;
+  for (const piece of body) bytes += piece.length;
+  out.u8(0x00);
+  out.u8(0x53);
+  out.u8(Section.data);
   if (bytes < 256) {
-    writer.u8(0xa0);
-    writer.u8(bytes);
+    out.u8(0xa0);
+    out.u8(bytes);
   } else {
-    writer.u8(0xb0);
-    writer.u32(bytes);
+    out.u8(0xb0);
+    out.u32(bytes);
   }
 }
 

@@ -43,14 +43,12 @@ export class PublishedMessage extends ReusedPublish {
     const sections = readSections(bytes, headBytesMax);
     if ('condition' in sections) return sections;
     const basic = toBasic(sections);
-    if (basic.userId !== undefined && basic.userId !== author.user && !author.mayImpersonate) {
+    if (!mayAuthor(author, basic)) {
       const text = `user-id is '${basic.userId}', but the user is '${author.user}'`;
       return fault('amqp:unauthorized-access', text);
     }
-    const { data, bodyStart, bodyEnd } = sections;
-    if (data === undefined && bodyEnd > bodyStart) basic.type = ENCODED_BODY;
     const stored = storeSections(bytes, sections);
-    if (stored === undefined) this.#head = bytes.slice(0, bodyStart);
+    if (stored === undefined) this.#head = bytes.slice(0, sections.bodyStart);
     else basic.sections = stored;
     this.#basic = basic;
     this.to = textOf(sections.properties[Property.to]);
@@ -59,8 +57,7 @@ export class PublishedMessage extends ReusedPublish {
     this.properties = encodeProperties(basic);
     this.expirationMs = basic.expiration === undefined ? undefined : Number(basic.expiration);
     this.#clearBody();
-    if (data === undefined) this.#addToBody(bytes.subarray(bodyStart, encodedBodyEnd(bytes, sections)));
-    else for (const { start, end } of data) this.#addToBody(bytes.subarray(start, end));
+    for (const piece of bodyOf(bytes, sections)) this.#addToBody(piece);
     return undefined;
   }
 
@@ -92,8 +89,19 @@ export class PublishedMessage extends ReusedPublish {
   }
 }
 
+/** Whether the user may publish a message with its user id. */
+export const mayAuthor = ({ user, mayImpersonate }: Author, { userId }: BasicProperties): boolean =>
+  userId === undefined || userId === user || mayImpersonate;
+
+/** The pieces of a message that are stored as its body. */
+export const bodyOf = (bytes: Uint8Array, sections: Sections): readonly Uint8Array[] =>
+  sections.data?.map(({ start, end }) => bytes.subarray(start, end)) ?? [
+    bytes.subarray(sections.bodyStart, encodedBodyEnd(bytes, sections)),
+  ];
+
 /** Converts properties according to RabbitMQ's table ("Inter-Protocol Property Conversions"). */
-function toBasic({ header, annotations, properties, applicationProperties }: Sections): BasicProperties {
+export function toBasic(sections: Sections): BasicProperties {
+  const { header, annotations, properties, applicationProperties, data, bodyStart, bodyEnd } = sections;
   const basic: BasicProperties = {};
   const headers = new Map<string, FieldValue>();
   const durable = header[Header.durable];
@@ -107,6 +115,7 @@ function toBasic({ header, annotations, properties, applicationProperties }: Sec
   for (const [key, value] of annotations) addAnnotation(basic, headers, textOf(key) ?? '', value);
   if (properties.length > 0) addProperties(basic, headers, properties);
   if (headers.size > 0) basic.headers = storedHeaders(headers);
+  if (data === undefined && bodyEnd > bodyStart) basic.type = ENCODED_BODY;
   return basic;
 }
 

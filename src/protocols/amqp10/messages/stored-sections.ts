@@ -24,6 +24,13 @@ const NO_HEADS: readonly DataHead[] = [];
 /** Marks the form with `heads`. Annotations are never this long, so earlier releases send the common form of the message. */
 const WITH_HEADS = 0xffff_ffff;
 
+/**
+ * Marks a message of the stream protocol, whose readers get the same bytes back. The sections before the annotations follow, and then one of the
+ * other forms. The mark alone stands for bytes that are no message of AMQP 1.0, and are stored as the body.
+ */
+const EXACT = 0xffff_fffd;
+export const NOT_ENCODED: Uint8Array = Uint8Array.of(0xff, 0xff, 0xff, 0xfd);
+
 /** Code, constructor and size of a section with up to 255 bytes of data, and with more. */
 const SHORT_DATA_HEAD_BYTES = 5;
 const LONG_DATA_HEAD_BYTES = 8;
@@ -41,13 +48,28 @@ export function plainBody(bytes: Uint8Array, start: number): Uint8Array | undefi
 
 /** Returns undefined if the common form contains everything. */
 export function storeSections(bytes: Uint8Array, sections: Sections): Uint8Array | undefined {
-  const { annotationsStart, annotationsEnd, bareStart, bodyStart, data } = sections;
+  const { annotationsStart, annotationsEnd, bareStart, bodyStart } = sections;
   const hasOnlyBody = annotationsStart === annotationsEnd && bareStart === bodyStart;
-  if (hasOnlyBody && plainBody(bytes, bodyStart) !== undefined) return undefined;
+  return hasOnlyBody && plainBody(bytes, bodyStart) !== undefined ? undefined : storedForm(bytes, sections);
+}
+
+/** Returns all that `exactPieces` needs in addition to the body. */
+export function storeExactly(bytes: Uint8Array, sections: Sections): Uint8Array {
+  const { annotationsStart, annotationsEnd, bareStart } = sections;
+  return storedForm(bytes, sections, bytes.subarray(0, annotationsEnd > 0 ? annotationsStart : bareStart));
+}
+
+function storedForm(bytes: Uint8Array, sections: Sections, front?: Uint8Array): Uint8Array {
+  const { annotationsStart, annotationsEnd, bareStart, bodyStart, data } = sections;
   const annotations = bytes.subarray(annotationsStart, annotationsEnd);
   const before = bytes.subarray(bareStart, data?.[0].start ?? bodyStart);
   const after = bytes.subarray(data?.at(-1)?.end ?? encodedBodyEnd(bytes, sections));
-  const writer = new AmqpWriter(new Uint8Array(8 + annotations.length + before.length + after.length));
+  const frontBytes = front === undefined ? 0 : 8 + front.length;
+  const writer = new AmqpWriter(new Uint8Array(frontBytes + 8 + annotations.length + before.length + after.length));
+  if (front !== undefined) {
+    writer.u32(EXACT);
+    writer.longstr(front);
+  }
   const heads = data === undefined ? NO_HEADS : headsBetween(bytes, data);
   if (heads.length > 0) writer.u32(WITH_HEADS);
   writer.longstr(annotations);
@@ -78,6 +100,20 @@ function headsBetween(bytes: Uint8Array, data: NonNullable<Sections['data']>): r
 export function readStoredSections(stored: Uint8Array): StoredSections | undefined {
   const bytes = hasBlindKeys(stored) ? splitBlindKeys(stored).rest : stored;
   if (bytes === undefined || bytes.length < 8) return undefined;
+  return readForm(readU32(bytes, 0) === EXACT ? bytes.subarray(8 + readU32(bytes, 4)) : bytes);
+}
+
+/** Returns the bytes of a message as they were published with the stream protocol. Undefined for messages of other protocols. */
+export function exactPieces(stored: Uint8Array, body: readonly Uint8Array[]): readonly Uint8Array[] | undefined {
+  if (stored.length < NOT_ENCODED.length || readU32(stored, 0) !== EXACT) return undefined;
+  const form = readStoredSections(stored);
+  if (form === undefined) return body;
+  const front = stored.subarray(8, 8 + readU32(stored, 4));
+  return [front, form.annotations, form.before, ...withHeads(body, form.heads), form.after];
+}
+
+function readForm(bytes: Uint8Array): StoredSections | undefined {
+  if (bytes.length < 8) return undefined;
   if (readU32(bytes, 0) === WITH_HEADS) return readWithHeads(bytes);
   const annotationsEnd = 4 + readU32(bytes, 0);
   if (annotationsEnd + 4 > bytes.length) return undefined;

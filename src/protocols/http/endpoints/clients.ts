@@ -48,7 +48,7 @@ const listConnectionsOfUser = action('management', async (call: Call) => {
 });
 
 /** Names of connections contain spaces, which some clients encode as in a form. */
-const meant = (name: string | undefined): string | undefined => name?.replaceAll('+', ' ');
+export const meant = (name: string | undefined): string | undefined => name?.replaceAll('+', ' ');
 
 /** Clients of two nodes may have the same name if they are behind proxies on the same machines as the nodes. */
 async function connectionsNamed({ management, path }: Call): Promise<readonly ConnectionRow[]> {

@@ -16,7 +16,7 @@ const PROTOCOLS: readonly (readonly [probed: RegExp, listed: string])[] = [
   [/^amqp0[._-]?9[._-]?1$/, 'amqp'],
   [/^mqtt(3[._]?1([._]?1)?|5([._]?0)?)$/, 'mqtt'],
   [/^stomp1[._]?[012]$/, 'stomp'],
-  [/^(amqp|mqtt|stomp)(s|\+tls|\+ssl)$/, '$1/ssl'],
+  [/^(amqp|mqtt|stomp|stream)(s|\+tls|\+ssl)$/, '$1/ssl'],
   [/^(http1(\.1)?|http_api|management(_ui)?|ui)$/, 'http'],
   [/^web[-_]?(mqtt|stomp)$/, 'http/web-$1'],
   [/^web[-_]?(mqtt|stomp)[/+](tls|ssl)$/, 'https/web-$1'],

@@ -43,6 +43,7 @@ import { giveUpReady, isDeadLetterBlocked } from '../leaving/give-up.ts';
 import { noteDeadline } from '../next-deadline.ts';
 import { addNote } from '../remembering/notes.ts';
 import { forgetEarlierLife, resultsFor } from '../remembering/results.ts';
+import { hasPublishingId, isNamedPublish, rememberPublishingId } from '../remembering/stream-names.ts';
 import { trackArriving } from '../remembering/tracking.ts';
 import { defer, ttlAfterMs } from '../waiting/deferred-messages.ts';
 import { delayNew, waitForTurn } from '../waiting/delayed-messages.ts';
@@ -260,6 +261,8 @@ function addResult(state: ShardState, queue: QueueState, resultOf: ResultOf, com
 function enqueueOnce(state: ShardState, addressed: readonly QueueState[], command: Options): Outcome | undefined {
   const { repeatId, lasting, isWhole } = command;
   if (repeatId === undefined) return enqueueNew(state, addressed, command);
+  if ('publish' in repeatId && isNamedPublish(state, addressed, repeatId.publish))
+    return enqueueNamed(state, addressed[0]!, repeatId.publish, command);
   const { known, newcomers } = recogniseRepeat(state, addressed, repeatId);
   if (known !== undefined && lasting !== undefined) useRepeat(state, addressed, lasting);
   if (known !== undefined && newcomers.length === 0) return known === 'taken' ? undefined : REFUSED;
@@ -268,6 +271,19 @@ function enqueueOnce(state: ShardState, addressed: readonly QueueState[], comman
     rememberRepeat(state, newcomers, repeatId, outcome === undefined ? 'taken' : 'refused');
   }
   return known === undefined || known === 'taken' ? outcome : REFUSED;
+}
+
+/** Stores the message of a named publisher, unless the stream has had its publishing id or a higher one. */
+function enqueueNamed(
+  state: ShardState,
+  stream: QueueState,
+  publish: ProducerSequence,
+  command: Options,
+): Outcome | undefined {
+  if (hasPublishingId(stream, publish)) return undefined;
+  const outcome = enqueueNew(state, [stream], command);
+  if (outcome === undefined) rememberPublishingId(state, stream, publish);
+  return outcome;
 }
 
 /** Stores the message in those of the queues that do not know its ids. */

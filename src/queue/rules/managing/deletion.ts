@@ -56,6 +56,7 @@ export function remove(state: ShardState, queue: QueueState, why: Removal): numb
     state.tracker.remove(queue.repeats.publishes);
   }
   if (queue.failures !== undefined) state.tracker.remove(queue.failures);
+  if (queue.names !== undefined) state.tracker.remove(queue.names);
   if (queue.consumers) for (const consumer of queue.consumers.values()) detachConsumer(state, queue, consumer, why);
   queue.consumers = undefined;
   queue.singleActive = undefined;

@@ -28,6 +28,7 @@ const REQUESTS: { readonly [Name in Checked]: Parameters<BrokerSession[Name]> } 
   bindExchange: [exchanges],
   unbindExchange: [exchanges],
   bindings: ['q'],
+  stream: ['q', 'read'],
   consume: [{ queue: 'q', consumer: 1, tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: 1 }],
   get: [{ queue: 'q', autoAck: true, consumer: 2 }],
   deleteQueue: [{ name: 'q', ifUnused: false, ifEmpty: false }],

@@ -31,6 +31,45 @@ function read(files: Files | string, { variables = {} as Record<string, string>,
 
 const PEERS = 'secret: sixteen characters\npeers: [{ name: warren-0, address: "a:1" }, { name: b, address: "b:1" }]\n';
 
+describe('the stream protocol and the event exchange', () => {
+  const plugins = { enabled_plugins: '% rabbitmq_top\n[rabbitmq_stream,\n rabbitmq_event_exchange].' };
+  const portOf = (...given: Parameters<typeof read>) => read(...given).config!.listen.streamPort;
+
+  it('are enabled by enabled_plugins, which the log says', () => {
+    expect(read({ ...plugins, 'rabbitmq.conf': 'event_exchange.vhost = events' })).toMatchObject({
+      config: { listen: { streamPort: 5552 }, eventVhost: 'events' },
+      warnings: ['DIR/enabled_plugins enables the stream protocol on port 5552 and the exchange amq.rabbitmq.event'],
+    });
+    expect(portOf({ enabled_plugins: '[rabbitmq_management]. % rabbitmq_stream' })).toBeUndefined();
+  });
+
+  it('stay off if a setting says so, and open no plain port where AMQP has none', () => {
+    expect(read(plugins, { yaml: 'eventExchange: false' }).config!.eventVhost).toBeUndefined();
+    for (const name of ['WARREN_LISTEN_STREAM_PORT', 'WARREN_LISTEN_AMQP_PORT']) {
+      const files = { ...plugins, 'rabbitmq.conf': 'stream.heartbeat = 5' };
+      expect(portOf(files, { variables: { [name]: 'off' } })).toBeUndefined();
+    }
+    for (const line of ['listeners.tcp = none\nstream.heartbeat = 5', 'stream.listeners.tcp = none'])
+      expect(portOf({ ...plugins, 'rabbitmq.conf': line })).toBeUndefined();
+  });
+
+  it('follow the keys of rabbitmq.conf', () => {
+    expect(portOf({ ...plugins, 'rabbitmq.conf': 'stream.listeners.tcp.1 = 5553' })).toBe(5553);
+    const conf = 'stream.advertised_host = broker\nstream.advertised_port = 7000\nstream.frame_max = 65536';
+    expect(read(conf).config).toMatchObject({
+      listen: { streamPort: 5552 },
+      stream: { limits: { frameBytesMax: 65_536 }, advertised: { plain: { host: 'broker', port: 7000 } } },
+    });
+  });
+
+  it('do not stop a node with lines that 0.5.0 ignored', () => {
+    const files = { 'own.conf': 'stream.listeners.ssl.1 = 5551\nstream.listeners.tcp.1 = here' };
+    const { config, warnings } = read(files, { variables: { RABBITMQ_CONFIG_FILE: 'DIR/own.conf' } });
+    expect([config!.listen.streamPort, config!.listen.streamTlsPort]).toEqual([undefined, undefined]);
+    expect(warnings).toEqual([expect.stringMatching(/must be a port/), expect.stringMatching(/without ssl_options/)]);
+  });
+});
+
 describe('files that are mounted for RabbitMQ', () => {
   it('are read in its order', () => {
     const files = {
@@ -156,10 +195,10 @@ cluster_name = shop`;
       'definitions.json': '{}',
     };
     expect(read(files).warnings).toEqual([
-      'DIR/enabled_plugins has no effect',
       expect.stringMatching(/^DIR\/rabbitmq\.conf is a directory/),
       expect.stringMatching(/^DIR\/advanced\.config has Erlang terms and is not read/),
       expect.stringMatching(/^DIR\/definitions\.json is not imported/),
+      'DIR/enabled_plugins has no effect',
     ]);
     expect(read({ 'rabbitmq.config': '[{rabbit, [{ssl_listeners, [5671]}]}].' }).error).toMatch(
       /does not start without its ssl_listeners/,

@@ -46,8 +46,9 @@ describe('one of several nodes on a machine', () => {
   });
 
   it('meets no port of another one', () => {
+    const given = { host: '10.0.0.1', streamPort: 5552, streamTlsPort: 5551 };
     const portsOf = (instance: number): number[] => {
-      const { listen } = nodeOf(instance, { listen: { host: '10.0.0.1' } }) as Config;
+      const { listen } = nodeOf(instance, { listen: given }) as Config;
       return [...Object.keys(CLIENT_PORTS), 'cluster'].map(name => listen[`${name}Port` as 'clusterPort']);
     };
     const all = Array.from({ length: INSTANCES_MAX }, (_, i) => portsOf(i + 1)).flat();

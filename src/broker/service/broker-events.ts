@@ -1,0 +1,188 @@
+/**
+ * The exchange `amq.rabbitmq.event`, which tells programs about connections, channels, consumers, queues, exchanges and bindings.
+ *
+ * An event is routed first, and built only if a queue is bound for it. It is sent at most once, and no client waits for it. The node that has
+ * asked group 0 for a change publishes its events, so those of one client are in order.
+ */
+
+import { ExpiringCache } from '../../lib/brief-memory.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { encodeProperties } from '../../message/properties.ts';
+import type { StateChange } from '../access/state-change.ts';
+import type { ClusterGateway } from '../gateway/gateway.ts';
+import { isClaim } from '../internal/claim.ts';
+import type { BrokerSession } from '../port/broker.ts';
+import { EVENT_EXCHANGE } from '../port/names.ts';
+import { type BindingRecord, destinationExchange, destinationQueue } from '../records/topology-records.ts';
+import type { SessionEvents, Subject } from '../session/listing/session-events.ts';
+import { logExchangeOf } from '../topology/declarations.ts';
+import { type Headers, newExchangeHeaders, newQueueHeaders, queueHeaders, tableOf } from './event-headers.ts';
+
+/** RabbitMQ's name for the broker itself as the cause of an event. */
+const NO_USER = 'rmq-internal';
+/** The time and the number for which the users of requests are remembered. Beyond them, an event names no user. */
+const ACTORS = { lifeMs: 30_000, countMax: 10_000 } as const;
+
+/** The user who has asked for a change. */
+export interface Request {
+  readonly key: string;
+  readonly user: string;
+}
+
+export interface BrokerEventsDependencies {
+  readonly gateway: ClusterGateway;
+  readonly wallMs: () => number;
+  readonly monotonicMs: () => number;
+  /** Opens a session for messages that no client publishes. */
+  readonly openSession: (vhost: string) => BrokerSession;
+  /** Calls `requested` on all other nodes. */
+  readonly tellOthers: (request: Request) => void;
+}
+
+const keyOf = (event: string, vhost: string, ...subject: Subject): string => [event, vhost, ...subject].join('\0');
+
+export class BrokerEvents {
+  /** The virtual host of the exchange. */
+  readonly #vhost: string;
+  readonly #deps: BrokerEventsDependencies;
+  readonly #actors = new ExpiringCache<string>(ACTORS.lifeMs, ACTORS.countMax);
+  #session: BrokerSession | undefined;
+  #isDeclaring = false;
+
+  constructor(vhost: string, deps: BrokerEventsDependencies) {
+    this.#vhost = vhost;
+    this.#deps = deps;
+  }
+
+  /** Declares the exchange if it is missing and can be declared. Returns false until that has happened. Must be called regularly. */
+  provideExchange(): boolean {
+    const { gateway } = this.#deps;
+    const isPossible = gateway.version >= VERSIONS.v0_6_0 && gateway.access.vhost(this.#vhost)?.isLeaving === false;
+    if (!isPossible || gateway.topology.exchange(this.#vhost, EVENT_EXCHANGE) !== undefined) return true;
+    if (this.#isDeclaring || !gateway.mayRoute()) return false;
+    this.#isDeclaring = true;
+    void gateway.declareExchange({ ...logExchangeOf(this.#vhost), name: EVENT_EXCHANGE }).then(() => {
+      this.#isDeclaring = false;
+    });
+    return false;
+  }
+
+  get #isWanted(): boolean {
+    return (this.#deps.gateway.topology.exchange(this.#vhost, EVENT_EXCHANGE)?.bindingCount ?? 0) > 0;
+  }
+
+  send(routingKey: string, headersOf: () => Headers, user?: string): void {
+    const { gateway, openSession, wallMs } = this.#deps;
+    if (!this.#isWanted || !gateway.mayRoute()) return;
+    const nowMs = wallMs();
+    const build = () => tableOf({ ...headersOf(), user_who_performed_action: user, timestamp_in_ms: nowMs });
+    const routable = { routingKey, moreRoutingKeys: [], headers: build, property: () => undefined };
+    const { id } = gateway.topology.exchange(this.#vhost, EVENT_EXCHANGE)!.record;
+    const route = gateway.router.routeDelayed(id, routable);
+    if (route === undefined || 'code' in route || route.length === 0) return;
+    const timestamp = BigInt(Math.floor(nowMs / 1_000));
+    const properties = encodeProperties({ headers: build(), deliveryMode: 2, timestamp });
+    const event = {
+      ...routable,
+      exchange: EVENT_EXCHANGE,
+      properties,
+      body: [],
+      bodyBytes: 0,
+      expirationMs: undefined,
+    };
+    this.#session ??= openSession(this.#vhost);
+    for (const { name, home } of route) {
+      // Events for a queue without a majority would fill the memory.
+      if (gateway.home(home)?.isFull === false) this.#session.publish({ ...event, into: name, sequence: 0 });
+    }
+  }
+
+  /** Returns the observer of a session. `channel` is its id in events. */
+  of(vhost: string, user: string, channel: string): SessionEvents {
+    return {
+      requested: (event, ...subject) => {
+        if (!this.#isWanted && subject[0] !== EVENT_EXCHANGE) return;
+        const request = { key: keyOf(event, vhost, ...subject), user };
+        this.requested(request);
+        // The leader of the queue's shard may ask group 0 for the removal first.
+        if (event === 'queue.deleted') this.#deps.tellOthers(request);
+      },
+      consumer: (event, { queue, tag, exclusive, autoAck, arguments: table }, prefetch) => {
+        const own = { exclusive, ack_required: !autoAck, prefetch_count: prefetch, arguments: table };
+        const headers = { consumer_tag: tag, queue, vhost, channel, ...(event === 'consumer.created' && own) };
+        this.send(event, () => headers, user);
+      },
+    };
+  }
+
+  requested({ key, user }: Request): void {
+    this.#actors.set(key, user, this.#deps.monotonicMs());
+  }
+
+  /** Called with all changes of one request to group 0. */
+  changed(changes: readonly StateChange[]): void {
+    if (!this.#isWanted) return;
+    const nowMs = this.#deps.monotonicMs();
+    const removals = changes.filter(({ kind }) => kind === 'queue-removed' || kind === 'exchange-removed');
+    const events = changes.flatMap(change => this.#eventOf(change, removals) ?? []);
+    // A request has one user, also for the bindings and exchanges that end with its object.
+    const user = events.map(({ key }) => this.#actors.get(key, nowMs)).find(found => found !== undefined);
+    for (const { key, event, headers } of events) {
+      this.#actors.delete(key);
+      this.send(event, () => headers, user ?? NO_USER);
+    }
+  }
+
+  #eventOf(change: StateChange, removals: readonly StateChange[]) {
+    const made = (event: string, headers: Headers, vhost: string, ...subject: Subject) => ({
+      event,
+      headers,
+      key: keyOf(event, vhost, ...subject),
+    });
+    if (change.kind === 'queue-declared' || change.kind === 'queue-removed') {
+      const { queue } = change;
+      if (isClaim(queue)) return undefined;
+      return change.kind === 'queue-declared'
+        ? made('queue.created', newQueueHeaders(queue), queue.vhost, queue.name)
+        : made('queue.deleted', queueHeaders(queue), queue.vhost, queue.name);
+    }
+    if (change.kind === 'exchange-declared' || change.kind === 'exchange-removed') {
+      const { name, vhost } = change.exchange;
+      return change.kind === 'exchange-declared'
+        ? made('exchange.created', newExchangeHeaders(change.exchange), vhost, name)
+        : made('exchange.deleted', { name, vhost }, vhost, name);
+    }
+    if (change.kind !== 'bound' && change.kind !== 'unbound') return undefined;
+    const headers = this.#bindingHeaders(change.binding, removals);
+    const event = change.kind === 'bound' ? 'binding.created' : 'binding.deleted';
+    return headers && made(event, headers, headers.vhost, headers.source_name, headers.destination_name);
+  }
+
+  /** The ends of the binding may be among the removed objects. Undefined if another request of the same entry has removed one. */
+  #bindingHeaders(
+    { source, destination, routingKey, arguments: table }: BindingRecord,
+    removals: readonly StateChange[],
+  ) {
+    const { topology } = this.#deps.gateway;
+    const exchangeOf = (id: number | undefined) =>
+      topology.exchangeById(id ?? 0) ??
+      removals.flatMap(one => (one.kind === 'exchange-removed' && one.exchange.id === id ? one.exchange : []))[0];
+    const queue = destinationQueue(destination);
+    const from = exchangeOf(source);
+    const to =
+      queue === undefined
+        ? exchangeOf(destinationExchange(destination))
+        : (topology.queueById(queue) ??
+          removals.flatMap(one => (one.kind === 'queue-removed' && one.queue.id === queue ? one.queue : []))[0]);
+    if (from === undefined || to === undefined) return undefined;
+    return {
+      vhost: from.vhost,
+      source_name: from.name,
+      source_kind: 'exchange',
+      destination_name: to.name,
+      destination_kind: queue === undefined ? 'exchange' : 'queue',
+      routing_key: routingKey,
+      arguments: table,
+    };
+  }
+}

@@ -1,0 +1,99 @@
+/** The headers of events, with the names and forms of RabbitMQ's plugin `rabbitmq_event_exchange`. */
+
+import { erlangTerm, typeWord } from '../../message/erlang-term.ts';
+import { type FieldTable, type FieldValue, text } from '../../message/field-table.ts';
+import { queueType } from '../arguments/queue-type.ts';
+import { splitAddress } from '../port/connection-link.ts';
+import {
+  type ConnectionOwner,
+  declaredArguments,
+  type ExchangeRecord,
+  type QueueRecord,
+} from '../records/topology-records.ts';
+import { type ConnectionRow, connectionName } from '../session/listing/client-listing.ts';
+
+/** Headers without a value are left out. */
+export type Headers = Readonly<Record<string, string | number | boolean | FieldTable | undefined>>;
+
+/** RabbitMQ lists the entries of a table as Erlang terms. */
+const entryText = ([name, field]: readonly [string, FieldValue]): FieldValue =>
+  text(`{${erlangTerm(text(name))},${typeWord(field)},${erlangTerm(field)}}`);
+
+function fieldOf(value: NonNullable<Headers[string]>): FieldValue {
+  if (typeof value === 'string') return text(value);
+  if (typeof value === 'boolean') return { type: 'boolean', value };
+  if (typeof value === 'number') return { type: 'int64', value: BigInt(Math.round(value)) };
+  return { type: 'array', value: Array.from(value, entryText) };
+}
+
+export const tableOf = (headers: Headers): FieldTable =>
+  new Map(Object.entries(headers).flatMap(([name, value]) => (value === undefined ? [] : [[name, fieldOf(value)]])));
+
+/** Stands for the id of an Erlang process, by which programs relate the events of a connection or of a channel. */
+export const pidOf = ({ node, incarnation, connection }: ConnectionOwner, session = 0): string =>
+  `<${node}.${incarnation}.${connection}.${session}>`;
+
+/** An IPv4 address is a tuple. */
+const hostText = (host: string): string =>
+  host.replace(/^(?:ipv4:|::ffff:)?(\d+)\.(\d+)\.(\d+)\.(\d+)$/, '{$1,$2,$3,$4}');
+
+/** The headers that both events of a connection have. */
+export function connectionHeaders(row: ConnectionRow, nodeName: string): Headers {
+  const { clientName, details } = row;
+  const { product, version, platform } = details ?? {};
+  return {
+    name: connectionName(row),
+    pid: pidOf(row.owner),
+    node: `rabbit@${nodeName}`,
+    user_provided_name: clientName,
+    client_properties: tableOf({ connection_name: clientName, product, version, platform }),
+  };
+}
+
+export function newConnectionHeaders(row: ConnectionRow): Headers {
+  const { user, vhost, protocol, details, link } = row;
+  const [own, peer] = [splitAddress(link?.localAddress), splitAddress(row.peerAddress)];
+  return {
+    type: 'network',
+    protocol: protocol.replace(/^AMQP (.+)$/, (_, version: string) => `{${version.replaceAll('-', ',')}}`),
+    host: hostText(own.host),
+    port: own.port,
+    peer_host: hostText(peer.host),
+    peer_port: peer.port,
+    ssl: link?.tls !== undefined,
+    ssl_protocol: link?.tls?.version ?? '',
+    ssl_cipher: link?.tls?.cipher ?? '',
+    auth_mechanism: details?.mechanism,
+    user,
+    vhost,
+    timeout: details?.heartbeatSeconds,
+    frame_max: details?.frameBytesMax,
+    channel_max: details?.channelMax,
+    connected_at: row.connectedAtMs,
+  };
+}
+
+export const queueHeaders = ({ name, vhost, arguments: table }: QueueRecord): Headers => ({
+  name,
+  vhost,
+  type: `rabbit_${queueType(table)}_queue`,
+});
+
+export const newQueueHeaders = (queue: QueueRecord): Headers => ({
+  ...queueHeaders(queue),
+  durable: queue.durable,
+  auto_delete: queue.autoDelete,
+  exclusive: queue.exclusiveOwner !== undefined,
+  owner_pid: queue.exclusiveOwner && pidOf(queue.exclusiveOwner),
+  arguments: declaredArguments(queue),
+});
+
+export const newExchangeHeaders = (exchange: ExchangeRecord): Headers => ({
+  name: exchange.name,
+  vhost: exchange.vhost,
+  type: exchange.type,
+  durable: exchange.durable,
+  auto_delete: exchange.autoDelete,
+  internal: exchange.internal,
+  arguments: exchange.arguments,
+});

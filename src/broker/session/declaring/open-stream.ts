@@ -1,0 +1,41 @@
+import { VERSIONS } from '../../../lib/versions.ts';
+import { STREAM_NAME_LENGTH_MAX, STREAM_NAMES_MAX } from '../../../queue/commands/limits.ts';
+import { isStream } from '../../arguments/queue-type.ts';
+import type { ClusterGateway } from '../../gateway/gateway.ts';
+import type { Result } from '../../port/broker.ts';
+import { failed, invalid, notBeforeUpgrade } from '../../port/broker-error.ts';
+import type { OpenStream } from '../../port/stream.ts';
+import type { SessionQueues } from './session-queues.ts';
+
+/** Finds a stream for the stream protocol. Queues of other types count as missing. */
+export function openStream(
+  gateway: Pick<ClusterGateway, 'topology' | 'version' | 'aheadMs'>,
+  queues: SessionQueues,
+  { vhost, name }: { readonly vhost: string; readonly name: string },
+): Result<OpenStream> {
+  const { topology, version } = gateway;
+  if (version < VERSIONS.v0_6_0) return failed(notBeforeUpgrade('the stream protocol is'));
+  const queue = topology.queue(vhost, name);
+  if (queue === undefined || !isStream(queue.arguments)) return failed({ code: 'no-queue', vhost, name });
+  const stream: OpenStream = {
+    id: queue.id,
+    name,
+    get exists() {
+      return !topology.isRemoved(queue.id);
+    },
+    behindMs: () => Math.max(0, -Math.floor(gateway.aheadMs(queue.home, Number.NEGATIVE_INFINITY))),
+    async state(client) {
+      const outcome = await queues.askAll(queue, { kind: 'stream-state', name: client });
+      return outcome?.kind === 'stream-state' ? { ok: true, value: outcome } : queues.gone(queue, outcome);
+    },
+    async storeOffset(reader, offset) {
+      if (reader.length > STREAM_NAME_LENGTH_MAX)
+        return invalid(`the name of an offset has ${reader.length} characters; at most ${STREAM_NAME_LENGTH_MAX}`);
+      const outcome = await queues.askAll(queue, { kind: 'store-offset', name: reader, offset });
+      if (outcome?.kind === 'refused')
+        return invalid(`stream '${name}' has stored offsets for its maximum of ${STREAM_NAMES_MAX} names`);
+      return outcome === undefined ? { ok: true, value: undefined } : queues.gone(queue, outcome);
+    },
+  };
+  return { ok: true, value: stream };
+}

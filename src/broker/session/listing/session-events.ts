@@ -1,0 +1,11 @@
+import type { ConsumeRequest } from '../../port/broker.ts';
+
+/** The name of a queue or of an exchange, or the source and the destination of a binding. */
+export type Subject = readonly [name: string] | readonly [source: string, destination: string];
+
+/** Observes a session for the exchange `amq.rabbitmq.event`. */
+export interface SessionEvents {
+  /** Called before a request that may cause this event, so that the event names the user. */
+  requested(event: `${'queue' | 'exchange' | 'binding'}.${'created' | 'deleted'}`, ...subject: Subject): void;
+  consumer(event: 'consumer.created' | 'consumer.deleted', request: ConsumeRequest, prefetch: number): void;
+}

@@ -1,0 +1,85 @@
+import { splitAddress } from '../../../broker/port/connection-link.ts';
+import { type ConnectionRow, connectionName } from '../../../broker/session/listing/client-listing.ts';
+import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import type { JsonObject } from '../requests/json.ts';
+import { answerList } from '../requests/list-answer.ts';
+import { notFound } from '../requests/refusal.ts';
+import { compareTexts } from '../requests/vhost-scope.ts';
+import { connectionJson } from '../rows/client-rows.ts';
+import { rabbitName } from '../rows/node-names.ts';
+import { meant, seen } from './clients.ts';
+
+/** The connections with the stream protocol that the caller may see, or the one in the path. */
+async function connectionsOf(call: Call): Promise<readonly ConnectionRow[]> {
+  const all = seen(call, await call.management.allClients('connections')).filter(({ stream }) => stream !== undefined);
+  const wanted = meant(call.path.connection);
+  const rows = all.filter(row => wanted === undefined || connectionName(row) === wanted);
+  if (wanted !== undefined && rows.length === 0) throw notFound(`connection '${wanted}'`);
+  return rows;
+}
+
+const publishersOf = ({ stream }: ConnectionRow) =>
+  stream!.publishers.map(({ id, name, ...row }) => ({ ...row, publisher_id: id, reference: name }));
+
+const consumersOf = ({ stream }: ConnectionRow) =>
+  stream!.consumers.map(({ id, isActive, ...row }) => ({
+    ...row,
+    subscription_id: id,
+    active: isActive,
+    activity_status: !isActive
+      ? 'waiting'
+      : row.properties['single-active-consumer'] === 'true'
+        ? 'single_active'
+        : 'up',
+  }));
+
+function connectionDetails({ management }: Call, row: ConnectionRow): JsonObject {
+  const { host, port } = splitAddress(row.peerAddress);
+  const node = rabbitName(management.nodeName(row.owner.node));
+  return { name: connectionName(row), node, user: row.user, peer_host: host, peer_port: port };
+}
+
+const listOf = (rowsOf: (connection: ConnectionRow) => readonly (JsonObject & { readonly stream: string })[]) =>
+  action('management', async (call: Call) => {
+    const all = (await connectionsOf(call)).flatMap(connection => rowsOf(connection).map(row => ({ connection, row })));
+    return answerList(call, {
+      items: all.filter(({ row }) => row.stream === (call.path.stream ?? row.stream)),
+      rowOf: ({ connection, row: { stream, ...fields } }) => ({
+        ...fields,
+        queue: { name: stream, vhost: connection.vhost },
+        connection_details: connectionDetails(call, connection),
+      }),
+      nameOf: ({ row }) => row.stream,
+      compare: (a, b) => compareTexts(a.row.stream, b.row.stream),
+    });
+  });
+
+const connections = {
+  about: 'The connections with the stream protocol',
+  GET: action('management', async (call: Call) =>
+    answerList(call, {
+      items: await connectionsOf(call),
+      rowOf: row => connectionJson(call, row),
+      nameOf: connectionName,
+      compare: (a, b) => compareTexts(connectionName(a), connectionName(b)),
+    }),
+  ),
+};
+const publishers = { about: 'The publishers with the stream protocol', GET: listOf(publishersOf) };
+const consumers = { about: 'The subscriptions with the stream protocol', GET: listOf(consumersOf) };
+
+export const STREAM_CLIENTS: Endpoints = {
+  '/stream/connections': connections,
+  '/stream/connections/:vhost': connections,
+  '/stream/connections/:vhost/:connection': {
+    about: 'A connection with the stream protocol',
+    GET: action('management', async (call: Call) => ok(connectionJson(call, (await connectionsOf(call))[0]!))),
+  },
+  '/stream/publishers': publishers,
+  '/stream/publishers/:vhost': publishers,
+  '/stream/publishers/:vhost/:stream': publishers,
+  '/stream/connections/:vhost/:connection/publishers': publishers,
+  '/stream/consumers': consumers,
+  '/stream/consumers/:vhost': consumers,
+  '/stream/connections/:vhost/:connection/consumers': consumers,
+};

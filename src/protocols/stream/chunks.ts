@@ -1,0 +1,89 @@
+import { crc32 } from '../../lib/crc32.ts';
+import type { OutputPool } from '../../lib/memory-pool.ts';
+import { AmqpWriter } from '../../message/primitives.ts';
+import type { Payload } from '../amqp10/codec/frame-writer.ts';
+import { Key } from './spec.ts';
+
+/** The head of a Deliver frame of version 1, and that of its chunk (`osiris_log.erl`). */
+const HEAD_BYTES = 9 + 48;
+/** A chunk fits a piece of the pool unless its only message is larger. So its number of messages fits 16 bits. */
+const CHUNK_BYTES_MAX = 65_536;
+const MAGIC_AND_VERSION = 0x50;
+const EPOCH = 1;
+const NOTHING: Uint8Array = new Uint8Array(0);
+
+export interface ChunkDependencies {
+  readonly pool: OutputPool;
+  /** Receives a Deliver frame, which is valid only during the call. */
+  readonly built: (frame: Uint8Array) => void;
+}
+
+/** Builds the chunks of a subscription. They are never stored. The messages of a chunk have consecutive offsets and one time of arrival. */
+export class ChunkBuilder {
+  readonly #subscription: number;
+  readonly #version: number;
+  readonly #headBytes: number;
+  readonly #bytesMax: number;
+  readonly #deps: ChunkDependencies;
+  readonly #out = new AmqpWriter();
+  #count = 0;
+  #firstOffset = 0;
+  #timeMs = 0;
+
+  constructor(
+    options: Readonly<Record<'subscription' | 'frameBytesMax' | 'version', number>>,
+    deps: ChunkDependencies,
+  ) {
+    this.#subscription = options.subscription;
+    this.#version = options.version;
+    this.#headBytes = HEAD_BYTES + (options.version === 2 ? 8 : 0);
+    this.#bytesMax = Math.min(options.frameBytesMax, CHUNK_BYTES_MAX);
+    this.#deps = deps;
+  }
+
+  add(message: Payload, offset: number, timeMs: number): void {
+    const out = this.#out;
+    const follows = offset === this.#firstOffset + this.#count && timeMs === this.#timeMs;
+    if (!follows || out.length + 4 + message.length > this.#bytesMax) this.finish();
+    if (this.#count++ === 0) {
+      out.bytes = this.#deps.pool.take();
+      out.length = this.#headBytes;
+      this.#firstOffset = offset;
+      this.#timeMs = timeMs;
+    }
+    out.reserve(4 + message.length);
+    out.u32(message.length);
+    message.copy(0, message.length, out);
+  }
+
+  /** Ends the current chunk, if there is one. */
+  finish(): void {
+    const count = this.#count;
+    if (count === 0) return;
+    const out = this.#out;
+    const { bytes, length } = out;
+    out.length = 0;
+    out.u32(length - 4);
+    out.u16(Key.deliver);
+    out.u16(this.#version);
+    out.u8(this.#subscription);
+    // The newest chunk that this node knows to be committed.
+    if (this.#version === 2) out.u64(this.#firstOffset);
+    out.u8(MAGIC_AND_VERSION);
+    // The type of chunks with messages. The numbers of entries and of records follow.
+    out.u8(0);
+    out.u16(count);
+    out.u32(count);
+    out.u64(Math.floor(this.#timeMs));
+    out.u64(EPOCH);
+    out.u64(this.#firstOffset);
+    out.u32(crc32(bytes.subarray(this.#headBytes, length)));
+    out.u32(length - this.#headBytes);
+    // There is no trailer and no Bloom filter.
+    out.u64(0);
+    out.bytes = NOTHING;
+    this.#count = 0;
+    this.#deps.built(bytes.subarray(0, length));
+    this.#deps.pool.give(bytes);
+  }
+}

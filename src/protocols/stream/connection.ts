@@ -1,0 +1,283 @@
+import type { ConnectionListener, InternalBroker } from '../../broker/port/broker.ts';
+import { type BrokerError, brokerErrorText } from '../../broker/port/broker-error.ts';
+import { splitAddress } from '../../broker/port/connection-link.ts';
+import type { Identity } from '../../broker/port/identity.ts';
+import { RABBITMQ_VERSION_FOR_STREAMS } from '../../broker/port/rabbitmq-version.ts';
+import { STREAM_PROTOCOL } from '../../broker/port/stream.ts';
+import { mechanismsFor } from '../amqp/mechanisms.ts';
+import type { Peer } from '../socket/client-connections.ts';
+import { ClientShell, type ShellDeps } from '../socket/client-shell.ts';
+import type { ClientStream } from '../socket/client-socket.ts';
+import { KeepAlive } from '../socket/keep-alive.ts';
+import type { ConsumerGroups } from './consumer-groups.ts';
+import { FrameParser } from './frame-parser.ts';
+import { FrameWriter } from './frame-writer.ts';
+import type { StreamLimits } from './limits.ts';
+import type { Advertised } from './queries.ts';
+import type { Request, RequestOf } from './requests.ts';
+import { StreamSession } from './session.ts';
+import { Code, type Fault, Key } from './spec.ts';
+
+export interface ConnectionDeps extends ShellDeps {
+  readonly broker: InternalBroker;
+  readonly limits: StreamLimits;
+  readonly groups: ConsumerGroups;
+  /** The addresses for clients without and with TLS. An empty host, or the port 0, stands for that of the connection. */
+  readonly advertised: { readonly plain: Advertised; readonly tls: Advertised };
+}
+
+/** The number of intervals for which a client may be silent. */
+const TIMEOUT_INTERVALS = 3;
+/** One day, which is the maximum of a timer (R28). */
+const HEARTBEAT_SECONDS_MAX = 86_400;
+/** The length at which a client's description of itself is cut. */
+const PROPERTY_LENGTH_MAX = 255;
+const OUT_OF_ORDER: Fault = { code: Code.unknownFrame, text: 'unexpected frame' };
+
+/** The connection of one client: its login, its heartbeats and its end. It handles the frames in their order. */
+export class StreamConnection extends ClientShell<Request, Fault> implements ConnectionListener {
+  protected readonly parser = new FrameParser();
+  readonly #deps: ConnectionDeps;
+  readonly #writer: FrameWriter;
+  #properties: ReadonlyMap<string, string> = new Map();
+  #login: { readonly identity: Identity; readonly mechanism: string } | undefined;
+  #tuned: { readonly frameBytesMax: number; readonly heartbeatSeconds: number };
+  #session: StreamSession | undefined;
+  /** Called when publishers are no longer blocked, or the connection has ended. */
+  #onResumed: (() => void) | undefined;
+  #stopHeartbeats: (() => void) | undefined;
+
+  constructor(stream: ClientStream, peer: Peer, deps: ConnectionDeps, onGone: () => void) {
+    super(stream, peer, deps, onGone);
+    this.#deps = deps;
+    this.#writer = new FrameWriter(this.output);
+    this.#tuned = deps.limits;
+  }
+
+  protected flush(): void {
+    if (!this.hasEnded) this.#session?.flush();
+  }
+
+  protected mayPublish({ kind }: Request): boolean {
+    return kind === 'publish';
+  }
+
+  protected take(request: Request): void {
+    if (this.output.length > this.#deps.limits.outputBytesMax) {
+      this.abort('the client does not read its responses');
+      return;
+    }
+    const work = this.#perform(request);
+    if (work !== undefined) this.work(work, () => {});
+  }
+
+  /** Returns a promise if further requests must wait. */
+  #perform(request: Request): Promise<unknown> | undefined {
+    switch (request.kind) {
+      case 'heartbeat':
+        return undefined;
+      case 'peerProperties':
+        return void this.#exchangeProperties(request);
+      case 'saslHandshake': {
+        const names = mechanismsFor(this.peer.certificate).map(({ name }) => name);
+        return void this.#writer.answer(request, { code: Code.ok, fields: out => out.strings(names) });
+      }
+      case 'saslAuthenticate':
+        return this.#authenticate(request);
+      case 'tune':
+        return void this.#tune(request);
+      case 'open':
+        return this.#open(request);
+      case 'close':
+        this.flush();
+        this.#writer.answer(request, { code: Code.ok });
+        this.clientEnd = 'orderly';
+        return void this.leave();
+      default:
+        return this.#session === undefined ? void this.fail(OUT_OF_ORDER) : this.#session.take(request);
+    }
+  }
+
+  // ---- The login ----
+
+  #exchangeProperties(request: RequestOf<'peerProperties'>): void {
+    if (this.#session === undefined) this.#properties = request.properties;
+    const { clusterName, version } = this.#deps.broker.serverInfo;
+    const own = {
+      // As for AMQP: clients compare the product.
+      product: 'RabbitMQ',
+      version: RABBITMQ_VERSION_FOR_STREAMS,
+      platform: 'Node.js',
+      information: `Warren ${version}`,
+      cluster_name: clusterName,
+    };
+    this.#writer.answer(request, { code: Code.ok, fields: out => out.map(own) });
+  }
+
+  async #authenticate(request: RequestOf<'saslAuthenticate'>): Promise<void> {
+    const code = await this.#checkLogin(request);
+    if (this.hasEnded) return;
+    this.#writer.answer(request, { code });
+    if (code !== Code.ok) this.leave();
+    if (code !== Code.ok || this.#session !== undefined) return;
+    this.#writer.send(Key.tune, out => {
+      out.u32(this.#deps.limits.frameBytesMax);
+      out.u32(this.#deps.limits.heartbeatSeconds);
+    });
+  }
+
+  /** On an open connection, the request renews the secret, such as a token. */
+  async #checkLogin({ mechanism, response }: RequestOf<'saslAuthenticate'>): Promise<Code> {
+    const credentials = mechanismsFor(this.peer.certificate)
+      .find(({ name }) => name === mechanism)
+      ?.read(response);
+    if (credentials === undefined) return Code.saslMechanismNotSupported;
+    if (this.brokerConnection === undefined) {
+      const known = await this.#deps.broker.authenticate(credentials, this.peer.address);
+      if (known.ok) this.#login = { identity: known.value, mechanism };
+      return known.ok ? Code.ok : this.#refusal(known.error, Code.authenticationFailure);
+    }
+    const { identity, mechanism: first } = this.#login!;
+    if (mechanism !== first) return Code.cannotChangeMechanism;
+    if (!('proof' in credentials) || typeof credentials.proof !== 'string') return Code.authenticationFailure;
+    const wrong = await identity.renew(credentials.proof);
+    if (wrong !== undefined) return this.#refusal(wrong, Code.authenticationFailure);
+    const refused = this.brokerConnection.recheckRights();
+    return refused === undefined ? Code.ok : this.#refusal(refused, Code.virtualHostAccessFailure);
+  }
+
+  /** Clients give up after a refused login, so a node that cannot serve them answers with another code. */
+  #refusal(error: BrokerError, code: Code): Code {
+    this.log(brokerErrorText(error));
+    return error.code === 'unavailable' ? Code.internalError : code;
+  }
+
+  #tune({ frameBytesMax, heartbeatSeconds }: RequestOf<'tune'>): void {
+    if (this.#session !== undefined) return;
+    this.#tuned = {
+      frameBytesMax: Math.min(frameBytesMax || Number.POSITIVE_INFINITY, this.#deps.limits.frameBytesMax),
+      heartbeatSeconds: Math.min(heartbeatSeconds, HEARTBEAT_SECONDS_MAX),
+    };
+  }
+
+  async #open(request: RequestOf<'open'>): Promise<void> {
+    if (this.#login === undefined || this.#session !== undefined) return this.fail(OUT_OF_ORDER);
+    const { identity, mechanism } = this.#login;
+    const { vhost } = request;
+    const { frameBytesMax, heartbeatSeconds } = this.#tuned;
+    const [clientName, product, version, platform] = ['connection_name', 'product', 'version', 'platform'].map(name =>
+      this.#properties.get(name)?.slice(0, PROPERTY_LENGTH_MAX),
+    );
+    const connected = await this.#deps.broker.connect(
+      {
+        identity,
+        vhost,
+        protocol: STREAM_PROTOCOL,
+        peerAddress: this.peer.address,
+        link: this.peer.link,
+        clientName,
+        hasOneSession: true,
+        details: { product, version, platform, mechanism, heartbeatSeconds, channelMax: 0, frameBytesMax },
+        streamClients: () => this.#session?.rows(),
+      },
+      this,
+    );
+    if (!connected.ok) {
+      const code = this.#refusal(connected.error, Code.virtualHostAccessFailure);
+      this.#writer.answer(request, { code, fields: out => out.map({}) });
+      return this.leave();
+    }
+    if (this.hasEnded) return connected.value.close();
+    this.brokerConnection = connected.value;
+    const advertised = this.#advertised();
+    this.#session = new StreamSession({
+      ...this.#deps,
+      connection: connected.value,
+      identity,
+      vhost,
+      advertised,
+      frameBytesMax,
+      writer: this.#writer,
+      wantsFlush: () => this.socket.wake(),
+      whenPublishing: () => this.#whenPublishing(),
+      drop: reason => this.dismissed(reason),
+      fail: fault => this.fail(fault),
+    });
+    this.cancelDeadline();
+    this.parser.frameBytesMax = frameBytesMax;
+    this.#beat(heartbeatSeconds * 1_000);
+    const own = { advertised_host: advertised.host, advertised_port: String(advertised.port) };
+    this.#writer.answer(request, { code: Code.ok, fields: out => out.map(own) });
+  }
+
+  #advertised(): Advertised {
+    const { localAddress, tls } = this.peer.link;
+    const { host, port } = this.#deps.advertised[tls === undefined ? 'plain' : 'tls'];
+    const local = splitAddress(localAddress);
+    return { host: host || local.host.replace(/^::ffff:(?=\d+\.)/, ''), port: port || local.port };
+  }
+
+  #beat(intervalMs: number): void {
+    if (intervalMs === 0) return;
+    const { clock } = this.#deps;
+    this.#stopHeartbeats = clock.every(intervalMs / 2, () => this.#writer.send(Key.heartbeat));
+    this.keepAlive = new KeepAlive(intervalMs * TIMEOUT_INTERVALS, {
+      clock,
+      isExcused: () => this.socket.isPaused,
+      silent: () => this.abort('missed heartbeats from client'),
+    });
+  }
+
+  // ---- The broker ----
+
+  async #whenPublishing(): Promise<void> {
+    while (!this.hasEnded && this.isHeldBack) {
+      await new Promise<void>(resolve => {
+        this.#onResumed = resolve;
+      });
+    }
+  }
+
+  override resumed(): void {
+    this.#onResumed?.();
+    super.resumed();
+  }
+
+  streamRemoved(): void {
+    if (!this.hasEnded) this.#session?.checkStreams();
+  }
+
+  /** Like RabbitMQ, sends no Close frame, because clients do not connect again after one. */
+  dismissed(text: string): void {
+    if (!this.hasEnded) this.log(text);
+    this.leave();
+  }
+
+  shutDown(): void {
+    this.leave();
+  }
+
+  // ---- The end ----
+
+  protected fail({ code, text }: Fault): void {
+    if (this.hasEnded) return;
+    this.flush();
+    this.#writer.send(Key.close, out => {
+      out.u32(1);
+      out.u16(code);
+      out.string(text);
+    });
+    this.dismissed(text);
+  }
+
+  protected tooMuch(text: string): Fault {
+    return { code: Code.frameTooLarge, text };
+  }
+
+  protected ended(): void {
+    this.#stopHeartbeats?.();
+    this.#session?.close();
+    this.#onResumed?.();
+    void this.brokerConnection?.close(this.clientEnd);
+  }
+}

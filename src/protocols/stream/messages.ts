@@ -1,0 +1,90 @@
+/**
+ * Clients encode their messages as in AMQP 1.0, so all protocols can read them. Readers with the stream protocol get the same bytes back,
+ * also if these are no such message. Other protocols get those as a body.
+ */
+
+import { type Author, type Delivery, NO_OFFSET } from '../../broker/port/broker.ts';
+import { ReusedPublish } from '../../broker/port/reused-publish.ts';
+import { bytesEqual } from '../../lib/bytes.ts';
+import { type FieldTable, text, textOf } from '../../message/field-table.ts';
+import { encodedName, mayHaveHeader } from '../../message/header-scan.ts';
+import { decodeMessageBlock } from '../../message/message-block.ts';
+import { AmqpWriter } from '../../message/primitives.ts';
+import { type BasicProperties, decodeProperties, encodeProperties, hasSections } from '../../message/properties.ts';
+import { Payload } from '../amqp10/codec/frame-writer.ts';
+import { toPayload, writeDataHead } from '../amqp10/messages/delivered-message.ts';
+import { bodyOf, mayAuthor, toBasic } from '../amqp10/messages/published-message.ts';
+import { readSections } from '../amqp10/messages/sections.ts';
+import { exactPieces, NOT_ENCODED, plainBody, storeExactly } from '../amqp10/messages/stored-sections.ts';
+
+const FILTER_VALUE = 'x-stream-filter-value';
+const FILTER_VALUE_NAME = encodedName(FILTER_VALUE);
+/** A message with larger sections around its body counts as not encoded. */
+const HEAD_BYTES_MAX = 128 * 1024;
+const PERSISTENT: BasicProperties = { deliveryMode: 2 };
+/** The properties of a message that has only a data section. */
+const PLAIN = encodeProperties(PERSISTENT);
+
+/** A published message in the form that all protocols share. */
+export class StreamMessage extends ReusedPublish {
+  readonly isToStream = true;
+  #basic = PERSISTENT;
+  readonly headers = (): FieldTable | undefined => this.#basic.headers;
+  /** No exchange hashes the message. */
+  readonly property = (): undefined => undefined;
+
+  constructor(stream: string) {
+    super();
+    this.routingKey = stream;
+    this.isForwarded = true;
+  }
+
+  /** Reads a message, which must not change until it is published. Returns false if it has the user id of another user. */
+  read(bytes: Uint8Array, filterValue: string, author: Author): boolean {
+    const plain = filterValue === '' ? plainBody(bytes, 0) : undefined;
+    if (plain !== undefined) {
+      this.#set(PERSISTENT, PLAIN, [plain]);
+      return true;
+    }
+    const sections = readSections(bytes, HEAD_BYTES_MAX);
+    const isEncoded = !('condition' in sections);
+    const basic = isEncoded ? toBasic(sections) : { ...PERSISTENT };
+    basic.sections = isEncoded ? storeExactly(bytes, sections) : NOT_ENCODED;
+    if (filterValue !== '') basic.headers = new Map(basic.headers).set(FILTER_VALUE, text(filterValue));
+    this.#set(basic, encodeProperties(basic), isEncoded ? bodyOf(bytes, sections) : [bytes]);
+    return mayAuthor(author, basic);
+  }
+
+  #set(basic: BasicProperties, properties: Uint8Array, body: readonly Uint8Array[]): void {
+    this.#basic = basic;
+    this.properties = properties;
+    this.bodyBytes = 0;
+    for (const piece of body) this.bodyBytes += piece.length;
+    this.body.length = 0;
+    this.body.push(...body);
+  }
+}
+
+const head = new AmqpWriter();
+
+/** Returns the bytes of a message for a reader. They are valid until the next call. */
+export function toEntry(delivery: Delivery): Payload {
+  const { exchange, properties, body } = decodeMessageBlock(delivery.content);
+  const pieces = [body, ...delivery.more];
+  if (exchange.length === 0 && bytesEqual(properties, PLAIN)) {
+    head.length = 0;
+    writeDataHead(head, pieces);
+    return new Payload([head.bytes.subarray(0, head.length), ...pieces]);
+  }
+  const stored = hasSections(properties, 0) ? decodeProperties(properties)?.sections : undefined;
+  const exact = stored && exactPieces(stored, pieces);
+  // The chunk has the offset.
+  return exact === undefined ? toPayload({ ...delivery, offset: NO_OFFSET }) : new Payload(exact);
+}
+
+/** An empty text counts as none. */
+export function filterValueOf({ content }: Delivery): string | undefined {
+  const { properties } = decodeMessageBlock(content);
+  if (!mayHaveHeader(properties, FILTER_VALUE_NAME)) return undefined;
+  return textOf(decodeProperties(properties)?.headers?.get(FILTER_VALUE)) || undefined;
+}

@@ -1,0 +1,184 @@
+/**
+ * A publisher has a session of its own, and one stream. Its entries are confirmed when the broker has confirmed their messages.
+ *
+ * With a name, each message carries its publishing id to the shard, which drops those that are not above the highest one it has stored
+ * (`queue/state/stream-names.ts`). So two connections with one name may overlap, as they do after a failure.
+ */
+
+import type { BrokerConnection, BrokerSession, SessionListener } from '../../broker/port/broker.ts';
+import type { OpenStream, StreamPublisherRow } from '../../broker/port/stream.ts';
+import { namedSequence, PUBLISHING_ID_MAX, publisherOf } from '../../message/named-publishers.ts';
+import { unpack } from './batches.ts';
+import type { FrameWriter } from './frame-writer.ts';
+import { StreamMessage } from './messages.ts';
+import type { Entry, RequestOf } from './requests.ts';
+import { Code, codeOf, Key } from './spec.ts';
+
+/** The number of ids in one frame. Such a frame fits the smallest size that clients ask for in practice. */
+const IDS_MAX = 400;
+
+export interface PublisherDependencies {
+  readonly connection: BrokerConnection;
+  readonly writer: FrameWriter;
+  /** Resolves when the connection may publish, or has ended. */
+  readonly whenPublishing: () => Promise<void>;
+  /** Called when `flush` has work. */
+  readonly wantsFlush: (publisher: Publisher) => void;
+  readonly streamGone: (stream: OpenStream) => void;
+  /** Ends the connection, so that the client connects again and repeats what is not confirmed. */
+  readonly drop: (reason: string) => void;
+}
+
+export function sendErrors(writer: FrameWriter, publisher: number, ids: readonly bigint[], code: Code): void {
+  for (let at = 0; at < ids.length; at += IDS_MAX) {
+    writer.send(Key.publishError, out => {
+      out.u8(publisher);
+      out.list(ids.slice(at, at + IDS_MAX), id => {
+        out.bits64(id);
+        out.u16(code);
+      });
+    });
+  }
+}
+
+export class Publisher implements SessionListener {
+  readonly stream: OpenStream;
+  /** Empty: messages are not deduplicated. */
+  readonly name: string;
+  readonly #id: number;
+  readonly #deps: PublisherDependencies;
+  readonly #session: BrokerSession;
+  readonly #message: StreamMessage;
+  /** The number of the name, by which the shard knows it. */
+  readonly #named: number | undefined;
+  /** The publishing ids of unconfirmed entries, by the sequence of their last message. */
+  readonly #unconfirmed = new Map<number, bigint>();
+  /** Confirmed ids that the client has not been told. */
+  #safe: bigint[] = [];
+  #lastSequence = 0;
+  readonly #counts = { published: 0, confirmed: 0, errored: 0 };
+  #isClosed = false;
+
+  constructor({ publisher, name }: RequestOf<'declarePublisher'>, stream: OpenStream, deps: PublisherDependencies) {
+    this.stream = stream;
+    this.name = name;
+    this.#id = publisher;
+    this.#deps = deps;
+    // Channel 1 has the subscriptions.
+    this.#session = deps.connection.openSession(this, publisher + 2);
+    this.#message = new StreamMessage(stream.name);
+    this.#named = name === '' ? undefined : publisherOf(name);
+  }
+
+  row(): StreamPublisherRow {
+    return { id: this.#id, stream: this.stream.name, name: this.name, ...this.#counts };
+  }
+
+  /** Returns a promise if it has to wait. The entries need to be valid only during the call. */
+  publish(entries: readonly Entry[]): Promise<void> | undefined {
+    this.#counts.published += entries.length;
+    if (entries.some(({ batch }) => batch !== undefined)) {
+      return this.#publishBatches(entries.map(entry => ({ ...entry, bytes: entry.bytes.slice() })));
+    }
+    for (const entry of entries) this.#publishEntry(entry, [entry.bytes]);
+    return undefined;
+  }
+
+  async #publishBatches(entries: readonly Entry[]): Promise<void> {
+    for (const entry of entries) {
+      const messages = entry.batch === undefined ? [entry.bytes] : await unpack(entry.bytes, entry.batch);
+      await this.#deps.whenPublishing();
+      if (this.#isClosed) return;
+      if (messages === undefined) this.#refuse([entry.id], Code.preconditionFailed);
+      else this.#publishEntry(entry, messages);
+    }
+  }
+
+  #publishEntry(entry: Entry, messages: readonly Uint8Array[]): void {
+    for (let i = 0; i < messages.length; i++) {
+      const code = this.#publishMessage(entry, messages[i]!, i === messages.length - 1);
+      this.#message.body.length = 0;
+      if (code === Code.ok) continue;
+      this.#refuse([entry.id], code);
+      return;
+    }
+  }
+
+  #publishMessage({ id, filterValue }: Entry, bytes: Uint8Array, isLast: boolean): Code {
+    // Another queue may have the name by now.
+    if (!this.stream.exists) return Code.streamDoesNotExist;
+    const message = this.#message;
+    if (!message.read(bytes, filterValue, this.#deps.connection)) return Code.accessRefused;
+    if (this.#named !== undefined) {
+      if (id > PUBLISHING_ID_MAX) return Code.preconditionFailed;
+      message.producerSequence = namedSequence(this.#named, Number(id), isLast);
+    }
+    const sequence = ++this.#lastSequence;
+    message.sequence = sequence;
+    if (isLast) this.#unconfirmed.set(sequence, id);
+    const result = this.#session.publish(message);
+    if (result === 'routed') return Code.ok;
+    this.#unconfirmed.delete(sequence);
+    return result === 'unroutable' ? Code.streamDoesNotExist : codeOf(result);
+  }
+
+  #refuse(ids: readonly bigint[], code: Code): void {
+    if (this.#isClosed) return;
+    this.#counts.errored += ids.length;
+    sendErrors(this.#deps.writer, this.#id, ids, code);
+  }
+
+  /** Moves the ids of these publishes to the list. */
+  #decide(first: number, last: number, ids: bigint[]): bigint[] {
+    for (let sequence = first; sequence <= last; sequence++) {
+      const id = this.#unconfirmed.get(sequence);
+      if (this.#unconfirmed.delete(sequence)) ids.push(id!);
+    }
+    return ids;
+  }
+
+  confirmed(first: number, last: number): void {
+    if (this.#isClosed) return;
+    this.#decide(first, last, this.#safe);
+    this.#deps.wantsFlush(this);
+  }
+
+  queuesGone(first: number, last: number): void {
+    this.#refuse(this.#decide(first, last, []), Code.streamDoesNotExist);
+    if (!this.#isClosed) this.#deps.streamGone(this.stream);
+  }
+
+  /** If later ids were stored now, the stream would drop the repeats of these. */
+  rejected(): void {
+    this.#deps.drop(`stream '${this.stream.name}' has not stored a message`);
+  }
+
+  deliver(): void {}
+  consumerCancelled(): void {}
+  timedOut(): void {}
+
+  /** Sends the collected confirms. */
+  flush(): void {
+    const ids = this.#safe;
+    this.#safe = [];
+    this.#counts.confirmed += ids.length;
+    for (let at = 0; at < ids.length; at += IDS_MAX) {
+      this.#deps.writer.send(Key.publishConfirm, out => {
+        out.u8(this.#id);
+        out.list(ids.slice(at, at + IDS_MAX), id => out.bits64(id));
+      });
+    }
+  }
+
+  /** Resolves when all publishes so far are decided. */
+  settled(): Promise<void> {
+    return this.#session.settled();
+  }
+
+  /** No frames for this publisher follow. */
+  close(): void {
+    this.flush();
+    this.#isClosed = true;
+    void this.#session.close('orderly');
+  }
+}

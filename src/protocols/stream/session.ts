@@ -1,0 +1,226 @@
+import type { BrokerSession, ConsumerHandle, Delivery, SessionListener } from '../../broker/port/broker.ts';
+import { brokerErrorText } from '../../broker/port/broker-error.ts';
+import type { Identity } from '../../broker/port/identity.ts';
+import { type OpenStream, STREAM_NAME_LENGTH_MAX, type StreamClients } from '../../broker/port/stream.ts';
+import { unreachable } from '../../lib/assert.ts';
+import type { Answer } from './frame-writer.ts';
+import { Publisher, type PublisherDependencies, sendErrors } from './publisher.ts';
+import * as queries from './queries.ts';
+import type { Request, RequestOf } from './requests.ts';
+import { Code, codeOf, type Fault, Key } from './spec.ts';
+import { createStream, createSuperStream, deleteStream, deleteSuperStream } from './streams.ts';
+import { Subscriptions, type SubscriptionsDependencies } from './subscriptions.ts';
+
+/** The number of offsets that wait to be stored. Beyond it, the connection waits. */
+const STORING_MAX = 1_000;
+
+/** The requests that need an open connection. */
+export type SessionRequest = Exclude<
+  Request,
+  { readonly kind: 'peerProperties' | 'saslHandshake' | 'saslAuthenticate' | 'tune' | 'open' | 'close' | 'heartbeat' }
+>;
+
+export interface SessionDependencies
+  extends Omit<SubscriptionsDependencies, 'session' | 'version' | 'streamGone'>,
+    Pick<PublisherDependencies, 'connection' | 'whenPublishing'> {
+  readonly identity: Identity;
+  readonly advertised: queries.Advertised;
+  /** Ends the connection with a Close frame. */
+  readonly fail: (fault: Fault) => void;
+}
+
+/** A connection after its login: its publishers, its subscriptions, and its requests about streams. */
+export class StreamSession implements SessionListener {
+  readonly #deps: SessionDependencies;
+  readonly #session: BrokerSession;
+  readonly #subscriptions: Subscriptions;
+  readonly #publishers = new Map<number, Publisher>();
+  /** Publishers with confirms for the client. */
+  readonly #confirming = new Set<Publisher>();
+  #storing = 0;
+  #deliverVersion: 1 | 2 = 1;
+
+  constructor(deps: SessionDependencies) {
+    this.#deps = deps;
+    const session = deps.connection.openSession(this);
+    this.#session = session;
+    this.#subscriptions = new Subscriptions({
+      ...deps,
+      session,
+      version: () => this.#deliverVersion,
+      streamGone: stream => this.#streamGone(stream),
+    });
+  }
+
+  rows(): StreamClients {
+    return {
+      publishers: Array.from(this.#publishers.values(), publisher => publisher.row()),
+      consumers: this.#subscriptions.all().map(subscription => subscription.row()),
+    };
+  }
+
+  /** Returns a promise if further requests must wait. */
+  take(request: SessionRequest): Promise<unknown> | undefined {
+    switch (request.kind) {
+      case 'publish':
+        return this.#publish(request);
+      case 'credit':
+        return void this.#subscriptions.credit(request);
+      case 'subscribe':
+        return this.#subscriptions.subscribe(request);
+      case 'consumerUpdate':
+        return void this.#subscriptions.updated(request);
+      case 'storeOffset':
+        return this.#storeOffset(request);
+      default: {
+        const send = (answer: Answer | Code): void =>
+          this.#deps.writer.answer(request, typeof answer === 'number' ? { code: answer } : answer);
+        const answer = this.#answer(request);
+        return answer instanceof Promise ? answer.then(send) : void send(answer);
+      }
+    }
+  }
+
+  #answer(
+    request: Exclude<Extract<SessionRequest, { readonly id: number }>, { kind: 'subscribe' | 'consumerUpdate' }>,
+  ): Answer | Code | Promise<Answer | Code> {
+    const session = this.#session;
+    const { identity, vhost, advertised } = this.#deps;
+    switch (request.kind) {
+      case 'exchangeCommandVersions':
+        // RabbitMQ's client for Node.js applies its filter functions only to version 2.
+        if (request.commands.some(({ key, max }) => key === Key.deliver && max >= 2)) this.#deliverVersion = 2;
+        return queries.COMMAND_VERSIONS;
+      case 'declarePublisher':
+        return this.#declarePublisher(request);
+      case 'deletePublisher':
+        return this.#deletePublisher(request.publisher);
+      case 'queryPublisherSequence':
+        return queries.querySequence(session, request);
+      case 'unsubscribe':
+        return this.#subscriptions.unsubscribe(request.subscription);
+      case 'queryOffset':
+        return queries.queryOffset(session, request);
+      case 'streamStats':
+        return queries.streamStats(session, request);
+      case 'metadata':
+        return queries.metadata(session, request.streams, advertised);
+      case 'partitions':
+        return queries.partitions(session, request.superStream);
+      case 'route':
+        return queries.partitions(session, request.superStream, request.routingKey);
+      case 'create':
+        return createStream(session, request.stream, request.settings);
+      case 'createSuperStream':
+        return createSuperStream(session, identity.permission(vhost), request);
+      case 'delete':
+        return deleteStream(session, request.stream);
+      case 'deleteSuperStream':
+        return deleteSuperStream(session, identity.permission(vhost), request.superStream);
+      default:
+        return unreachable(request);
+    }
+  }
+
+  #declarePublisher(request: RequestOf<'declarePublisher'>): Code {
+    const { publisher: id, name } = request;
+    const found = this.#session.stream(request.stream, 'write');
+    if (!found.ok) return codeOf(found.error);
+    const stream = found.value;
+    const isSame = (other: Publisher): boolean => name !== '' && other.name === name && other.stream.id === stream.id;
+    const isTaken = this.#publishers.has(id) || [...this.#publishers.values()].some(isSame);
+    if (isTaken || name.length > STREAM_NAME_LENGTH_MAX) return Code.preconditionFailed;
+    if (this.#deps.connection.mayOpenSession() !== undefined) return Code.accessRefused;
+    const publisher = new Publisher(request, stream, {
+      ...this.#deps,
+      streamGone: gone => this.#streamGone(gone),
+      wantsFlush: confirming => {
+        this.#confirming.add(confirming);
+        this.#deps.wantsFlush();
+      },
+    });
+    this.#publishers.set(id, publisher);
+    return Code.ok;
+  }
+
+  /** The confirms of the publisher precede the response. */
+  async #deletePublisher(id: number): Promise<Code> {
+    const publisher = this.#publishers.get(id);
+    if (publisher === undefined) return Code.publisherDoesNotExist;
+    await publisher.settled();
+    publisher.close();
+    this.#publishers.delete(id);
+    return Code.ok;
+  }
+
+  #publish({ publisher: id, entries }: RequestOf<'publish'>): Promise<void> | undefined {
+    const publisher = this.#publishers.get(id);
+    if (publisher !== undefined) return publisher.publish(entries);
+    const ids = entries.map(entry => entry.id);
+    sendErrors(this.#deps.writer, id, ids, Code.publisherDoesNotExist);
+    return undefined;
+  }
+
+  /** The request has no response. As in RabbitMQ, it is ignored without the stream or the permission. A limit ends the connection. */
+  #storeOffset({ stream, name, offset }: RequestOf<'storeOffset'>): Promise<void> | undefined {
+    const found = this.#session.stream(stream, 'read');
+    if (!found.ok) return undefined;
+    this.#storing++;
+    const stored = found.value.storeOffset(name, offset).then(result => {
+      this.#storing--;
+      if (result.ok || result.error.code !== 'invalid') return;
+      this.#deps.fail({ code: Code.preconditionFailed, text: brokerErrorText(result.error) });
+    });
+    return this.#storing < STORING_MAX ? undefined : stored;
+  }
+
+  /** Called when a stream was deleted. */
+  checkStreams(): void {
+    for (const { stream } of [...this.#publishers.values(), ...this.#subscriptions.all()]) {
+      if (!stream.exists) this.#streamGone(stream);
+    }
+  }
+
+  /** Ends the publishers and subscriptions of the stream, and tells the client once. */
+  #streamGone({ id, name }: OpenStream): void {
+    const publishers = [...this.#publishers].filter(([, { stream }]) => stream.id === id);
+    const subscriptions = this.#subscriptions.all().filter(({ stream }) => stream.id === id);
+    if (publishers.length + subscriptions.length === 0) return;
+    for (const [number, publisher] of publishers) {
+      publisher.close();
+      this.#publishers.delete(number);
+    }
+    for (const subscription of subscriptions) this.#subscriptions.remove(subscription);
+    this.#deps.writer.send(Key.metadataUpdate, out => {
+      out.u16(Code.streamNotAvailable);
+      out.string(name);
+    });
+  }
+
+  deliver(delivery: Delivery): void {
+    this.#subscriptions.deliver(delivery);
+  }
+
+  consumerCancelled(consumer: ConsumerHandle): void {
+    this.#subscriptions.cancelled(consumer);
+  }
+
+  // Publishers have sessions of their own, and deliveries are settled at once.
+  confirmed(): void {}
+  rejected(): void {}
+  queuesGone(): void {}
+  timedOut(): void {}
+
+  /** Sends the collected confirms, chunks and settlements. */
+  flush(): void {
+    for (const publisher of this.#confirming) publisher.flush();
+    this.#confirming.clear();
+    this.#subscriptions.flush();
+  }
+
+  close(): void {
+    this.flush();
+    for (const publisher of this.#publishers.values()) publisher.close();
+    for (const subscription of this.#subscriptions.all()) this.#subscriptions.remove(subscription);
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * A subscription reads its stream as a consumer of the broker, and settles each message when it has copied it into a chunk. One credit is one
+ * chunk. Chunks without credit wait here, and the consumer gets no further messages while many do.
+ *
+ * In a group (`consumer-groups.ts`), the subscription has a consumer only while it is the active one.
+ */
+
+import type { BrokerSession, ConsumerHandle, Delivery } from '../../broker/port/broker.ts';
+import type { OpenStream, StreamConsumerRow, StreamOffset } from '../../broker/port/stream.ts';
+import type { OutputPool } from '../../lib/memory-pool.ts';
+import { EMPTY_TABLE } from '../../message/field-table.ts';
+import { ChunkBuilder } from './chunks.ts';
+import type { FrameWriter } from './frame-writer.ts';
+import { filterValueOf, toEntry } from './messages.ts';
+import type { RequestOf } from './requests.ts';
+import { Code, codeOf } from './spec.ts';
+
+/** The prefetch of the consumer. The window of its socket is the smaller limit. */
+const PREFETCH = 10_000;
+/** Above this size of waiting chunks, the consumer stops until half of them are sent. Messages in flight still arrive. */
+const WAITING_BYTES_MAX = 512 * 1024;
+const FILTER_PREFIX = 'filter.';
+
+export interface SubscriptionDependencies {
+  readonly session: BrokerSession;
+  readonly writer: FrameWriter;
+  readonly pool: OutputPool;
+  readonly frameBytesMax: number;
+  /** The version of Deliver frames. */
+  readonly version: () => 1 | 2;
+  /** Returns the handle of a new consumer, whose deliveries are for this subscription. */
+  readonly register: (subscription: Subscription) => ConsumerHandle;
+  readonly unregister: (consumer: ConsumerHandle) => void;
+}
+
+export class Subscription {
+  readonly request: RequestOf<'subscribe'>;
+  readonly stream: OpenStream;
+  readonly #deps: SubscriptionDependencies;
+  readonly #chunks: ChunkBuilder;
+  /** The wanted filter values; undefined stands for messages without one. Empty: all messages are wanted. */
+  readonly #filter = new Set<string | undefined>();
+  #consumer: ConsumerHandle | undefined;
+  #waiting: Uint8Array[] = [];
+  #waitingBytes = 0;
+  #credit = 0;
+  #consumed = 0;
+  #offset = 0;
+
+  /** The subscription has no credit yet, because no chunk may precede the response. */
+  constructor(request: RequestOf<'subscribe'>, stream: OpenStream, deps: SubscriptionDependencies) {
+    this.request = request;
+    this.stream = stream;
+    this.#deps = deps;
+    const { subscription, properties } = request;
+    const options = { subscription, frameBytesMax: deps.frameBytesMax, version: deps.version() };
+    this.#chunks = new ChunkBuilder(options, { pool: deps.pool, built: frame => this.#built(frame) });
+    for (const [name, value] of properties) if (name.startsWith(FILTER_PREFIX)) this.#filter.add(value);
+    if (this.#filter.size > 0 && properties.get('match-unfiltered') === 'true') this.#filter.add(undefined);
+  }
+
+  row(): StreamConsumerRow {
+    return {
+      id: this.request.subscription,
+      stream: this.stream.name,
+      properties: Object.fromEntries(this.request.properties),
+      isActive: this.#consumer !== undefined,
+      credits: this.#credit,
+      consumed: this.#consumed,
+      offset: this.#offset,
+    };
+  }
+
+  /** Begins to read. Without `start`, it begins where the client has subscribed. */
+  async read(start: StreamOffset | undefined = this.request.start): Promise<Code> {
+    if (!this.stream.exists) return Code.streamDoesNotExist;
+    const consumer = this.#deps.register(this);
+    this.#consumer = consumer;
+    const consumed = await this.#deps.session.consume({
+      queue: this.stream.name,
+      consumer,
+      tag: `stream.subid-${this.request.subscription}`,
+      autoAck: false,
+      exclusive: false,
+      arguments: EMPTY_TABLE,
+      window: PREFETCH,
+      start: start?.from === 'time' ? { ...start, timeMs: Math.max(0, start.timeMs - this.stream.behindMs()) } : start,
+    });
+    return consumed.ok ? Code.ok : codeOf(consumed.error);
+  }
+
+  /** Stops reading. No chunk follows the call. */
+  async stop(): Promise<void> {
+    const consumer = this.#consumer;
+    if (consumer === undefined) return;
+    this.#consumer = undefined;
+    this.#chunks.finish();
+    this.#waiting = [];
+    this.#waitingBytes = 0;
+    this.#deps.unregister(consumer);
+    await this.#deps.session.cancel(consumer);
+  }
+
+  deliver(delivery: Delivery): void {
+    if (this.#filter.size > 0 && !this.#filter.has(filterValueOf(delivery))) return;
+    this.#consumed++;
+    this.#offset = delivery.offset;
+    this.#chunks.add(toEntry(delivery), delivery.offset, delivery.arrivedMs ?? 0);
+  }
+
+  /** Ends the current chunk. */
+  flush(): void {
+    this.#chunks.finish();
+  }
+
+  addCredit(chunks: number): void {
+    const sent = this.#waiting.splice(0, this.#credit + chunks);
+    this.#credit += chunks - sent.length;
+    for (const frame of sent) {
+      this.#deps.writer.whole(frame);
+      this.#waitingBytes -= frame.length;
+    }
+    if (this.#consumer !== undefined && this.#waitingBytes <= WAITING_BYTES_MAX / 2)
+      this.#deps.session.withholdCredit(this.#consumer, false);
+  }
+
+  #built(frame: Uint8Array): void {
+    if (this.#consumer === undefined) return;
+    if (this.#credit > 0) {
+      this.#credit--;
+      this.#deps.writer.whole(frame);
+      return;
+    }
+    this.#waiting.push(frame.slice());
+    this.#waitingBytes += frame.length;
+    if (this.#waitingBytes > WAITING_BYTES_MAX) this.#deps.session.withholdCredit(this.#consumer, true);
+  }
+}

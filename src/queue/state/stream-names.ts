@@ -1,0 +1,39 @@
+import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
+import { type QueueId, queueId } from '../../lib/ids.ts';
+import { map, number, text } from '../../lib/layout.ts';
+import type { PageKey } from '../../raft/checkpoint.ts';
+import { PageKind, StatePage } from '../pages/checkpoint-pages.ts';
+
+const OFFSETS = map('u16', text(), number('f64'));
+const SEQUENCES = map('u16', number('u48'), number('u48'));
+
+/** The numbers that clients keep under their names in a stream. One page of the checkpoint, which ends with the stream. */
+export class StreamNames extends StatePage {
+  readonly queue: QueueId;
+  /** The stored offsets of readers. */
+  offsets = new Map<string, number>();
+  /** The highest producer sequence of each named publisher. The publisher that was silent longest comes first. */
+  sequences = new Map<number, number>();
+
+  constructor(queue: QueueId) {
+    super();
+    this.queue = queue;
+  }
+
+  get pageKey(): PageKey {
+    return { space: this.queue, kind: PageKind.streamNames, number: 0 };
+  }
+
+  encode(out: ByteWriter): void {
+    out.u48(this.queue);
+    OFFSETS.write(out, this.offsets);
+    SEQUENCES.write(out, this.sequences);
+  }
+
+  static decode(from: ByteReader): StreamNames {
+    const names = new StreamNames(queueId(from.u48()));
+    names.offsets = new Map(OFFSETS.read(from));
+    names.sequences = new Map(SEQUENCES.read(from));
+    return names;
+  }
+}

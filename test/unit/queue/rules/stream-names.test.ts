@@ -1,0 +1,91 @@
+import { describe, expect, it } from 'vitest';
+import { namedSequence, publisherOf } from '../../../../src/message/named-publishers.ts';
+import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
+import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
+import { STREAM_NAMES_MAX } from '../../../../src/queue/commands/limits.ts';
+import { checkInvariants } from '../../../harness/queue/invariants.ts';
+import {
+  ALICE,
+  BOB,
+  consume,
+  declare,
+  dump,
+  expectEqualPages,
+  message,
+  outcomes,
+  QUEUE,
+  restoreMachine,
+  ShardDriver,
+  type Write,
+} from '../../../harness/queue/shard-driver.ts';
+
+function stream(): ShardDriver {
+  const driver = new ShardDriver();
+  driver.run(BOB, declare(QUEUE, { stream: {} }));
+  return driver;
+}
+
+const named =
+  (name: string, id: number, body: string, isLast = true): Write =>
+  out =>
+    writeEnqueue(out, [QUEUE], { ...message(body), producerSequence: namedSequence(publisherOf(name), id, isLast) });
+const store =
+  (name: string, offset: number): Write =>
+  out =>
+    writeCommand(out, { kind: 'store-offset', queue: QUEUE, name, offset });
+const stateOf = (driver: ShardDriver, name: string): unknown =>
+  outcomes(driver.run(BOB, out => writeCommand(out, { kind: 'stream-state', queue: QUEUE, name })))[0];
+const kept = (driver: ShardDriver): string[] =>
+  driver.bodies(driver.run(ALICE, consume(900 + driver.index, { offset: { from: 'first' }, prefetch: 0 })));
+
+describe('a named publisher', () => {
+  it('has each id confirmed, and only ids above its highest one stored, through whichever node', () => {
+    const driver = stream();
+    expect(outcomes(driver.run(BOB, named('p', 0, 'a'), named('p', 5, 'b'), named('p', 3, 'lower')))).toEqual([]);
+    expect(outcomes(driver.run(ALICE, named('p', 5, 'repeat'), named('p', 6, 'c'), named('q', 1, 'd')))).toEqual([]);
+    expect(kept(driver)).toEqual(['a', 'b', 'c', 'd']);
+    expect(stateOf(driver, 'p')).toMatchObject({ first: 0, end: 4, publishingId: 6, storedOffset: undefined });
+    checkInvariants(driver.machine);
+  });
+
+  it('has a whole batch stored once, and loses no message of a batch that was cut', () => {
+    const driver = stream();
+    const batch = (id: number): Write[] => [named('p', id, `${id}a`, false), named('p', id, `${id}b`)];
+    driver.run(BOB, ...batch(1), ...batch(1), batch(2)[0]!);
+    expect(stateOf(driver, 'p')).toMatchObject({ publishingId: 1 });
+    driver.run(ALICE, ...batch(2));
+    expect(kept(driver)).toEqual(['1a', '1b', '2a', '2a', '2b']);
+  });
+
+  it('is forgotten when it was silent longest of too many', () => {
+    const driver = stream();
+    driver.run(BOB, ...Array.from({ length: STREAM_NAMES_MAX }, (_, i) => named(`p${i}`, 1, 'x')));
+    driver.run(BOB, named('p0', 2, 'x'), named('new', 1, 'x'));
+    expect(['p0', 'p1', 'p2', 'new'].map(name => stateOf(driver, name))).toMatchObject(
+      [2, undefined, 1, 1].map(publishingId => ({ publishingId })),
+    );
+  });
+});
+
+describe('stored offsets', () => {
+  it('keep the last value, also a lower one, and refuse one name too many', () => {
+    const driver = stream();
+    driver.run(BOB, ...Array.from({ length: STREAM_NAMES_MAX }, (_, i) => store(`r${i}`, 7)));
+    expect(outcomes(driver.run(BOB, store('r0', 3), store('new', 1)))).toEqual([{ kind: 'refused' }]);
+    expect([stateOf(driver, 'r0'), stateOf(driver, 'new')]).toMatchObject([
+      { storedOffset: 3 },
+      { storedOffset: undefined },
+    ]);
+  });
+
+  it('are in a checkpoint, with the ids of publishers, until the stream is deleted', () => {
+    const driver = stream();
+    const kinds = (): number[] => dump(driver.machine, driver.index).map(({ key }) => key.kind);
+    driver.run(BOB, store('r', 4), named('p', 9, 'a'));
+    const pages = dump(driver.machine, driver.index);
+    expectEqualPages(dump(restoreMachine(pages, { term: 1, index: driver.index }), driver.index), pages);
+    expect(kinds()).toContain(24);
+    driver.run(BOB, out => writeCommand(out, { kind: 'delete-queue', queue: QUEUE, ifUnused: false, ifEmpty: false }));
+    expect(kinds()).not.toContain(24);
+  });
+});
