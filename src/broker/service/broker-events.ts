@@ -10,7 +10,7 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { encodeProperties } from '../../message/properties.ts';
 import type { StateChange } from '../access/state-change.ts';
 import type { ClusterGateway } from '../gateway/gateway.ts';
-import { isClaim } from '../internal/claim.ts';
+import { isClaim } from '../internal/claim-names.ts';
 import type { BrokerSession } from '../port/broker.ts';
 import { EVENT_EXCHANGE } from '../port/names.ts';
 import { type BindingRecord, destinationExchange, destinationQueue } from '../records/topology-records.ts';

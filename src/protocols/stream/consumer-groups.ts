@@ -11,7 +11,8 @@
  */
 
 import { randomBytes } from 'node:crypto';
-import { claim, claimName } from '../../broker/internal/claim.ts';
+import { claim } from '../../broker/internal/claim.ts';
+import { claimName } from '../../broker/internal/claim-names.ts';
 import type { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import type { Clock } from '../../lib/clock.ts';
