@@ -1,5 +1,6 @@
 import { ByteWriter, utf8Decode } from '../lib/bytes.ts';
 import { PROPERTIES_BYTES_MAX } from './death-headers.ts';
+import type { FieldTable } from './field-table.ts';
 import { decodeMessageBlock, messageBlockBytes, writeMessageBlock } from './message-block.ts';
 import { decodeProperties, encodeProperties } from './properties.ts';
 
@@ -16,16 +17,25 @@ export interface NoteBlocks {
   readonly annotations?: Uint8Array | undefined;
 }
 
+/** The header of a delivery that is a probe of a circuit breaker. Its failure does not count. */
+export const PROBE_MARK = 'x-probe';
+
 /** The message block with the notes in its headers, or unchanged if that makes them too large. */
 export function withNotes(block: Uint8Array, { progress, annotations }: NoteBlocks): Uint8Array {
-  const { exchange, routingKey, properties: encoded, body } = decodeMessageBlock(block);
-  const properties = decodeProperties(encoded) ?? {};
-  const noted = annotations && decodeProperties(decodeMessageBlock(annotations).properties)!.headers;
-  const headers = new Map([...(properties.headers ?? []), ...(noted ?? [])]);
+  const headers = new Map(annotations && decodeProperties(decodeMessageBlock(annotations).properties)!.headers);
   if (progress !== undefined) {
     headers.set(PROGRESS, { type: 'string', value: utf8Decode(decodeMessageBlock(progress).body) });
   }
-  const changed = encodeProperties({ ...properties, headers });
+  return withHeaders(block, headers);
+}
+
+export const withProbeMark = (block: Uint8Array): Uint8Array =>
+  withHeaders(block, new Map([[PROBE_MARK, { type: 'boolean', value: true }]]));
+
+function withHeaders(block: Uint8Array, added: FieldTable): Uint8Array {
+  const { exchange, routingKey, properties: encoded, body } = decodeMessageBlock(block);
+  const properties = decodeProperties(encoded) ?? {};
+  const changed = encodeProperties({ ...properties, headers: new Map([...(properties.headers ?? []), ...added]) });
   if (changed.length > PROPERTIES_BYTES_MAX) return block;
   const message = { exchange, routingKey, properties: changed, body: [body] };
   const out = new ByteWriter(messageBlockBytes(message));

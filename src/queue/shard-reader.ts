@@ -17,7 +17,7 @@ import type { Notes } from './pages/notes.ts';
 import { LARGE } from './pages/reference-chunks.ts';
 import type { HashMark } from './pages/running-hash.ts';
 import { type ShortWindow, shortWindows } from './rules/arriving/deduplication.ts';
-import { fullWindow, halfOpenConsumers } from './rules/failing/circuit-breaker.ts';
+import { failingConsumers } from './rules/failing/circuit-breaker.ts';
 import { isExpiryDue } from './rules/leaving/expiry.ts';
 import { type MessageCounts, type QueueCounts, queueCounts } from './rules/managing/queue-counts.ts';
 import { type Division, divisionOf, remainingContent } from './rules/moving/moving.ts';
@@ -29,6 +29,7 @@ import type { Departure, LeftPartition } from './state/departures.ts';
 import type { PendingDeadLetter } from './state/pending-dead-letter.ts';
 import type { ShardState } from './state/shard-state.ts';
 import { QueueBrowser } from './views/browse.ts';
+import { blockingPositions } from './views/held-up.ts';
 import { type HistoryView, histories, historyBytes, oldestRemembered } from './views/history-view.ts';
 import { longestMessageGroups, type MessageGroupLengths } from './views/longest-message-groups.ts';
 import { PartitionView } from './views/partition-view.ts';
@@ -307,27 +308,32 @@ export class ShardReader {
     return this.state.queues.get(id)?.singleActive?.address;
   }
 
-  /** Consumers that hold a suspect, and get no other message until they have settled it. */
+  /** Consumers that hold a suspect for its last attempt, and get no other message until they have settled it. */
   suspectHolders(id: QueueId): ConsumerAddress[] {
     const consumers = [...(this.state.queues.get(id)?.consumers?.values() ?? [])];
     return consumers.filter(({ isAlone }) => isAlone).map(({ address }) => address);
   }
 
-  /** Consumers that get only probes from the queue's circuit breaker. */
-  halfOpenConsumers(id: QueueId): ConsumerAddress[] {
+  /** Consumers that get only probes from the queue's circuit breaker, and have failed one. */
+  failingConsumers(id: QueueId): ConsumerAddress[] {
     const queue = this.state.queues.get(id);
-    return queue === undefined ? [] : halfOpenConsumers(queue).map(({ address }) => address);
+    return queue === undefined ? [] : failingConsumers(queue).map(({ address }) => address);
+  }
+
+  /** The number of suspects that wait for a consumer. */
+  waitingSuspects(id: QueueId): number {
+    return this.state.queues.get(id)?.messages.suspects ?? 0;
+  }
+
+  /** The positions of the failed messages that hold up their groups behind an open circuit. */
+  blockingPositions(id: QueueId): number[] {
+    const queue = this.state.queues.get(id);
+    return queue === undefined ? [] : blockingPositions(queue);
   }
 
   /** The most frequent reason why messages that are still in the queue have failed, if consumers gave one. */
   frequentReason(id: QueueId): string | undefined {
     return this.state.queues.get(id)?.failures?.reasons.mostFrequent;
-  }
-
-  /** After an outage: the number of messages that consumers may hold, while others wait for it. */
-  fullWindow(id: QueueId): number | undefined {
-    const queue = this.state.queues.get(id);
-    return queue && fullWindow(queue);
   }
 
   #liveSession(node: NodeId, incarnation: Incarnation): ClientSession | undefined {

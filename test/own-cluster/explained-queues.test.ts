@@ -139,7 +139,7 @@ const CASES: Readonly<Record<string, Case>> = {
     wanted: ['none', 'broken: trials', 'sound: none'],
   },
   'a message that was lost with two consumers': {
-    arguments: { 'x-delivery-limit': 20 },
+    arguments: { 'x-delivery-limit': 2 },
     play: async stage => {
       await stage.publish(3);
       for (const name of ['lost', 'lost again']) {

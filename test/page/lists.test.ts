@@ -113,7 +113,7 @@ it('says who holds messages when none is left to take', async () => {
 
 it('names the client that has a message alone, and says why it gets no more', async () => {
   await test.asClient(async channel => {
-    await channel.assertQueue('parcels', { arguments: { 'x-delivery-limit': 20 } });
+    await channel.assertQueue('parcels', { arguments: { 'x-delivery-limit': 2 } });
     for (let i = 0; i < 20; i++) channel.sendToQueue('parcels', Buffer.from('x'));
     await channel.waitForConfirms();
   });

@@ -2,15 +2,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { Environment } from './environment.ts';
-
-const TRANSCRIPTS = join(import.meta.dirname, 'transcripts');
+import { JobEnvironment } from './job-environment.ts';
 
 /**
  * A transcript is made of blocks: comments and commands, `----`, and what the commands print. The file is replayed and
  * must come out as it is; `npx vitest run test/scenario --update` writes what came out.
  */
-function replay(text: string): string {
-  const environment = new Environment();
+function replay(text: string, environment: Environment | JobEnvironment): string {
   const blocks: string[] = [];
   let lines: string[] = [];
   let isOutput = false;
@@ -40,11 +38,15 @@ function replay(text: string): string {
   return `${blocks.join('\n\n')}\n`;
 }
 
-describe('raft transcripts', () => {
-  for (const file of readdirSync(TRANSCRIPTS).sort()) {
+describe.each([
+  ['raft', 'transcripts', Environment],
+  ['job', 'jobs', JobEnvironment],
+])('%s transcripts', (_, name, Fresh) => {
+  const folder = join(import.meta.dirname, name);
+  for (const file of readdirSync(folder).sort()) {
     it(`${file} is what happens`, async () => {
-      const path = join(TRANSCRIPTS, file);
-      await expect(replay(readFileSync(path, 'utf8'))).toMatchFileSnapshot(path);
+      const path = join(folder, file);
+      await expect(replay(readFileSync(path, 'utf8'), new Fresh())).toMatchFileSnapshot(path);
     });
   }
 });

@@ -38,6 +38,8 @@ async function work(queue: string, name: string, isDone: () => boolean): Promise
 const rowOf = (queue: string) =>
   new HttpTestClient(cluster.ports[0]!.management).get(`/api/queues/%2F/${queue}?disable_stats=false`);
 
+const isProbe = ({ properties }: ConsumeMessage): boolean => properties.headers?.['x-probe'] === true;
+
 const problems = async (): Promise<string> => (await runWarren(cluster, 'status')).out;
 
 it('neutral acknowledgements between failures do not keep the circuit closed', async () => {
@@ -61,6 +63,10 @@ it('a worker that fails each job gets few, and is named', async () => {
   for (let i = 0; i < 500; i++) publisher.sendToQueue('orders', Buffer.from(`${i}`));
   await expect.poll(() => new Set(working.map(({ content }) => `${content}`)).size).toBe(500);
   expect(failing.length).toBeLessThan(20);
+  // It is named once it has failed a probe.
+  await expect
+    .poll(() => publisher.sendToQueue('orders', Buffer.from('more')) && failing.some(isProbe), { interval: 500 })
+    .toBe(true);
   await expect.poll(() => rowOf('orders')).toMatchObject({ messages: 0, consumers_on_trial: 1 });
   const text = 'client broken-worker fails the messages of queue orders that others process, and gets one at a time';
   await expect.poll(problems).toContain(`${text}; last reason: bank is closed`);
@@ -83,8 +89,9 @@ it('the circuit of a queue is open while all of its jobs fail, and the queue giv
   await expect.poll(problems).toMatch(resting);
   const { out } = await runWarren(cluster, 'queues', 'list', '--columns', 'name,circuitOpenSince', '--json');
   expect(JSON.parse(out)).toContainEqual({ name: 'payments', circuitOpenSince: expect.anything() });
-  // The second probe confirms the outage.
   await expect.poll(() => taken.length).toBeGreaterThan(4);
+  expect(taken.slice(0, 5).map(isProbe)).toEqual([false, false, false, true, true]);
+  expect(taken[3]!.fields.redelivered).toBe(false);
   isDown = false;
   await expect.poll(() => rowOf('payments')).toMatchObject({ messages: 0 });
   expect(new Set(taken.map(({ content }) => `${content}`)).size).toBe(30);

@@ -1,3 +1,5 @@
+import { positionInQueue } from '../../broker/operators/partition-positions.ts';
+import { commandIn, type FoundProblem, messagesText } from '../../broker/operators/problem.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { UNUSED } from '../../queue/rules/managing/queue-counts.ts';
@@ -29,29 +31,73 @@ export function failingQueuesOf(node: ClusterNode, max: number): LedFailing[] {
     const about = { vhost: record.vhost, queue: record.name };
     const sinceMs = withPartition(machine.queueCounts(id) ?? UNUSED, machine.otherPartition(id)).circuitOpenSinceMs;
     if (sinceMs !== undefined) return [{ ...about, sinceMs, reason: machine.frequentReason(id) }];
-    return machine.halfOpenConsumers(id).map(consumer => ({ ...about, consumer }));
+    return machine.failingConsumers(id).map(consumer => ({ ...about, consumer }));
   });
   return found.slice(0, max);
 }
 
-/** A queue that delivers more and more messages at a time, because its circuit was just open. */
-export interface Recovering {
-  readonly vhost: string;
-  readonly queue: string;
-  /** The number of messages that its consumers may hold for now. */
-  readonly window: number;
-}
+/** The maximum number of messages that a problem names. */
+const NAMED_MAX = 20;
 
-/** Returns the queues led by this node that keep messages from their consumers after an outage. */
-export function recoveringQueuesOf(node: ClusterNode, max: number): Recovering[] {
-  const { topology } = node.replicas.metadata.machine;
-  const found = node.rates.failingQueues().flatMap((id): Recovering[] => {
+/** Returns the queues led by this node in which failed messages hold up their groups behind an open circuit. */
+export function blockedGroupsOf(node: ClusterNode, max: number) {
+  const { topology, settings } = node.replicas.metadata.machine;
+  const found = node.rates.failingQueues().flatMap(id => {
     const record = topology.queueById(id);
-    const window = record && node.leaderOf(record.home)?.machine.fullWindow(id);
-    return record === undefined || window === undefined ? [] : [{ vhost: record.vhost, queue: record.name, window }];
+    const positions = (record && node.leaderOf(record.home)?.machine.blockingPositions(id)) ?? [];
+    // Only queues of early releases have a circuit breaker in further partitions.
+    if (record === undefined || record.partOf !== undefined || positions.length === 0) return [];
+    const named = positions
+      .slice(0, NAMED_MAX)
+      .map(at => (record.partCount === undefined ? at : positionInQueue(0, at)));
+    const { vhost, name: queue } = record;
+    const { exchange, routingKey } = settings.of(record).deadLetter ?? {};
+    const target = exchange === '' ? routingKey : undefined;
+    return [{ vhost, queue, count: positions.length, positions: named, target }];
   });
   return found.slice(0, max);
 }
+
+export function blockedGroupProblem({
+  vhost,
+  queue,
+  count,
+  positions,
+  target,
+}: ReturnType<typeof blockedGroupsOf>[number]): FoundProblem {
+  const chosen = positions.map(position => `--position ${position}`).join(' ');
+  return {
+    level: 'warning',
+    text: `in queue ${queue}, a barrier or a group waits behind the open circuit for ${messagesText(count)} that failed, at position ${positions.join(', ')}${count > positions.length ? ', ...' : ''}`,
+    next: `in an outage, wait; if they are invalid, ${target === undefined ? `declare the queue ${queue}.failed, and ` : ''}give them up`,
+    command: commandIn(vhost, `messages move ${chosen}`, queue, target ?? `${queue}.failed`),
+    about: { kind: 'queue', vhost, name: queue, part: 'messages' },
+  };
+}
+
+/** Returns the queues led by this node whose suspects wait although they have consumers. */
+export function waitingSuspectsOf(node: ClusterNode, max: number) {
+  const { topology } = node.replicas.metadata.machine;
+  const found = node.rates.failingQueues().flatMap(id => {
+    const record = topology.queueById(id);
+    const machine = record && node.leaderOf(record.home)?.machine;
+    const suspects = machine?.queueCounts(id)?.consumers ? machine.waitingSuspects(id) : 0;
+    return record === undefined || suspects === 0 ? [] : [{ vhost: record.vhost, queue: record.name, suspects }];
+  });
+  return found.slice(0, max);
+}
+
+export const waitingSuspectsProblem = ({
+  vhost,
+  queue,
+  suspects,
+}: ReturnType<typeof waitingSuspectsOf>[number]): FoundProblem => ({
+  level: 'warning',
+  text: `queue ${queue} isolates ${messagesText(suspects)} after crashes of its consumers: each connection gets one of them at a time`,
+  next: 'find out why the consumers crashed; workers with other connection names take more of them at once',
+  command: commandIn(vhost, 'queues explain', queue),
+  about: { kind: 'queue', vhost, name: queue },
+});
 
 /** Adds the names of clients, which only their own nodes know. */
 export async function withClients(found: readonly LedFailing[], holders: Pick<Holders, 'of'>): Promise<Failing[]> {

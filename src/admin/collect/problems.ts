@@ -20,7 +20,15 @@ import { HELD_GROUPS_MAX, RATE_MAX } from '../../queue/commands/limits.ts';
 import { type Backlog, backlogsOf, pausedQueuesOf, withHolders } from './backlogs.ts';
 import { droppingQueuesOf, togetherDropped } from './dropping-lists.ts';
 import { oncePerWork, type StalledWork, stalledProblem } from './due-work.ts';
-import { type Failing, failingQueuesOf, recoveringQueuesOf, withClients } from './failing-queues.ts';
+import {
+  blockedGroupProblem,
+  blockedGroupsOf,
+  type Failing,
+  failingQueuesOf,
+  waitingSuspectsOf,
+  waitingSuspectsProblem,
+  withClients,
+} from './failing-queues.ts';
 import { forgetfulQueuesOf } from './forgetful-queues.ts';
 import type { Holders } from './holders.ts';
 import { losingExchanges, losingProblem, togetherLost } from './losing-exchanges.ts';
@@ -264,17 +272,8 @@ const PROBLEMS = {
     }),
   }),
   failingQueues: problemKind({ find: failingQueuesOf, join: withClients, tell: failingProblem }),
-  recoveringQueues: problemKind({
-    find: recoveringQueuesOf,
-    join: oncePerQueue,
-    tell: ({ vhost, queue, window }) => ({
-      level: 'note',
-      text: `queue ${queue} is ramping up after an outage: its consumers get at most ${messagesText(window)} at a time`,
-      next: 'no action is needed: the limit rises with each message that succeeds',
-      about: queueOf(vhost, queue),
-      kind: 'recovering',
-    }),
-  }),
+  blockedGroups: problemKind({ find: blockedGroupsOf, join: oncePerQueue, tell: blockedGroupProblem }),
+  waitingSuspects: problemKind({ find: waitingSuspectsOf, join: oncePerQueue, tell: waitingSuspectsProblem }),
   stuck: problemKind({
     find: stuckQueuesOf,
     // A queue may have dead letters in two shards.
@@ -427,7 +426,7 @@ function failingProblem({ vhost, queue, sinceMs, client, reason }: Failing): Fou
     level: 'warning',
     text: `the circuit of queue ${queue} is open, because all of its messages have failed since ${timeText(sinceMs!)}`,
     ...failureIn({ vhost, queues: [queue] }, 'most frequent', reason),
-    next: 'check the services that its consumers need; the queue sends one probe a minute, and resumes when one succeeds',
+    next: 'check the services that its consumers need; the queue sends at least one probe a minute, and resumes when one succeeds',
     about: queueOf(vhost, queue),
     kind: 'resting',
     atMs: sinceMs!,

@@ -213,7 +213,7 @@ export class BrokerService implements InternalBroker {
     if (refused !== undefined) return { ok: false, error: refused };
     const owner = { ...gateway.self, connection: gateway.nextConnectionNumber() };
     const { bodyBytesMax } = this.#options;
-    const newSocket = () => ({ isolated: new IsolatedDelivery(this.#deps.monotonicMs), connections: 0 });
+    const newSocket = () => ({ isolated: new IsolatedDelivery(), connections: 0 });
     const socket = request.sharesSocket ? getOrCreate(this.#sockets, request.peerAddress, newSocket) : newSocket();
     socket.connections++;
     const connection = new Connection(
@@ -519,7 +519,7 @@ export class BrokerService implements InternalBroker {
         backlog: () => {},
         observers: [],
         justDelivered: new Set(),
-        isolated: new IsolatedDelivery(this.#deps.monotonicMs),
+        isolated: new IsolatedDelivery(),
         exclusiveDeclared: () => {},
         closed: () => {},
       },

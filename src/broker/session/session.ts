@@ -82,7 +82,7 @@ export class Session extends SessionTopology implements BrokerSession, ListedSes
     this.#deps = deps;
     this.#publisher = new SessionPublisher(options, { ...deps, traffic: this.traffic });
     this.#consumers = new SessionConsumers({ ...options, ...deps, queues: this.queues, traffic: this.traffic });
-    this.#getters = new SessionGetters(deps.gateway, options.worker, deps.isolated);
+    this.#getters = new SessionGetters(deps.gateway, options.worker, deps.isolated, options.node.monotonicMs);
   }
 
   // ---- For the lists of operators ----

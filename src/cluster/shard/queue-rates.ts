@@ -149,7 +149,7 @@ export class QueueRateSampler {
     return this.#pausedQueues;
   }
 
-  /** Returns queues whose circuit breakers hold messages back. Some may be led by other nodes, or deliver again in the meantime. */
+  /** Returns queues whose circuit breakers or suspects hold messages back. Some may be led by other nodes, or deliver again in the meantime. */
   failingQueues(): readonly QueueId[] {
     return this.#failingQueues;
   }
@@ -201,8 +201,8 @@ export class QueueRateSampler {
           machine.otherPartition(queue),
         );
         if (pausedSinceMs !== undefined && clock.wallMs() - pausedSinceMs > PAUSED_MS) paused.push(queue);
-        const isOpen = circuitOpenSinceMs !== undefined || machine.fullWindow(queue) !== undefined;
-        if (isOpen || (consumersOnTrial ?? 0) > 0) failing.push(queue);
+        if (circuitOpenSinceMs !== undefined || (consumersOnTrial ?? 0) + machine.waitingSuspects(queue) > 0)
+          failing.push(queue);
         load += loadOf(this.#tracks.get(queue));
         if (++seen % QUEUES_PER_TURN === 0) await new Promise<void>(this.#deps.defer);
       }

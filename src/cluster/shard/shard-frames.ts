@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { type ConsumerId, consumerId, type Incarnation, incarnation, type NodeId } from '../../lib/ids.ts';
 import { decoded, encoded, list, number, record } from '../../lib/layout.ts';
 import { type BatchRefusal, NO_OFFSET, type SequencedOutcome } from '../../queue/commands/effects.ts';
-import { countOf, ISOLATED, releasesIn } from '../../queue/commands/limits.ts';
+import { countOf, ISOLATED, isIsolatedIn, isProbeIn, PROBE, releasesIn } from '../../queue/commands/limits.ts';
 import { OUTCOMES } from '../../queue/commands/outcomes.ts';
 import { type AttachRequest, ShardDelivery, type ShardLink } from './shard-link.ts';
 
@@ -98,10 +98,12 @@ const IN_PARTS = 2;
 const IN_STREAM = 4;
 /** Flag: the message was returned without a failure, and the number of these returns follows. */
 const WAS_RELEASED = 8;
-/** Flag: the message is delivered alone. */
+/** Flag: the message is a suspect. */
 const IS_ISOLATED = 16;
 /** Flag: the time at which the message arrived in its stream follows. */
 const HAS_ARRIVAL = 32;
+/** Flag: the message is a probe of a circuit breaker. */
+const IS_PROBE = 64;
 
 /** Writes a delivery without `more`, which follows in separate frames. */
 export function writeDelivery(out: ByteWriter, delivery: Readonly<ShardDelivery>): void {
@@ -116,7 +118,8 @@ export function writeDelivery(out: ByteWriter, delivery: Readonly<ShardDelivery>
       (more.length > 0 ? IN_PARTS : 0) |
       (isInStream ? IN_STREAM : 0) |
       (releases > 0 ? WAS_RELEASED : 0) |
-      (deliveryCount >= ISOLATED ? IS_ISOLATED : 0) |
+      (isIsolatedIn(deliveryCount) ? IS_ISOLATED : 0) |
+      (isProbeIn(deliveryCount) ? IS_PROBE : 0) |
       (arrivedMs === undefined ? 0 : HAS_ARRIVAL),
   );
   if (isInStream) out.u48(offset);
@@ -149,6 +152,7 @@ export class DeliveryAssembler {
       if ((flags & WAS_RELEASED) !== 0) delivery.deliveryCount = countOf(delivery.deliveryCount, reader.u16());
       if ((flags & IS_ISOLATED) !== 0) delivery.deliveryCount += ISOLATED;
       delivery.arrivedMs = (flags & HAS_ARRIVAL) !== 0 ? reader.f64() : undefined;
+      if ((flags & IS_PROBE) !== 0) delivery.deliveryCount += PROBE;
       delivery.content = reader.block();
       delivery.more = [];
       if ((flags & IN_PARTS) === 0) this.#link.deliver(delivery);

@@ -6,7 +6,7 @@ export const InPlaceKind = { enqueue: 2, piece: 3, settle: 7 } as const;
  * not been delivered. `moved`: an operator has moved it to another queue. `failed`: back after a failed attempt. `postponed`: back after a
  * failed attempt, with the consumer's delay. `lost`: back because its consumer is gone; no command contains it. `released`: back without a
  * failure, with the consumer's delay if there is one. `spared`: back without a failure or delay, as its consumer had not begun with it.
- * `ended`: the same, because its consumer has ended, but the first message of the command may have caused the end. `taken`: like `settle`,
+ * `ended`: back because its consumer has shut down gracefully, which the message may have caused. `taken`: like `settle`,
  * but the consumer does not acknowledge its messages. `neutral`: like `settle`, but neither a success nor a failure.
  */
 export const Settlement = {

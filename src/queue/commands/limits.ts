@@ -77,9 +77,10 @@ export const CIRCUIT_BREAKER_MIN = 2;
 export const CIRCUIT_BREAKER_MAX = 1_000;
 /** The maximum number of messages whose failures a circuit breaker forgives when it detects an outage. */
 export const CIRCUIT_ROW_MAX = 2 * CIRCUIT_BREAKER_MAX;
-/** The first pause of a circuit breaker between two probes. It doubles up to the maximum. */
+/** The range of the pause between two probes. Within it, the pause is this share of the time for which the circuit has been open. */
 export const CIRCUIT_PAUSE_MS = 5_000;
 export const CIRCUIT_PAUSE_MAX_MS = 60_000;
+export const CIRCUIT_PAUSE_SHARE = 0.1;
 /** When a circuit has been open for this time, failures count again. This removes invalid messages in the end. */
 export const CIRCUIT_OPEN_MAX_MS = 24 * 60 * 60 * 1_000;
 /** The minimum delay of a failed message in a queue with a circuit breaker, so that other messages and consumers are tried first. */
@@ -188,12 +189,12 @@ export const STREAM_NAME_LENGTH_MAX = 256;
 export const HASH_MARK_ENTRIES = 1_024;
 export const HASH_MARKS_KEPT = 8;
 
-/** A message that was lost with its consumer this often is a suspect: it may have caused the losses. */
-export const SUSPECT_LOSSES = 2;
-/** How often a consumer may end in an orderly manner while it works on the same message, before this counts as a failure. */
-export const FREE_ENDS = 2;
-/** The isolation of a queue's suspects ends this time after one was last isolated or delivered alone. */
-export const SUSPECT_WAIT_MS = 60_000;
+/** A message that was in this number of crashes of its consumers is a suspect: it may have caused them. */
+export const SUSPECT_CRASHES = 2;
+/** Replaces the number of crashes while a consumer has a suspect for its last attempt. */
+export const LAST_ATTEMPT = 3;
+/** A graceful shutdown counts as a crash for the messages that the consumer has received within this time. */
+export const RECENT_DELIVERY_MS = 3_000;
 
 /** The maximum number of different releases for which the messages of a queue wait. A message that needs another one is refused. */
 export const NEEDED_RELEASES_MAX = 255;
@@ -219,8 +220,14 @@ export const DELIVERY_COUNT_MAX = 0xffff;
 export const NEVER_FAILED = 0xffff;
 /** A delivery count with both numbers: the failures in its lower 16 bits, and above them the returns that were none. */
 export const countOf = (failures: number, releases: number): number => failures + releases * 0x10000;
-/** Is added to the delivery count of a message that is delivered alone. */
+/** Flags that are added to the delivery count of a suspect, and of a probe whose failure does not count. */
 export const ISOLATED = 2 ** 32;
+export const PROBE = 2 ** 33;
+export const isIsolatedIn = (deliveryCount: number): boolean =>
+  deliveryCount >= ISOLATED && deliveryCount % PROBE >= ISOLATED;
+export const isProbeIn = (deliveryCount: number): boolean => deliveryCount >= PROBE;
+/** Whether a delivery count stands for a message that was delivered before. */
+export const isRedeliveredIn = (deliveryCount: number): boolean => deliveryCount >>> 0 > 0;
 /** The number of failures that a delivery count stands for. */
 export const failuresIn = (deliveryCount: number): number =>
   deliveryCount === NEVER_FAILED ? 0 : deliveryCount % 0x10000;
@@ -229,7 +236,7 @@ export const releasesIn = (deliveryCount: number): number => deliveryCount >>> 1
 /** The maximum number of consumers of one stream. Each of them may hold the same message. */
 export const READERS_MAX = 0xffff;
 /**
- * A larger message is never a suspect, because some clients disconnect when they receive one. A suspect is delivered alone, so these
- * clients would not get the messages after it.
+ * A larger message is never a suspect, because some clients disconnect when they receive one. Suspects are delivered first, so these
+ * clients would get no other message.
  */
 export const SUSPECT_BYTES_MAX = 4_000_000;

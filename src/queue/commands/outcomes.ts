@@ -3,7 +3,7 @@ import { type ConsumerId, consumerId } from '../../lib/ids.ts';
 import { layout, number, optional, shared, type ValueOf, Variants } from '../../lib/layout.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { BodyReference } from './effects.ts';
-import { countOf, ISOLATED, releasesIn } from './limits.ts';
+import { countOf, ISOLATED, isIsolatedIn, isProbeIn, PROBE, releasesIn } from './limits.ts';
 import { readMessageStatus, writeMessageStatus } from './message-status.ts';
 
 interface GotMessage {
@@ -18,7 +18,7 @@ interface GotMessage {
   /** Shard time until which the message was delayed. Undefined: it was not, or the shard has an earlier version. */
   readonly restsUntilMs?: number | undefined;
 }
-const GotFlag = { autoSettle: 1, delayed: 2, released: 4, isolated: 8 } as const;
+const GotFlag = { autoSettle: 1, delayed: 2, released: 4, isolated: 8, probe: 16 } as const;
 
 const gotMessage = shared(
   layout<GotMessage>(
@@ -33,7 +33,8 @@ const gotMessage = shared(
         (autoSettle ? GotFlag.autoSettle : 0) |
           (restsUntilMs === undefined ? 0 : GotFlag.delayed) |
           (releases === 0 ? 0 : GotFlag.released) |
-          (deliveryCount >= ISOLATED ? GotFlag.isolated : 0),
+          (isIsolatedIn(deliveryCount) ? GotFlag.isolated : 0) |
+          (isProbeIn(deliveryCount) ? GotFlag.probe : 0),
       );
       if (restsUntilMs !== undefined) out.f64(restsUntilMs);
       if (releases > 0) out.u16(releases);
@@ -43,7 +44,8 @@ const gotMessage = shared(
       const [failures, readyLeft, bits] = [from.u16(), from.u48(), from.u8()];
       const restsUntilMs = (bits & GotFlag.delayed) === 0 ? undefined : from.f64();
       const releases = (bits & GotFlag.released) === 0 ? 0 : from.u16();
-      const deliveryCount = countOf(failures, releases) + ((bits & GotFlag.isolated) === 0 ? 0 : ISOLATED);
+      const flags = ((bits & GotFlag.isolated) === 0 ? 0 : ISOLATED) + ((bits & GotFlag.probe) === 0 ? 0 : PROBE);
+      const deliveryCount = countOf(failures, releases) + flags;
       return { ...got, deliveryCount, readyLeft, autoSettle: (bits & GotFlag.autoSettle) !== 0, restsUntilMs };
     },
   ),

@@ -1,6 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import type { Digest } from '../../lib/digest.ts';
-import { CHUNK_REFERENCES, CHUNK_STORAGES_KEPT, SMALL_STORAGES_KEPT, SUSPECT_LOSSES } from '../commands/limits.ts';
+import { CHUNK_REFERENCES, CHUNK_STORAGES_KEPT, SMALL_STORAGES_KEPT, SUSPECT_CRASHES } from '../commands/limits.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { ArrivingMessage } from './arriving-message.ts';
 import { MessageGroupColumns } from './message-group-columns.ts';
@@ -8,7 +8,7 @@ import type { Notes } from './notes.ts';
 
 /**
  * The state of a message. `gone`: it has left the queue. `checkedOut`: a consumer has it. `delayed`: it waits for its time. `suspect`: it waits for
- * a consumer that holds no other message. `behind`: it waits for earlier messages of its group. `paced`: it waits because of its group's
+ * a consumer that holds no other suspect. `behind`: it waits for earlier messages of its group. `paced`: it waits because of its group's
  * rate. `reserved`: it waits for a consumer with the release that it needs. In a stream, a message is `ready` while the stream keeps it, and then `checkedOut` while readers hold it.
  */
 export const ReferenceState = {
@@ -40,15 +40,24 @@ export type IdColumn = 'ids' | 'tracked';
 /** The sizes of storages, in references. */
 export const CAPACITIES = [16, 64, 256, 1_024, CHUNK_REFERENCES] as const;
 
-/** The bits of `ChunkStorage.losses`. */
-const LOSSES = 0x03;
+/**
+ * The bits of `ChunkStorage.marks`. They are on disk.
+ *
+ * | bits | fact | accessor |
+ * | --- | --- | --- |
+ * | 0, 1 | the crashes that the message was in: 0, 1, `SUSPECT_CRASHES` or `LAST_ATTEMPT` | `crashesAt` |
+ * | 2 | a later message has the same tracked id | `earlierIdOf` |
+ * | 3 | the message was in a queue before | `hasComeBack` |
+ * | 4, 5 | both set: its present consumer has saved progress | `hasProgressed` |
+ * | 4, 5 | otherwise, before `v0_6_0`: the graceful shutdowns that did not count | `freeEndsAt` |
+ * | 6, 7 | only bit 6 set, before `v0_6_0`: it has helped to open a circuit; otherwise, both follow `hasProgressed` | `hasOpenedCircuit` |
+ */
+const CRASHES = 0x03;
 const EARLIER = 0x04;
 const COME_BACK = 0x08;
 const FREE_ENDS_SHIFT = 4;
 const FREE_ENDS = 0x30;
-/** Replaces the number of free ends while a consumer has a message with progress that it has saved itself. */
 const PROGRESSED = 3;
-/** The message has helped to open a circuit if these bits are `OPENED`. Otherwise, both are set together with `PROGRESSED`. */
 const CIRCUIT = 0xc0;
 const OPENED = 0x40;
 
@@ -68,18 +77,19 @@ export class ChunkStorage {
   /** Shard time at which the message expires, or `NEVER`; in a stream, when it arrived. Absent while no message has one. */
   times: Float64Array | undefined = undefined;
   /**
-   * Shard time until which a message is delayed, or since which a consumer has a message of a group. Below 0: since when a message of a
-   * group is ready, or until when a delayed message is delayed again if an operator who has taken it returns it. Absent while no message has one.
+   * A shard time whose meaning follows from the state of the message. Absent while no message has one.
+   *
+   * | state | above 0 | below 0 |
+   * | --- | --- | --- |
+   * | one with `hasDueTime` | `dueMs` | |
+   * | `checkedOut` | `heldSinceMs` | `delayedAgainUntilMs` |
+   * | `ready`, in a group | | `readySinceMs` |
    */
-  dues: Float64Array | undefined = undefined;
-  /** How many returns of a message were not failed attempts. Absent while all are 0. */
+  stateTimes: Float64Array | undefined = undefined;
+  /** How many returns of a message were not failed attempts; at most its count. Absent while all are 0. */
   pardons: Uint16Array | undefined = undefined;
-  /**
-   * How often a message was lost with its consumer; in bit 2, whether a later one has the same tracked id; in bit 3, whether it was in a
-   * queue before; in bits 4 and 5, how often its consumer has ended without this being a failure, or `PROGRESSED`; in bits 6 and 7, whether it
-   * has helped to open a circuit. Absent while all are 0.
-   */
-  losses: Uint8Array | undefined = undefined;
+  /** Small facts about a message: see the table of their bits. Absent while all are 0. */
+  marks: Uint8Array | undefined = undefined;
   /** Three words for each message: its id for deduplication, or zeros. Absent while no message has one. */
   ids: Uint32Array | undefined = undefined;
   /** Like `ids`: the ids by which clients ask for the state of messages. Absent while no message has one. */
@@ -125,9 +135,9 @@ export class ChunkStorage {
     this.barriers = original.barriers;
     this.needs = original.needs;
     this.turns = original.turns?.slice();
-    this.dues = original.dues?.slice();
+    this.stateTimes = original.stateTimes?.slice();
     this.pardons = original.pardons?.slice();
-    this.losses = original.losses?.slice();
+    this.marks = original.marks?.slice();
     this.tracked = original.tracked?.slice();
     this.cancelled = original.cancelled?.slice();
     this.delayEnds = original.delayEnds?.slice();
@@ -155,7 +165,7 @@ export class ChunkStorage {
     if (this.times !== undefined) this.times[slot] = NEVER;
     if (this.uncounted !== undefined) this.uncounted[slot] = 0;
     if (this.pardons !== undefined) this.pardons[slot] = 0;
-    if (this.losses !== undefined) this.losses[slot] = 0;
+    if (this.marks !== undefined) this.marks[slot] = 0;
     if (this.needs !== undefined) this.needs[slot] = '';
     if (this.deferrals !== undefined) this.deferrals[slot] = 0;
     this.tracked?.fill(0, slot * 3, slot * 3 + 3);
@@ -170,9 +180,9 @@ export class ChunkStorage {
     this.states.set(other.states);
     if (other.times !== undefined) this.timeColumn().set(other.times);
     if (other.uncounted !== undefined) this.uncountedColumn().set(other.uncounted);
-    if (other.dues !== undefined) this.dueColumn().set(other.dues);
+    if (other.stateTimes !== undefined) this.stateTimeColumn().set(other.stateTimes);
     if (other.pardons !== undefined) this.pardonColumn().set(other.pardons);
-    if (other.losses !== undefined) this.lossColumn().set(other.losses);
+    if (other.marks !== undefined) this.markColumn().set(other.marks);
     if (other.ids !== undefined) this.idColumn().set(other.ids);
     if (other.tracked !== undefined) this.idColumn('tracked').set(other.tracked);
     if (other.cancelled !== undefined) this.cancelledColumn().set(other.cancelled);
@@ -195,9 +205,9 @@ export class ChunkStorage {
     this.states[to] = other.states[from]!;
     if (other.times !== undefined) this.timeColumn()[to] = other.times[from]!;
     if (other.uncounted !== undefined) this.uncountedColumn()[to] = other.uncounted[from]!;
-    if (other.dues !== undefined) this.dueColumn()[to] = other.dues[from]!;
+    if (other.stateTimes !== undefined) this.stateTimeColumn()[to] = other.stateTimes[from]!;
     if (other.pardons !== undefined) this.pardonColumn()[to] = other.pardons[from]!;
-    if (other.losses !== undefined) this.lossColumn()[to] = other.losses[from]!;
+    if (other.marks !== undefined) this.markColumn()[to] = other.marks[from]!;
     if (other.ids !== undefined) this.idColumn().set(other.ids.subarray(from * 3, from * 3 + 3), to * 3);
     if (other.tracked !== undefined)
       this.idColumn('tracked').set(other.tracked.subarray(from * 3, from * 3 + 3), to * 3);
@@ -224,26 +234,31 @@ export class ChunkStorage {
     return this.pardons === undefined || count === 0 ? count : count - this.pardons[slot]! || neverFailed;
   }
 
+  /** The number of failures that count towards the delivery limit. */
+  countedFailuresAt(slot: number): number {
+    return this.counts[slot]! - (this.pardons?.[slot] ?? 0);
+  }
+
   isSuspect(slot: number): boolean {
-    return this.lossesAt(slot) >= SUSPECT_LOSSES;
+    return this.crashesAt(slot) >= SUSPECT_CRASHES;
   }
 
-  lossesAt(slot: number): number {
-    return (this.losses?.[slot] ?? 0) & LOSSES;
+  crashesAt(slot: number): number {
+    return (this.marks?.[slot] ?? 0) & CRASHES;
   }
 
-  setLosses(slot: number, losses: number): void {
-    const column = this.lossColumn();
-    column[slot] = (column[slot]! & ~LOSSES) | losses;
+  setCrashes(slot: number, crashes: number): void {
+    const column = this.markColumn();
+    column[slot] = (column[slot]! & ~CRASHES) | crashes;
   }
 
   /** Whether the message was in a queue before. Known in queues that keep the last message with each id. */
   hasComeBack(slot: number): boolean {
-    return ((this.losses?.[slot] ?? 0) & COME_BACK) !== 0;
+    return ((this.marks?.[slot] ?? 0) & COME_BACK) !== 0;
   }
 
   noteComeBack(slot: number, publishedMs: number): void {
-    this.lossColumn()[slot]! |= COME_BACK;
+    this.markColumn()[slot]! |= COME_BACK;
     this.turnColumn()[slot] = publishedMs;
   }
 
@@ -254,20 +269,20 @@ export class ChunkStorage {
 
   /** Called when a message with the same tracked id arrives. `idOf` then finds this id only in the later message. */
   noteLater(slot: number): void {
-    this.lossColumn()[slot]! |= EARLIER;
+    this.markColumn()[slot]! |= EARLIER;
   }
 
   /** The tracked id of a message if a later one has it, too. */
   earlierIdOf(slot: number): Digest | undefined {
-    return ((this.losses?.[slot] ?? 0) & EARLIER) === 0 ? undefined : this.#storedId(slot, 'tracked');
+    return ((this.marks?.[slot] ?? 0) & EARLIER) === 0 ? undefined : this.#storedId(slot, 'tracked');
   }
 
   freeEndsAt(slot: number): number {
-    return ((this.losses?.[slot] ?? 0) & FREE_ENDS) >>> FREE_ENDS_SHIFT;
+    return ((this.marks?.[slot] ?? 0) & FREE_ENDS) >>> FREE_ENDS_SHIFT;
   }
 
   countFreeEnd(slot: number): void {
-    this.lossColumn()[slot]! += 1 << FREE_ENDS_SHIFT;
+    this.markColumn()[slot]! += 1 << FREE_ENDS_SHIFT;
   }
 
   /** Whether the present consumer of the message has saved progress. */
@@ -276,12 +291,12 @@ export class ChunkStorage {
   }
 
   noteProgress(slot: number): void {
-    this.lossColumn()[slot]! |= this.#progressBits(slot);
+    this.markColumn()[slot]! |= this.#progressBits(slot);
   }
 
   /** Called when a message returns: its next consumer has not saved progress yet, and the free ends begin at 0 again. */
   endProgress(slot: number): void {
-    if (this.hasProgressed(slot)) this.losses![slot]! &= ~this.#progressBits(slot);
+    if (this.hasProgressed(slot)) this.marks![slot]! &= ~this.#progressBits(slot);
   }
 
   #progressBits(slot: number): number {
@@ -289,17 +304,17 @@ export class ChunkStorage {
   }
 
   hasOpenedCircuit(slot: number): boolean {
-    return ((this.losses?.[slot] ?? 0) & CIRCUIT) === OPENED;
+    return ((this.marks?.[slot] ?? 0) & CIRCUIT) === OPENED;
   }
 
   noteOpenedCircuit(slot: number): void {
-    const column = this.lossColumn();
+    const column = this.markColumn();
     column[slot] = (column[slot]! & ~CIRCUIT) | OPENED;
   }
 
   /** When a message that waits aside must be checked. */
   waitEndMs(slot: number): number {
-    const dueMs = hasDueTime(this.states[slot]!) ? this.dues![slot]! : NEVER;
+    const dueMs = hasDueTime(this.states[slot]!) ? this.dueMs(slot) : NEVER;
     return Math.min(dueMs, this.times?.[slot] ?? NEVER);
   }
 
@@ -318,9 +333,9 @@ export class ChunkStorage {
     return this.uncounted;
   }
 
-  dueColumn(): Float64Array {
-    this.dues ??= new Float64Array(this.capacity);
-    return this.dues;
+  stateTimeColumn(): Float64Array {
+    this.stateTimes ??= new Float64Array(this.capacity);
+    return this.stateTimes;
   }
 
   pardonColumn(): Uint16Array {
@@ -328,9 +343,9 @@ export class ChunkStorage {
     return this.pardons;
   }
 
-  lossColumn(): Uint8Array {
-    this.losses ??= new Uint8Array(this.capacity);
-    return this.losses;
+  markColumn(): Uint8Array {
+    this.marks ??= new Uint8Array(this.capacity);
+    return this.marks;
   }
 
   idColumn(column: IdColumn = 'ids'): Uint32Array {
@@ -357,21 +372,42 @@ export class ChunkStorage {
     return this.deferrals !== undefined && this.deferrals[slot] !== 0 && this.deferrals[slot] !== WAS_DEFERRED;
   }
 
+  /** Shard time until which a message waits aside. Its state must have a due time. */
+  dueMs(slot: number): number {
+    return this.stateTimes![slot]!;
+  }
+
+  setDueMs(slot: number, untilMs: number): void {
+    this.stateTimeColumn()[slot] = untilMs;
+  }
+
   /** Shard time since which a message of a group is ready; 0: since it arrived. */
   readySinceMs(slot: number): number {
     return this.states[slot] === ReferenceState.ready && this.messageGroupOf(slot) !== 0
-      ? Math.max(0, -(this.dues?.[slot] ?? 0))
+      ? Math.max(0, -(this.stateTimes?.[slot] ?? 0))
       : 0;
   }
 
-  /** Shard time since which a consumer has the message; 0: not known. */
+  setReadySinceMs(slot: number, sinceMs: number): void {
+    this.stateTimeColumn()[slot] = -sinceMs;
+  }
+
+  /** Shard time since which a consumer has the message; 0: not known. It is known for messages with a group or a tracked id. */
   heldSinceMs(slot: number): number {
-    return Math.max(0, this.dues?.[slot] ?? 0);
+    return Math.max(0, this.stateTimes?.[slot] ?? 0);
+  }
+
+  setHeldSinceMs(slot: number, sinceMs: number): void {
+    this.stateTimeColumn()[slot] = sinceMs;
   }
 
   /** Shard time until which a message is delayed again if its taker returns it; 0: it was not delayed. */
   delayedAgainUntilMs(slot: number): number {
-    return this.states[slot] === ReferenceState.checkedOut ? Math.max(0, -(this.dues?.[slot] ?? 0)) : 0;
+    return this.states[slot] === ReferenceState.checkedOut ? Math.max(0, -(this.stateTimes?.[slot] ?? 0)) : 0;
+  }
+
+  setDelayedAgainUntilMs(slot: number, untilMs: number): void {
+    this.stateTimeColumn()[slot] = 0 - untilMs;
   }
 
   turnColumn(): Float64Array {
@@ -443,9 +479,9 @@ export class ChunkPool {
     if (storage.isShared) return;
     storage.times = undefined;
     storage.uncounted = undefined;
-    storage.dues = undefined;
+    storage.stateTimes = undefined;
     storage.pardons = undefined;
-    storage.losses = undefined;
+    storage.marks = undefined;
     storage.ids = undefined;
     storage.tracked = undefined;
     storage.cancelled = undefined;

@@ -23,7 +23,7 @@ import { readNotes, writeNotes } from './notes.ts';
  * - A chunk is one page. When something in it has changed, the next checkpoint stores all of it (R14).
  */
 
-/** Whether `dues` contains a time of the message. */
+/** Whether `stateTimes` contains a time of the message. */
 const hasDue = (state: number, messageGroup: number): boolean =>
   hasDueTime(state) || (state === ReferenceState.checkedOut && messageGroup !== 0);
 
@@ -224,8 +224,8 @@ export class ReferenceChunk extends StatePage {
       }
       const timeMs = storage.times?.[i] ?? NEVER;
       const pardons = storage.pardons?.[i] ?? 0;
-      const losses = storage.losses?.[i] ?? 0;
-      const isMarked = pardons + losses > 0;
+      const marks = storage.marks?.[i] ?? 0;
+      const isMarked = pardons + marks > 0;
       const id = storage.idOf(i);
       const messageGroup = storage.messageGroupOf(i);
       const turnFields = turnFieldsOf(storage, i);
@@ -240,11 +240,11 @@ export class ReferenceChunk extends StatePage {
       if (timeMs !== NEVER) out.f64(timeMs);
       if (isMarked) {
         out.u16(pardons);
-        out.u8(losses);
+        out.u8(marks);
       }
       if (id !== undefined) for (const word of id) out.u32(word);
       if (messageGroup !== 0) storedGroup.write(out, messageGroup);
-      if (hasDue(state, messageGroup)) out.f64(storage.dues![i]!);
+      if (hasDue(state, messageGroup)) out.f64(storage.stateTimes![i]!);
       if (turnFields !== 0) writeTurn(out, storage, i, turnFields);
       out.u48(storage.entries[i]!);
       out.u32(storage.positions[i]!);
@@ -289,12 +289,12 @@ export class ReferenceChunk extends StatePage {
       if ((flagged & TIMED) !== 0) storage.timeColumn()[i] = from.f64();
       if ((flagged & MARKED) !== 0) {
         storage.pardonColumn()[i] = from.u16();
-        storage.lossColumn()[i] = from.u8();
+        storage.markColumn()[i] = from.u8();
       }
       if ((flagged & IDENTIFIED) !== 0) storage.idColumn().set([from.u32(), from.u32(), from.u32()], i * 3);
       const messageGroup = (flagged & GROUPED) === 0 ? 0 : storedGroup.read(from);
       if (messageGroup !== 0) storage.messageGroupColumns().messageGroups[i] = messageGroup;
-      if (hasDue(state, messageGroup)) storage.dueColumn()[i] = from.f64();
+      if (hasDue(state, messageGroup)) storage.stateTimeColumn()[i] = from.f64();
       if ((flagged & IN_TURN) !== 0) readTurn(from, storage, i);
       storage.entries[i] = from.u48();
       storage.positions[i] = from.u32();
@@ -329,7 +329,7 @@ function turnFieldsOf(storage: ChunkStorage, i: number): number {
   );
 }
 
-/** The time that `dues` contains as a negative number, unless it is on the page anyway. */
+/** The time that `stateTimes` contains as a negative number, unless it is on the page anyway. */
 function pastTimeOf(storage: ChunkStorage, i: number): number {
   if (storage.states[i] !== ReferenceState.checkedOut) return storage.readySinceMs(i);
   return storage.messageGroupOf(i) !== 0 || storage.idOf(i, 'tracked') !== undefined
@@ -351,7 +351,7 @@ function writeTurn(out: ByteWriter, storage: ChunkStorage, i: number, fields: nu
   if ((fields & TurnField.noted) !== 0) writeNotes(out, storage.notes!.get(i)!);
   if ((fields & TurnField.tracked) === 0) return;
   for (const word of trackedId(storage, i)!) out.u32(word);
-  if (isHeldAlone(storage, i)) out.f64(storage.dues![i]!);
+  if (isHeldAlone(storage, i)) out.f64(storage.stateTimes![i]!);
 }
 
 /** Whether a consumer has the message, and the time of its delivery is not stored with its group. */
@@ -362,14 +362,14 @@ function readTurn(from: ByteReader, storage: ChunkStorage, i: number): void {
   const fields = from.u8();
   if ((fields & TurnField.barrier) !== 0) storage.barrierColumn()[i] = 1;
   if ((fields & TurnField.turn) !== 0) storage.turnColumn()[i] = from.u48();
-  if ((fields & TurnField.pastTime) !== 0) storage.dueColumn()[i] = -from.f64();
+  if ((fields & TurnField.pastTime) !== 0) storage.stateTimeColumn()[i] = -from.f64();
   if ((fields & TurnField.failed) !== 0) storage.failureColumns().set(i, from.u32(), from.u16(), from.u16());
   if ((fields & TurnField.cancelled) !== 0) storage.cancelledColumn()[i] = 1;
   if ((fields & TurnField.delayEnd) !== 0) storage.delayEndColumn()[i] = from.f64();
   if ((fields & TurnField.noted) !== 0) storage.noteTable().set(i, readNotes(from));
   if ((fields & TurnField.tracked) === 0) return;
   storage.idColumn('tracked').set([from.u32(), from.u32(), from.u32()], i * 3);
-  if (isHeldAlone(storage, i)) storage.dueColumn()[i] = from.f64();
+  if (isHeldAlone(storage, i)) storage.stateTimeColumn()[i] = from.f64();
 }
 
 /** Searches an ascending list; -1: `place` is not in it. */

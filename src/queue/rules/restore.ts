@@ -2,7 +2,6 @@ import { assert, unreachable } from '../../lib/assert.ts';
 import { ByteReader } from '../../lib/bytes.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import { historyId, isHistory } from '../commands/histories.ts';
 import { readQueueConfig } from '../commands/queue-config-codec.ts';
@@ -34,6 +33,7 @@ import { ShardState } from '../state/shard-state.ts';
 import { StreamNames } from '../state/stream-names.ts';
 import { restoreIds } from './arriving/deduplication.ts';
 import { joinSingleActive } from './delivering/single-active.ts';
+import { failureRulesOf } from './failing/failure-rules.ts';
 import { restoreFailures } from './failing/failures.ts';
 import { restoreExpiries } from './leaving/expiry-tracking.ts';
 import { restoreHeldMessageGroups } from './moving/held-message-groups.ts';
@@ -357,11 +357,11 @@ function restoreOrder(messages: MessageList, heads: ReadonlyMap<number, number>,
 }
 
 /** Counts the messages that wait aside, and notes when each must be checked. */
-function restoreDelays({ version }: ShardState, queue: QueueState): void {
+function restoreDelays(state: ShardState, queue: QueueState): void {
   const { messages } = queue;
   for (const chunk of messages.chunks?.values() ?? []) {
-    const { dues, messageGroups, ids, needs } = chunk.storage ?? {};
-    const hasSome = [dues, messageGroups, ids, needs].some(column => column !== undefined);
+    const { stateTimes, messageGroups, ids, needs } = chunk.storage ?? {};
+    const hasSome = [stateTimes, messageGroups, ids, needs].some(column => column !== undefined);
     if (!hasSome || chunk.generation !== messages.generation) continue;
     for (let i = 0; i < chunk.slots; i++) {
       const { states } = chunk.storage!;
@@ -372,18 +372,7 @@ function restoreDelays({ version }: ShardState, queue: QueueState): void {
       queue.deadline ??= new Deadline(queue);
     }
   }
-  for (const consumer of queue.consumers?.values() ?? []) {
-    consumer.isAlone =
-      version >= VERSIONS.v0_5_0 ? consumer.serial === queue.isolation?.holder : holdsSuspect(queue, consumer);
-  }
-}
-
-/** Whether the consumer holds a suspect, which is delivered only to consumers without other messages. */
-function holdsSuspect({ messages, isStream }: QueueState, { unsettled, lastDelivery }: QueueConsumer): boolean {
-  if (isStream || unsettled.count !== 1) return false;
-  const position = unsettled.positionOf(unsettled.firstHeld(1, lastDelivery));
-  const chunk = messages.chunkOfHeld(position);
-  return chunk.storage!.isSuspect(chunk.slotOf(position));
+  failureRulesOf(state).restoreHolders(state, queue);
 }
 
 /** Adds the positions of a chunk to the list. No `head`: all messages of the list were delivered, or are gone. */

@@ -1,37 +1,38 @@
 import type { ByteReader, ByteWriter } from '../../lib/bytes.ts';
 import { NEVER } from '../commands/shard-time.ts';
 
+/** In `Circuit.lastTried`: the last probe has failed, and its next delivery is an ordinary one. */
+export const NO_PROBE = 2 ** 48 - 1;
+
 /** The state of a queue's circuit breaker. The rules are in `rules/failing/circuit-breaker.ts`. */
 export class Circuit {
   /** Shard time at which the circuit opened. 0: it is not open. */
   openSinceMs = 0;
   /**
-   * The new messages that have failed since the last success: their positions, and their narrow groups or 0. Empty once probes have confirmed the
-   * outage.
+   * The positions of the messages that have failed their first attempt since the last success, and of the probes of an open circuit. Some may
+   * have left the queue. In an open circuit, it is empty once a probe has shown an outage. The values are 0; before `v0_6_0`, narrow groups.
    */
   readonly row = new Map<number, number>();
-  /** By serial of a consumer: the number of new messages that it has failed since its last success. See also `moveToBackForProbes`. */
+  /**
+   * By serial of a consumer: the first attempts that it has failed since its last success while the circuit was closed. At the number of the
+   * settings, the consumer is half-open. Above it, the consumer has also failed a probe.
+   */
   readonly failures = new Map<number, number>();
-  /** After an outage: the maximum number of unacknowledged messages. 0: unlimited. */
+  /** Only before `v0_6_0`: the maximum number of unacknowledged messages after an outage, or 0; and until when it does not grow. */
   window = 0;
-  /** The window does not grow until then, because there were failures. */
   steadyUntilMs = 0;
 
-  /** The number of probes in a row, and when the next one may begin. */
+  /** Counts the probes, to vary their messages and consumers. */
   probes = 0;
+  /** Shard time from which the next probe may begin. */
   nextProbeMs = 0;
-  /** The position of the message that was tried last. */
+  /** The position of the last probe, or `NO_PROBE`. */
   lastTried = 0;
   /** When to begin the next probe; `NEVER` if no message or consumer is ready. */
   heldUntilMs = NEVER;
 
   get isOpen(): boolean {
     return this.openSinceMs > 0;
-  }
-
-  /** Whether consumers get fewer messages than they can take. */
-  get isLimiting(): boolean {
-    return this.isOpen || this.window > 0;
   }
 
   /** Called when the queue has come to a shard whose time is ahead of the former one. */

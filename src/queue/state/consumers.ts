@@ -30,7 +30,7 @@ export type ConsumerState = (typeof CONSUMER_STATES)[number];
 
 /**
  * `single-active`: another consumer of the queue is the active one. `ended`: the client has cancelled the consumer, or its node has failed.
- * `alone`: the consumer holds a message that was lost with others, and gets no other until it has settled it. `prefetch`: it holds as many
+ * `alone`: the consumer holds a suspect for its last attempt, and gets no other message until it has settled it. `prefetch`: it holds as many
  * messages as it may. `credit`: its node has no room for more messages or bytes (R26).
  */
 export type ConsumerWait = 'single-active' | 'ended' | 'alone' | 'prefetch' | 'credit';
@@ -91,7 +91,9 @@ export class QueueConsumer {
   cursor: number;
   readonly unsettled: Unsettled;
 
-  /** The consumer holds a suspect, and gets no other message until it has settled it or the isolation ends. */
+  /** The number of suspects that it holds. At most 1, except after an upgrade; 0 for operators, and before `v0_6_0`. Not stored. */
+  suspects = 0;
+  /** The consumer gets no further message until it has settled its suspect. Not stored. */
   isAlone = false;
   /** Counts left-over work on the messages of this consumer. Later work must wait for it. */
   pendingWork = 0;

@@ -128,7 +128,7 @@ interface PositionStates {
 
 /** The waiting messages of a queue that only certain consumers may have. */
 export class KeptMessages {
-  /** For consumers that hold no other message. */
+  /** For consumers that hold no other suspect. */
   readonly suspects: NeededOrder;
   /** For consumers with the release that they need. */
   readonly reserved: NeededOrder;
@@ -145,7 +145,7 @@ export class KeptMessages {
     );
   }
 
-  /** The number of messages for a consumer with this release. `isFree`: it holds no other message. */
+  /** The number of messages for a consumer with this release. `isFree`: it may have a suspect. */
   countFor(release: ReleaseNumber, isFree: boolean): number {
     return this.reserved.countFor(release) + (isFree ? this.suspects.countFor(release) : 0);
   }

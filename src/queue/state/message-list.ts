@@ -52,7 +52,7 @@ export class MessageList {
   /** Those of them that are deferred. */
   deferred = 0;
   deferredBytes = 0;
-  /** Messages that wait for a consumer that holds no other message. `readyBytes` includes them. */
+  /** Messages that wait for a consumer that holds no other suspect. `readyBytes` includes them. */
   suspects = 0;
   /** Messages that wait for earlier ones of their group, for its rate limit, or for a release. `readyBytes` includes them. */
   behind = 0;
@@ -192,7 +192,7 @@ export class MessageList {
   setAside(chunk: ReferenceChunk, slot: number, untilMs: number, state: Aside = ReferenceState.delayed): void {
     const { storage } = chunk;
     storage!.states[slot] = state;
-    if (hasDueTime(state)) storage!.dueColumn()[slot] = untilMs;
+    if (hasDueTime(state)) storage!.setDueMs(slot, untilMs);
     this.noteAside(chunk, slot);
   }
 

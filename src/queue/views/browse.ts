@@ -335,7 +335,7 @@ function messageAt(
   isReady: boolean,
   isDelayed: boolean,
 ): QueuedMessage {
-  const { lengths, times, dues, failures, notes } = chunk.storage!;
+  const { lengths, times, failures, notes } = chunk.storage!;
   const queue = state.stored(chunk.queue)!;
   const returns = queue.messages.isShared(chunk, i) ? 0 : chunk.storage!.failuresAt(i, 1);
   // A single literal: composing the object from parts costs several microseconds for each of the searched messages.
@@ -344,7 +344,7 @@ function messageAt(
     position: chunk.positionAt(i),
     isReady,
     replacedBy: isReady ? undefined : replacementOf(queue, chunk, i),
-    restsUntilMs: isDelayed ? dues![i]! : chunk.storage!.delayedAgainUntilMs(i) || undefined,
+    restsUntilMs: isDelayed ? chunk.storage!.dueMs(i) : chunk.storage!.delayedAgainUntilMs(i) || undefined,
     returns,
     failure: failures && lastFailure(queue, chunk, i),
     progress: progressIn(notes?.get(i)),

@@ -125,7 +125,7 @@ function whyBehind({ messages, queuedIds, grouped, consumers }: QueueState): Omi
   const at = first.slotOf(front);
   const state = first.storage!.states[at];
   if (state === ReferenceState.delayed || state === ReferenceState.paced)
-    return { reason: 'group-pause', untilMs: first.storage!.dues![at]! };
+    return { reason: 'group-pause', untilMs: first.storage!.dueMs(at) };
   return { reason: 'group', holder: [...(consumers?.values() ?? [])].find(one => one.unsettled.holds(front))?.address };
 }
 

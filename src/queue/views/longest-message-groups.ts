@@ -150,6 +150,6 @@ function firstAt(
   const i = chunk.slotOf(position);
   const storage = chunk.storage!;
   const name = STATES.get(storage.states[i]!);
-  const atMs = name === 'held' ? storage.heldSinceMs(i) || undefined : name && storage.dues![i]!;
+  const atMs = name === 'held' ? storage.heldSinceMs(i) || undefined : name && storage.dueMs(i);
   return { first: name ?? 'ready', atMs, body: bodyAt(state, chunk, i) };
 }

@@ -233,16 +233,15 @@ export const HOLDS: Readonly<Record<string, Hold>> = {
     begin: async stage => (await stage.oldWorker()).end,
     most: 0,
   },
-  'a job that has crashed two workers is delivered alone': {
+  'a job that has crashed two workers has its last attempt alone': {
     appliesTo: keeps,
-    policy: () => ({ 'delivery-limit': 20 }),
+    policy: () => ({ 'delivery-limit': 2 }),
     async before(stage) {
       await stage.publish(1, {}, 'suspect');
       for (let i = 0; i < 2; i++) await (await stage.oldWorker()).end('crash');
     },
     least: 1,
     most: got => (got.includes('suspect') ? 1 : JOBS),
-    lastsMs: 60_000,
   },
   'a suspended client gets no job': {
     // A client of STOMP has no name, so the order would also suspend those of other draws.

@@ -106,7 +106,8 @@ export const SITUATIONS = {
   },
   probes: {
     promise: 'a worker that fails while others succeed gets only probes',
-    isKept: most(2),
+    // Two failures, and the first probe.
+    isKept: most(3),
     settings: { circuitBreaker: 2 },
     begin(jobs) {
       jobs.publish(JOBS);
@@ -130,8 +131,9 @@ export const SITUATIONS = {
     declared: { singleActive: true },
   },
   alone: {
-    promise: 'a worker that has a suspect gets no other job',
+    promise: 'a worker that has a suspect for its last attempt gets no other job',
     isKept: isAlone,
+    declared: { deliveryLimit: 2 },
     work(jobs) {
       jobs.ask(NEW, undefined);
       jobs.publish(JOBS);
@@ -139,12 +141,8 @@ export const SITUATIONS = {
     },
   },
   busy: {
-    promise: 'a worker that has a job gets no suspect',
-    isKept: isAlone,
-    begin(jobs) {
-      jobs.publish(1);
-      jobs.ask(NEW, undefined);
-    },
+    promise: 'a worker holds one suspect at a time',
+    isKept: got => got.filter(body => body === 'suspect').length <= 1,
     work: keepAll,
   },
   group: {

@@ -10,7 +10,7 @@ import {
   TRACKED_ID,
 } from '../../../src/message/message-block.ts';
 import { DeadLetterEnd, Settlement } from '../../../src/queue/commands/commands.ts';
-import { NEVER_FAILED, SUSPECT_WAIT_MS } from '../../../src/queue/commands/limits.ts';
+import { NEVER_FAILED } from '../../../src/queue/commands/limits.ts';
 import {
   type Deduplication,
   OVERFLOWS,
@@ -452,7 +452,7 @@ export const stepArb: fc.Arbitrary<Step> = fc.oneof(
     weight: 2,
     arbitrary: fc.record({
       do: fc.constant('wait' as const),
-      ms: fc.oneof({ weight: 9, arbitrary: fc.integer({ min: 1, max: 8 }) }, fc.constant(SUSPECT_WAIT_MS)),
+      ms: fc.oneof({ weight: 9, arbitrary: fc.integer({ min: 1, max: 8 }) }, fc.constant(60_000)),
     }),
   },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('restore' as const) }) },

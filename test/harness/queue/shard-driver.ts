@@ -24,7 +24,7 @@ import {
   writeLeaderBatch,
   writePayloadHeader,
 } from '../../../src/queue/commands/entry-codec.ts';
-import type { StepShares } from '../../../src/queue/commands/limits.ts';
+import { isRedeliveredIn, type StepShares } from '../../../src/queue/commands/limits.ts';
 import type { Outcome } from '../../../src/queue/commands/outcomes.ts';
 import type { QueueConfig } from '../../../src/queue/commands/queue-config.ts';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
@@ -231,7 +231,7 @@ export class ShardDriver {
   deliveries({ deliveries }: Pick<ShardEffects, 'deliveries'>): DeliveryRecord[] {
     return deliveries.numbers.map((number, i) => {
       const { node, consumer } = deliveries.consumers[i]!;
-      const redelivered = deliveries.deliveryCounts[i]! > 0;
+      const redelivered = isRedeliveredIn(deliveries.deliveryCounts[i]!);
       return { node, consumer, number, redelivered, body: this.bodyOf(deliveries.bodyAt(i)) };
     });
   }

@@ -12,10 +12,6 @@ export interface Call {
   readonly job: string;
   readonly worker: number;
   readonly atMs: number;
-  /** The number of calls of all workers that have begun and not ended, without this one. */
-  readonly underWay: number;
-  /** Those of them that will succeed. */
-  readonly accepted: number;
 }
 
 export interface CallEnd {
@@ -130,13 +126,7 @@ export class Workforce {
 
   #take(effects: ShardEffects): void {
     for (const { consumer: worker, number, body: job } of this.driver.deliveries(effects)) {
-      const call = {
-        job,
-        worker,
-        atMs: this.nowMs,
-        underWay: this.#begun.length,
-        accepted: this.#begun.filter(({ isDone }) => isDone).length,
-      };
+      const call = { job, worker, atMs: this.nowMs };
       const end = this.#work(call);
       this.calls.push(call);
       // Up to 10 % longer or shorter. Otherwise, all workers would always end at the same time, and in the same order.

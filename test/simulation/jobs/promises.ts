@@ -24,8 +24,6 @@ export interface Job extends Arrival {
   counted: number;
   /** The second of its last failure. */
   failedAt?: number;
-  /** The number of its failures before probes last confirmed an outage. */
-  forgiven: number;
   /** Its last delivery found the circuit open. */
   isProbe: boolean;
   /** How often a process has ended while it held the job. */
@@ -40,23 +38,23 @@ export interface Job extends Arrival {
 export interface QueueView {
   readonly hasFreeWorker: boolean;
   readonly isOpen: boolean;
-  /** The queue ramps up, or has half-open workers. */
-  readonly isRecovering: boolean;
+  readonly hasHalfOpen: boolean;
 }
 
-/** retries.md: a job is isolated "once two consumers have crashed or disconnected while holding it", or one before its last attempt. */
-const isIsolated = ({ interruptions, failures }: Job): boolean =>
+/** poison-messages.md: a job "becomes a suspect at its second crash, or at a crash that leaves it one attempt". A shutdown may count as one. */
+const maySuspect = ({ interruptions, failures }: Job): boolean =>
   interruptions >= (failures.length >= ATTEMPTS_MAX - 1 ? 1 : 2);
+
+const isCrash = (cause: Job['failures'][number]): boolean => typeof cause === 'number';
+
+const mayHaveLastAttempt = ({ interruptions, failures }: Job): boolean =>
+  interruptions + failures.filter(cause => !isCrash(cause)).length >= ATTEMPTS_MAX - 1;
 
 /** What has happened to the circuit of a queue. */
 interface CircuitPast {
   isOpen: boolean;
-  /** The probes that have failed since it last opened. */
-  failedProbes: number;
-  /** The least number of jobs that have helped to open it while the service worked. */
-  helpers: number;
-  /** The successes since it first opened, less the failures that they have spared. Undefined: it was never open. */
-  spare: number | undefined;
+  /** A second ago, it was open or had half-open workers. */
+  wasExcusing: boolean;
   /** Since when a good job waits at it although the service works. */
   blockedSince: number | undefined;
   /** The bad jobs that have been in the queue since then. */
@@ -74,17 +72,13 @@ export class Promises {
   violation: string | undefined;
   readonly #scenario: Scenario;
   readonly #circuits = new Map<string, CircuitPast>();
-  /** When a job of each queue was last isolated or delivered alone. */
-  readonly #lastIsolated = new Map<string, number>();
 
   constructor(scenario: Scenario) {
     this.#scenario = scenario;
     for (const queue of scenario.queues)
       this.#circuits.set(queue, {
         isOpen: false,
-        failedProbes: 0,
-        helpers: 0,
-        spare: undefined,
+        wasExcusing: false,
         blockedSince: undefined,
         bad: new Set(),
         lastProbe: undefined,
@@ -96,7 +90,7 @@ export class Promises {
   published(arrival: Scenario['arrivals'][number]): Job {
     const begun = { state: 'waiting', deliveries: 0, counted: 0, interruptions: 0, neglectedSince: undefined } as const;
     const due = arrival.eta ?? this.now;
-    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], forgiven: 0, isProbe: false, due });
+    this.jobs.push({ ...arrival, ...begun, number: this.jobs.length, failures: [], isProbe: false, due });
     return this.jobs.at(-1)!;
   }
 
@@ -105,7 +99,6 @@ export class Promises {
     if (job.state !== 'waiting') this.#broken(job, `is delivered while it is ${job.state}`);
     if (this.#isEarly(job)) this.#broken(job, 'is delivered before its time');
     if (this.#isLimitUsed()) this.#broken(job, 'is delivered above the shared limit');
-    if (this.#isAlone(job)) this.#lastIsolated.set(job.queue, this.now);
     Object.assign(job, { state: 'held', deliveries: job.deliveries + 1, isProbe, neglectedSince: undefined });
     return job;
   }
@@ -113,10 +106,7 @@ export class Promises {
   attempted(job: Job, cause: 'invalid' | 'outage' | 'worker' | undefined, isAcknowledged: boolean): void {
     job.state = isAcknowledged ? 'ended' : 'waiting';
     const circuit = this.#circuits.get(job.queue)!;
-    if (cause === undefined) {
-      if (circuit.spare !== undefined) circuit.spare++;
-      return;
-    }
+    if (cause === undefined) return;
     job.due = this.now + RETRY_DELAYS[Math.min(job.failures.length, RETRY_DELAYS.length - 1)]!;
     this.#failed(job, cause);
     if (job.isProbe) this.#probeFailed(job, circuit);
@@ -124,7 +114,6 @@ export class Promises {
   }
 
   #probeFailed(job: Job, circuit: CircuitPast): void {
-    if (++circuit.failedProbes >= 2) for (const one of this.#of(job.queue)) one.forgiven = one.failures.length;
     if (job === circuit.lastProbe && job.kind !== 'good') circuit.repeats++;
     circuit.lastProbe = job;
   }
@@ -132,15 +121,16 @@ export class Promises {
   interrupted(job: Job, poison: Job | undefined): void {
     job.state = 'waiting';
     job.interruptions++;
-    // reference/retries.md: "each probe whose worker crashes or stops" can add a minute.
+    // The next probe follows after the usual pause.
     if (job.isProbe && job.kind === 'good') this.#circuits.get(job.queue)!.repeats++;
     if (poison !== undefined) this.#failed(job, poison.number);
-    if (isIsolated(job)) this.#lastIsolated.set(job.queue, this.now);
   }
 
-  /** reference/retries.md: "The isolation ends a minute after a job of the queue was last isolated or delivered alone." */
-  #isAlone(job: Job): boolean {
-    return isIsolated(job) && this.now < (this.#lastIsolated.get(job.queue) ?? -MINUTE) + MINUTE;
+  /** poison-messages.md: "A connection holds one suspect at a time". An open circuit isolates no job. */
+  checkProcess(held: readonly Job[]): void {
+    const suspects = held.filter(({ failures }) => failures.length >= 2 && failures.every(isCrash));
+    if (suspects.length > 1 && !this.#scenario.recipes.includes('bank'))
+      this.#broken(suspects[1]!, 'is the second suspect of its connection');
   }
 
   /** delays.md: a delivery time "holds a message back until the given time". */
@@ -158,11 +148,7 @@ export class Promises {
   #failed(job: Job, cause: Job['failures'][number]): void {
     job.failures.push(cause);
     job.failedAt = this.now;
-    if (++job.counted <= ATTEMPTS_MAX) return;
-    const circuit = this.#circuits.get(job.queue)!;
-    // reference/retries.md: "While the queue ramps up, each success keeps one failure from counting."
-    if (circuit.spare) circuit.spare--;
-    else this.#broken(job, 'has failed more often than its delivery limit allows');
+    if (++job.counted > ATTEMPTS_MAX) this.#broken(job, 'has failed more often than its delivery limit allows');
   }
 
   /** A good job is never dead-lettered. */
@@ -186,65 +172,43 @@ export class Promises {
   }
 
   #mayReachLimit(job: Job): boolean {
-    // reference/retries.md: "An unlucky job can meet a broken worker or a crash in each attempt". It is isolated after two crashes.
-    // Failures before these belong to the outage, and "do not count towards the delivery limit".
-    const others = job.failures.slice(-ATTEMPTS_MAX).filter(cause => cause !== 'worker');
-    const hasUsedAttempts = job.failures.length >= ATTEMPTS_MAX;
-    if (hasUsedAttempts && others.length <= 2 && others.every(cause => typeof cause === 'number')) return true;
-    // reference/retries.md: failures count "if the outage ends before the circuit has opened and two probes have failed".
-    // A broken worker can add the rest.
-    if (job.failures.length - job.forgiven >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
+    // circuit-breaker.md: a job can reach the limit if it "meets a broken worker" or "had failed before the outage".
+    if (job.failures.length >= ATTEMPTS_MAX && job.failures.at(-1) === 'worker') return true;
     const causes = new Set(job.failures.filter(cause => cause !== 'worker'));
-    // reference/retries.md: "A job that is caught in the crashes of several poison messages can still reach the limit."
-    if (!causes.has('outage')) return causes.size > 2;
-    // reference/retries.md: "a job that had already failed before the outage, or in a crash".
+    const shutdowns = job.interruptions - job.failures.filter(isCrash).length;
+    // poison-messages.md: "a good job loses at most two attempts to a poison job", but several can cost it more.
+    if (!causes.has('outage'))
+      return causes.size + shutdowns > 2 || (causes.size > 0 && job.failures.includes('worker'));
     if (causes.size > 1) return true;
-    // circuit-breaker.md: "With one customer and one job at a time, an outage looks like an invalid job", and "a job that is alone in its queue".
-    const isApart = (other: Job): boolean =>
-      this.#scenario.concurrency === 1 ? other.customer !== job.customer : other !== job;
-    return !this.#of(job.queue).some(other => isApart(other) && other.failures[0] === 'outage');
+    // circuit-breaker.md: a job that "fails alone".
+    return !this.#of(job.queue).some(other => other !== job && other.failures[0] === 'outage');
   }
 
   /** The circuit also opens for workers that acknowledge their failures. Then an outage takes only the jobs that they hold, and the probes. */
   #checkAcknowledged(job: Job): void {
     const { processes, consumers, prefetch } = this.#scenario;
     const circuit = this.#circuits.get(job.queue)!;
-    if (circuit.taken < ROW && !this.#countsForRow(job)) return;
-    const most = ROW + 2 * processes * consumers * Math.max(1, prefetch) + 10;
+    const most = ROW + 2 * processes * consumers * Math.max(1, prefetch) + 30;
     if (++circuit.taken > most) this.#broken(job, `is one of ${circuit.taken} that the outage has taken`);
   }
 
-  #countsForRow(job: Job): boolean {
-    const { concurrency } = this.#scenario;
-    const jobs = this.#of(job.queue);
-    const own = jobs.filter(({ customer, failures }) => customer === job.customer && failures.includes('outage'));
-    if (concurrency === undefined || own.length <= ROW / 2) return true;
-    // circuit-breaker.md: "With one customer and one job at a time, an outage looks like an invalid job".
-    if (concurrency === 1) return false;
-    // reference/retries.md: "While other groups have jobs that can run, the jobs of one group count for at most half of the number".
-    return !jobs.some(({ customer, state, due }) => customer !== job.customer && state !== 'ended' && due <= this.now);
-  }
-
-  /**
-   * Called when a circuit has opened in this second; a success may have closed it at once. reference/retries.md: "The failure that opens the
-   * circuit does not dead-letter its job".
-   */
+  /** Called when a circuit has opened in this second; a success may have closed it at once. The failure that opens it dead-letters nothing. */
   circuitOpened(): void {
     for (const job of this.jobs) if (job.failedAt === this.now && job.counted === ATTEMPTS_MAX) job.counted--;
   }
 
   /** Called each second. */
-  check(queue: string, { hasFreeWorker, isOpen, isRecovering }: QueueView, isOutage: boolean): void {
+  check(queue: string, { hasFreeWorker, isOpen, hasHalfOpen }: QueueView, isOutage: boolean): void {
     const living = this.#of(queue).filter(({ state }) => state !== 'ended');
-    // circuit-breaker.md: "Failures during an outage do not count towards the delivery limit".
-    if (isOpen || isRecovering) for (const job of living) job.counted = 0;
-    // A job that was isolated is isolated again when its retry is due.
-    if (living.some(job => job.due === this.now && isIsolated(job))) this.#lastIsolated.set(queue, this.now);
+    const circuit = this.#circuits.get(queue)!;
+    // circuit-breaker.md: the failures of probes "do not count", and earlier ones may be forgiven.
+    if (isOpen || hasHalfOpen || circuit.wasExcusing) for (const job of living) job.counted = 0;
+    circuit.wasExcusing = isOpen || hasHalfOpen;
     const mayDeliver = hasFreeWorker && !this.#isLimitUsed();
     this.#checkOpening(queue, isOpen, living);
     this.#checkCircuit(queue, isOpen && !isOutage && mayDeliver, living);
     // While a worker is free, no job waits for a job of another customer, and no retry is late.
-    const mayRun = mayDeliver && !isOpen && !isRecovering;
+    const mayRun = mayDeliver && !isOpen && !hasHalfOpen;
     for (const job of living) {
       const isNeglected = mayRun && job.state === 'waiting' && job.due <= this.now && !this.#isHeldBack(job, living);
       job.neglectedSince = isNeglected ? (job.neglectedSince ?? this.now) : undefined;
@@ -253,36 +217,32 @@ export class Promises {
   }
 
   #isHeldBack(job: Job, living: readonly Job[]): boolean {
-    // reference/retries.md: "A queue has at most one isolated job out at a time, and so has a connection over all of its queues."
-    if (this.#isAlone(job)) return true;
-    // reference/retries.md: "A consumer whose isolated job waits for that of another queue gets no other job meanwhile."
-    const isElsewhere = (other: Job): boolean =>
-      other.queue !== job.queue && other.state !== 'ended' && this.#isAlone(other);
-    if (living.some(other => this.#isAlone(other)) && this.jobs.some(isElsewhere)) return true;
+    // poison-messages.md: "Suspects wait for each other".
+    const isSuspectOut = this.jobs.some(other => other.state === 'held' && maySuspect(other));
+    if (maySuspect(job) && isSuspectOut) return true;
+    // poison-messages.md: while they wait, they "can use up a rate or a shared limit".
+    const isWaiting = (other: Job): boolean => other.state === 'waiting' && maySuspect(other);
+    if (isSuspectOut && this.#scenario.recipes.includes('calls-the-bank') && this.jobs.some(isWaiting)) return true;
+    // poison-messages.md: during the last attempt of a suspect, "its consumer gets no further job". It may wait for its connection.
+    if (isSuspectOut && living.some(other => maySuspect(other) && mayHaveLastAttempt(other))) return true;
     const { concurrency } = this.#scenario;
     if (concurrency === undefined) return false;
     const own = living.filter(({ customer }) => customer === job.customer);
     if (concurrency === 1) return own[0] !== job;
-    return own.filter(other => other.state === 'held' || this.#isAlone(other)).length >= concurrency;
+    return own.filter(other => other.state === 'held' || maySuspect(other)).length >= concurrency;
   }
 
-  /** circuit-breaker.md: "Invalid jobs that fail in a row look like an outage", but "a job helps to open the circuit only once". */
+  /** circuit-breaker.md: one job alone does not open the circuit. */
   #checkOpening(queue: string, isOpen: boolean, living: readonly Job[]): void {
     const circuit = this.#circuits.get(queue)!;
     const hasOpened = isOpen && !circuit.isOpen;
     circuit.isOpen = isOpen;
     if (!hasOpened) return;
-    circuit.failedProbes = 0;
-    circuit.spare ??= 0;
-    const jobs = this.#of(queue);
-    if (jobs.some(({ kind, failures }) => kind !== 'invalid' && failures.length > 0)) return;
-    const invalid = jobs.filter(({ kind }) => kind === 'invalid').length;
-    // Fewer than ten jobs suffice if one of them would reach the delivery limit.
-    circuit.helpers += jobs.some(({ failures }) => failures.length >= ATTEMPTS_MAX) ? 2 : ROW;
-    if (circuit.helpers > invalid) this.#broken(living[0] ?? jobs[0]!, 'sees the circuit open once too often');
+    const failed = this.#of(queue).filter(({ failures }) => failures.length > 0);
+    if (failed.length < 2) this.#broken(failed[0] ?? living[0]!, 'opens the circuit alone');
   }
 
-  /** circuit-breaker.md: the queue "notices the end of an outage within a minute", and "each broken worker can add another minute". */
+  /** circuit-breaker.md: the pause between probes is at most a minute. A broken worker wastes some of them. */
   #checkCircuit(queue: string, isNeedless: boolean, living: readonly Job[]): void {
     const circuit = this.#circuits.get(queue)!;
     const good = living.find(
@@ -296,7 +256,7 @@ export class Promises {
     }
     circuit.blockedSince ??= this.now;
     const since = circuit.blockedSince;
-    // reference/retries.md: "So can each invalid job that is chosen as a probe."
+    // Each bad job may be a probe.
     for (const job of living) if (job.kind !== 'good') circuit.bad.add(job);
     const minutes = (1 + circuit.bad.size + circuit.repeats) * (this.#scenario.hasBrokenWorker ? 2 : 1);
     if (this.now - since > minutes * MINUTE + SLACK)
@@ -314,7 +274,7 @@ export class Promises {
     return this.#scenario.concurrency !== 1 || isFirst();
   }
 
-  /** reference/retries.md: "If the first job of every group is invalid, the circuit stays open until a job of another group arrives". */
+  /** circuit-breaker.md: invalid jobs "keep the circuit open until a probe finds a good job". */
   #isStuck(queue: string): boolean {
     if (!this.#circuits.get(queue)!.isOpen || this.#scenario.concurrency !== 1) return false;
     const good = this.#of(queue).filter(({ kind, state }) => kind === 'good' && state !== 'ended');

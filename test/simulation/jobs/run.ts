@@ -49,8 +49,7 @@ function viewOf(queue: string, processes: readonly WorkerProcess[]): QueueView {
   return {
     hasFreeWorker: workers.some(worker => worker.queue === queue && worker.held.length === 0),
     isOpen: circuitOpenSinceMs !== undefined,
-    isRecovering:
-      consumersOnTrial > 0 || machine.browser.explain(id, 0)!.waiting.some(({ reason }) => reason === 'recovering'),
+    hasHalfOpen: consumersOnTrial > 0,
   };
 }
 
@@ -116,6 +115,8 @@ export async function runJobs(seed: number) {
     }
     for (const deadLetter of deadLetters.splice(0)) promises.deadLettered(...deadLetter);
     if (marks.get(OPENED) !== openings) promises.circuitOpened();
+    for (const { workers } of processes)
+      promises.checkProcess(workers.flatMap(({ held }) => held.map(({ job }) => job)));
     for (const queue of scenario.queues) promises.check(queue, viewOf(queue, processes), isOutage);
   }
   promises.finish(lastSecond);

@@ -14,7 +14,7 @@ export const CIRCUIT_MUTANTS: readonly Mutant[] = [
     name: 'circuit-counts-outage',
     breaks: 'the failures before the first probes of an outage count',
     file: 'src/queue/rules/failing/circuit-breaker.ts',
-    find: '    storage.pardonColumn()[slot] = storage.counts[slot]!;\n',
+    find: '    chunk.storage!.pardonColumn()[i] = chunk.storage!.counts[i]!;\n',
     replace: '',
     runsMax: 300,
   },

@@ -32,8 +32,8 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     name: 'rest-cut-short-by-checkpoint',
     breaks: 'a message that is delayed is handed out too early after a restart',
     file: 'src/queue/pages/reference-chunks.ts',
-    find: 'if (hasDue(state, messageGroup)) storage.dueColumn()[i] = from.f64();',
-    replace: 'if (hasDue(state, messageGroup)) storage.dueColumn()[i] = from.f64() - 20;',
+    find: 'if (hasDue(state, messageGroup)) storage.stateTimeColumn()[i] = from.f64();',
+    replace: 'if (hasDue(state, messageGroup)) storage.stateTimeColumn()[i] = from.f64() - 20;',
     runsMax: 300,
   },
   {

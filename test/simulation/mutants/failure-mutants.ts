@@ -20,11 +20,10 @@ export const FAILURE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'orderly-end-fails-all',
-    breaks:
-      'a consumer that ends in an orderly manner fails all messages that it has, not only the one that it has had longest',
-    file: 'src/queue/rules/settling/settlement.ts',
-    find: '    if (work.how === Settlement.ended) work.how = Settlement.spared;\n',
-    replace: '',
+    breaks: 'a consumer that ends in an orderly manner fails all of its recent messages, not only a suspect',
+    file: 'src/queue/rules/failing/isolation.ts',
+    find: 'storage.isSuspect(i) || !maySuspect(consumer, storage, i)',
+    replace: 'true',
     runsMax: 300,
   },
 ];

@@ -19,7 +19,11 @@ const REGROUPING = { file: GATE, find: "if (queue.isRegrouping) return 'regroupi
 /** Each check of the gate, and each record of a delivery, is left out. */
 export const GATE_MUTANTS: readonly Mutant[] = [
   without('ignores-prefetch', 'a consumer gets jobs that it has no room for', 'taker.wait', { replace: 'undefined' }),
-  without('getter-not-alone', 'a worker that polls gets other jobs beside a suspect', 'taker.isAlone'),
+  without(
+    'getter-not-alone',
+    'a worker that polls gets other jobs during the last attempt of a suspect',
+    'taker.isAlone',
+  ),
   without('ignores-probes', 'a failing worker gets more than probes', '!isFree && isHalfOpen(queue, taker)'),
   without('ignores-stop', 'a stopped release gets jobs', 'isStopped(queue, taker)'),
   without('ignores-share', 'a new release gets all jobs', 'isAboveCanaryShare(queue, taker, need)'),
@@ -31,12 +35,21 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   without('ignores-need', 'a job reaches a worker of an earlier release', 'taker.release, need =>', {
     replace: '[9, 9, 9, 9], need =>',
   }),
-  without('suspect-for-busy-worker', 'a worker that has a job gets a suspect', 'taker.unsettled.count > 0'),
+  without(
+    'suspect-for-busy-worker',
+    'a worker that has a suspect gets another one',
+    '!failureRulesOf(state).isFreeForSuspect(taker)',
+  ),
   without('ignores-moved-groups', 'a job overtakes those of its group in the former shard', 'queue.isShut'),
   without('ignores-moved-consumers', 'a moved queue does not wait for its consumers', 'queue.waitsUntilMs > WAIT_OVER'),
-  without('ignores-moved-rate', 'both shards of a moved queue deliver at its rate', 'leftFor(queue, getter) > 0', {
-    file: 'src/queue/rules/delivering/consumer-commands.ts',
-  }),
+  without(
+    'ignores-moved-rate',
+    'both shards of a moved queue deliver at its rate',
+    'leftFor(state, queue, getter) > 0',
+    {
+      file: 'src/queue/rules/delivering/consumer-commands.ts',
+    },
+  ),
   without(
     'consumer-ignores-regrouping',
     'consumers get jobs while their queue lines up its groups',
@@ -68,9 +81,21 @@ export const GATE_MUTANTS: readonly Mutant[] = [
   ),
   without('ignores-pause', 'a paused queue delivers', 'queue.pausedMs !== undefined'),
   without('ignores-rate', 'a queue delivers above its rate', 'rateAllows(state, queue)', { replace: 'true' }),
-  without('ignores-outage', 'a queue with an open circuit delivers', 'isHeldBack(queue)'),
-  without('suspects-ignore-outage', 'a queue with an open circuit delivers its suspects', 'circuit.isLimiting'),
-  without('probes-without-pause', 'probes follow each other at once', 'circuit.nextProbeMs > timeMs'),
+  without('ignores-outage', 'a queue with an open circuit delivers', "kind === 'suspects');", {
+    replace: "kind === 'suspects') && kind !== 'ready';",
+  }),
+  without('suspects-ignore-outage', 'a queue with an open circuit delivers its suspects', 'circuit?.isOpen === true', {
+    file: 'src/queue/rules/failing/failure-rules.ts',
+    replace: 'circuit?.isOpen === true && !areSuspects',
+    also: [
+      {
+        file: 'src/queue/rules/failing/failure-rules.ts',
+        find: 'holdsBack: ({ circuit })',
+        replace: 'holdsBack: ({ circuit }, areSuspects)',
+      },
+    ],
+  }),
+  without('probes-without-pause', 'probes follow each other at once', 'circuit.nextProbeMs > state.timeMs'),
   without('consumer-needs-no-permit', 'consumers pass a shared limit', 'takePermit(state, queue)', { replace: 'true' }),
   without('getter-needs-no-permit', 'workers that poll pass a shared limit', 'takePermitForGet(state, queue)', {
     replace: 'true',
@@ -80,7 +105,11 @@ export const GATE_MUTANTS: readonly Mutant[] = [
     'suspects and jobs that need a release do not count for the rate',
     'queue.pace !== undefined',
   ),
-  without('probe-not-recorded', 'a probe does not begin a pause', 'noteProbe(state, queue, position)'),
+  without(
+    'probe-not-recorded',
+    'a probe does not begin a pause',
+    'failureRulesOf(state).probeDelivered(state, queue, taker, position)',
+  ),
   without(
     'share-not-recorded',
     'the jobs of a release do not count for its share',

@@ -41,7 +41,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'redelivered-lost',
     breaks: 'a message that was returned does not say so when it comes again',
-    file: 'src/queue/rules/settling/settlement.ts',
+    file: 'src/queue/rules/settling/requeue.ts',
     find: 'Math.min(counts[i]! + 1, DELIVERY_COUNT_MAX)',
     replace: 'Math.min(counts[i]!, DELIVERY_COUNT_MAX)',
     runsMax: 300,
@@ -49,17 +49,17 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'released-counted',
     breaks: 'a message that its consumer has released counts as failed',
-    file: 'src/queue/rules/settling/settlement.ts',
-    find: 'i, countsAsAttempt(config, how));',
+    file: 'src/queue/rules/settling/requeue.ts',
+    find: 'i, countsAsAttempt(queue.config, countsAs));',
     replace: 'i, true);',
     runsMax: 300,
   },
   {
     name: 'unseen-marked',
     breaks: 'a message that no client has received is marked as redelivered',
-    file: 'src/queue/rules/settling/settlement.ts',
-    find: 'how === Settlement.unseen ? 0 : noteAttempt',
-    replace: 'false ? 0 : noteAttempt',
+    file: 'src/queue/rules/settling/requeue.ts',
+    find: 'countsAs === Settlement.unseen ? 0 : countAttempt',
+    replace: 'false ? 0 : countAttempt',
     runsMax: 300,
   },
   {
@@ -73,7 +73,7 @@ export const WORKLOAD_MUTANTS: readonly Mutant[] = [
   {
     name: 'returned-forgotten',
     breaks: 'a returned message is not handed out again until something else happens to its queue',
-    file: 'src/queue/rules/settling/settlement.ts',
+    file: 'src/queue/rules/settling/requeue.ts',
     find: '  state.counters.ready++;\n  state.pending.touch(queue);',
     replace: '  state.counters.ready++;',
     runsMax: 300,

@@ -419,7 +419,7 @@ export class Auditor extends Checker {
     delivery.end = 'returned';
     const fate = this.#fates.get(fateKey(message.queue, delivery.id))!;
     fate.how = 'ready';
-    this.rests.returned(message, consumer, this.model(fate.group)!);
+    this.rests.returned(message, consumer);
     if (!this.#isFenced(consumer)) this.#object({ message, id: delivery.id, how: 'returned', delivery: key });
   }
 
@@ -447,7 +447,7 @@ export class Auditor extends Checker {
     fate.how = how;
     fate.endedBy = key;
     if (how === 'settled' && delivery !== undefined) {
-      this.rests.succeeded(message, delivery.consumer, this.model(fate.group)!);
+      this.rests.succeeded(message, delivery.consumer);
     }
     if (how === 'purged') this.cluster.statistics.purged++;
     if (how === 'expired') this.cluster.statistics.expired++;

@@ -1,18 +1,12 @@
 import type { QueueId } from '../../../src/lib/ids.ts';
 import type { ShardMachine } from '../../../src/queue/shard-machine.ts';
-import { isExempt, isHalfOpen } from './model/model-circuits.ts';
+import { isExempt, isHalfOpen, pauseAfter } from './model/model-circuits.ts';
 import { available } from './model/model-message-groups.ts';
 import type { ModelConsumer, ModelMessage, ModelQueue } from './model/model-state.ts';
 import { canTake } from './model/model-turns.ts';
 import type { ShardModel } from './model/shard-model.ts';
 
-/** As documented: see docs/use/circuit-breaker.md. */
-const FIRST_PAUSE_MS = 5_000;
-const PAUSE_MS_MAX = 60_000;
-
 interface OpenCircuit {
-  /** Shard time of the last success. */
-  successMs: number;
   /** Shard time since which a consumer waits for a ready message. */
   waitsSinceMs: number | undefined;
   /** Messages whose failures have all counted and happened since the last success. */
@@ -20,7 +14,7 @@ interface OpenCircuit {
 }
 
 /**
- * The documented promises of circuit breakers: a circuit is open hardly longer than the outage lasts, and at most a minute; and no message is
+ * The documented promises of circuit breakers: a probe follows within its pause, and no message is
  * given up because of an outage.
  */
 export class CircuitAuditor {
@@ -38,28 +32,24 @@ export class CircuitAuditor {
     if (found !== undefined) found.waitsSinceMs = undefined;
   }
 
-  returned(message: ModelMessage, consumer: ModelConsumer, { version }: ShardModel): void {
+  returned(message: ModelMessage, consumer: ModelConsumer): void {
     const failures = message.attempts - message.pardons;
     const isFirst = failures > 0 && (this.#failures.get(message) ?? 0) === 0;
     this.#failures.set(message, failures);
     // Circuit breakers ignore a job whose consumer stopped or disconnected.
-    // A job helps to open the circuit only once.
-    if (isFirst && !message.wasLost && !message.hasOpened && !isExempt(consumer, version))
-      this.#queues.get(message.queue)?.failed.add(message);
+    if (isFirst && !message.wasLost && !isExempt(consumer)) this.#queues.get(message.queue)?.failed.add(message);
   }
 
-  succeeded(message: ModelMessage, consumer: ModelConsumer, { timeMs, version }: ShardModel): void {
+  succeeded(message: ModelMessage, consumer: ModelConsumer): void {
     const queue = this.#queues.get(message.queue);
-    if (queue === undefined || isExempt(consumer, version)) return;
-    queue.successMs = timeMs;
+    if (queue === undefined || isExempt(consumer)) return;
     queue.failed.clear();
   }
 
   /** Why the message must not be given up because of its failures; undefined: it may. */
   objection(message: ModelMessage): string | undefined {
     const failed = this.#queues.get(message.queue)?.failed;
-    if (failed === undefined || message.wasLost || message.messageGroup !== undefined || !failed.has(message))
-      return undefined;
+    if (failed === undefined || message.wasLost || !failed.has(message)) return undefined;
     return failed.size > 1
       ? `${failed.size} messages have failed and none has succeeded since its first failure`
       : undefined;
@@ -70,8 +60,7 @@ export class CircuitAuditor {
     for (const queue of queues.values()) {
       if (queue.circuit === undefined) continue;
       // An outage can begin while the shard is still busy with other work.
-      if (!this.#queues.has(queue.id))
-        this.#queues.set(queue.id, { successMs: timeMs, waitsSinceMs: undefined, failed: new Set() });
+      if (!this.#queues.has(queue.id)) this.#queues.set(queue.id, { waitsSinceMs: undefined, failed: new Set() });
       if (!isLeftOver && !continuationWanted) this.#check(queue, timeMs, Math.max(timeMs, nextDeadlineMs));
     }
   }
@@ -90,7 +79,7 @@ export class CircuitAuditor {
     }
     found.waitsSinceMs ??= timeMs;
     const openMs = nextMs - found.waitsSinceMs;
-    const pauseMs = Math.min(PAUSE_MS_MAX, found.waitsSinceMs - found.successMs + FIRST_PAUSE_MS);
+    const pauseMs = pauseAfter(found.waitsSinceMs - (queue.circuit!.openSinceMs ?? found.waitsSinceMs));
     if (openMs > pauseMs) this.#fail(`queue ${queue.id} rests for ${openMs} ms, and may for ${pauseMs} ms`);
   }
 }

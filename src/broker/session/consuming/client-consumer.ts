@@ -338,7 +338,7 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
   }
 
   defer(partition: PartitionConsumer, number: number): boolean {
-    // The pause must not grow, or the isolation in the queue would end meanwhile.
+    // The pause must not grow, or the message would wait long after the connection is free.
     this.#deps.node.refused.forget(partition);
     return this.refuse(number);
   }

@@ -34,6 +34,7 @@ export interface ClientOutput {
 export interface ConsumerOptions extends ClientOutput {
   readonly request: ConsumeRequest;
   readonly gateway: Pick<ClusterGateway, 'changed' | 'settings'>;
+  readonly monotonicMs: () => number;
   readonly isCountShown: boolean;
   /** The name of the worker for shards, with its release. */
   readonly worker: string | undefined;
@@ -54,7 +55,7 @@ export function consumerOptions(
   request: ConsumeRequest,
   deps: ClientOutput & {
     readonly gateway: Pick<ClusterGateway, 'changed' | 'settings'>;
-    readonly node: { readonly parked: ParkedDeliveries };
+    readonly node: { readonly parked: ParkedDeliveries; readonly monotonicMs: () => number };
     readonly traffic: Traffic;
     readonly worker: string;
   },
@@ -69,6 +70,7 @@ export function consumerOptions(
     observers,
     justDelivered,
     isolated,
+    monotonicMs: node.monotonicMs,
     isCountShown: settings.showsCount(queue),
     worker: name || undefined,
     // The returned messages of internal sessions did not fail.

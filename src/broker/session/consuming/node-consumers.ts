@@ -8,6 +8,7 @@ import { SuspendedWorkers } from './suspended-workers.ts';
 export type NodeConsumers = Readonly<ReturnType<typeof nodeConsumers>>;
 
 export const nodeConsumers = (limits: WindowLimits, deps: CreditDependencies) => ({
+  monotonicMs: deps.monotonicMs,
   windows: new SocketWindows(limits, deps),
   parked: new ParkedDeliveries(deps),
   closingPartitions: new ClosingPartitions(deps),

@@ -1,8 +1,9 @@
 import type { ConsumerId } from '../../../lib/ids.ts';
+import { withProbeMark } from '../../../message/note-headers.ts';
 import { releaseIn } from '../../../message/worker-release.ts';
 import type { Credit } from '../../../queue/commands/command-table.ts';
 import { Settlement } from '../../../queue/commands/commands.ts';
-import { failuresIn, ISOLATED, releasesIn } from '../../../queue/commands/limits.ts';
+import { failuresIn, isIsolatedIn, isProbeIn, isRedeliveredIn, releasesIn } from '../../../queue/commands/limits.ts';
 import type { ConsumerReceiver, Home, HomeDelivery } from '../../gateway/gateway.ts';
 import type { ClientEnd, Failure, SettleHow } from '../../port/broker.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
@@ -12,6 +13,7 @@ import type { QueuePartition } from '../declaring/session-queues.ts';
 import type { ConsumerOptions } from './consumer-options.ts';
 import { DeliveryAges } from './delivery-ages.ts';
 import type { DeliveryNumbers } from './delivery-numbers.ts';
+import { RecentDeliveries } from './recent-deliveries.ts';
 
 /** The client's consumer, to which the consumers of all partitions belong. */
 export interface PartitionListener {
@@ -48,6 +50,9 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
   /** The ages of unsettled deliveries. */
   readonly #ages = new DeliveryAges();
   readonly #refused = new RefusedNumbers();
+  readonly #recent: RecentDeliveries;
+  /** The number of the suspect that the client holds; 0: there is none. */
+  #suspect = 0;
 
   constructor(
     options: ConsumerOptions,
@@ -61,6 +66,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     this.home = home;
     this.#options = options;
     this.#client = client;
+    this.#recent = new RecentDeliveries(options.monotonicMs);
     this.credit = new PartitionCredit(this, socket, options.parked);
   }
 
@@ -139,31 +145,33 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     const { request, isCountShown, taken, justDelivered, observers, listener } = this.#options;
     if (request.autoAck) taken.deliveredAutoAck++;
     else taken.delivered++;
-    if (count > 0) taken.redelivered++;
+    const redelivered = isRedeliveredIn(count);
+    if (redelivered) taken.redelivered++;
+    if (!request.autoAck) this.#recent.add(number);
     justDelivered.add(this);
     const sent = {
       consumer: request.consumer,
       number: this.#client.numbers.next(this, number),
-      redelivered: count > 0,
+      redelivered,
       deliveryCount: failuresIn(count),
       releases: releasesIn(count),
       offset,
       arrivedMs,
       part: this.queue,
       isCountShown,
-      content,
+      content: isProbeIn(count) ? withProbeMark(content) : content,
       more,
     };
-    if (count >= ISOLATED && !this.#admitsIsolated(number) && this.#client.defer(this, sent.number)) return;
+    if (isIsolatedIn(count) && !this.#admitsSuspect(number) && this.#client.defer(this, sent.number)) return;
     for (const observer of observers) if (observer.isOn) observer.delivered(this, sent);
     listener.deliver(sent);
   }
 
-  /** The message is isolated while it is the only one of this consumer. */
-  #admitsIsolated(number: number): boolean {
-    const { credit } = this;
-    const isHeld = (): boolean => credit.unsettled > 0 && credit.socket.delivered === number;
-    return this.autoAck || this.#options.isolated.admits(this.queue.id, isHeld);
+  #admitsSuspect(number: number): boolean {
+    if (this.autoAck) return true;
+    if (!this.#options.isolated.admits(() => this.#suspect === number && this.#stage !== 'gone')) return false;
+    this.#suspect = number;
+    return true;
   }
 
   /** Called when deliveries up to `number`, with `bytes` in total, are in the socket's buffer. Settles automatic ones, renews credit. */
@@ -182,7 +190,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     const count = last - first + 1;
     const wasFull = !credit.isBelowPrefetch;
     credit.unsettled -= count;
-    this.#ages.ended(first, last);
+    this.#ended(first, last);
     const { settlements, taken, hasGroups } = this.#options;
     const isAcknowledged = how === 'settle' || how === 'neutral';
     if (isAcknowledged && !this.autoAck) taken.acknowledged += count;
@@ -190,9 +198,19 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     const isAwaited = hasGroups || this.needsPermits;
     const mayDelay = (isAcknowledged || how === 'take') && !isAwaited && credit.mayDelayAcks(count);
     const settlement = settlements.of(how, failure?.pauseMs);
-    this.home.settle(this.id, settlement, [first, last], mayDelay, settlements.termsOf(how, failure));
+    if (how === 'end') this.#settleAtShutdown(first, last);
+    else this.home.settle(this.id, settlement, [first, last], mayDelay, settlements.termsOf(how, failure));
     if (this.isFinished) this.#client.finished(this);
     credit.settled(count, wasFull, isAcknowledged || how === 'discard' || how === 'move');
+  }
+
+  #ended(first: number, last: number): void {
+    this.#ages.ended(first, last);
+    if (first <= this.#suspect && this.#suspect <= last) this.#suspect = 0;
+  }
+
+  #settleAtShutdown(first: number, last: number): void {
+    for (const [how, range] of this.#recent.split(first, last)) this.home.settle(this.id, how, range);
   }
 
   // ---- Messages that the client does not get ----
@@ -200,7 +218,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
   /** Keeps the last delivery, which the client cannot receive, until `returnRefused`. Returns false if there are too many. */
   setAside(number: number): boolean {
     if (!this.#refused.add(number, this.credit.socket.lastBytes, this.autoAck)) return false;
-    this.#ages.ended(number, number);
+    this.#ended(number, number);
     this.credit.setAside();
     return true;
   }
@@ -286,7 +304,7 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     if (ended === Settlement.spared && credit.askedThrough > 0)
       this.home.settle(this.id, ended, [1, credit.askedThrough]);
     if (ended !== undefined || credit.grantedThrough !== undefined || credit.isReadingAhead) credit.withdraw();
-    if (ended === Settlement.ended && credit.unsettled > 0) this.home.settle(this.id, ended, [1, credit.received]);
+    if (ended === Settlement.ended && credit.unsettled > 0) this.#settleAtShutdown(1, credit.received);
     this.#forget();
     return new Promise(resolve => this.home.closeConsumer(this.id, () => resolve()));
   }

@@ -1,9 +1,16 @@
 import type { ConsumerId, QueueId } from '../../../lib/ids.ts';
+import { withProbeMark } from '../../../message/note-headers.ts';
 import { EVERY_RELEASE, releaseIn, withRelease } from '../../../message/worker-release.ts';
 import { type CommandOf, writeCommand } from '../../../queue/commands/command-table.ts';
 import { Settlement } from '../../../queue/commands/commands.ts';
 import { NO_OFFSET } from '../../../queue/commands/effects.ts';
-import { failuresIn, ISOLATED } from '../../../queue/commands/limits.ts';
+import {
+  failuresIn,
+  isIsolatedIn,
+  isProbeIn,
+  isRedeliveredIn,
+  RECENT_DELIVERY_MS,
+} from '../../../queue/commands/limits.ts';
 import { type SettleTerms, WORKER_BYTES_MAX } from '../../../queue/commands/settle-terms.ts';
 import { isStream } from '../../arguments/queue-type.ts';
 import type { ClusterGateway, ConsumerReceiver, Decision, Home } from '../../gateway/gateway.ts';
@@ -54,6 +61,8 @@ interface HeldMessage extends Pick<Getter, 'home' | 'consumer'> {
   readonly queue: QueueId;
   readonly handle: ConsumerHandle;
   readonly number: number;
+  /** The monotonic time at which the client got it. */
+  readonly gotMs: number;
 }
 
 /** The messages that a session gets without a consumer. Each queue has one pseudo consumer. */
@@ -61,6 +70,7 @@ export class SessionGetters {
   readonly #gateway: GetterGateway;
   readonly #worker: string;
   readonly #isolated: IsolatedDelivery;
+  readonly #monotonicMs: () => number;
   readonly #byQueue = new Map<QueueRecord, Getter>();
   /** Pseudo consumers without a use. The one that was unused longest comes first. */
   readonly #idle = new Set<Getter>();
@@ -68,7 +78,8 @@ export class SessionGetters {
   #lastNumber = 0;
   #isClosed = false;
 
-  constructor(gateway: GetterGateway, worker: string, isolated: IsolatedDelivery) {
+  constructor(gateway: GetterGateway, worker: string, isolated: IsolatedDelivery, monotonicMs: () => number) {
+    this.#monotonicMs = monotonicMs;
     this.#gateway = gateway;
     this.#worker = worker;
     this.#isolated = isolated;
@@ -172,6 +183,17 @@ export class SessionGetters {
       home.introduce(queue.id, this.#gateway.settings.of(queue));
       taken = await takeOne();
     }
+    // While the getter holds a suspect that its connection may not have, the queue gives it another message.
+    if (
+      taken.outcome?.kind === 'message' &&
+      isIsolatedIn(taken.outcome.deliveryCount) &&
+      !request.autoAck &&
+      this.#isolated.isTaken
+    ) {
+      const { number } = taken.outcome;
+      taken = await takeOne();
+      home.settle(consumer, Settlement.unseen, [number, number]);
+    }
     // Only the entry was late, or the queue waits for a permit of its shared limit: a later entry may bring the message.
     for (let tries = 1; taken.outcome?.kind === 'late' && !this.#isClosed; tries++) {
       const isLimited = this.#gateway.settings.of(queue).sharedLimit !== undefined;
@@ -185,22 +207,26 @@ export class SessionGetters {
     if (outcome?.kind !== 'message' || content === undefined) return outcome ?? { kind: 'no-such-queue' };
     const number = ++this.#lastNumber;
     const { deliveryCount, readyLeft, number: held } = outcome;
-    if (
-      deliveryCount >= ISOLATED &&
-      !request.autoAck &&
-      !this.#isolated.admits(queue.id, () => this.#got.has(number))
-    ) {
+    if (isIsolatedIn(deliveryCount) && !request.autoAck && !this.#isolated.admits(() => this.#got.has(number))) {
       home.settle(consumer, Settlement.unseen, [held, held]);
       return { empty: true };
     }
     // The message is sent with this answer.
     if (request.autoAck) home.settle(consumer, Settlement.taken, [held, held]);
     else {
-      this.#got.set(number, { getter, queue: queue.id, handle: request.consumer, home, consumer, number: held });
+      this.#got.set(number, {
+        getter,
+        queue: queue.id,
+        handle: request.consumer,
+        home,
+        consumer,
+        number: held,
+        gotMs: this.#monotonicMs(),
+      });
       getter.uses++;
       getter.held++;
     }
-    const redelivered = deliveryCount > 0;
+    const redelivered = isRedeliveredIn(deliveryCount);
     const isCountShown = this.#gateway.settings.showsCount(queue);
     const delivery = {
       consumer: request.consumer,
@@ -210,7 +236,7 @@ export class SessionGetters {
       releases: 0,
       offset: NO_OFFSET,
       isCountShown,
-      content,
+      content: isProbeIn(deliveryCount) ? withProbeMark(content) : content,
       more,
     };
     return { empty: false, delivery, messagesLeft: readyLeft };
@@ -280,10 +306,9 @@ export class SessionGetters {
     const getters = [...this.#byQueue.values()];
     const ended = new Settlements(this.#worker).atEnd(end);
     if (ended !== undefined) {
-      const holders = new Set([...this.#got.values()].map(({ consumer }) => consumer));
-      for (const { home, consumer } of getters) {
-        if (holders.has(consumer)) home.settle(consumer, ended, [1, this.#lastNumber]);
-      }
+      const recentMs = this.#monotonicMs() - RECENT_DELIVERY_MS;
+      for (const { home, consumer, number, gotMs } of this.#got.values())
+        home.settle(consumer, gotMs > recentMs ? ended : Settlement.spared, [number, number]);
     }
     this.#byQueue.clear();
     this.#got.clear();

@@ -161,10 +161,9 @@ export class OutgoingLink implements Link {
     const unseen = this.#transfers.withdraw(handle).map(({ number }) => number);
     this.#settlements.flush();
     await this.#host.broker.cancel(consumer);
-    const [oldest, ...others] = this.#unsettled.take(this);
-    for (const number of others) this.#settlements.add(consumer, number, end === 'orderly' ? 'spare' : 'return');
+    for (const number of this.#unsettled.take(this))
+      this.#settlements.add(consumer, number, end === 'orderly' ? 'end' : 'return');
     for (const number of unseen) this.#settlements.add(consumer, number, 'spare');
-    if (oldest !== undefined) this.#settlements.add(consumer, oldest, end === 'orderly' ? 'end' : 'return');
     this.#settlements.flush();
   }
 }

@@ -131,7 +131,7 @@ async function consumersOf(
 ): Promise<JsonObject> {
   const all = (counts?.consumers ?? 0) === 0 ? [] : await allConsumers(call);
   const consumers = all.filter(row => row.vhost === vhost && row.queue === name);
-  // A suspect, which was lost with its consumer twice, is delivered alone.
+  // A suspect has its last attempt alone.
   const mayBeAlone = consumers.some(({ unacked, prefetch }) => unacked === 1 && prefetch !== 1);
   const alone = mayBeAlone ? await call.management.lists.suspectHolders(id) : [];
   const holdsSuspect = ({ owner, consumer }: ConsumerRow): boolean =>

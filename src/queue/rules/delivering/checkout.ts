@@ -2,16 +2,15 @@ import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { CANARY_WAIT_MS } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
-import { appendToRing, consumersInOrder, leaveRing } from '../../state/consumer-rings.ts';
+import { appendToRing, leaveRing } from '../../state/consumer-rings.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import { WAIT_OVER } from '../../state/queue-totals.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { dropSurplus } from '../arriving/length-limit.ts';
 import { legacyNoteCanaryWait } from '../earlier/earlier-canaries.ts';
-import { findTaker, isStopped } from '../failing/canary.ts';
-import { FAILED_PROBES, isHalfOpen, moveToBackForProbes } from '../failing/circuit-breaker.ts';
-import { hasSuspectOut } from '../failing/isolation.ts';
+import { firstInOrder, isStopped } from '../failing/canary.ts';
+import { failureRulesOf } from '../failing/failure-rules.ts';
 import { expireDue, hasReady } from '../leaving/expiry.ts';
 import { mayExpire, noteDeadline } from '../next-deadline.ts';
 import { admit, blockedReasonOf, deliverAdmitted, isLeftToOthers, KINDS, kindFor, takerWait } from './gate.ts';
@@ -30,7 +29,7 @@ import { serveReaders } from './stream-readers.ts';
  *   (`queue/state/grouped-list.ts`). If message groups have several messages out or take turns,
  *   `queue/state/turn-list.ts` counts these, and `queue/state/turn-order.ts` sorts the ready messages by when their
  *   message groups were served.
- * - A suspect is a possible poison message. It goes only to a consumer that holds no other message (`isolation.ts`).
+ * - A suspect is a possible poison message. It goes only to a consumer that holds no other suspect (`failing/isolation.ts`).
  *
  * Consumers are served before messages expire or exceed a length limit. One `apply` makes a bounded number of
  * deliveries; a queue that has used them up comes last with the next entry (R21).
@@ -90,7 +89,7 @@ function checkout(state: ShardState, queue: QueueState): boolean {
   const { circuit } = queue;
   const isPaused = standstill === 'paused';
   if (queue.isStream) return isPaused || serveReaders(state, queue);
-  if (!isPaused && !circuit?.isLimiting && queue.messages.suspects > 0 && !serveSuspects(state, queue)) return false;
+  if (!isPaused && queue.messages.suspects > 0 && !serveSuspects(state, queue)) return false;
   if (circuit !== undefined && !isPaused && !serveProbe(state, queue, hasReady(state, queue))) return false;
   // Expired messages leave before surplus ones, also while the queue is paused.
   for (;;) {
@@ -129,19 +128,15 @@ function takerOfReserved(state: ShardState, queue: QueueState): QueueConsumer | 
   return firstInOrder(queue, one => takerWait(state, queue, one, 'reserved') === undefined);
 }
 
-const firstInOrder = (queue: QueueState, mayTake: (one: QueueConsumer) => boolean): QueueConsumer | undefined =>
-  queue.ringFront === undefined || mayTake(queue.ringFront)
-    ? queue.ringFront
-    : findTaker(queue, consumersInOrder(queue), mayTake);
-
 function moveToBack(queue: QueueState, consumer: QueueConsumer): void {
   leaveRing(queue, consumer);
   appendToRing(queue, consumer);
 }
 
-/** Delivers suspects to consumers that hold no other message. Returns false if this `apply` reaches its limit. */
+/** Delivers suspects to consumers that hold none. Returns false if this `apply` reaches its limit. */
 function serveSuspects(state: ShardState, queue: QueueState): boolean {
-  while (queue.messages.suspects > 0 && !hasSuspectOut(queue)) {
+  if (failureRulesOf(state).holdsBack(queue, true)) return true;
+  while (queue.messages.suspects > 0) {
     const consumer = firstInOrder(queue, one => takerWait(state, queue, one, 'suspects') === undefined);
     if (consumer === undefined) return true;
     if (isLeftOver(state, queue)) return false;
@@ -160,32 +155,12 @@ function serveProbe(state: ShardState, queue: QueueState, isReady: boolean): boo
   if (!isReady && queue.messages.kept === undefined) return true;
   const kindOf = (one: QueueConsumer) => kindFor(state, queue, one, isReady, true);
   const mayTake = (one: QueueConsumer): boolean => one.canTake && !takerWait(state, queue, one, kindOf(one), true);
-  const consumer = takerOfProbe(state, queue, mayTake);
+  const consumer = failureRulesOf(state).takerOfProbe(state, queue, mayTake);
   if (consumer === undefined) return true;
   const wait = admit(state, queue, consumer, kindOf(consumer), true);
-  if (wait === undefined) {
-    deliverAdmitted(state, queue, consumer, kindOf(consumer), state.effects.deliveries, true);
-    if (state.version === VERSIONS.v0_4_0) moveToBackForProbes(queue, consumer);
-  } else if (wait === 'outage' || wait === 'recovering') circuit.heldUntilMs = circuit.nextProbeMs;
+  if (wait === undefined) deliverAdmitted(state, queue, consumer, kindOf(consumer), state.effects.deliveries, true);
+  else if (wait === 'outage' || wait === 'recovering') circuit.heldUntilMs = circuit.nextProbeMs;
   return wait !== 'left-over';
-}
-
-/** A consumer that has not failed too often comes first. If the probes that confirm an outage have not helped, all consumers take turns. */
-function takerOfProbe(state: ShardState, queue: QueueState, mayTake: (one: QueueConsumer) => boolean) {
-  const { isLimiting, isOpen, failures, probes } = queue.circuit!;
-  const isForAll = isOpen && probes >= FAILED_PROBES && state.version >= VERSIONS.v0_4_0;
-  const sound = isLimiting ? firstInOrder(queue, one => mayTake(one) && !isHalfOpen(queue, one)) : undefined;
-  if (sound !== undefined && !isForAll) return sound;
-  const hasTurn = (one: QueueConsumer): boolean => isForAll || isHalfOpen(queue, one);
-  if (state.version >= VERSIONS.v0_5_0 && (isForAll || failures.size > 0)) {
-    // The number of the probe selects the consumer, so one that connects again loses no turn. A busy one leaves it to the next.
-    const able = [...(queue.consumers?.values() ?? [])].filter(one => one.isConsuming && hasTurn(one));
-    const at = probes % Math.max(1, able.length);
-    return findTaker(queue, [...able.slice(at), ...able.slice(0, at)], mayTake);
-  }
-  if (failures.size === 0) return sound;
-  const line = Array.from(failures.keys(), serial => queue.consumers!.get(serial)!);
-  return findTaker(queue, line, one => hasTurn(one) && mayTake(one)) ?? sound;
 }
 
 /** Called when the consumers of a queue with a canary deployment have taken what they can, or a getter has got nothing. */

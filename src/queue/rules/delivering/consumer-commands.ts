@@ -11,6 +11,7 @@ import { Wish } from '../../state/permits.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { noteRelease } from '../failing/canary.ts';
+import { failureRulesOf } from '../failing/failure-rules.ts';
 import { hasReady } from '../leaving/expiry.ts';
 import { stopConsumer } from '../managing/deletion.ts';
 import { noteDeadline, noteUse } from '../next-deadline.ts';
@@ -125,14 +126,18 @@ export function creditLeft(
     if (queue.isRegrouping || (needsPermit && !takePermitForGet(state, queue))) return { kind: 'late' };
   }
   const last = consumer?.lastDelivery ?? deliverThrough;
-  const ready = queue === undefined ? 0 : leftFor(queue, consumer!);
+  const ready = queue === undefined ? 0 : leftFor(state, queue, consumer!);
   if (ready > 0) return { kind: 'credit-held', last, ready };
   return last < deliverThrough ? { kind: 'credit-left', last } : undefined;
 }
 
 /** The number of messages for this taker that a moved queue has left here. They come before those in the new shard. */
-const leftFor = ({ isSealed, messages: { ready, kept } }: QueueState, { release, unsettled }: QueueConsumer): number =>
-  isSealed ? ready + (kept?.countFor(release, unsettled.count === 0) ?? 0) : 0;
+const leftFor = (
+  state: ShardState,
+  { isSealed, messages: { ready, kept } }: QueueState,
+  taker: QueueConsumer,
+): number =>
+  isSealed ? ready + (kept?.countFor(taker.release, failureRulesOf(state).isFreeForSuspect(taker)) ?? 0) : 0;
 
 export function withdraw(
   state: ShardState,
@@ -210,16 +215,16 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
   const isReady = rateAllows(state, queue) && hasReady(state, queue);
   // A getter that must wait gets the probe of the circuit breaker, if one is due.
   const wait = queue.circuit && waitFor(state, queue, getter, kindFor(state, queue, getter, isReady));
-  // As for consumers, suspects come first. Otherwise, they would wait behind a backlog until their isolation ends.
-  const isAlone =
-    queue.isolation !== undefined && !isExempt(state, getter) && !waitFor(state, queue, getter, 'suspects');
-  const isProbe = !isAlone && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
-  const kind = isAlone ? 'suspects' : kindFor(state, queue, getter, isReady, isProbe);
+  // As for consumers, suspects come first. Otherwise, they would wait behind a backlog.
+  const isSuspect =
+    failureRulesOf(state).isIsolating(queue) && !isExempt(state, getter) && !waitFor(state, queue, getter, 'suspects');
+  const isProbe = !isSuspect && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
+  const kind = isSuspect ? 'suspects' : kindFor(state, queue, getter, isReady, isProbe);
   const refusal = admit(state, queue, getter, kind, isProbe);
   if (refusal !== undefined && hasShare) noteCanaryWait(state, queue, getter);
   if (refusal !== undefined) {
     noteDeadline(state, queue);
-    const isPaced = !rateAllows(state, queue) && leftFor(queue, getter) > 0 && state.version >= VERSIONS.v0_4_0;
+    const isPaced = !rateAllows(state, queue) && leftFor(state, queue, getter) > 0 && state.version >= VERSIONS.v0_4_0;
     return refusal === 'shared-limit' ? 'late' : isPaced ? 'not-empty' : 'empty';
   }
   addConsumer(state, getter);
@@ -231,7 +236,7 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
 function delayEndOf({ messages }: QueueState, position: number): number | undefined {
   if (!messages.isDelayed(position)) return undefined;
   const chunk = messages.chunkOfHeld(position);
-  return chunk.storage!.dues![chunk.slotOf(position)]!;
+  return chunk.storage!.dueMs(chunk.slotOf(position));
 }
 
 /**

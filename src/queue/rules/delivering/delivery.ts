@@ -2,14 +2,14 @@ import { assert } from '../../../lib/assert.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { isWebhookTag } from '../../../message/shovel-tags.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
-import { countOf, ISOLATED, NEVER_FAILED } from '../../commands/limits.ts';
+import { countOf, NEVER_FAILED } from '../../commands/limits.ts';
 import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
 import { noteBytes } from '../../pages/notes.ts';
 import { LARGE, type ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteSuspectDelivered } from '../failing/isolation.ts';
+import { failureRulesOf } from '../failing/failure-rules.ts';
 import { takeTurn } from '../waiting/message-group-turns.ts';
 import { countForRate } from './pace.ts';
 
@@ -38,14 +38,11 @@ export function deliverChosen(
   const chunk = queue.messages.chunkOfHeld(position);
   const slot = chunk.slotOf(position);
   checkOut(state, queue, consumer, chunk, slot, list);
-  if (restsUntilMs !== undefined) chunk.storage!.dueColumn()[slot] = -restsUntilMs;
+  if (restsUntilMs !== undefined) chunk.storage!.setDelayedAgainUntilMs(slot, restsUntilMs);
   queue.messages.passOver(position, chunk.priority);
 }
 
-/**
- * Delivers a message that waited for such a consumer: a reserved one or a suspect. The consumer of a suspect must hold no other message, and
- * gets none until it has settled the suspect.
- */
+/** Delivers a message that waited for such a consumer: a reserved one or a suspect. */
 export function deliverKept(
   state: ShardState,
   queue: QueueState,
@@ -58,7 +55,6 @@ export function deliverKept(
   const i = chunk.slotOf(position);
   messages.leaveAside(chunk, i);
   messages.readyBytes += chunk.storage!.sizeAt(i);
-  if (chunk.storage!.states[i] === ReferenceState.suspect) noteSuspectDelivered(state, queue, consumer);
   checkOut(state, queue, consumer, chunk, i, list);
 }
 
@@ -75,8 +71,9 @@ function checkOut(
   const storage = chunk.storage!;
   const position = chunk.positionAt(i);
   const wasSuspect = storage.states[i] === ReferenceState.suspect;
+  if (storage.isSuspect(i)) failureRulesOf(state).suspectDelivered(state, consumer, chunk, i);
   storage.states[i] = ReferenceState.checkedOut;
-  if (storage.messageGroupOf(i) !== 0 || storage.tracked !== undefined) storage.dueColumn()[i] = state.timeMs;
+  if (storage.messageGroupOf(i) !== 0 || storage.tracked !== undefined) storage.setHeldSinceMs(i, state.timeMs);
   const size = storage.sizeAt(i);
   const number = ++consumer.lastDelivery;
   consumer.bytesDelivered += storage.lengths[i]! + noteBytes(storage.notes?.get(i));
@@ -132,8 +129,9 @@ export function listDelivery(
   list: DeliveryList,
 ): void {
   const { shares, positions, entries, lengths } = chunk.storage!;
-  let count = consumer.isReader ? 0 : countAt(state, chunk.storage!, i);
-  if (consumer.isAlone && state.version >= VERSIONS.v0_5_0) count += ISOLATED;
+  const count = consumer.isReader
+    ? 0
+    : countAt(state, chunk.storage!, i) + failureRulesOf(state).flagsOf(state, consumer, chunk.storage!, i);
   if (consumer.isReader || isWebhookTag(consumer.tag)) list.offsets.set(list.length, chunk.positionAt(i));
   if (consumer.isReader && state.version >= VERSIONS.v0_6_0) list.arrivals[list.length] = chunk.storage!.times![i]!;
   if (shares[i] === LARGE) list.add(consumer.address, number, state.large.get(positions[i]!), count);

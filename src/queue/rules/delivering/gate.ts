@@ -1,5 +1,6 @@
+import { getOrCreate } from '../../../lib/maps.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
-import { NO_RELEASE, type ReleaseNumber } from '../../../message/worker-release.ts';
+import { isAtLeast, NO_RELEASE, numberOf, type ReleaseNumber } from '../../../message/worker-release.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
 import type { ConsumerWait, QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -7,8 +8,8 @@ import { WAIT_OVER } from '../../state/queue-totals.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { legacyCountDelivery, wasAboveCanaryShare } from '../earlier/earlier-canaries.ts';
 import { countCanaryDelivery, isAboveCanaryShare, isStopped } from '../failing/canary.ts';
-import { isHalfOpen, isHeldBack, nextProbeMessage, noteProbe } from '../failing/circuit-breaker.ts';
-import { hasSuspectOut } from '../failing/isolation.ts';
+import { isHalfOpen } from '../failing/circuit-breaker.ts';
+import { failureRulesOf } from '../failing/failure-rules.ts';
 import { wake } from '../waiting/delayed-messages.ts';
 import { deliver, deliverChosen, deliverKept } from './delivery.ts';
 import { countForRate, holdForRate, rateAllows } from './pace.ts';
@@ -49,10 +50,10 @@ export function takerWait(
     const isFree = isProbe || (kind === 'suspects' && state.version < VERSIONS.v0_4_0);
     if (!isFree && isHalfOpen(queue, taker)) return 'trials';
     if (isStopped(queue, taker)) return 'stopped-release';
-    if (kind === 'suspects' && hasSuspectOut(queue)) return 'busy';
+    if (kind === 'suspects' && failureRulesOf(state).hasSuspectOut?.(queue)) return 'busy';
   }
   if (kind === 'ready') return isLeftToOthers(state, queue, taker, kind, isProbe) ? 'share' : undefined;
-  if (kind === 'suspects' && taker.unsettled.count > 0) return 'busy';
+  if (kind === 'suspects' && !failureRulesOf(state).isFreeForSuspect(taker)) return 'busy';
   if (firstPositionFor(state, queue, taker, kind, isProbe) !== undefined) return undefined;
   return queue.messages.kept?.[kind].firstFor(taker.release) === undefined ? 'release' : 'share';
 }
@@ -67,10 +68,12 @@ export function blockedReasonOf({ version }: ShardState, queue: QueueState, take
   return isLater && taker?.isPseudo && version === VERSIONS.rateOfBoth ? 'moving' : undefined;
 }
 
-export function breakerWait({ timeMs }: ShardState, queue: QueueState, kind: Kind, isProbe = false) {
+export function breakerWait(state: ShardState, queue: QueueState, kind: Kind, isProbe = false) {
   const { circuit } = queue;
   if (circuit === undefined) return undefined;
-  const isHeld = isProbe ? circuit.nextProbeMs > timeMs : kind === 'suspects' ? circuit.isLimiting : isHeldBack(queue);
+  const isHeld = isProbe
+    ? circuit.nextProbeMs > state.timeMs
+    : failureRulesOf(state).holdsBack(queue, kind === 'suspects');
   return isHeld ? (circuit.isOpen ? 'outage' : 'recovering') : undefined;
 }
 
@@ -134,12 +137,13 @@ export function deliverAdmitted(
   if (kind === 'ready' && !isProbe) deliver(state, queue, taker, list);
   else {
     const position =
-      kind === 'ready' ? nextProbeMessage(state, queue) : firstPositionFor(state, queue, taker, kind, isProbe)!;
+      (isProbe ? probeFor(state, queue, taker, kind) : undefined) ??
+      (kind === 'ready' ? queue.messages.firstReady : firstPositionFor(state, queue, taker, kind, isProbe)!);
     if (queue.messages.isBehind(position)) wake(state, queue, position);
     const chunk = queue.messages.chunkOfHeld(position);
     if (queue.pace !== undefined) countForRate(state, queue, chunk, chunk.slotOf(position));
-    (kind === 'ready' ? deliverChosen : deliverKept)(state, queue, taker, position, list);
-    if (isProbe) noteProbe(state, queue, position);
+    (queue.messages.isReady(position) ? deliverChosen : deliverKept)(state, queue, taker, position, list);
+    if (isProbe) failureRulesOf(state).probeDelivered(state, queue, taker, position);
   }
   if (taker.isPseudo) state.totalsOf(queue).got++;
   else {
@@ -149,4 +153,20 @@ export function deliverAdmitted(
   if (queue.canary === undefined || isExempt(state, taker)) return;
   if (state.version >= VERSIONS.v0_4_0) countCanaryDelivery(queue.canary, taker);
   else if (!isProbe && kind !== 'suspects') legacyCountDelivery(queue.canary, taker);
+}
+
+/** The position of the probe for the taker. Undefined: its next message. */
+function probeFor(state: ShardState, queue: QueueState, taker: QueueConsumer, kind: Kind): number | undefined {
+  const rules = failureRulesOf(state);
+  const mayHaveNeeding = (need: ReleaseNumber): boolean =>
+    isAtLeast(taker.release, need) && !isLeftToOthers(state, queue, taker, kind, true, need);
+  // The search asks for many messages, which need few releases.
+  const known = new Map<string, boolean>();
+  return rules.probeMessage(
+    state,
+    queue,
+    kind === 'ready',
+    (need, isSuspect) =>
+      (!isSuspect || rules.isFreeForSuspect(taker)) && getOrCreate(known, need, () => mayHaveNeeding(numberOf(need))),
+  );
 }

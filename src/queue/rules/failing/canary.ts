@@ -13,6 +13,7 @@ import {
   WAITED,
   WHOLE,
 } from '../../state/canary-deployment.ts';
+import { consumersInOrder } from '../../state/consumer-rings.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
@@ -74,6 +75,12 @@ export function findTaker(
   canary.earlierFound = undefined;
   return taker;
 }
+
+/** The first consumer in the service order that may take a message. */
+export const firstInOrder = (queue: QueueState, mayTake: (one: QueueConsumer) => boolean): QueueConsumer | undefined =>
+  queue.ringFront === undefined || mayTake(queue.ringFront)
+    ? queue.ringFront
+    : findTaker(queue, consumersInOrder(queue), mayTake);
 
 /** Called for each delivery. A release need not make up later for deliveries beyond its share. */
 export function countCanaryDelivery(canary: CanaryDeployment, taker: QueueConsumer): void {

@@ -1,29 +1,48 @@
-import { VERSIONS } from '../../../lib/versions.ts';
-import { SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../commands/limits.ts';
+import { Settlement } from '../../commands/commands.ts';
+import { LAST_ATTEMPT, SUSPECT_BYTES_MAX, SUSPECT_CRASHES } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
-import { ReferenceState } from '../../pages/chunk-storage.ts';
+import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
-import { offer, type QueueConsumer } from '../../state/consumers.ts';
-import { Deadline } from '../../state/deadlines.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteDeadline } from '../next-deadline.ts';
 
 /**
- * A poison message crashes its process, and the crash counts as a failure of every message that the process held. So a message that was lost
- * twice is a suspect, and is isolated before the others reach the delivery limit with it.
+ * A poison message crashes its process, and the crash counts as a failure of every message that the process held. The isolation keeps the
+ * others from reaching the delivery limit with it (`docs/use/poison-messages.md`).
  *
- * - A suspect goes to a consumer that holds no other message, and that consumer gets no other one meanwhile.
- * - A process may have many consumers, so a queue has at most one suspect out. A connection holds at most one over all of its queues
- *   (`broker/session/consuming/isolated-delivery.ts`).
- * - Workers may keep messages for hours. So the isolation ends a minute after a message of the queue was last isolated or delivered alone
- *   (`endIsolation` in `delayed-messages.ts`).
- *
- * Before `v0_5_0`, each suspect waits for a minute of its own, and any number of them may be out for any time.
+ * 1. A message becomes a suspect at its second crash, or at a crash that leaves it one attempt.
+ * 2. A consumer holds at most one suspect, and so does a connection (`broker/session/consuming/isolated-delivery.ts`). So two suspects never
+ *    share a crash. Other messages are delivered as usual, and no clock ends the isolation.
+ * 3. During the last attempt of a suspect, its consumer gets no further message, which might be poison. Consumers with the same name get no
+ *    suspect, because they might belong to the same process.
+ * 4. A graceful shutdown counts as a crash for recent deliveries, but is a failure only of a suspect. The client's node knows which deliveries
+ *    are recent (`broker/session/consuming/recent-deliveries.ts`), and settles them as `ended`.
  */
 
+/** An exclusive consumer gets all messages in order, and there are no other consumers to protect. */
+export const maySuspect = ({ isExclusive }: QueueConsumer, { lengths }: ChunkStorage, i: number): boolean =>
+  !isExclusive && lengths[i]! <= SUSPECT_BYTES_MAX;
+
+/** Whether another failure would take the message to the delivery limit. */
+export const isLastAttempt = ({ config: { deliveryLimit } }: QueueState, storage: ChunkStorage, i: number): boolean =>
+  deliveryLimit !== undefined && storage.countedFailuresAt(i) >= deliveryLimit;
+
+/** How a graceful shutdown counts for a recent delivery. Clients end in this way when they are restarted, and also when a handler has failed. */
+export function shutdownOf(consumer: QueueConsumer, storage: ChunkStorage, i: number): Settlement {
+  if (storage.hasProgressed(i)) return Settlement.spared;
+  return storage.isSuspect(i) || !maySuspect(consumer, storage, i) ? Settlement.lost : Settlement.ended;
+}
+
+/** Called when a message returns after a crash, and its failure has been counted. Its page must have been touched. */
+export function countCrash(consumer: QueueConsumer, storage: ChunkStorage, i: number): void {
+  if (!maySuspect(consumer, storage, i)) return;
+  const crashes = isLastAttempt(consumer.queue!, storage, i) ? SUSPECT_CRASHES : storage.crashesAt(i) + 1;
+  storage.setCrashes(i, Math.min(crashes, SUSPECT_CRASHES));
+}
+
 /**
- * Whether a suspect is isolated. If not, it is no suspect until its next loss. `wasOut`: it had a place in its group until now.
+ * Whether a suspect is isolated. If not, it is no suspect until its next crash. `wasOut`: it had a place in its group until now.
  *
  * - Without a delivery limit, no message is at risk.
  * - An open circuit delivers one message at a time anyway. Suspects could fill their group, and no probe would reach the other messages.
@@ -32,61 +51,85 @@ import { noteDeadline } from '../next-deadline.ts';
 export function mayIsolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean) {
   const isNeeded = queue.config.deliveryLimit !== undefined && queue.circuit?.isOpen !== true;
   const isInOrder = queue.config.groupConcurrency !== undefined || (queue.grouped?.isFront(chunk, i) ?? true);
-  const isWanted = (isNeeded && isInOrder) || state.version < VERSIONS.v0_5_0;
-  if (isWanted && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
+  if (isNeeded && isInOrder && hasRoomInGroup(queue, chunk, i, wasOut)) return true;
   state.tracker.touch(chunk);
-  chunk.storage!.setLosses(i, SUSPECT_LOSSES - 1);
+  chunk.storage!.setCrashes(i, SUSPECT_CRASHES - 1);
   return false;
 }
 
-function hasRoomInGroup({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
+export function hasRoomInGroup({ turns }: QueueState, chunk: ReferenceChunk, i: number, wasOut: boolean): boolean {
   const turn = turns?.turnWith(chunk, i);
   const concurrency = turns?.config.groupConcurrency;
   return turn === undefined || concurrency === undefined || turn.out - (wasOut ? 1 : 0) < concurrency;
 }
 
-/** Makes a suspect wait for a consumer that holds no other message. Its page must have been touched. */
-export function isolate(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): void {
-  const hasDeadline = state.version >= VERSIONS.v0_5_0;
-  queue.messages.setAside(chunk, i, hasDeadline ? NEVER : state.timeMs + SUSPECT_WAIT_MS, ReferenceState.suspect);
-  if (hasDeadline) extendIsolation(state, queue, queue.isolation?.holder ?? 0);
+/** Makes a suspect wait for a consumer that holds no other one. Its page must have been touched. */
+export function isolate({ messages }: QueueState, chunk: ReferenceChunk, i: number): void {
+  messages.setAside(chunk, i, NEVER, ReferenceState.suspect);
 }
 
-/** Called when a consumer gets a suspect. An operator does not process it. */
-export function noteSuspectDelivered(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
-  if (state.version >= VERSIONS.v0_5_0) {
-    if (consumer.state === 'taker') return;
-    extendIsolation(state, queue, consumer.serial);
+/** An operator does not process the messages that it takes. Suspects may outlast the delivery limit of their queue. */
+const isolates = ({ state, queue }: QueueConsumer): boolean =>
+  state !== 'taker' && queue!.config.deliveryLimit !== undefined;
+
+export const isFreeForSuspect = (taker: QueueConsumer): boolean =>
+  !isolates(taker) || (taker.suspects === 0 && taker.queue!.lastAttempts?.has(taker.worker) !== true);
+
+/** Called before the taker gets a message that was in enough crashes. Its page must have been touched. */
+export function suspectDelivered(taker: QueueConsumer, storage: ChunkStorage, i: number): void {
+  if (taker.state === 'taker') return;
+  if (!isolates(taker) || storage.states[i] !== ReferenceState.suspect) {
+    storage.setCrashes(i, SUSPECT_CRASHES - 1);
+    return;
   }
+  if (isLastAttempt(taker.queue!, storage, i)) storage.setCrashes(i, LAST_ATTEMPT);
+  hold(taker, storage, i);
+}
+
+function hold(consumer: QueueConsumer, storage: ChunkStorage, i: number): void {
+  consumer.suspects++;
+  if (storage.crashesAt(i) !== LAST_ATTEMPT) return;
   consumer.isAlone = true;
+  consumer.queue!.lastAttempts ??= new Set();
+  consumer.queue!.lastAttempts.add(consumer.worker);
 }
 
-function extendIsolation(state: ShardState, queue: QueueState, holder: number): void {
-  state.tracker.touch(queue);
-  // On the queue's page, this field follows the totals, which must exist.
-  state.totalsOf(queue);
-  queue.isolation = { untilMs: state.timeMs + SUSPECT_WAIT_MS, holder };
-  queue.deadline ??= new Deadline(queue);
-  noteDeadline(state, queue);
-}
-
-/** Whether the next suspect must wait until a consumer has settled the last one. */
-export const hasSuspectOut = ({ isolation }: QueueState): boolean => isolation !== undefined && isolation.holder !== 0;
-
-/** Called when a consumer has settled its suspect. The next one may follow. The queue's page must have been touched. */
-export function noteSuspectSettled(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
+/** Called when the consumer has settled a suspect. */
+export function suspectSettled(state: ShardState, consumer: QueueConsumer, chunk: ReferenceChunk, i: number): void {
+  const queue = consumer.queue!;
+  consumer.suspects--;
+  if (chunk.storage!.crashesAt(i) !== LAST_ATTEMPT) return;
+  state.tracker.touch(chunk);
+  chunk.storage!.setCrashes(i, SUSPECT_CRASHES);
   consumer.isAlone = false;
-  if (queue.isolation === undefined) return;
-  queue.isolation.holder = 0;
+  queue.lastAttempts!.delete(consumer.worker);
+  if (queue.lastAttempts!.size === 0) queue.lastAttempts = undefined;
   state.pending.touch(queue);
 }
 
-/** The consumers that hold suspects get other messages again. */
-export function releaseHolders(state: ShardState, queue: QueueState): void {
-  for (const consumer of queue.consumers?.values() ?? []) {
-    if (!consumer.isAlone) continue;
-    state.tracker.touch(queue);
-    noteSuspectSettled(state, queue, consumer);
-    offer(state, consumer);
+function* heldSuspects({ consumers, messages, isStream }: QueueState) {
+  for (const consumer of isStream ? [] : (consumers?.values() ?? [])) {
+    for (const position of consumer.state === 'taker' ? [] : consumer.unsettled.positions()) {
+      const chunk = messages.chunkOfHeld(position);
+      const i = chunk.slotOf(position);
+      if (chunk.storage!.isSuspect(i)) yield { consumer, chunk, i };
+    }
   }
+}
+
+/** Finds the suspects that the consumers of a restored queue hold. */
+export function restoreHolders(queue: QueueState): void {
+  for (const { consumer, chunk, i } of heldSuspects(queue)) hold(consumer, chunk.storage!, i);
+}
+
+/** Takes over the suspects that consumers have got by earlier rules. At most one of them is alone, and stays so for a last attempt. */
+export function adoptHeldSuspects({ tracker }: ShardState, queue: QueueState): void {
+  for (const { consumer, chunk, i } of heldSuspects(queue)) {
+    if (consumer.isAlone && isLastAttempt(queue, chunk.storage!, i)) {
+      tracker.touch(chunk);
+      chunk.storage!.setCrashes(i, LAST_ATTEMPT);
+    }
+  }
+  for (const consumer of queue.consumers?.values() ?? []) consumer.isAlone = false;
+  restoreHolders(queue);
 }

@@ -52,7 +52,7 @@ export function pauseMsOf(
 }
 
 /** A pseudo-random number from 0 to below 1. */
-const jitterOf = (seed: number): number => (Math.imul(seed, 0x9e3779b1) >>> 0) / 2 ** 32;
+export const jitterOf = (seed: number): number => (Math.imul(seed, 0x9e3779b1) >>> 0) / 2 ** 32;
 
 /**
  * The maximum delay of a message that is returned after `failed` earlier failures. The nodes of consumers use it, because they know neither

@@ -8,7 +8,8 @@ import type { MessageList } from '../../state/message-list.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { readNames } from '../earlier/earlier-canaries.ts';
-import { releaseHolders } from '../failing/isolation.ts';
+import { releaseHolders } from '../earlier/earlier-isolation.ts';
+import { leaveEarlierRules } from '../earlier/earlier-rules.ts';
 import { noteDeadline } from '../next-deadline.ts';
 
 /**
@@ -76,10 +77,14 @@ export function raiseVersion(state: ShardState, version: number): void {
   const hadTotals = state.version >= VERSIONS.queueTotals;
   const hadNames = state.version >= VERSIONS.v0_4_0;
   const hadIsolation = state.version >= VERSIONS.v0_5_0;
+  const hadEarlierRules = state.version < VERSIONS.v0_6_0;
   state.raiseVersion(version);
-  // Nothing would end the isolation of the consumers that hold suspects now. The order of `queues` differs between replicas.
-  if (!hadIsolation && state.version >= VERSIONS.v0_5_0)
-    for (const queue of [...state.queues.values()].sort((a, b) => a.id - b.id)) releaseHolders(state, queue);
+  // The order of `queues` differs between replicas.
+  const inOrder = (): QueueState[] => [...state.queues.values()].sort((a, b) => a.id - b.id);
+  // Nothing would end the isolation of the consumers that hold suspects now.
+  if (!hadIsolation && state.version >= VERSIONS.v0_5_0) for (const queue of inOrder()) releaseHolders(state, queue);
+  if (hadEarlierRules && state.version >= VERSIONS.v0_6_0)
+    for (const queue of inOrder()) leaveEarlierRules(state, queue);
   if (!hadNames && state.version >= VERSIONS.v0_4_0) for (const queue of state.queues.values()) readNames(state, queue);
   // Before this version, each replica counted from its own start.
   if (!hadTotals && state.version >= VERSIONS.queueTotals)

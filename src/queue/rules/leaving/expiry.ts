@@ -4,6 +4,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { forgetAllIds } from '../arriving/deduplication.ts';
 import { endRateHold } from '../delivering/pace.ts';
+import { endIsolation } from '../earlier/isolation-deadline.ts';
 import { deleteQueue } from '../managing/deletion.ts';
 import { endWait } from '../moving/following.ts';
 import {
@@ -16,7 +17,7 @@ import {
   noteDeadline,
   unusedUntilMs,
 } from '../next-deadline.ts';
-import { endIsolation, wakeDueMessages } from '../waiting/delayed-messages.ts';
+import { wakeDueMessages } from '../waiting/delayed-messages.ts';
 import { giveUpReady } from './give-up.ts';
 
 /**

@@ -261,7 +261,7 @@ export function statusInQueue(
     return { ...told, state: 'purged', atMs: state.timeMs, attempts };
   }
   if (reference !== ReferenceState.delayed) return { ...told, state: 'waiting', atMs: 0, attempts };
-  return { ...told, state: 'delayed', atMs: storage.dues![slot]!, attempts };
+  return { ...told, state: 'delayed', atMs: storage.dueMs(slot), attempts };
 }
 
 function holderOf({ consumers }: QueueState, position: number): QueueConsumer | undefined {

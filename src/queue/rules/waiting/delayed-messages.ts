@@ -1,13 +1,12 @@
 import { assert } from '../../../lib/assert.ts';
 import { reached } from '../../../lib/reached.ts';
-import { releaseOf } from '../../../message/worker-release.ts';
-import { SUSPECT_LOSSES } from '../../commands/limits.ts';
+import { SUSPECT_CRASHES } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
 import { ReferenceState } from '../../pages/chunk-storage.ts';
 import { Deadline } from '../../state/deadlines.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { isolate, mayIsolate, releaseHolders } from '../failing/isolation.ts';
+import { failureRulesOf } from '../failing/failure-rules.ts';
 import { noteReturn } from '../leaving/expiry-tracking.ts';
 import { giveUpReady } from '../leaving/give-up.ts';
 import { noteDeadline } from '../next-deadline.ts';
@@ -32,7 +31,7 @@ export function markSuspect(state: ShardState, queue: QueueState, position: numb
   reached('shard.suspect-waits');
   const chunk = queue.messages.chunkOfHeld(position);
   state.tracker.touch(chunk);
-  isolate(state, queue, chunk, chunk.slotOf(position));
+  failureRulesOf(state).isolate(state, queue, chunk, chunk.slotOf(position));
   state.counters.ready++;
   queue.deadline ??= new Deadline(queue);
   noteDeadline(state, queue);
@@ -77,7 +76,7 @@ function expireIfDue(state: ShardState, queue: QueueState, position: number, exp
   return true;
 }
 
-/** Makes the message at `position` ready, whatever it waits for. A suspect is no longer one until its next loss. */
+/** Makes the message at `position` ready, whatever it waits for. A suspect is no longer one until its next crash. */
 export function wake(state: ShardState, queue: QueueState, position: number): void {
   const { messages } = queue;
   state.tracker.touch(queue);
@@ -87,7 +86,7 @@ export function wake(state: ShardState, queue: QueueState, position: number): vo
   const storage = chunk.storage!;
   const wasSuspect = storage.states[slot] === ReferenceState.suspect;
   const wasDelayed = storage.states[slot] === ReferenceState.delayed;
-  if (wasSuspect) storage.setLosses(slot, SUSPECT_LOSSES - 1);
+  if (wasSuspect) storage.setCrashes(slot, SUSPECT_CRASHES - 1);
   if (wasDelayed) {
     state.counters.resting--;
     state.counters.ready++;
@@ -135,25 +134,8 @@ export function wakeDueMessages(state: ShardState, queue: QueueState): boolean {
   return true;
 }
 
-/** Ends the isolation of a queue's suspects, which are then delivered like other messages. False: this `apply` has reached its limit. */
-export function endIsolation(state: ShardState, queue: QueueState): boolean {
-  const { messages } = queue;
-  state.tracker.touch(queue);
-  state.pending.touch(queue);
-  releaseHolders(state, queue);
-  for (; messages.suspects > 0 && state.expiriesLeft > 0; state.expiriesLeft--) {
-    const position = messages.kept!.suspects.firstFor(releaseOf())!;
-    wake(state, queue, position);
-    updateOffersAt(state, queue, position);
-    reserveAgain(state, queue, position);
-  }
-  queue.isolation = messages.suspects === 0 ? undefined : { untilMs: state.timeMs, holder: 0 };
-  noteDeadline(state, queue);
-  return queue.isolation === undefined;
-}
-
 /** The message at `position` has waited for something else until now. An expired one leaves the queue. */
-function reserveAgain(state: ShardState, queue: QueueState, position: number): void {
+export function reserveAgain(state: ShardState, queue: QueueState, position: number): void {
   const chunk = queue.messages.chunkOfHeld(position);
   const slot = chunk.slotOf(position);
   if ((chunk.storage!.times?.[slot] ?? NEVER) > state.timeMs) reserve(state, queue, chunk, slot);
@@ -169,13 +151,13 @@ function waitsOn(state: ShardState, queue: QueueState): boolean {
   const isOver = (storage!.times?.[slot] ?? NEVER) <= state.timeMs;
   if (storage!.states[slot] !== ReferenceState.delayed || isOver) return false;
   // A suspect is the first message of its group, or needs a place there.
-  const isSuspect = storage!.isSuspect(slot) && mayIsolate(state, queue, chunk, slot, false);
+  const isSuspect = storage!.isSuspect(slot) && failureRulesOf(state).mayIsolate(state, queue, chunk, slot, false);
   if (!isSuspect && turnMs(queue, chunk, slot) <= state.timeMs) return false;
   state.tracker.touch(queue);
   state.tracker.touch(chunk);
   messages.dueOrder!.pop();
   messages.leaveAside(chunk, slot);
-  if (isSuspect) isolate(state, queue, chunk, slot);
+  if (isSuspect) failureRulesOf(state).isolate(state, queue, chunk, slot);
   else waitBehindGroup(state, queue, chunk, slot);
   state.counters.resting--;
   state.counters.ready++;

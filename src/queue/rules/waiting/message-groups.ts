@@ -3,7 +3,7 @@ import { isAside, ReferenceState } from '../../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteArrival } from '../failing/circuit-breaker.ts';
+import { failureRulesOf } from '../failing/failure-rules.ts';
 import { joinTurn, leaveTurn } from './message-group-turns.ts';
 import { takeTurnOf } from './waiting.ts';
 
@@ -20,7 +20,8 @@ export function joinMessageGroup(
   isBarrier: boolean,
 ): void {
   const messageGroup = told && queue.grouped!.numberFor(told, state.version >= VERSIONS.v0_5_0);
-  if (queue.circuit !== undefined && messageGroup !== undefined) noteArrival(state, queue, messageGroup);
+  if (queue.circuit !== undefined && messageGroup !== undefined)
+    failureRulesOf(state).beforeJoiningGroup?.(state, queue, messageGroup);
   if (queue.turns !== undefined) joinTurn(queue.turns, position, messageGroup, isBarrier);
   else if (messageGroup !== undefined) {
     queue.grouped!.join(position, messageGroup);

@@ -86,5 +86,6 @@ export function reserve(state: ShardState, queue: QueueState, chunk: ReferenceCh
 /** Records since when a message of a group is ready, for operators. */
 export function noteReadiness({ version, timeMs }: ShardState, { storage }: ReferenceChunk, i: number): void {
   const isReady = storage!.states[i] === ReferenceState.ready;
-  if (isReady && version >= VERSIONS.groupTurns && storage!.messageGroupOf(i) !== 0) storage!.dueColumn()[i] = -timeMs;
+  if (isReady && version >= VERSIONS.groupTurns && storage!.messageGroupOf(i) !== 0)
+    storage!.setReadySinceMs(i, timeMs);
 }

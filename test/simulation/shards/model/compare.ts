@@ -14,6 +14,7 @@ import {
   type QueueOverview,
   shardOverview,
 } from '../../../harness/queue/shard-views.ts';
+import { isMarked } from './model-circuits.ts';
 import { countFor } from './model-delays.ts';
 import { placesOf } from './model-notes.ts';
 import { type ModelConsumer, type ModelMessage, type ModelQueue, nameOf } from './model-state.ts';
@@ -130,7 +131,7 @@ export function compareState(model: ShardModel, machine: ShardMachine): string |
       );
     if (wrong !== undefined) return wrong;
     for (const consumer of session.consumers.values()) {
-      const held = compareHeld(machine, consumer);
+      const held = compareHeld(machine, consumer, model.timeMs);
       if (held !== undefined) return held;
     }
   }
@@ -229,7 +230,7 @@ function compareLiving(model: ShardModel, machine: ShardMachine): string | undef
   return missing && `${bytesIn.get(missing[0]) ?? 0} living bytes in entry ${missing[0]}, but should be ${missing[1]}`;
 }
 
-function compareHeld(machine: ShardMachine, consumer: ModelConsumer): string | undefined {
+function compareHeld(machine: ShardMachine, consumer: ModelConsumer, timeMs: number): string | undefined {
   const { node, incarnation } = consumer.session;
   const list = machine.unsettledAfter(node, incarnation, consumer.id, 0);
   if (list === undefined) return `${nameOf(consumer)} is unknown`;
@@ -239,7 +240,13 @@ function compareHeld(machine: ShardMachine, consumer: ModelConsumer): string | u
   ]);
   const held = [...consumer.held].map(([number, message]) => {
     const { entry, position } = message.pieces[0]!;
-    return [number, entry, position, countFor(consumer, message, machine.version), ...placesOf(message.notes)];
+    return [
+      number,
+      entry,
+      position,
+      countFor(consumer, message, machine.version, isMarked(consumer, timeMs)),
+      ...placesOf(message.notes),
+    ];
   });
   return differs(`what ${nameOf(consumer)} holds (number, entry, position, delivery count, notes)`, found, held);
 }

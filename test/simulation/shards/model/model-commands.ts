@@ -7,7 +7,15 @@ import { isHistory } from '../../../../src/queue/commands/histories.ts';
 import type { Outcome } from '../../../../src/queue/commands/outcomes.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { NO_TERMS } from '../../../../src/queue/commands/settle-terms.ts';
-import { changeCircuit, isExempt, isHeldBack, mayBeAlone, mayBeTried, noteProbe, probeFor } from './model-circuits.ts';
+import {
+  changeCircuit,
+  isExempt,
+  isHeldBack,
+  isMarked,
+  mayBeTried,
+  probeDelivered,
+  probeFor,
+} from './model-circuits.ts';
 import { countFor, firstSuspect, wake } from './model-delays.ts';
 import { changeHistory, named, readable } from './model-histories.ts';
 import { forgetIds, isFollower, remember } from './model-ids.ts';
@@ -125,7 +133,6 @@ export class ModelCommands {
     const { config } = queue;
     const isNewer = (news.revision ?? 0) > (config.revision ?? 0);
     if (!isNewer || (news.stream === undefined) !== (config.stream === undefined)) return;
-    if (Number.isFinite(queue.isolatedUntilMs) && news.deliveryLimit === undefined) this.#queues.endIsolation(queue);
     const { vhost, name, autoDelete, exclusive, singleActive, maxPriority, defaultPriority, delays } = config;
     const { groupHeader } = config;
     const { groupConcurrency, fairTurns } =
@@ -259,19 +266,16 @@ export class ModelCommands {
     getter: ModelConsumer,
     tried: Tried,
   ): { message?: ModelMessage | undefined; isProbe?: boolean } {
-    const { timeMs, version } = this.#queues;
+    const { timeMs } = this.#queues;
     const front = this.#queues.front(queue);
     const next = nextFor(queue, getter, front, timeMs);
-    const suspect = getter.held.size === 0 ? firstSuspect(queue, getter) : undefined;
-    if (isExempt(getter, version)) return { message: next ?? suspect };
+    const suspect = firstSuspect(queue, getter);
+    if (isExempt(getter)) return { message: next ?? suspect };
     if (getter.isAlone) return {};
-    const isIsolating = Number.isFinite(queue.isolatedUntilMs);
-    if (isIsolating && suspect !== undefined && mayBeAlone(queue, getter, version)) return { message: suspect };
-    const isFree = next === undefined ? mayBeAlone(queue, getter, version) : !isHeldBack(queue, getter);
-    if (isFree) return { message: next ?? suspect };
-    if (queue.circuit === undefined || queue.circuit.nextProbeMs > timeMs) return {};
+    if (!isHeldBack(queue, getter)) return { message: suspect ?? next };
+    if (queue.circuit!.nextProbeMs > timeMs) return {};
     const probe = probeFor(queue, getter, front, timeMs);
-    return { message: (front && tried(mayBeTried(queue, timeMs, version))) ?? probe, isProbe: true };
+    return { message: probe && (tried(mayBeTried(queue, getter, timeMs)) ?? probe), isProbe: true };
   }
 
   #get(
@@ -316,7 +320,7 @@ export class ModelCommands {
     } else noteRates(queue, message, this.#queues.timeMs);
     if (next?.isProbe) {
       message.wasChosen = true;
-      noteProbe(queue.circuit!, message, this.#queues.timeMs);
+      probeDelivered(queue.circuit!, message, this.#queues.timeMs);
     }
     if (known === undefined) this.#queues.addConsumer(getter);
     const number = this.#queues.handOutMessage(queue, getter, message);
@@ -327,7 +331,7 @@ export class ModelCommands {
       consumer: id,
       number,
       body: { entry, position, length: message.bytes, pieces },
-      deliveryCount: countFor(getter, message, this.#queues.version),
+      deliveryCount: countFor(getter, message, this.#queues.version, isMarked(getter, this.#queues.timeMs)),
       readyLeft: queue.ready.length + queue.suspects.length,
       autoSettle,
       ...(isDelayed && { restsUntilMs: message.delayedAgainUntilMs }),

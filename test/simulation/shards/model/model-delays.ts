@@ -1,5 +1,4 @@
-import { VERSIONS } from '../../../../src/lib/versions.ts';
-import { ISOLATED, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
+import { ISOLATED, PROBE, SUSPECT_CRASHES } from '../../../../src/queue/commands/limits.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import { isFollower } from './model-ids.ts';
 import { drawTurn, fitsBehindEarlier, hasPlaceAlone } from './model-message-groups.ts';
@@ -23,37 +22,35 @@ export function delay(queue: ModelQueue, message: ModelMessage, untilMs: number,
   counters.resting++;
 }
 
-/** In line with the others, or, if it may have killed its consumers, for one that holds nothing else. */
-export function waits(queue: ModelQueue, message: ModelMessage, timeMs: number, version: number): void {
-  // reference/retries.md: "No job is isolated while the circuit is open".
-  const isOpen = queue.circuit?.openSinceMs !== undefined;
+/** In line with the others, or, if it may have killed its consumers, for one that holds no other suspect. */
+export function waits(queue: ModelQueue, message: ModelMessage, timeMs: number): void {
   const isInOrder = queue.config.groupConcurrency !== undefined || fitsBehindEarlier(queue, message);
-  const isNeeded = (queue.config.deliveryLimit !== undefined && !isOpen && isInOrder) || version < VERSIONS.v0_5_0;
-  const isSuspect = message.losses >= SUSPECT_LOSSES && message.expiryMs > timeMs;
-  if (isSuspect && !(isNeeded && hasPlaceAlone(queue, message))) message.losses = SUSPECT_LOSSES - 1;
-  if (!isSuspect || message.losses < SUSPECT_LOSSES) makeReady(queue, message);
+  const isNeeded = queue.config.deliveryLimit !== undefined && queue.circuit?.openSinceMs === undefined && isInOrder;
+  const isSuspect = message.losses >= SUSPECT_CRASHES && message.expiryMs > timeMs;
+  if (isSuspect && !(isNeeded && hasPlaceAlone(queue, message))) message.losses = SUSPECT_CRASHES - 1;
+  if (!isSuspect || message.losses < SUSPECT_CRASHES) makeReady(queue, message);
   else {
-    message.restsUntilMs = version < VERSIONS.v0_5_0 ? timeMs + SUSPECT_WAIT_MS : Number.POSITIVE_INFINITY;
-    if (version >= VERSIONS.v0_5_0) queue.isolatedUntilMs = timeMs + SUSPECT_WAIT_MS;
+    message.restsUntilMs = Number.POSITIVE_INFINITY;
     queue.suspects.push(message);
   }
 }
 
-/** Workers get one suspect at a time. */
-export function firstSuspect(
-  { suspects, consumers, isolatedUntilMs }: ModelQueue,
-  worker: Pick<ModelConsumer, 'worker' | 'state'>,
-): ModelMessage | undefined {
-  const isOneOut = Number.isFinite(isolatedUntilMs) && consumers.some(({ isAlone }) => isAlone);
-  if (isOneOut && worker.state !== 'taker') return undefined;
-  return suspects.filter(one => suits(worker, one)).sort((a, b) => a.place - b.place)[0];
+/** A worker holds one suspect at a time, and none while a worker with its name has one for its last attempt. */
+export function suspectsFor({ suspects, consumers, config }: ModelQueue, worker: ModelConsumer): ModelMessage[] {
+  const isBusy =
+    worker.suspect !== undefined || consumers.some(other => other.isAlone && other.worker === worker.worker);
+  if (isBusy && worker.state !== 'taker' && config.deliveryLimit !== undefined) return [];
+  return suspects.filter(one => suits(worker, one)).sort((a, b) => a.place - b.place);
 }
+
+export const firstSuspect = (queue: ModelQueue, worker: ModelConsumer): ModelMessage | undefined =>
+  queue.suspects.length === 0 ? undefined : suspectsFor(queue, worker)[0];
 
 /** The message is in line with the others. */
 export function wake(queue: ModelQueue, message: ModelMessage, counters: MessageCounters): void {
   if (queue.suspects.includes(message)) {
     queue.suspects.splice(queue.suspects.indexOf(message), 1);
-    message.losses = SUSPECT_LOSSES - 1;
+    message.losses = SUSPECT_CRASHES - 1;
   } else {
     endDelay(queue, message, counters);
   }
@@ -61,8 +58,8 @@ export function wake(queue: ModelQueue, message: ModelMessage, counters: Message
 }
 
 /** The delivery count with which the message comes to this consumer. */
-export const countFor = ({ isAlone }: ModelConsumer, message: ModelMessage, version: number): number =>
-  failuresOf(message, version) + (isAlone && version >= VERSIONS.v0_5_0 ? ISOLATED : 0);
+export const countFor = (consumer: ModelConsumer, message: ModelMessage, version: number, isProbe: boolean): number =>
+  failuresOf(message, version) + (consumer.suspect === message ? ISOLATED : 0) + (isProbe ? PROBE : 0);
 
 function endDelay(queue: ModelQueue, message: ModelMessage, counters: MessageCounters): void {
   queue.delayed.splice(queue.delayed.indexOf(message), 1);
@@ -77,19 +74,20 @@ export const nextOf = ({ delayed, suspects }: ModelQueue): ModelMessage =>
   );
 
 /** Returns messages whose waiting time is over to the line. */
-export function wakeDue(queue: ModelQueue, timeMs: number, counters: MessageCounters, version: number): void {
+export function wakeDue(queue: ModelQueue, timeMs: number, counters: MessageCounters): void {
   const due = queue.delayed.filter(one => one.deferral !== undefined && endOf(one) <= timeMs);
   for (const message of due.sort((a, b) => endOf(a) - endOf(b) || a.place - b.place)) {
     const deferral = message.deferral!;
     message.deferral = undefined;
+    message.wasDeferred = true;
     const mayBeDropped = queue.config.length?.overflow === 'drop-head' && !isFollower(queue, message);
     if ((deferral.messageGroup === undefined && !mayBeDropped) || message.expiryMs <= timeMs) continue;
-    const turn = drawTurn(queue, deferral.messageGroup, version);
+    const turn = drawTurn(queue, deferral.messageGroup);
     Object.assign(message, deferral, { place: newPlace(queue, message.priority), turn });
   }
   for (const message of queue.suspects.filter(one => endOf(one) <= timeMs)) wake(queue, message, counters);
   for (const message of queue.delayed.filter(one => endOf(one) <= timeMs)) {
     endDelay(queue, message, counters);
-    waits(queue, message, timeMs, version);
+    waits(queue, message, timeMs);
   }
 }

@@ -1,4 +1,3 @@
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import type { MessageGroup } from '../../../../src/message/message-block.ts';
 import type { CommandOf } from '../../../../src/queue/commands/command-table.ts';
 import { RATE_TOLERANCE_MS } from '../../../../src/queue/commands/limits.ts';
@@ -45,18 +44,18 @@ export function hasTurn(queue: ModelQueue, message: ModelMessage, timeMs: number
   );
 }
 
-function membersOf({ ready, delayed, suspects, consumers }: ModelQueue, messageGroup: number): ModelMessage[] {
+export function membersOf({ ready, delayed, suspects, consumers }: ModelQueue, messageGroup: number): ModelMessage[] {
   const all = [...ready, ...delayed, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
   return all.filter(other => other.messageGroup === messageGroup);
 }
 
-/** Messages that consumers have, or that wait for one that holds nothing else. */
+/** Messages that consumers have, or that wait for one that holds no other suspect. */
 function outOf({ suspects, consumers }: ModelQueue, messageGroup: number): number {
   const out = [...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
   return out.filter(other => other.messageGroup === messageGroup).length;
 }
 
-/** Whether a suspect may wait for a consumer that holds nothing else. */
+/** Whether a suspect may wait for a consumer that holds no other one. */
 export const hasPlaceAlone = (queue: ModelQueue, { messageGroup }: ModelMessage): boolean =>
   messageGroup === undefined ||
   outOf(queue, messageGroup) < (queue.config.groupConcurrency ?? Number.POSITIVE_INFINITY);
@@ -73,18 +72,8 @@ export function fitsBehindEarlier(queue: ModelQueue, { messageGroup, place }: Mo
 }
 
 /** The turn of a message that comes now. A new group is the last one. */
-export function drawTurn(queue: ModelQueue, messageGroup: number | undefined, version: number): number {
+export function drawTurn(queue: ModelQueue, messageGroup: number | undefined): number {
   if (messageGroup === undefined) return ++queue.lastTurn;
-  if (queue.circuit?.openSinceMs !== undefined && version >= VERSIONS.v0_5_0) {
-    // The message of a second group is tried at once.
-    const present = [...queue.turns.keys()].filter(other => membersOf(queue, other).length > 0);
-    const { ready, delayed, suspects, consumers, circuit } = queue;
-    const all = [...ready, ...delayed, ...suspects, ...consumers.flatMap(({ held }) => [...held.values()])];
-    if (present.length === 1 && present[0] !== messageGroup && all.some(one => one === circuit.lastTried)) {
-      queue.circuit.nextProbeMs = 0;
-      queue.circuit.probes += queue.circuit.probes % 2;
-    }
-  }
   if (membersOf(queue, messageGroup).length === 0) queue.turns.set(messageGroup, ++queue.lastTurn);
   return 0;
 }

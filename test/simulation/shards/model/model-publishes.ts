@@ -225,7 +225,7 @@ export class ModelPublishes {
       const isDeferred = waitMs > 0 && notBeforeMs > cameMs;
       const inGroup = {
         ...(isDeferred ? { messageGroup: undefined, isBarrier: false, deferral: own } : own),
-        turn: drawTurn(queue, isDeferred ? undefined : messageGroup, this.#queues.version),
+        turn: drawTurn(queue, isDeferred ? undefined : messageGroup),
       };
       const message = {
         queue: queue.id,

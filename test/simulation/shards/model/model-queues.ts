@@ -4,15 +4,15 @@ import { type FailedAttempt, normalizeReason } from '../../../../src/message/fai
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { ConsumerAddress } from '../../../../src/queue/commands/effects.ts';
 import { historyId } from '../../../../src/queue/commands/histories.ts';
-import { FREE_ENDS, SUSPECT_LOSSES, SUSPECT_WAIT_MS } from '../../../../src/queue/commands/limits.ts';
+import { SUSPECT_CRASHES } from '../../../../src/queue/commands/limits.ts';
 import { NO_TERMS, type SettleTerms } from '../../../../src/queue/commands/settle-terms.ts';
 import type { PastAttempt } from '../../../../src/queue/rules/failing/failures.ts';
 import { countsAsAttempt, pauseMsOf } from '../../../../src/queue/rules/failing/retry-pause.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
-import { isHalfOpen, isHeldBack, judge, mayBeAlone, trialists } from './model-circuits.ts';
+import { isHalfOpen, isHeldBack, judge, trialists } from './model-circuits.ts';
 import { ModelCommands } from './model-commands.ts';
 import { ModelDeadLetters } from './model-dead-letters.ts';
-import { delay, firstSuspect, waits, wake } from './model-delays.ts';
+import { delay, firstSuspect, waits } from './model-delays.ts';
 import { ModelEndings } from './model-endings.ts';
 import { forgetPurgedIds, isOutdated } from './model-ids.ts';
 import { available, beginTurns, isInTime, noteRates, noteTurn } from './model-message-groups.ts';
@@ -42,15 +42,10 @@ const pastAttempt = ({ worker, reason }: FailedAttempt, timeMs: number): PastAtt
   timeMs: Math.max(1, Math.floor(timeMs / 1_000)) * 1_000,
 });
 
-/**
- * The orderly end of a consumer counts like a loss where a message cannot be a suspect, and from the third time on, but never if this
- * consumer has saved progress.
- */
-function endOf({ isExclusive, queue }: ModelConsumer, { freeEnds, hasProgressed }: ModelMessage): Settlement {
+/** A graceful shutdown is a failure of a suspect, and of a message that cannot become one, but never if this consumer has saved progress. */
+function endOf({ isExclusive }: ModelConsumer, { losses, hasProgressed }: ModelMessage): Settlement {
   if (hasProgressed) return Settlement.spared;
-  return isExclusive || queue!.config.deliveryLimit === 0 || freeEnds === FREE_ENDS
-    ? Settlement.lost
-    : Settlement.ended;
+  return isExclusive || losses >= SUSPECT_CRASHES ? Settlement.lost : Settlement.ended;
 }
 
 /** Queues, their messages and their consumers, one message at a time. */
@@ -129,7 +124,7 @@ export class ModelQueues {
   /** Returns the message that the consumer gets if it is its turn. */
   offered(queue: ModelQueue, consumer: ModelConsumer, isPermitted = hasPermit(queue)): ModelMessage | undefined {
     if (queue.isPaused || !this.mayGo(queue) || !isPermitted) return undefined;
-    const isFree = mayBeAlone(queue, consumer, this.version) && queue.ring.includes(consumer);
+    const isFree = !isHeldBack(queue, consumer) && queue.ring.includes(consumer);
     const suspect = isFree ? firstSuspect(queue, consumer) : undefined;
     if (suspect !== undefined) return suspect;
     if (isHeldBack(queue, consumer)) return undefined;
@@ -140,7 +135,7 @@ export class ModelQueues {
   next(queue: ModelQueue): ModelConsumer | undefined {
     if (isStream(queue)) return nextReader(queue);
     const free = queue.ring.find(
-      one => canTake(one) && mayBeAlone(queue, one, this.version) && firstSuspect(queue, one) !== undefined,
+      one => canTake(one) && !isHeldBack(queue, one) && firstSuspect(queue, one) !== undefined,
     );
     if (free !== undefined) return free;
     const isReserved = (one: ModelConsumer): boolean => canTake(one) && this.offered(queue, one) !== undefined;
@@ -163,7 +158,7 @@ export class ModelQueues {
 
   /** Consumers of which one gets a message as a probe now. */
   trialists(queue: ModelQueue, isPermitted = hasPermit(queue)): readonly ModelConsumer[] {
-    return this.mayGo(queue) && isPermitted ? trialists(queue, this.front(queue), this.timeMs, this.version) : [];
+    return this.mayGo(queue) && isPermitted ? trialists(queue, this.front(queue), this.timeMs) : [];
   }
 
   /** Whether the queue would deliver a message if it had a permit. */
@@ -187,10 +182,11 @@ export class ModelQueues {
     if (isStream(queue)) consumer.cursor = message.place + 1;
     else {
       const isSuspect = queue.suspects.includes(message);
-      // A getter that takes a chosen message beside its suspect still has the suspect.
-      const isAlone = isSuspect && (consumer.state !== 'taker' || this.version < VERSIONS.v0_5_0);
-      consumer.isAlone ||= isAlone;
-      if (isAlone && this.version >= VERSIONS.v0_5_0) queue.isolatedUntilMs = this.timeMs + SUSPECT_WAIT_MS;
+      const { deliveryLimit } = queue.config;
+      if (consumer.state !== 'taker' && isSuspect && deliveryLimit !== undefined) {
+        consumer.suspect = message;
+        consumer.isAlone = message.attempts - message.pardons >= deliveryLimit;
+      } else if (consumer.state !== 'taker') message.losses = Math.min(message.losses, SUSPECT_CRASHES - 1);
       if (isSuspect) queue.suspects.splice(queue.suspects.indexOf(message), 1);
       else queue.ready.splice(queue.ready.indexOf(message), 1);
       this.counters.ready--;
@@ -212,7 +208,7 @@ export class ModelQueues {
     const message = consumer.held.get(number)!;
     const told = asked === Settlement.ended ? endOf(consumer, message) : asked;
     consumer.held.delete(number);
-    if (consumer.held.size === 0) consumer.isAlone = false;
+    if (consumer.suspect === message) Object.assign(consumer, { suspect: undefined, isAlone: false });
     const { totals, config } = consumer.queue!;
     const { deliveryLimit = Number.POSITIVE_INFINITY } = config;
     const isLast = countsAsAttempt(config, told) && message.attempts - message.pardons >= deliveryLimit;
@@ -220,17 +216,8 @@ export class ModelQueues {
       one => one === told,
     );
     const failure = isGone && this.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
-    const judged = judge(
-      consumer,
-      message,
-      failure ? Settlement.failed : told,
-      isLast && !isGone,
-      isGone,
-      this.timeMs,
-      this.version,
-    );
+    const judged = judge(consumer, message, failure ? Settlement.failed : told, isLast && !isGone, isGone, this.timeMs);
     const how = isGone ? told : judged;
-    if (message.hasProgressed) message.freeEnds = 0;
     message.hasProgressed = false;
     message.wasLost ||= how === Settlement.lost || how === Settlement.ended;
     const isDone = isGone;
@@ -263,10 +250,9 @@ export class ModelQueues {
       else {
         message.attempts++;
         if (!hasFailed) message.pardons++;
-        if (how === Settlement.ended) message.freeEnds++;
         if ((how === Settlement.lost || how === Settlement.ended) && !consumer.isExclusive) {
           const isLastChance = message.attempts - message.pardons >= deliveryLimit;
-          message.losses = isLastChance ? SUSPECT_LOSSES : Math.min(message.losses + 1, SUSPECT_LOSSES);
+          message.losses = isLastChance ? SUSPECT_CRASHES : Math.min(message.losses + 1, SUSPECT_CRASHES);
         }
         totals.returned++;
       }
@@ -308,26 +294,10 @@ export class ModelQueues {
       return;
     }
     this.counters.ready++;
-    waits(queue, message, this.timeMs, this.version);
-  }
-
-  /** The suspects of the queue are in line with the others, and their holder gets other messages. */
-  endIsolation(queue: ModelQueue): void {
-    this.#releaseHolders(queue);
-    for (const message of [...queue.suspects]) wake(queue, message, this.counters);
-    queue.isolatedUntilMs = Number.POSITIVE_INFINITY;
-  }
-
-  #releaseHolders({ consumers }: ModelQueue): void {
-    for (const consumer of consumers.filter(({ isAlone }) => isAlone)) {
-      consumer.isAlone = false;
-      this.offer(consumer);
-    }
+    waits(queue, message, this.timeMs);
   }
 
   raiseVersion(version: number): void {
-    if (this.version < VERSIONS.v0_5_0 && version >= VERSIONS.v0_5_0)
-      for (const queue of this.all.values()) this.#releaseHolders(queue);
     const hadTotals = this.version >= VERSIONS.queueTotals;
     this.version = Math.max(this.version, version);
     if (hadTotals || this.version < VERSIONS.queueTotals) return;

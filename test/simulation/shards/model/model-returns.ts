@@ -94,8 +94,8 @@ export class ModelReturns {
       if (this.left <= 0) return false;
       this.#queues.end(consumer, work.how, number, terms);
       this.left--;
-      // Only the message that it has had longest may have caused the end.
-      if (work.how === Settlement.ended) work.how = Settlement.spared;
+      // Without isolation, only the first message may have caused the end.
+      if (work.how === Settlement.ended && consumer.isExclusive) work.how = Settlement.spared;
     }
     return true;
   }

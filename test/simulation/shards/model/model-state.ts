@@ -40,17 +40,15 @@ export interface ModelMessage {
   pardons: number;
   /** How often its consumer was lost with it; above 1 it is a suspect. */
   losses: number;
-  /** It has helped to open a circuit. */
-  hasOpened: boolean;
+  /** It was deferred, and is due. */
+  wasDeferred: boolean;
   /** It came back from a consumer that was gone. */
   wasLost: boolean;
-  /** How often its consumer ended without this being a failure. */
-  freeEnds: number;
   /** Its present consumer has saved progress. */
   hasProgressed: boolean;
   /** The last failed attempt, if one is known. */
   failure: PastAttempt | undefined;
-  /** The shard time before which it is not delivered, or until which it waits for a consumer that holds nothing else. */
+  /** The shard time before which it is not delivered. */
   restsUntilMs: number;
   /** The shard time until which it is delayed again if the operator who has it returns it; 0: it was not delayed. */
   delayedAgainUntilMs: number;
@@ -88,8 +86,7 @@ export const NO_PAST = {
   pardons: 0,
   losses: 0,
   wasLost: false,
-  hasOpened: false,
-  freeEnds: 0,
+  wasDeferred: false,
   hasProgressed: false,
   failure: undefined,
   restsUntilMs: 0,
@@ -112,8 +109,6 @@ export interface ModelQueue {
   delayed: ModelMessage[];
   /** Messages that only a consumer without other messages may have. */
   suspects: ModelMessage[];
-  /** When the isolation of its suspects ends; Infinity: there is none, or each suspect has its own time. */
-  isolatedUntilMs: number;
   /** It gives nothing out. */
   isPaused: boolean;
   /** The rate limit in its settings, and the one that an operator has set; 0: none. */
@@ -157,7 +152,6 @@ export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, deadL
   ready: [],
   delayed: [],
   suspects: [],
-  isolatedUntilMs: Number.POSITIVE_INFINITY,
   isPaused: false,
   ownRate: config.rate,
   perSecondSet: 0,
@@ -191,7 +185,9 @@ export interface ModelConsumer {
   readonly isExclusive: boolean;
   readonly priority: number;
   readonly queueId: QueueId;
-  /** It has a suspect, and gets nothing else. */
+  /** The suspect that it holds. */
+  suspect?: ModelMessage | undefined;
+  /** Its suspect has its last attempt, so it gets nothing else. */
   isAlone: boolean;
   /** It is being closed: as good as gone for every command. */
   isLeaving: boolean;

@@ -26,7 +26,7 @@ import { readTerms, settlementOf } from '../../../../src/queue/commands/settle-t
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { DeliveryReader, type ListedDelivery } from './delivery-reader.ts';
-import { mayBeTried, noteProbe, probeFor } from './model-circuits.ts';
+import { isMarked, mayBeTried, probeDelivered, probeFor } from './model-circuits.ts';
 import type { ModelDeadLetters } from './model-dead-letters.ts';
 import { countFor, wakeDue } from './model-delays.ts';
 import { named } from './model-histories.ts';
@@ -177,8 +177,7 @@ export class ShardModel {
       this.#all.returns.continue();
       this.#all.returns.left = this.#shares.settlements;
       for (const queue of this.queues.values()) {
-        if (queue.isolatedUntilMs <= this.#all.timeMs) this.#all.endIsolation(queue);
-        wakeDue(queue, this.#all.timeMs, this.#all.counters, this.#all.version);
+        wakeDue(queue, this.#all.timeMs, this.#all.counters);
         dropPermits(queue, this.#all.timeMs);
       }
       this.#all.endings.expire();
@@ -236,12 +235,12 @@ export class ShardModel {
       if (address.queue !== queue.id) this.#fail(`${name} comes from queue ${address.queue}, not ${queue.id}`);
       message.wasChosen ||= isProbe;
       const number = this.#all.handOut(queue, consumer, message);
-      if (isProbe) noteProbe(queue.circuit!, message, this.timeMs);
+      if (isProbe) probeDelivered(queue.circuit!, message, this.timeMs);
       else this.#all.rotate(queue, consumer);
       this.#handedOut++;
       const problem = deliveries.compare(next, number, message, {
         isOfStream: queue.config.stream !== undefined,
-        count: countFor(consumer, message, this.version),
+        count: countFor(consumer, message, this.version, isMarked(consumer, this.timeMs)),
       });
       if (problem !== undefined) this.#fail(`${name}: ${problem}`);
     }
@@ -253,17 +252,15 @@ export class ShardModel {
     this.#all.endings.expire();
   }
 
-  /** Any ready message may be tried; those for certain consumers only if there is none. */
+  /** Any of the least tried messages may be the probe. */
   #tried(
     queue: ModelQueue,
     consumer: ModelConsumer,
     next: ListedDelivery,
     deliveries: DeliveryReader,
   ): ModelMessage | undefined {
-    const first = this.#all.front(queue);
-    const ready = mayBeTried(queue, this.timeMs, this.version).filter(({ expiryMs }) => expiryMs > this.timeMs);
-    const probe = probeFor(queue, consumer, first, this.timeMs);
-    return first === undefined ? probe : (deliveries.find(next, ready) ?? first);
+    const probe = probeFor(queue, consumer, this.#all.front(queue), this.timeMs);
+    return probe && (deliveries.find(next, mayBeTried(queue, consumer, this.timeMs)) ?? probe);
   }
 
   #batch(reader: ByteReader, header: BatchHeader, end: number, deliveries: DeliveryReader): void {
@@ -341,7 +338,7 @@ export class ShardModel {
     this.#listener.executed(session, sequence, { kind: command.kind, queues, outcome, body: undefined }, this.#index);
   }
 
-  /** Any ready message may be tried. */
+  /** Any of the least tried messages may be the probe. */
   #gotAs(session: ModelSession, sequence: number, messages: readonly ModelMessage[]): ModelMessage | undefined {
     const got = this.#answers
       .filter(({ node, incarnation }) => node === session.node && incarnation === session.incarnation)

@@ -52,12 +52,12 @@ export class Outages implements WorkloadPart {
   /** A queue gives up a message that has failed too often. */
   objection({ message, delivery }: Gone): string | undefined {
     const { auditor } = this.#workload;
-    const { queues, version } = auditor.model(this.#workload.homeOf(message.queue))!;
+    const { queues } = auditor.model(this.#workload.homeOf(message.queue))!;
     const config = queues.get(message.queue)?.config;
     if (delivery === undefined || config?.deliveryLimit === undefined) return 'its queue has no delivery limit';
     const failures = message.attempts - message.pardons;
     if (failures < config.deliveryLimit) return `it had failed ${failures} times before`;
-    return isExempt(auditor.delivery(delivery)!.consumer, version) ? undefined : auditor.rests.objection(message);
+    return isExempt(auditor.delivery(delivery)!.consumer) ? undefined : auditor.rests.objection(message);
   }
 
   /** How a consumer of such a queue fails its messages; undefined: it does not. */

@@ -58,15 +58,6 @@ it('names a queue once, although its partitions have several leaders', async () 
   ]);
 });
 
-it('says that a queue is ramping up after an outage', async () => {
-  const [recovering] = await told({ recoveringQueues: [{ vhost: '/', queue: 'mail', window: 21 }] });
-  expect(recovering).toMatchObject({
-    level: 'note',
-    text: 'queue mail is ramping up after an outage: its consumers get at most 21 messages at a time',
-    about: { kind: 'queue', name: 'mail' },
-  });
-});
-
 it('says why messages fail, if consumers have given a reason', async () => {
   const about = { vhost: '/', queue: 'mail' };
   const consumer = { node: nodeId(1), incarnation: incarnation(1), consumer: consumerId(1) };

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import type { ClientEnd, PublishEnd } from '../../../../src/broker/port/broker.ts';
 import { binding, declareQueueIn, int, table, text } from '../../../harness/broker/metadata.ts';
 import { plainPublish } from '../../../harness/broker/plain-publish.ts';
-import { begin, Client, countOf, gateway, service } from '../../../harness/broker/session-client.ts';
+import { begin, Client, clock, countOf, gateway, service } from '../../../harness/broker/session-client.ts';
 import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 beforeEach(() => begin());
@@ -282,10 +282,22 @@ describe('the end of a client that holds messages', () => {
     ['consumes', consume, [3, 3, 3, 2, 2]],
     ['has cancelled its consumer', cancel, [3, 3, 3, 2, 2]],
     ['gets', get, [3, 3, 3, 2, 2]],
+  ])('fails only a suspect, if it ends in an orderly manner and %s', async (_, take, left) => {
+    expect(await endings('orderly', take)).toEqual(left);
+  });
+
+  it.each([
+    ['consumes', consume],
+    ['has cancelled its consumer', cancel],
+    ['gets', get],
   ])(
-    'fails at most the message that it has had longest, if it ends in an orderly manner and %s',
-    async (_, take, left) => {
-      expect(await endings('orderly', take)).toEqual(left);
+    'counts nothing against messages that it has kept for 3 seconds, if it ends in an orderly manner and %s',
+    async (_, take) => {
+      const keep = async (client: Client): Promise<void> => {
+        await take(client);
+        clock.advance(3_000);
+      };
+      expect(await endings('orderly', keep)).toEqual([3, 3, 3, 3, 3]);
     },
   );
 

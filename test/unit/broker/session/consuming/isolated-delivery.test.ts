@@ -1,6 +1,4 @@
 import { beforeEach, expect, it } from 'vitest';
-import { IsolatedDelivery } from '../../../../../src/broker/session/consuming/isolated-delivery.ts';
-import { queueId } from '../../../../../src/lib/ids.ts';
 import { begin, Client, clock, gateway, service } from '../../../../harness/broker/session-client.ts';
 
 const QUEUES = ['a', 'b'];
@@ -41,28 +39,10 @@ it('gives a connection its second isolated job when it has settled the first, an
   expect(got(client)).toEqual(['a 2', 'b 2']);
 });
 
-it('gives it after a minute if the connection keeps the first', async () => {
+it('does not give it while the connection keeps the first', async () => {
   const client = await worker();
-  await wait(63);
-  expect(got(client)).toEqual(['a 2', 'b 2']);
-});
-
-it('gives the next turn to a queue that has waited for 10 seconds, unless it has stopped asking', () => {
-  const isolated = new IsolatedDelivery(() => clock.monotonicMs());
-  const [busy, waiting] = [queueId(1), queueId(2)];
-  const turns: number[] = [];
-  let isHeld = false;
-  for (let second = 0; second < 26; second++) {
-    isHeld = false;
-    for (const queue of second <= 20 ? [busy, waiting] : [busy]) {
-      if (!isolated.admits(queue, () => isHeld)) continue;
-      isHeld = true;
-      turns[second] = queue;
-    }
-    if (!isHeld) turns[second] = 0;
-    clock.advance(1_000);
-  }
-  expect(turns.join('')).toBe('11111111112111111111100011');
+  await wait(130);
+  expect(got(client)).toEqual(['a 2']);
 });
 
 it('counts the calls on one socket as one connection', async () => {

@@ -70,7 +70,7 @@ async function getFrom(meanwhile: (gateway: LocalGateway, queue: QueueId) => voi
   assert(declared.ok, 'the queue is there');
   const { queue } = declared.value;
   const home = new StaleHome(() => meanwhile(gateway, queue.id));
-  const taken = await new SessionGetters(gateway, 'worker', new IsolatedDelivery(() => 0)).take(home, queue, {
+  const taken = await new SessionGetters(gateway, 'worker', new IsolatedDelivery(), () => 0).take(home, queue, {
     autoAck: false,
     consumer: 1,
   });
@@ -94,7 +94,7 @@ describe('a get whose node was too far behind to introduce the queue', () => {
 it('keeps only some pseudo consumers of a client that polls any number of queues', async () => {
   const gateway = new LocalGateway();
   const home = new StaleHome(() => {});
-  const getters = new SessionGetters(gateway, 'worker', new IsolatedDelivery(() => 0));
+  const getters = new SessionGetters(gateway, 'worker', new IsolatedDelivery(), () => 0);
   const poll = async (name: string) => {
     const declared = await gateway.declareQueue({ ...QUEUE, name });
     assert(declared.ok, 'the queue is there');

@@ -3,7 +3,7 @@ import { consumerId } from '../../../../../src/lib/ids.ts';
 import { writeCommand, writeContinue } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
-import { countOf, STEP_SHARES } from '../../../../../src/queue/commands/limits.ts';
+import { countOf, ISOLATED, STEP_SHARES } from '../../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../../src/queue/commands/queue-config.ts';
 import { checkInvariants } from '../../../../harness/queue/invariants.ts';
 import {
@@ -21,7 +21,7 @@ import {
 
 const LAST = 1_000_000;
 
-/** The commands with which a node ends a consumer in an orderly manner. */
+/** The commands with which a node ends a consumer in an orderly manner, shortly after its deliveries. */
 const end = (consumer: number): Write[] => [
   out => writeCommand(out, { kind: 'withdraw', consumer: consumerId(consumer), first: LAST, last: LAST }),
   settle(Settlement.ended, consumer, 1, LAST),
@@ -45,11 +45,11 @@ it('gives up a message that ends each of its consumers at the seventh end, and c
     driver.run(ALICE, ...end(consumer));
     driver.restore();
   }
-  // From the third time on, it is delivered alone.
+  // From the third time on, all are suspects.
   expect(delivered).toEqual(['poison,a,b', 'poison,a,b', ...Array(5).fill('poison')]);
   const left = driver.run(BOB, consume(1, { prefetch: 10 }));
-  expect(driver.bodies(left)).toEqual(['a', 'b']);
-  expect(left.deliveries.deliveryCounts).toEqual([countOf(0, 2), countOf(0, 2)]);
+  expect(driver.bodies(left)).toEqual(['a']);
+  expect(left.deliveries.deliveryCounts).toEqual([countOf(0, 2) + ISOLATED]);
 });
 
 it('gives up nothing if each consumer finishes a message before it ends', () => {
@@ -64,11 +64,11 @@ it('gives up nothing if each consumer finishes a message before it ends', () => 
 });
 
 it.each([
-  ['the limit is 0', { deliveryLimit: 0 }, {}, 0],
-  ['the consumer is exclusive', { deliveryLimit: 1 }, { exclusive: true }, 1],
-])('counts each end if %s', (_, config, options, earlier) => {
+  ['the limit is 0', { deliveryLimit: 0 }, {}],
+  ['the consumer is exclusive', { deliveryLimit: 1 }, { exclusive: true }],
+])('gives up only the first message, at the second end, if %s', (_, config, options) => {
   const driver = queueOf(config, 'a', 'b');
-  for (let consumer = 1; consumer <= earlier + 1; consumer++) {
+  for (let consumer = 1; consumer <= 2; consumer++) {
     expect(waiting(driver)).toBe(2);
     driver.run(ALICE, consume(consumer, options));
     driver.run(ALICE, ...end(consumer));
@@ -87,11 +87,10 @@ describe('a message whose consumers save progress', () => {
     [', with a limit of 0', { deliveryLimit: 0 }, {}],
     [', and are exclusive', { deliveryLimit: 1 }, { exclusive: true }],
   ])('is not given up by their orderly ends%s', (_, config, options) => {
-    const driver = queueOf(config, 'report', 'b');
+    const driver = queueOf(config, 'report');
     for (let consumer = 1; consumer <= 20; consumer++) {
       const effects = driver.run(ALICE, consume(consumer, { ...options, prefetch: 10 }));
-      expect(driver.bodies(effects)).toEqual(['report', 'b']);
-      expect(effects.deliveries.deliveryCounts).toEqual(Array(2).fill(countOf(0, consumer - 1)));
+      expect(effects.deliveries.deliveryCounts).toEqual([countOf(0, consumer - 1)]);
       driver.run(ALICE, progress(consumer, 1));
       driver.restore();
       driver.run(ALICE, ...end(consumer));
@@ -99,12 +98,12 @@ describe('a message whose consumers save progress', () => {
     }
   });
 
-  it('is given up at the seventh end after the last progress', () => {
+  it('is given up at the seventh end after its progress', () => {
     const driver = queueOf({ deliveryLimit: 4 }, 'report');
-    for (let consumer = 1; consumer <= 10; consumer++) {
+    for (let consumer = 1; consumer <= 8; consumer++) {
       expect(waiting(driver)).toBe(1);
       driver.run(ALICE, consume(consumer));
-      if (consumer === 3) driver.run(ALICE, progress(consumer, 1));
+      if (consumer === 1) driver.run(ALICE, progress(consumer, 1));
       driver.run(ALICE, ...end(consumer));
     }
     expect(waiting(driver)).toBe(0);

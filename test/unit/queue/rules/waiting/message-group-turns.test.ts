@@ -51,7 +51,7 @@ function inTurn(driver: ShardDriver, count: number): string[] {
 }
 
 describe('groups with several messages out', () => {
-  it('have no more out than they may when a suspect no longer waits for a consumer of its own', () => {
+  it('have no more out than they may while suspects have their places', () => {
     const driver = driverWith({ groupConcurrency: 2, deliveryLimit: 20 }, 'a1', 'a2', 'a3');
     driver.run(ALICE, consume(1, { prefetch: 2 }));
     driver.run(ALICE, out => writeSettle(out, Settlement.postponed, consumerId(1), [1, 1], { pauseMs: 60_000 }));
@@ -64,7 +64,7 @@ describe('groups with several messages out', () => {
     driver.waitedMs += 60_000;
     driver.lead(writeContinue);
     checkInvariants(driver.machine);
-    expect(bodies(driver, consume(4))).toEqual(['a1', 'a2']);
+    expect(bodies(driver, consume(4), consume(5), consume(6))).toEqual(['a2', 'a3']);
   });
 
   it('start in their order, finish in any, and have no more out than they may', () => {

@@ -89,16 +89,15 @@ it('expires a job that waits for a release', () => {
   expect(bodies(driver, job('at once', '1.43', { ttlMs: 0 }))).toEqual(['at once']);
 });
 
-it('delivers a suspect alone, but only to a worker with its release', () => {
+it('delivers a suspect only to a worker with its release', () => {
   const driver = driverWith({ deliveryLimit: 20 }, job('poison', '1.43'), job('a'));
   for (const consumer of [1, 2]) {
     driver.run(ALICE, worker(consumer, '1.43', 2));
     driver.run(ALICE, out => writeCommand(out, { kind: 'close', consumer: consumerId(consumer) }));
   }
   expect(bodies(driver, worker(3, '1.42', 2))).toEqual(['a']);
-  expect(bodies(driver, worker(4, '1.43', 2))).toEqual([]);
-  expect(bodies(driver, settle(Settlement.settle, 3, 1, 1))).toEqual(['poison']);
-  expect(driver.machine.suspectHolders(QUEUE)).toMatchObject([{ consumer: 4 }]);
+  expect(bodies(driver, settle(Settlement.settle, 3, 1, 1))).toEqual([]);
+  expect(bodies(driver, worker(4, '1.43', 2))).toEqual(['poison']);
 });
 
 it('gives a getter the jobs of its release, and one without a name all', () => {

@@ -4,7 +4,7 @@ import { SeededRandom } from '../../../../../src/lib/random.ts';
 import { writeCommand, writeContinue } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
-import { STEP_SHARES, SUSPECT_WAIT_MS } from '../../../../../src/queue/commands/limits.ts';
+import { STEP_SHARES } from '../../../../../src/queue/commands/limits.ts';
 import type { QueueConfig } from '../../../../../src/queue/commands/queue-config.ts';
 import { checkInvariants } from '../../../../harness/queue/invariants.ts';
 import {
@@ -86,7 +86,7 @@ it.each([
     if (when === 'before') lower();
     queue.run(close(2));
     if (when === 'after') lower();
-    queue.driver.waitedMs += SUSPECT_WAIT_MS;
+    queue.driver.waitedMs += 60_000;
     queue.driver.lead(writeContinue);
     expect(queue.run(consume(3))).toEqual(['a0']);
     expect(queue.run(settle(Settlement.settle, 3, 1, 1))).toEqual(['a1']);

@@ -1,0 +1,64 @@
+import { VERSIONS } from '../../../lib/versions.ts';
+import { isWebhookTag, SHARED_WEBHOOK_TAG } from '../../../message/shovel-tags.ts';
+import { isDone, Settlement } from '../../commands/commands.ts';
+import type { SettleTerms } from '../../commands/settle-terms.ts';
+import type { ChunkStorage } from '../../pages/chunk-storage.ts';
+import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { isExempt } from '../delivering/gate.ts';
+import { noteWork } from '../failing/canary.ts';
+import { attemptOf } from '../failing/failures.ts';
+import { maySuspect } from '../failing/isolation.ts';
+import { hasFailed } from '../failing/retry-pause.ts';
+import { type Fate, kindOfReturn, reachesLimit, track } from '../settling/fate.ts';
+import { classifyOutcome } from './earlier-circuit-breakers.ts';
+import { noteSuspectSettled } from './earlier-isolation.ts';
+
+/** The end of a delivery before `v0_6_0`. Only logs of earlier releases need these rules. */
+
+/** How often a consumer may end in an orderly manner while it works on the same message, before this counts as a failure. */
+const FREE_ENDS = 2;
+
+/** Decides the fate of the message, and lets the other rules learn it in the same step. */
+export function concludeEarlierDelivery(
+  state: ShardState,
+  consumer: QueueConsumer,
+  chunk: ReferenceChunk,
+  i: number,
+  asked: Settlement,
+  terms: SettleTerms,
+): Fate {
+  const queue = consumer.queue!;
+  const storage = chunk.storage!;
+  if (consumer.isAlone && consumer.unsettled.count === 0) noteSuspectSettled(state, queue, consumer);
+  const isAcknowledged = isDone(asked);
+  const told = asked === Settlement.ended ? endOf(consumer, storage, i) : asked;
+  const isOfOne = hasFailed(told) && consumer.tag === SHARED_WEBHOOK_TAG && state.version >= VERSIONS.v0_4_0;
+  const isUncalled = told === Settlement.released && terms.attempt === undefined && isWebhookTag(consumer.tag);
+  if (isOfOne && isUncalled) queue.pace?.stepBack(queue.config.rate);
+  if (isUncalled && queue.permits !== undefined && state.version >= VERSIONS.v0_5_0) queue.permits.returned++;
+  const isJudged = queue.circuit !== undefined && !isOfOne && !isExempt(state, consumer);
+  const toldFailure = isAcknowledged && state.version >= VERSIONS.v0_5_0 ? terms.attempt : undefined;
+  const outcome = toldFailure === undefined ? told : Settlement.failed;
+  const isLast = !isAcknowledged && reachesLimit(queue, chunk, i, told);
+  const judged = isJudged ? classifyOutcome(state, consumer, chunk, i, outcome, isLast, isAcknowledged) : told;
+  const countsAs = isAcknowledged ? told : judged;
+  if (queue.canary !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, outcome);
+  const kind = isAcknowledged ? 'acknowledged' : kindOfReturn(queue, chunk, i, countsAs);
+  const failure = isAcknowledged ? toldFailure : attemptOf(state, consumer, countsAs, terms.attempt);
+  const fate: Fate = { consumer, chunk, i, outcome, isAcknowledged, isLast, kind, countsAs, failure };
+  if (storage.tracked !== undefined) track(state, fate);
+  if (kind === 'requeued' && countsAs === Settlement.ended) {
+    state.tracker.touch(chunk);
+    storage.countFreeEnd(i);
+  }
+  return fate;
+}
+
+/** The meaning of the orderly end of its consumer for the message that it has had longest. */
+function endOf(consumer: QueueConsumer, storage: ChunkStorage, i: number): Settlement {
+  if (storage.hasProgressed(i)) return Settlement.spared;
+  const isNeverAlone = consumer.queue!.config.deliveryLimit === 0 || !maySuspect(consumer, storage, i);
+  return isNeverAlone || storage.freeEndsAt(i) >= FREE_ENDS ? Settlement.lost : Settlement.ended;
+}

@@ -1,0 +1,112 @@
+import type { FailedAttempt } from '../../../message/failure-reason.ts';
+import { isWebhookTag, SHARED_WEBHOOK_TAG } from '../../../message/shovel-tags.ts';
+import { isDone, Settlement } from '../../commands/commands.ts';
+import type { SettleTerms } from '../../commands/settle-terms.ts';
+import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { QueueConsumer } from '../../state/consumers.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { isOutdated } from '../arriving/last-messages.ts';
+import { noteWork } from '../failing/canary.ts';
+import { type Attempt, excused, learnForCircuit } from '../failing/circuit-breaker.ts';
+import { attemptOf } from '../failing/failures.ts';
+import { isLastAttempt, shutdownOf, suspectSettled } from '../failing/isolation.ts';
+import { countsAsAttempt, hasFailed } from '../failing/retry-pause.ts';
+import { noteDeparture, noteEnd, noteFailedAttempt } from '../remembering/tracking.ts';
+
+/** The fate of a message whose delivery has ended. */
+export interface Fate extends Attempt {
+  /** `dead-lettered` includes messages that are dropped because their queue has no target for dead letters. */
+  readonly kind: 'acknowledged' | 'requeued' | 'cancelled' | 'replaced' | 'dead-lettered';
+  /** How the attempt counts for the message. It differs from the outcome if the message is acknowledged, or the circuit breaker excuses it. */
+  readonly countsAs: Settlement;
+  /** The worker and the reason, if the attempt has failed and they are known. */
+  readonly failure: FailedAttempt | undefined;
+}
+
+/** Decides the fate of a message that the consumer settles in this way. Changes nothing. */
+export function fateOf(
+  state: ShardState,
+  consumer: QueueConsumer,
+  chunk: ReferenceChunk,
+  i: number,
+  asked: Settlement,
+  { attempt: failure }: SettleTerms,
+): Fate {
+  if (isDone(asked)) {
+    // A framework acknowledges a message that has failed, after it has told the reason.
+    const outcome = failure === undefined ? asked : Settlement.failed;
+    return {
+      consumer,
+      chunk,
+      i,
+      outcome,
+      isAcknowledged: true,
+      isLast: false,
+      kind: 'acknowledged',
+      countsAs: asked,
+      failure,
+    };
+  }
+  const queue = consumer.queue!;
+  const outcome = asked === Settlement.ended ? shutdownOf(consumer, chunk.storage!, i) : asked;
+  const attempt = {
+    consumer,
+    chunk,
+    i,
+    outcome,
+    isAcknowledged: false,
+    isLast: reachesLimit(queue, chunk, i, outcome),
+  };
+  const countsAs = isWatchedByCircuit(attempt) ? excused(state, attempt) : outcome;
+  return {
+    ...attempt,
+    kind: kindOfReturn(queue, chunk, i, countsAs),
+    countsAs,
+    failure: attemptOf(state, consumer, countsAs, failure),
+  };
+}
+
+/** The fate of a message that was not acknowledged. */
+export function kindOfReturn(queue: QueueState, chunk: ReferenceChunk, i: number, countsAs: Settlement): Fate['kind'] {
+  if (chunk.storage!.cancelled?.[i] === 1) return 'cancelled';
+  if (countsAs === Settlement.discard) return 'dead-lettered';
+  if (isOutdated(queue, chunk, i)) return 'replaced';
+  return reachesLimit(queue, chunk, i, countsAs) ? 'dead-lettered' : 'requeued';
+}
+
+/** Whether a message that is returned in this way reaches the delivery limit. */
+export const reachesLimit = (queue: QueueState, chunk: ReferenceChunk, i: number, how: Settlement): boolean =>
+  how !== Settlement.unseen && countsAsAttempt(queue.config, how) && isLastAttempt(queue, chunk.storage!, i);
+
+/** The failures of one endpoint among many tell nothing about the others. */
+const isOfOneEndpoint = ({ consumer, outcome }: Attempt): boolean =>
+  hasFailed(outcome) && consumer.tag === SHARED_WEBHOOK_TAG;
+
+/** Operators do not process the messages that they take. */
+const isWatchedByCircuit = (attempt: Attempt): boolean =>
+  attempt.consumer.queue!.circuit !== undefined && attempt.consumer.state !== 'taker' && !isOfOneEndpoint(attempt);
+
+/** Tells the outcome of the attempt to all rules that watch attempts. The message has not changed yet. */
+export function learn(state: ShardState, fate: Fate, terms: SettleTerms): void {
+  const { consumer, chunk, i, outcome } = fate;
+  const queue = consumer.queue!;
+  if (consumer.suspects > 0 && chunk.storage!.isSuspect(i)) suspectSettled(state, consumer, chunk, i);
+  if (outcome === Settlement.released && terms.attempt === undefined && isWebhookTag(consumer.tag)) {
+    // A message without a call uses neither the rate nor the shared limit.
+    if (isOfOneEndpoint(fate)) queue.pace?.stepBack(queue.config.rate);
+    if (queue.permits !== undefined) queue.permits.returned++;
+  }
+  if (isWatchedByCircuit(fate)) learnForCircuit(state, fate);
+  if (queue.canary !== undefined && consumer.state !== 'taker') noteWork(state, queue, consumer, outcome);
+  if (chunk.storage!.tracked !== undefined) track(state, fate);
+}
+
+/** Records the fate for clients that ask for the state of the message. `giveUp` records dead letters, whatever their cause. */
+export function track(state: ShardState, { kind, consumer, chunk, i, countsAs, failure }: Fate): void {
+  const queue = consumer.queue!;
+  if (kind === 'cancelled' || kind === 'replaced') noteDeparture(state, consumer, chunk, i, kind);
+  else if (kind === 'requeued' && failure !== undefined) noteFailedAttempt(state, queue, chunk, i, failure);
+  else if (kind === 'acknowledged' && failure !== undefined) noteEnd(state, queue, chunk, i, 'rejected', failure);
+  else if (kind === 'acknowledged') noteDeparture(state, consumer, chunk, i, countsAs);
+}
