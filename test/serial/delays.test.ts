@@ -44,6 +44,10 @@ it('delayed messages arrive once, and none too early, while the leaders of their
   const due = new Map<string, { readonly delayMs: number; readonly atMs: number }>();
   const came = new Map<string, number>();
   const early: string[] = [];
+  let isClosed = false;
+  channel.on('close', () => {
+    isClosed = true;
+  });
   await channel.prefetch(500);
   await channel.consume('jobs', message => {
     const body = message!.content.toString();
@@ -70,7 +74,8 @@ it('delayed messages arrive once, and none too early, while the leaders of their
     await cluster.revive(name);
     await cluster.allServing();
   }
-  await eventually('all messages', async () => came.size === MESSAGES);
+  await eventually('all messages', () => came.size === MESSAGES || isClosed);
+  expect(isClosed, 'the node that was not killed has closed the channel of the consumer').toBe(false);
   expect([...came].filter(([, times]) => times !== 1)).toEqual([]);
   expect(early).toEqual([]);
 });

@@ -19,6 +19,8 @@ it('returns each mandatory message that no queue has, and never deletes messages
   const publishing: ConfirmChannel = await publisher!.createConfirmChannel();
   const lost: string[] = [];
   let deletions = 0;
+  // The deletion begins this many round trips before the publishes. The number follows the outcomes, so that both stay likely.
+  let lead = 0;
   for (let round = 0; round < ROUNDS; round++) {
     const queue = `left-${round}`;
     const deleting = await owner!.createChannel();
@@ -31,10 +33,12 @@ it('returns each mandatory message that no queue has, and never deletes messages
       () => true,
       () => false,
     );
+    for (let trip = 0; trip < lead; trip++) await publishing.checkExchange('amq.direct');
     const sent = Array.from({ length: MESSAGES }, (_, i) => `${round}-${i}`);
     for (const body of sent) publishing.sendToQueue(queue, Buffer.from(body), { mandatory: true, persistent: true });
     await publishing.waitForConfirms();
     const found = new Set<string>();
+    lead = (await deleted) ? Math.floor(lead / 2) : lead + 1;
     if (await deleted) deletions++;
     else {
       const looking = await owner!.createChannel();
