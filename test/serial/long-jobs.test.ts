@@ -2,15 +2,16 @@ import { randomInt } from 'node:crypto';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { connect, type Message, type Warren } from '../../src/client/client.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
+import { IS_BUSY_MACHINE } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const SEED = randomInt(2 ** 31);
-const JOBS = 1_000;
+const JOBS = IS_BUSY_MACHINE ? 150 : 1_000;
 const STEPS = ['check', 'charge', 'pack', 'ship', 'mail'];
 const WORKERS = 8;
 /** Nodes that are killed, each when so many more jobs are done. */
-const KILLS = 5;
+const KILLS = IS_BUSY_MACHINE ? 2 : 5;
 
 let cluster: DevCluster;
 

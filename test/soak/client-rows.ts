@@ -1,4 +1,4 @@
-import { only, program, project, type Row, tests } from './row.ts';
+import { program, project, type Row, tests } from './row.ts';
 
 /** Rows about the protocols, and about the features that applications use. */
 export const CLIENTS: readonly Row[] = [
@@ -199,7 +199,7 @@ export const CLIENTS: readonly Row[] = [
       '100,000 dead-lettered jobs [return to their queues](../use/dead-letters.md#redrive) while the node that moves them is killed: each returns once',
     paths: `src/services/redrive src/services/task* src/services/pump src/admin/tasks
       src/service-definitions/requests`,
-    short: [only('those that match', tests('serial', 'redrive'))],
+    short: [program('redrive --jobs 4000')],
     full: [tests('serial', 'redrive'), program('redrive')],
   },
   {
@@ -208,7 +208,7 @@ export const CLIENTS: readonly Row[] = [
       '1,000,000 finished jobs are [replayed](../use/history.md#replay), and the leader is killed in both halves: all of them arrive once and in order',
     paths: `src/services/replay src/services/task* src/queue/*/history* src/queue/*/stream-readers.ts
       src/broker/topology/history-queues.ts src/service-definitions/requests`,
-    short: [tests('serial', 'replay')],
+    short: [program('replay --messages 5000')],
     full: [tests('serial', 'replay history'), program('replay')],
   },
   {
@@ -218,7 +218,7 @@ export const CLIENTS: readonly Row[] = [
     needs: 'python3-pika librabbitmq-client-java default-jdk-headless',
     paths: `src/queue/*/deduplication.ts src/queue/*/remembered-ids.ts src/queue/pages/id-*
       src/queue/state/*id* src/broker/session/publishing/publish-ids.ts`,
-    short: [tests('serial', 'deduplication')],
+    short: [program('deduplication --ids 2000 --kills 1 --publishers amqplib,pika')],
     full: [tests('serial', 'deduplication'), program('deduplication')],
   },
   {
