@@ -302,10 +302,12 @@ describe('a connection', () => {
     await send(client, numbered('a'));
     await client.subscribe(3, 'listed', { take: () => {} }, { at: 'next', credit: 7, properties: { k: 'v' } });
     const rows = async (path: string) =>
-      ((await api('GET', path)) as { queue: { name: string }; connection_details: { name: string } }[]).filter(
-        ({ queue }) => queue.name === 'listed',
-      );
-    const consumer = await eventually('the subscription', async () => (await rows('stream/consumers/%2F'))[0]);
+      (
+        (await api('GET', path)) as { queue: { name: string }; credits: number; connection_details: { name: string } }[]
+      ).filter(({ queue }) => queue.name === 'listed');
+    const consumer = await eventually('the subscription to have credit', async () =>
+      (await rows('stream/consumers/%2F')).find(({ credits }) => credits > 0),
+    );
     expect(consumer).toMatchObject({ subscription_id: 3, credits: 7, active: true, properties: { k: 'v' } });
     expect(await rows('stream/publishers/%2F/listed')).toMatchObject([{ reference: 'p', published: 1, confirmed: 1 }]);
     const name = encodeURIComponent(consumer.connection_details.name);
