@@ -1,6 +1,8 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, incarnation, METADATA_GROUP, type NodeId, type Term } from '../../lib/ids.ts';
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
+import { writeCommand } from '../../queue/commands/command-table.ts';
+import { writeLeaderBatch, writePayloadHeader } from '../../queue/commands/entry-codec.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import { firstTermOf } from '../../raft/epochs.ts';
 import type { GroupWrite, RecoveredGroup } from '../../raft/log-store.ts';
@@ -25,7 +27,7 @@ import {
 } from '../metadata/metadata-commands.ts';
 import { MetadataMachine } from '../metadata/metadata-machine.ts';
 import { readEntry, type SalvagedShard, salvageShard } from './damaged-shard.ts';
-import { lastIdOf } from './last-entries.ts';
+import { lastEntries, lastIdOf } from './last-entries.ts';
 
 /** The data that one disk has of a cluster whose other disks are lost. */
 export interface Survivor {
@@ -142,9 +144,11 @@ export async function becomeSoleVoter(
   const epoch = metadata.shards.lastEpoch + 1;
   const firstTerm = (group: GroupId): Term => firstTermOf(beginsEpoch ? epoch : metadata.shards.epochOf(group));
   for (const group of absent) await startEmptyGroup(group, self, store, firstTerm(group));
-  for (const group of whole) {
+  for (const { group, timeMs = 0 } of await lastEntries({ recovered, findEntry: store.findEntry.bind(store) })) {
+    if (!whole.includes(group)) continue;
     const beginning = { rest: rests.get(group), at: checkpoints.get(group), firstTerm: firstTerm(group) };
-    await continueAlone(recovered.get(group)!, self, store, beginning);
+    const command = version >= VERSIONS.v0_6_0 ? useOfQueues(timeMs) : undefined;
+    await continueAlone(recovered.get(group)!, self, store, { ...beginning, command });
   }
   const running = metadata.members.list().map(({ id }) => id);
   const map = [
@@ -177,9 +181,18 @@ function payloadOf(commands: readonly MetadataCommand[]): Uint8Array {
   return payload;
 }
 
+/** The time without a cluster must not delete queues with `x-expires`. The entry has the time of the one before it. */
+function useOfQueues(timeMs: number): Uint8Array {
+  const [commands, out] = [new ByteWriter(), new ByteWriter()];
+  writeCommand(commands, { kind: 'use-queues' });
+  writePayloadHeader(out, timeMs);
+  writeLeaderBatch(out, 1, commands.finish());
+  return out.finish();
+}
+
 interface StartOptions {
   readonly rest?: SalvagedShard | undefined;
-  readonly command?: Uint8Array;
+  readonly command?: Uint8Array | undefined;
   readonly firstTerm?: Term;
   /** The last entry whose effects the checkpoint contains. */
   readonly at: EntryId | undefined;

@@ -323,6 +323,8 @@ const COMMANDS = new Variants({
   'drop-part': [77, { queue, topologyIndex }],
   /** Like `keep-queues`, for a node that has been removed, and for all nodes after a recovery. A `fence` or `restart-session` follows. */
   'keep-queues-of': [81, { node: number<NodeId>('u32') }],
+  /** A standby was promoted, or the cluster was recovered. The next entry with a later time counts as a use of each queue. */
+  'use-queues': [82, {}],
   /** After a recovery of the shard, the node has given up its commands up to `through`, and its consumers. */
   'restart-session': [
     80,

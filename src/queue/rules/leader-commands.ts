@@ -10,6 +10,7 @@ import { changeSettings } from './managing/change-settings.ts';
 import { keepQueues, pruneTombstones } from './managing/deletion.ts';
 import { deleteQueueIf } from './managing/queue-commands.ts';
 import { depart, departed, endPartition } from './moving/moving.ts';
+import { useQueuesLater } from './next-deadline.ts';
 import { cutHistories } from './remembering/history.ts';
 import { closeConsumer, closeSession } from './settling/settlement.ts';
 
@@ -21,6 +22,9 @@ export function applyLeaderCommand(state: ShardState, command: Command): void {
       return;
     case 'keep-queues-of':
       for (const session of state.sessions.all()) if (session.node === command.node) keepQueues(state, session);
+      return;
+    case 'use-queues':
+      useQueuesLater(state);
       return;
     case 'restart-session':
       restartSession(state, command);

@@ -26,8 +26,9 @@ export function firstToExpire({ messages }: QueueState): number {
 export const mayExpire = ({ deadLetters, config: { deadLetter }, isRegrouping }: QueueState): boolean =>
   !isRegrouping && (deadLetters === undefined || deadLetter?.atMostOnce !== false || deadLetters.hasRoomForExpired);
 
-/** Shard time at which the queue expires because it was not used. */
+/** Shard time at which the queue expires because it was not used, or counts as used (`useQueuesLater`). */
 export function unusedUntilMs({ config: { expiresMs }, consumerCount, usedMs }: QueueState): number {
+  if (usedMs < 0 && expiresMs !== undefined) return -usedMs;
   return expiresMs === undefined || consumerCount > 0 ? NEVER : usedMs + expiresMs;
 }
 
@@ -64,6 +65,19 @@ export function noteUse(state: ShardState, queue: QueueState): void {
   state.tracker.touch(queue);
   queue.usedMs = state.timeMs;
   noteDeadline(state, queue);
+}
+
+/**
+ * No client can use a queue until the shard runs again, and that time is not known yet. So each queue becomes due as soon as time passes,
+ * and is used then. A queue with consumers is used when they are closed.
+ */
+export function useQueuesLater(state: ShardState): void {
+  for (const queue of state.queues.values()) {
+    if (unusedUntilMs(queue) === NEVER) continue;
+    state.tracker.touch(queue);
+    queue.usedMs = -(state.timeMs + 1);
+    noteDeadline(state, queue);
+  }
 }
 
 /** Shard time at which the last id of a window is forgotten. */

@@ -74,7 +74,7 @@ export class QueueState extends StatePage implements ConsumerRings {
   isPlain = false;
   /** Undefined: the queue has never needed a deadline. */
   deadline: Deadline | undefined = undefined;
-  /** Shard time of the last declaration, get, or change of the consumers. Stored if the queue expires when it is not used. */
+  /** Shard time of the last declaration, get, or change of the consumers. Stored if the queue expires when it is not used. Negative: see `useQueuesLater`. */
   usedMs = 0;
   /** By serial, including getters, and cancelled consumers with unsettled deliveries. */
   consumers: Map<number, QueueConsumer> | undefined = undefined;

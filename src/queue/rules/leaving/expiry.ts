@@ -15,6 +15,7 @@ import {
   idsEndMs,
   mayExpire,
   noteDeadline,
+  noteUse,
   unusedUntilMs,
 } from '../next-deadline.ts';
 import { wakeDueMessages } from '../waiting/delayed-messages.ts';
@@ -117,6 +118,8 @@ export function expireDue(state: ShardState): void {
       // Messages that expired before their queue count as expired, not as deleted.
     } else if (firstExpiryMs(queue) <= state.timeMs) {
       if (!expireReady(state, queue)) return;
+    } else if (queue.usedMs < 0) {
+      noteUse(state, queue);
     } else {
       assert(
         unusedUntilMs(queue) <= state.timeMs,

@@ -95,6 +95,7 @@ const STORED: { readonly [Kind in Command['kind']]: readonly [Omit<CommandOf<Kin
   'stream-state': [{ queue, name: 'r' }, '0000000a29010203040506000172'],
   'keep-queues': [{}, '0000000122'],
   'keep-queues-of': [{ node: nodeId(1) }, '000000055100000001'],
+  'use-queues': [{}, '0000000152'],
   'restart-session': [{ node: nodeId(1), incarnation: incarnation(2), through: 3 }, '0000000f500000000100000002(5)03'],
 };
 

@@ -261,6 +261,18 @@ describe('a queue that expires', () => {
     expect(exists(driver)).toBe(false);
   });
 
+  it('is used when time passes again after a failover, however late that is', () => {
+    const driver = begin();
+    driver.run(ALICE, enqueue('ready'));
+    driver.lead(out => writeCommand(out, { kind: 'use-queues' }));
+    checkInvariants(driver.machine);
+    wait(driver, 1_000_000);
+    wait(driver, 90);
+    expect(exists(driver)).toBe(true);
+    wait(driver, 10);
+    expect(exists(driver)).toBe(false);
+  });
+
   it('is not used by a publish, a purge or the introduction by another node', () => {
     const driver = begin();
     wait(driver, 80);
