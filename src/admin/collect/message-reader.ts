@@ -190,8 +190,8 @@ export class MessageReader {
       body.entry <= through && (returns > 0 || !areReturned);
     // The backup may have passed the place of a more urgent message before that arrived, so it has this message here as well.
     const lastOf = (one: QueuedMessage): readonly QueuedMessage[] => {
-      const { replacedBy } = one;
-      if (replacedBy === undefined) return [one];
+      const { replacedBy, isCancelled } = one;
+      if (replacedBy === undefined) return isCancelled ? [] : [one];
       const isPassed = replacedBy.priority > one.priority;
       return isPassed ? browser.messages(queue, replacedBy, { countMax: 1, bytesMax: 1 }).messages : [];
     };

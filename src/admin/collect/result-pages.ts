@@ -3,6 +3,7 @@ import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import { resultsId } from '../../queue/commands/histories.ts';
+import type { KnownEnd } from '../../queue/commands/message-status.ts';
 import type { Received } from './ask-leader.ts';
 import { PAGE_MAX, readBlocks } from './message-blocks.ts';
 
@@ -44,7 +45,9 @@ export async function jobStatePage(
 ): Promise<JobStatePage> {
   if (kind !== 'results') {
     const { ends, next } = browser.knownEnds(queue, kind === 'attempts', from);
-    return { ends: ends.map(end => ({ ...end, atMs: end.atMs + shiftMs })), next };
+    const shifted = (end: KnownEnd): KnownEnd => ({ ...end, atMs: end.atMs + shiftMs });
+    const cancelled = kind === 'ends' && next === undefined ? browser.cancelledJobs(queue) : [];
+    return { ends: ends.map(shifted), cancelled: cancelled.map(shifted), next };
   }
   const id = resultsId(queue);
   const { messages, next } = browser.messages(id, { priority: 0, position: from }, PAGE_MAX);

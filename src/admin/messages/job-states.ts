@@ -59,8 +59,9 @@ export async function* readJobStates(deps: AskingDependencies, queue: QueueRecor
         if (page.error.code !== 'no-queue') yield page;
         return;
       }
-      const { ends = [], results = [], next } = page.value;
+      const { ends = [], cancelled = [], results = [], next } = page.value;
       if (ends.length > 0) yield bytesOf({ kind: 'ends', areAttempts: kind === 'attempts', ends });
+      if (cancelled.length > 0) yield bytesOf({ kind: 'ends', areAttempts: false, ends: cancelled });
       const withBytes = results.map(one => ({ ...one, body: Buffer.from(one.body, 'base64') }));
       if (results.length > 0) yield bytesOf({ kind: 'results', results: withBytes });
       from = next;

@@ -58,6 +58,8 @@ export interface JobStatesRequest {
 export interface JobStatePage {
   /** Ends, or failed attempts. */
   readonly ends?: readonly KnownEnd[];
+  /** With the last page of ends: jobs that were cancelled, and that consumers still have. */
+  readonly cancelled?: readonly KnownEnd[];
   readonly results?: readonly KeyedResult[];
   /** The start of the next page. Undefined: this is the last page. */
   readonly next: number | undefined;

@@ -2,7 +2,13 @@ import type { Digest } from '../../lib/digest.ts';
 import type { LogIndex, QueueId } from '../../lib/ids.ts';
 import type { BodyReference } from '../commands/effects.ts';
 import { CHUNK_REFERENCES } from '../commands/limits.ts';
-import { type EarlierRecords, type FailedAttemptView, markOf, type SavedProgress } from '../commands/message-status.ts';
+import {
+  type EarlierRecords,
+  type FailedAttemptView,
+  type KnownEnd,
+  markOf,
+  type SavedProgress,
+} from '../commands/message-status.ts';
 import { type PartitionNumbers, partitionNumbers } from '../commands/partition-numbers.ts';
 import { keepsLast, type QueueConfig } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
@@ -16,7 +22,7 @@ import { queueCounts } from '../rules/managing/queue-counts.ts';
 import { groupsLeft } from '../rules/moving/held-message-groups.ts';
 import { remainingContent } from '../rules/moving/moving.ts';
 import { knownIds } from '../rules/moving/remembered-ids.ts';
-import { type KnownEndPage, knownEnds } from '../rules/remembering/remembered-ends.ts';
+import { cancelledJobs, type KnownEndPage, knownEnds } from '../rules/remembering/remembered-ends.ts';
 import { failedAttempts, statusOf } from '../rules/remembering/tracking.ts';
 import {
   type MissingRelease,
@@ -55,6 +61,8 @@ export interface QueuedMessage extends QueuePosition {
   readonly progress: SavedProgress | undefined;
   readonly notes: Notes | undefined;
   readonly needsRelease: boolean;
+  /** Whether the message was cancelled while its consumer has it. It is never delivered again. */
+  readonly isCancelled: boolean;
   /** Shard time at which the message expires, or `NEVER`; in a stream, when it arrived. */
   readonly timeMs: number;
   readonly length: number;
@@ -193,6 +201,10 @@ export class QueueBrowser {
 
   knownEnds(id: QueueId, areAttempts: boolean, from: number): KnownEndPage {
     return knownEnds(this.#state, id, areAttempts, from);
+  }
+
+  cancelledJobs(id: QueueId): KnownEnd[] {
+    return cancelledJobs(this.#state, id);
   }
 
   /** The id by which a queue replaces the message at this position, which it must have. */
@@ -350,6 +362,7 @@ function messageAt(
     progress: progressIn(notes?.get(i)),
     notes: notes?.get(i),
     needsRelease: chunk.storage!.needAt(i) !== '',
+    isCancelled: chunk.storage!.cancelled?.[i] === 1,
     timeMs: times?.[i] ?? NEVER,
     length: lengths[i]!,
     body: bodyAt(state, chunk, i),

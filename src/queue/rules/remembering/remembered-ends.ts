@@ -3,6 +3,7 @@ import type { CommandOf } from '../../commands/command-table.ts';
 import { ATTEMPTS_MAX, END_TEXT_CHARS_MAX, REMEMBERED_MAX } from '../../commands/limits.ts';
 import { type KnownEnd, textLengthOf } from '../../commands/message-status.ts';
 import type { IdWindowLimits } from '../../commands/queue-config.ts';
+import { ReferenceState } from '../../pages/chunk-storage.ts';
 import { idAt } from '../../state/id-window.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
@@ -37,6 +38,28 @@ export function knownEnds(state: ShardState, id: QueueId, areAttempts: boolean, 
     ends.push(end);
   }
   return { ends, next: undefined };
+}
+
+const NO_DETAILS = {
+  tookMs: undefined,
+  worker: undefined,
+  reason: undefined,
+  exchange: undefined,
+  routingKey: undefined,
+};
+
+/** The ends of jobs that were cancelled, and that consumers still have. A backup has these instead of the jobs. */
+export function cancelledJobs(state: ShardState, id: QueueId): KnownEnd[] {
+  const ends: KnownEnd[] = [];
+  for (const { storage, slots } of state.queues.get(id)?.messages.chunks?.values() ?? []) {
+    if (storage?.cancelled === undefined) continue;
+    for (let slot = 0; slot < slots && ends.length < REMEMBERED_MAX; slot++) {
+      const isHeld = storage.cancelled[slot] === 1 && storage.states[slot] === ReferenceState.checkedOut;
+      const digest = isHeld ? storage.idOf(slot, 'tracked') : undefined;
+      if (digest !== undefined) ends.push({ digest, atMs: state.timeMs, how: 'cancelled', attempts: 1, ...NO_DETAILS });
+    }
+  }
+  return ends;
 }
 
 /** Restores ends or failed attempts with their times, so that they are forgotten as if there had been no restore. */
