@@ -1,7 +1,12 @@
 import type { Actor } from '../broker/audit/audit-trail.ts';
 import type { MemberStanding } from '../broker/operators/member-row.ts';
 import type { ShardRecovery, ShardRecoveryRequest } from '../broker/operators/shard-recovery.ts';
-import type { CancelledSwitchover, SwitchoverRequest, SwitchoverResult } from '../broker/operators/standby-row.ts';
+import type {
+  CancelledSwitchover,
+  DroppingQueue,
+  SwitchoverRequest,
+  SwitchoverResult,
+} from '../broker/operators/standby-row.ts';
 import type { Result } from '../broker/port/broker.ts';
 import type { QueueRecord } from '../broker/records/topology-records.ts';
 import type { ManagementDependencies } from './management.ts';
@@ -42,6 +47,8 @@ const CLUSTER_WORK = {
     event: ({ shard, acceptsLoss }, { node: after }) =>
       acceptsLoss ? { event: 'shard.recovered', object: `${shard}`, after } : undefined,
   }),
+  /** Changes nothing. */
+  previewSwitchover: work<void, readonly DroppingQueue[]>({ event: () => undefined }),
   /** Lets clients finish their messages, and then refuses them until a standby has taken over or declined. */
   switchover: work<SwitchoverRequest, SwitchoverResult>({
     event: ({ name: object }) => ({ event: 'cluster.handed-over', object }),

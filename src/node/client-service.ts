@@ -120,6 +120,7 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       relocateQueue: queue => relocateQueue(cluster.members.queueMoves, queue),
       changePartitions: ({ queue, count }) =>
         changePartitions(cluster.members.partitionChanges, nodeSession, queue, count),
+      previewSwitchover: async () => ({ ok: true, value: planned.droppingQueues() }),
       switchover: request => planned.begin(request),
       finishSwitchover: name => planned.finish(name),
       cancelSwitchover: () => planned.cancel(),

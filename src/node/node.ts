@@ -219,6 +219,7 @@ export class RunningNode {
     });
     this.#tasks = newTaskController({
       ...kept,
+      isSuspended: () => this.#membership?.cluster.standbys.clients.areSuspended === true,
       ask: async (...question) => this.#membership?.questions.ask(...question),
     });
   }
@@ -513,6 +514,7 @@ export class RunningNode {
     const { service } = this.#broker;
     if (standbys === undefined || service === undefined) return;
     service.setSuspended(standbys.clients.areSuspended);
+    if (standbys.clients.areSuspended) this.#tasks.check();
     if (standbys.clients.areDismissed) service.dismissAll();
     if (this.#isReady && !this.#isStopping) this.#listeners.setServing(standbys.refusal === undefined);
     for (const object of standbys.takeJoined())

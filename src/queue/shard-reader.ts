@@ -296,11 +296,12 @@ export class ShardReader {
     return messageCounts(this.state);
   }
 
-  /** The number of unacknowledged messages in some of the queues. */
-  unackedIn(isMeant: (config: QueueConfig) => boolean): number {
-    let count = 0;
-    for (const { config, messages } of this.state.queues.values()) if (isMeant(config)) count += messages.unacked;
-    return count;
+  /** Those of the meant queues that have unacknowledged messages. */
+  unackedIn(isMeant: (config: QueueConfig) => boolean): { readonly config: QueueConfig; readonly unacked: number }[] {
+    const queues = [...this.state.queues.values()].filter(
+      ({ config, messages }) => messages.unacked > 0 && isMeant(config),
+    );
+    return queues.map(({ config, messages }) => ({ config, unacked: messages.unacked }));
   }
 
   /** The active consumer of a queue with a single active consumer. */

@@ -13,6 +13,8 @@ export interface TaskControllerDependencies
   extends SingletonControllerDependencies,
     Omit<RedriveDependencies & ReplayDependencies, keyof TaskRunDependencies | 'broker' | 'giveUp'> {
   readonly gateway: () => ClusterGateway | undefined;
+  /** Whether a switchover has stopped deliveries. Tasks then stop, and continue after it. */
+  readonly isSuspended?: () => boolean;
 }
 
 type AnyTaskRun = Redrive | Deletion | Replay | Clearing;
@@ -45,7 +47,12 @@ export function newTaskController(deps: TaskControllerDependencies): TaskControl
       giveUp: () => holder.close(),
       gateway: deps.gateway()!,
     });
-  const controller: TaskController = new SingletonController({ kind: 'job', wanted: wantedTasks, begin }, deps);
+  const { isSuspended = () => false } = deps;
+  const wanted = (parameters: ParametersView) => (isSuspended() ? [] : wantedTasks(parameters));
+  const controller: TaskController = new SingletonController(
+    { kind: 'job', wanted, revision: isSuspended, begin },
+    deps,
+  );
   return controller;
 }
 

@@ -15,6 +15,7 @@ import type { AutoAckClient } from '../../broker/session/listing/auto-ack-client
 import type { SilentClient } from '../../broker/session/listing/silence.ts';
 import type { UnconfirmedPublisher } from '../../broker/session/listing/unconfirmed-publishers.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import { isCopy } from '../../cluster/metadata/formation.ts';
 import { CLOCK_OFFSET_REPORTED_MS } from '../../cluster/peers/node-gossip.ts';
 import { HELD_GROUPS_MAX, RATE_MAX } from '../../queue/commands/limits.ts';
 import { type Backlog, backlogsOf, pausedQueuesOf, withHolders } from './backlogs.ts';
@@ -109,6 +110,14 @@ const PROBLEMS = {
     // Each node reports an outdated majority.
     join: found => [...new Map(found.map(one => [one.text, one])).values()],
     tell: ({ text, next, node }) => ({ level: 'error', text, next, about: { kind: 'node', name: node } }),
+  }),
+  copies: problemKind({
+    find: ({ formation }) => (isCopy(formation) ? [{}] : []),
+    tell: () => ({
+      level: 'note',
+      text: 'this cluster is a copy: it was made with --as-copy, and has no links to the original cluster',
+      next: 'do not point production clients to it; its schedules, shovels and upstreams work on your real systems if you resume them',
+    }),
   }),
   wrongClocks: problemKind({
     find: ({ members }, max) =>

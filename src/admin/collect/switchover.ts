@@ -1,13 +1,16 @@
+import { claimName, isClaim } from '../../broker/internal/claim.ts';
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { durationText, messagesText } from '../../broker/operators/problem.ts';
 import {
   type CancelledSwitchover,
+  type DroppingQueue,
   type SwitchoverRequest,
   type SwitchoverResult,
   standbyAlarmText,
 } from '../../broker/operators/standby-row.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { failed, INTERRUPTED, NOT_SERVING } from '../../broker/port/broker-error.ts';
+import { isReplicatedJobQueue } from '../../broker/session/consuming/suspended-workers.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
 import { type Switchover, switchoverText } from '../../cluster/metadata/switchovers.ts';
@@ -30,7 +33,7 @@ const ANSWER = { forMs: 3_000, everyMs: CHECK_MS };
 const LAST_ANSWERS_MS = 10_000;
 
 export interface SwitchoverDependencies {
-  readonly state: () => Promise<Pick<ClusterState, 'awaitedMessages'>>;
+  readonly state: () => Promise<Pick<ClusterState, 'awaitedMessages' | 'awaitedQueues'>>;
   readonly clock: Clock;
   /** Returns a random id for a cluster. */
   readonly newClusterId: () => string;
@@ -116,6 +119,20 @@ export class SwitchoverCoordinator {
     };
   }
 
+  /** Returns the queues whose settings drop or dead-letter messages while their deliveries are stopped. */
+  droppingQueues(): DroppingQueue[] {
+    const { topology, settings } = this.#machine;
+    return topology.shownQueues().flatMap(queue => {
+      const { messageTtlMs, length, stream } = settings.of(queue);
+      const reasons = [
+        ...(messageTtlMs === undefined ? [] : ['message-ttl']),
+        ...(length?.overflow === 'drop-head' ? ['drop-head'] : []),
+      ];
+      const isStopped = isReplicatedJobQueue(queue) && stream === undefined;
+      return isStopped && reasons.length > 0 ? [{ vhost: queue.vhost, name: queue.name, reasons }] : [];
+    });
+  }
+
   get #machine() {
     return this.#node.replicas.metadata.machine;
   }
@@ -132,22 +149,29 @@ export class SwitchoverCoordinator {
     const { clock } = this.#deps;
     const reason = await this.#refusal(standby, name);
     if (reason !== undefined) return refusal(reason);
+    const tell = (step: PreparationStep['step']) => this.#tellAll({ token, step, standby: name });
     const isIdle = async (step: PreparationStep['step']): Promise<boolean> =>
-      hasGone() || ((await this.#tellAll({ token, step, standby: name })) && (await this.#unacked()) === 0);
+      hasGone() || ((await tell(step)) && !this.#hasBulkOperation() && (await this.#unacked()) === 0);
     // Messages that nodes have fetched ahead of their clients need a moment to return.
     const wasIdle = await until(clock, () => isIdle('rest'), {
       forMs: Math.max(waitMs, 2 * CHECK_MS),
       everyMs: CHECK_MS,
     });
     if (wasIdle) await until(clock, () => isIdle('hold'), ANSWER);
-    else if (isForced) await isIdle('hold');
-    const unacked = await this.#unacked();
+    else if (isForced) {
+      // A bulk operation that is cut off would repeat its messages in flight. It cannot finish them while publishers are blocked.
+      await until(clock, async () => hasGone() || !(await tell('rest')) || !this.#hasBulkOperation(), STEP);
+      await isIdle('hold');
+    }
+    const { awaitedMessages: unacked, awaitedQueues = [] } = await this.#deps.state();
     if (hasGone()) return refusal('the switchover was cancelled');
     if (unacked === undefined) return refusal('a shard has no leader; the cluster continues');
     if (!isForced && (unacked > 0 || !wasIdle)) {
       const left = unacked > 0 ? messagesText(unacked) : 'messages';
+      const holder = this.#hasBulkOperation() ? 'a bulk operation or clients' : 'clients';
+      const queues = awaitedQueues.length === 0 ? '' : ` of ${awaitedQueues.map(one => `queue ${one}`).join(', ')}`;
       return refusal(
-        `clients still had ${left} when the wait was over, so nothing was switched: use a longer --wait, or add --force to have them delivered again`,
+        `${holder} still had ${left}${queues} when the wait was over, so nothing was switched: use a longer --wait, or add --force to have them delivered again`,
       );
     }
     const late = (await this.#refusal(standby, name)) ?? (hasGone() ? 'the switchover was cancelled' : undefined);
@@ -172,6 +196,11 @@ export class SwitchoverCoordinator {
   #running(): NodeId[] {
     const { members } = this.#machine;
     return members.list().flatMap(({ id }) => (members.currentIncarnation(id) === undefined ? [] : [id]));
+  }
+
+  /** A node has the claim to a bulk operation until all of its messages in flight are settled. */
+  #hasBulkOperation(): boolean {
+    return this.#machine.topology.queues().some(queue => isClaim(queue) && queue.name.startsWith(claimName('job', '')));
   }
 
   async #unacked(): Promise<number | undefined> {

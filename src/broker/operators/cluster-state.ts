@@ -37,6 +37,8 @@ export interface ClusterState {
   readonly standbys: readonly StandbyRow[];
   /** During a switchover, the unacknowledged messages for which it waits. Undefined like `messages`. */
   readonly awaitedMessages?: number | undefined;
+  /** Some of their queues, with their virtual hosts. */
+  readonly awaitedQueues?: readonly string[] | undefined;
   readonly brokenLinks: readonly { readonly node: string; readonly other: string; readonly over: string | undefined }[];
   /** The reason why the answering node cannot serve clients yet. */
   readonly waiting: string | undefined;

@@ -38,6 +38,14 @@ export interface SwitchoverRequest {
   readonly hasGone: () => boolean;
 }
 
+/** A queue that can lose messages while a switchover waits for consumers. */
+export interface DroppingQueue {
+  readonly vhost: string;
+  readonly name: string;
+  /** `message-ttl`, `drop-head`, or both. */
+  readonly reasons: readonly string[];
+}
+
 /** The result of cancelling a switchover. */
 export interface CancelledSwitchover {
   /** Undefined if no switchover was in progress. */

@@ -42,6 +42,10 @@ export function startServices(shell: ShellCluster, name: string) {
       followers: () => node.cluster!.standbys.answers,
       recoveries: () => [],
     }),
-    job: newTaskController({ ...kept, ask: (...question) => ask!(...question) }),
+    job: newTaskController({
+      ...kept,
+      isSuspended: () => node.cluster?.standbys.clients.areSuspended === true,
+      ask: (...question) => ask!(...question),
+    }),
   };
 }

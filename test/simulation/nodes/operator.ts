@@ -49,7 +49,11 @@ export class Operator {
   #on({ cluster, clock }: ShellNode): SwitchoverCoordinator {
     const state = async () => {
       const counts = cluster!.replicas.metadata.machine.shards.groups.map(group =>
-        this.#cluster.leaderOf(group)?.cluster?.replicas.shard(group)?.machine.unackedIn(hasJobs),
+        this.#cluster
+          .leaderOf(group)
+          ?.cluster?.replicas.shard(group)
+          ?.machine.unackedIn(hasJobs)
+          .reduce((sum, { unacked }) => sum + unacked, 0),
       );
       const sum = counts.reduce<number>((before, count = Number.NaN) => before + count, 0);
       return { awaitedMessages: Number.isNaN(sum) ? undefined : sum };

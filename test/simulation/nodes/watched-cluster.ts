@@ -62,7 +62,11 @@ function equip({ world }: ShellCluster, node: ShellNode, reported: Rows, logged:
     others: () => cluster.peers.nodes(),
   };
   const schedules = newScheduleController({ ...kept, wallMs: () => cluster.members.wallMs(), nextTurn });
-  const tasks = newTaskController({ ...kept, ask: (...question) => questions.ask(...question) });
+  const tasks = newTaskController({
+    ...kept,
+    isSuspended: () => cluster.standbys.clients.areSuspended,
+    ask: (...question) => questions.ask(...question),
+  });
   const shovels = newShovelController({
     ...kept,
     logger: SILENT,

@@ -1,13 +1,16 @@
 import { durationText, messagesText } from '../../../broker/operators/problem.ts';
+import type { DroppingQueue } from '../../../broker/operators/standby-row.ts';
 import { pause, SystemClock } from '../../../lib/clock.ts';
 import { type FailoverReport, type Promotion, promoteDataDirectory } from '../../../node/store/failover.ts';
 import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
+import { AdminError } from '../../lib/admin-error.ts';
 import type { Given } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../../lib/command.ts';
 import { CONFIG_FLAGS } from '../../lib/configuration.ts';
 import { durationMs } from '../../lib/duration.ts';
 import { OBJECT_FLAG } from '../../lib/list-command.ts';
 import { isReachable } from '../../lib/reachable.ts';
+import { printable } from '../../lib/table.ts';
 import { TIME_HELP, timeMs } from '../../lib/time-flag.ts';
 import { beginOffline, isDataDirOverridden, isSecretOverridden } from './offline.ts';
 import { knownStandbys } from './standby.ts';
@@ -25,7 +28,7 @@ export const FAILOVER_COMMAND: Command = {
   name: 'cluster failover',
   help: 'Promote the standby after the loss of the primary',
   details:
-    'Run the command on the machine of the standby while the standby is stopped. It shows what is lost and which nodes of the primary still answer, and changes nothing without --accept-loss. Then start the standby: it serves clients. While the primary runs, use warren cluster switchover, which loses nothing.\n' +
+    'Run the command on the machine of the standby while the standby is stopped. It shows what is lost and which nodes of the primary still answer, and changes nothing without --accept-loss. Then start the standby: it serves clients. While the primary runs, use warren cluster switchover, which loses no confirmed message.\n' +
     TIME_HELP,
   flags: [
     ...CONFIG_FLAGS,
@@ -41,9 +44,9 @@ export const FAILOVER_COMMAND: Command = {
 export const SWITCHOVER_COMMAND: Command = {
   name: 'cluster switchover',
   positionals: [{ name: 'STANDBY', count: 'maybe' }],
-  help: 'Promote a standby without any loss, while the primary runs',
+  help: 'Promote a standby without the loss of confirmed messages, while the primary runs',
   details:
-    'Ask a node of the primary. Consumers finish their messages and get no more. Then all clients are disconnected, the standby catches up and is promoted, and the nodes of the primary exit. The steps are printed on standard error. Ctrl+C cancels the switchover until clients are disconnected; after that, repeat the command or use --cancel.',
+    'Ask a node of the primary. Consumers finish their messages and get no more, and bulk operations stop. Queues with a TTL or drop-head can drop messages in this time; the command names them first. Then all clients are disconnected, the standby catches up and is promoted, and the nodes of the primary exit. The steps are printed on standard error. Ctrl+C cancels the switchover until clients are disconnected; after that, repeat the command or use --cancel.',
   flags: [
     { name: 'wait', value: 'DURATION', help: 'maximum time for consumers to finish their messages (default 60s)' },
     { name: FORCE, help: 'switch over although messages are still in flight after --wait; they are delivered again' },
@@ -89,12 +92,26 @@ const switchOver = (standby: string, flags: Flags): Promise<number> =>
     const wait_ms = durationMs('wait', flags.get('wait') ?? '60s');
     const path = at`warren/standbys/${standby}/take-over`;
     const body = { wait_ms, ...(flags.has(FORCE) && { force: true }) };
+    await printDroppingQueues(client);
     const answer = client.api<{ readonly unacked: number }>('POST', path, body);
     const [{ unacked }] = await Promise.all([answer, printSteps(client, standby, answer)]);
     const left = unacked === 0 ? [] : [`Clients still had ${messagesText(unacked)}, which will be delivered again.`];
     print(`${[...left, `${standby} has everything, and is promoted: point clients to it.`].join('\n')}\n`);
     return EXIT_OK;
   });
+
+async function printDroppingQueues(client: AdminClient): Promise<void> {
+  type Preview = { readonly dropping_queues: readonly DroppingQueue[] };
+  const preview = await client.api<Preview>('GET', 'warren/standbys/take-over').catch(error => {
+    // Nodes of 0.5.0 lack the route. The switchover itself reports all other errors.
+    if (!(error instanceof AdminError)) throw error;
+  });
+  const queues = preview?.dropping_queues ?? [];
+  if (queues.length === 0) return;
+  const names = queues.map(({ vhost, name, reasons }) => printable(`${name} in ${vhost} (${reasons.join(', ')})`));
+  const warning = 'While the switchover waits for consumers, these queues can drop or dead-letter messages:';
+  process.stderr.write(`${[warning, ...names.map(name => `  ${name}`)].join('\n')}\n`);
+}
 
 const STEPS_CHECK_MS = 200;
 

@@ -67,6 +67,10 @@ const switchover = action(
   fields({ wait_ms: whole(0, SWITCHOVER_WAIT_MS_MAX), force: usually(false, flag) }),
 );
 
+const previewSwitchover = action('administrator', async ({ management }: Call) =>
+  ok({ dropping_queues: orRefuse(await management.work.previewSwitchover()).map(queue => ({ ...queue })) }),
+);
+
 const cancelSwitchover = action('administrator', async ({ management }: Call) => {
   const { standby = null, isInDoubt } = orRefuse(await management.work.cancelSwitchover());
   return ok({ standby, may_have_taken_over: isInDoubt });
@@ -81,7 +85,9 @@ export const MEMBERS: Endpoints = {
   },
   '/warren/standbys': { about: 'The [standbys](operate/standby.md) in other sites', GET: listStandbys },
   '/warren/standbys/take-over': {
-    about: 'Cancels a switchover that waits for consumers, or whose standby has not answered',
+    about:
+      'Lists the queues that can drop messages while a switchover waits; cancels a switchover that waits for consumers, or whose standby has not answered',
+    GET: previewSwitchover,
     DELETE: cancelSwitchover,
   },
   '/warren/standbys/:standby/take-over': {
