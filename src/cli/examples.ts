@@ -139,8 +139,8 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'migrate finish': [''],
   'definitions export': ['definitions.json'],
   'definitions import': ['definitions.json --dry-run'],
-  backup: ['warren.backup'],
-  restore: ['warren.backup'],
+  backup: ['warren.backup', 'old.backup --from-directory /var/lib/warren/data --at 14:32'],
+  restore: ['warren.backup', 'old.backup --queue payments'],
   perf: ['--rate 1000 --size 1024 --seconds 60'],
   completion: [
     'bash > ~/.local/share/bash-completion/completions/warren',

@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { readBackup, writeBackup } from '../../src/cli/lib/backup-file.ts';
+import { withBackup, writeBackup } from '../../src/cli/lib/backup-file.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -62,7 +62,9 @@ async function backUpAs(change: (document: Document) => object): Promise<void> {
   expect(await warren('backup', backup)).toMatchObject(DONE);
   await deleteShop();
   const records = { definitions: [] as Buffer[], messages: [] as Buffer[] };
-  for await (const { kind, bytes } of readBackup(backup)) records[kind].push(bytes);
+  await withBackup(backup, async file => {
+    for await (const { kind, bytes } of file.records()) records[kind].push(bytes);
+  });
   const document = change(JSON.parse(Buffer.concat(records.definitions).toString()));
   await writeBackup(backup, async add => {
     await add('definitions', Buffer.from(JSON.stringify(document)));

@@ -8,7 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConsumeMessage, Message } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { runWarren } from '../harness/nodes/run-warren.ts';
+import { runHere, runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import {
   accountOf,
@@ -475,12 +475,18 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
   });
 }
 
-export function itRestoresBackup(release: string): void {
+/** `of`: the backup that the release has written, or one that this release makes from a data directory of that release. */
+export function itRestoresBackup(release: string, of: 'cluster' | 'directory'): void {
   it('brings its messages into a new cluster', async () => {
     const directory = mkdtempSync(join(tmpdir(), 'warren-stored-'));
-    execFileSync('tar', ['-C', directory, '-xzf', join(DIRECTORIES, `${release}.tar.gz`), 'backup']);
+    const files = of === 'cluster' ? ['backup'] : ['--exclude=owner', 'warren-0'];
+    execFileSync('tar', ['-C', directory, '-xzf', join(DIRECTORIES, `${release}.tar.gz`), ...files]);
     const cluster = await RunningCluster.start(1);
     try {
+      if (of === 'directory') {
+        const words = ['backup', join(directory, 'backup'), '--from-directory', join(directory, 'warren-0')];
+        expect(await runHere(words)).toMatchObject({ code: 0, error: '' });
+      }
       expect(await runWarren(cluster, 'restore', join(directory, 'backup'))).toMatchObject({ code: 0, error: '' });
       const channel = await (await cluster.connect('guest')).createChannel();
       const order = WITHOUT_PRIORITIES.includes(release) ? LEFT_UNSETTLED : BY_PRIORITY;

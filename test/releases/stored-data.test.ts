@@ -12,4 +12,8 @@ describe.each([FIRST_RELEASE, PREVIOUS_RELEASE])('three nodes on what %s has sto
 describe(`three nodes on what ${PREVIOUS_RELEASE} has stored, the upgrade not finished`, () =>
   itOpensStoredData(PREVIOUS_RELEASE, 'not finished'));
 
-describe.each([PREVIOUS_RELEASE])('a backup that %s has written', itRestoresBackup);
+describe(`a backup that ${PREVIOUS_RELEASE} has written`, () => itRestoresBackup(PREVIOUS_RELEASE, 'cluster'));
+
+describe.each([FIRST_RELEASE, PREVIOUS_RELEASE])('a backup from a directory of %s', release =>
+  itRestoresBackup(release, 'directory'),
+);

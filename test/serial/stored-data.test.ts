@@ -18,4 +18,6 @@ describe.each(BETWEEN)('three nodes on what %s has stored, the upgrade finished'
   itOpensStoredData(commit, 'finished'),
 );
 
-describe.each(BETWEEN)('a backup that %s has written', itRestoresBackup);
+describe.each(BETWEEN)('a backup that %s has written', commit => itRestoresBackup(commit, 'cluster'));
+
+describe.each(BETWEEN)('a backup from a directory of %s', commit => itRestoresBackup(commit, 'directory'));

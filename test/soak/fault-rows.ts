@@ -197,13 +197,21 @@ export const FAULTS: readonly Row[] = [
     full: [tests('serial', 'standby-manual')],
   },
   {
+    name: 'standby-old-data',
+    shows: 'a backup from the directory of a standby has one moment, and brings back a single queue',
+    paths: `src/cluster/standby src/cluster/recovery/stopped-shard.ts src/node/store/stopped-cluster.ts
+      src/cli/commands/backup-directory.ts src/cli/commands/restore-queue.ts src/cli/commands/cluster/recover.ts`,
+    short: [tests('serial', 'standby-old-data')],
+  },
+  {
     name: 'disaster-day',
     shows:
       'the lines of the manual for [failover, switchover, an earlier time and copies](../operate/standby.md) and for [recovery, backup and restore](../operate/recovery.md) are typed twice, as root, on four machines with the Debian package: no confirmed message is lost or doubled',
-    needs: 'root mmdebstrap systemd-container iproute2',
+    needs: 'root mmdebstrap systemd-container iproute2 postgresql',
     paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
       src/cli/commands/cluster/failover.ts src/cli/commands/cluster/standby.ts src/cli/commands/backup.ts
       src/cli/commands/restore.ts src/cli/lib/backup-file.ts src/cli/commands/cluster src/node/store/recover.ts
+      src/cli/commands/backup-directory.ts src/cli/commands/restore-queue.ts src/node/store/stopped-cluster.ts
       deploy/debian deploy/systemd docs/operate/standby.md docs/operate/recovery.md`,
     short: [program('disaster-day')],
   },

@@ -1,4 +1,5 @@
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect as connectTcp, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -6,6 +7,7 @@ import { type ConfirmChannel, connect } from 'amqplib';
 import { makePackages } from '../../scripts/make-packages.ts';
 import { samplesIn } from '../harness/documents/samples.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { OwnDatabase } from '../harness/nodes/own-database.ts';
 import { CleanSystem } from '../harness/process/clean-system.ts';
 import { Machine, makeNetwork } from '../harness/process/machine.ts';
 import { enterNamespaces } from '../harness/process/own-namespaces.ts';
@@ -14,11 +16,12 @@ import { eventually } from '../harness/waiting.ts';
 /**
  * Types the lines of docs/operate/standby.md and recovery.md as root, each recipe twice, on four machines with the Debian package and the
  * secret in /etc/warren/environment. After each recipe, the queue must have exactly the confirmed messages. Only the example of a time and,
- * on the way back, the name of the standby are replaced in these lines.
+ * on the way back, the name of the standby are replaced in these lines. The recipes for old data run while an outbox is in use, and get
+ * lines that compare the bytes of their directory.
  *
  *   npm run long -- disaster-day [--packages DIRECTORY --system DIRECTORY]
  *
- * The options name the result of `npm run package` and a Debian with systemd. Needs root, and without them Debian's archive and npm's packages.
+ * The options name the result of `npm run package` and a Debian with systemd. Needs root and PostgreSQL, and without them Debian's archive and npm's packages.
  */
 const { values } = parseArgs({ options: { packages: { type: 'string' }, system: { type: 'string' } } });
 if (values.packages === undefined || values.system === undefined) {
@@ -31,7 +34,9 @@ if (values.packages === undefined || values.system === undefined) {
 }
 enterNamespaces('--net', '--mount');
 
-const QUEUE = 'payments';
+const QUEUE = 'orders';
+/** The queue of the recipes that rescue messages, and the queue of the outbox. */
+const [PAYMENTS, EVENTS] = ['payments', 'events'];
 const BATCH = 200;
 /** The password and the time in the examples of the manual. */
 const PASSWORD = 'CHANGE-ME';
@@ -43,9 +48,9 @@ const DATA = '/var/lib/warren/data';
 
 const criteria: Criterion[] = [];
 const samples = samplesIn('sh', 'yaml');
-function sample(page: string, heading: string): string {
-  const code = samples.get(`docs/operate/${page}.md, ${heading}`);
-  if (code === undefined) throw new Error(`docs/operate/${page}.md has no lines under "${heading}"`);
+function sample(page: string, heading: string, folder = 'operate'): string {
+  const code = samples.get(`docs/${folder}/${page}.md, ${heading}`);
+  if (code === undefined) throw new Error(`docs/${folder}/${page}.md has no lines under "${heading}"`);
   return code;
 }
 
@@ -131,6 +136,70 @@ async function mistake(primary: Machine, heading: string): Promise<string> {
   return sample('standby', heading).replaceAll(TIME, before);
 }
 
+/** Takes all messages of a queue, and compares them with the expected ones. */
+async function take(what: string, { host }: Machine, queue: string, expected: readonly string[]): Promise<void> {
+  const bodies = await withChannel(host, async channel => {
+    const found: string[] = [];
+    for (let got = await channel.get(queue); got; got = await channel.get(queue)) {
+      found.push(String(got.content));
+      channel.ack(got);
+    }
+    return found;
+  });
+  const lost = expected.filter(body => !bodies.includes(body)).length;
+  criteria.push(none(`${what}: lost or doubled, of ${expected.length}`, 2 * lost + bodies.length - expected.length));
+}
+
+// ---- The outbox ----
+
+/** The address of this process for the machines. */
+const OWN_HOST = '10.255.0.1';
+
+async function startOutbox(primary: Machine) {
+  const server = await OwnDatabase.start('postgresql');
+  const database = await server.createOutbox();
+  const door = createServer(outer => {
+    const inner = connectTcp(server.port, '127.0.0.1');
+    for (const socket of [outer, inner])
+      socket.on('error', () => {}).on('close', () => [outer.destroy(), inner.destroy()]);
+    outer.pipe(inner).pipe(outer);
+  }).listen(server.port, OWN_HOST);
+  const value = {
+    'src-uri': server.readerUri.replace('127.0.0.1', OWN_HOST),
+    'src-table': 'warren_outbox',
+    'dest-uri': 'amqp://',
+  };
+  const lines = `warren queues declare ${EVENTS}\nwarren shovels add outbox '${JSON.stringify(value)}'\n`;
+  await type('the outbox', primary, lines, { says: /^/, variables: LOGIN });
+  let rows = 0;
+  return {
+    /** Inserts rows during the work. All of them must reach the cluster once. */
+    async during(what: string, cluster: Machine, work: () => Promise<void>): Promise<void> {
+      const inserted: string[] = [];
+      let isOver = false;
+      const working = work().finally(() => (isOver = true));
+      while (!isOver) {
+        inserted.push(String(++rows));
+        await database.query(
+          `INSERT INTO warren_outbox (routing_key, body) SELECT '${EVENTS}', '${rows}' FROM pg_sleep(0.05)`,
+        );
+      }
+      await working;
+      await eventually(
+        'the outbox to be empty',
+        async () => (await database.query('SELECT id FROM warren_outbox')).rows.length === 0,
+      );
+      await take(`${what}, rows of the outbox`, cluster, EVENTS, inserted);
+    },
+    async stop(): Promise<void> {
+      door.close();
+      await database.close();
+      await server.stop();
+    },
+  };
+}
+type Outbox = Awaited<ReturnType<typeof startOutbox>>;
+
 // ---- Machines ----
 
 const peersOf = (nodes: readonly Machine[]): string =>
@@ -161,32 +230,61 @@ const stop = (...machines: readonly Machine[]) => Promise.all(machines.map(one =
 
 // ---- Recipes ----
 
-async function copies(primary: Machine, standby: Machine): Promise<void> {
-  const withCopy = async (round: number, work: () => Promise<void>): Promise<void> => {
-    await type(`copy ${round}`, standby, sample('standby', 'Work with a copy'), { says: /^$/ });
-    await work();
-    await type(`deletion of copy ${round}`, standby, sample('standby', 'Delete the copy'), { says: /^$/ });
-  };
+async function rehearse(primary: Machine, standby: Machine): Promise<void> {
   for (const round of [1, 2]) {
     await publish(primary);
     await followed(primary);
     const says = new RegExp(`is a copy of the cluster[\\s\\S]*${QUEUE} .*\\b${confirmed.size}\\b`);
-    await withCopy(round, () =>
-      type(`rehearsal ${round}`, standby, sample('standby', 'Rehearse a failover'), { says, variables: LOGIN }),
-    );
+    await type(`rehearsal ${round}`, standby, sample('standby', 'Rehearse a failover'), { says, variables: LOGIN });
+    await type(`deletion of copy ${round}`, standby, sample('standby', 'Rehearse a failover 2'), { says: /^$/ });
     await count(`rehearsal ${round}`, primary);
   }
-  for (const round of [1, 2]) {
-    const lines = await mistake(primary, 'Recover a single queue');
-    await withCopy(round + 2, async () => {
-      await type(`one queue ${round}`, standby, lines, { says: /is a copy of the cluster/, variables: LOGIN });
-      await eventually('the shovel to delete itself', async () => {
-        const { output, failed } = await standby.type('warren shovels list --address 127.0.0.1:8672', LOGIN);
-        return failed.length === 0 && !output.includes('rescue');
-      });
-    });
-    await count(`one queue ${round}`, primary);
-  }
+}
+
+let payments = 0;
+/** Publishes payments with ids and groups, and returns their bodies. */
+function pay({ host }: Machine): Promise<string[]> {
+  const bodies = Array.from({ length: BATCH }, () => `payment-${++payments}`);
+  return withChannel(host, async channel => {
+    for (const [i, body] of bodies.entries())
+      channel.sendToQueue(PAYMENTS, Buffer.from(body), { messageId: body, headers: { customer: `${i % 10}` } });
+    await channel.waitForConfirms();
+    return bodies;
+  });
+}
+
+/** Types a recipe twice that backs up a directory and restores the payments. Its directory must keep its bytes. */
+async function rescue(what: string, machine: Machine, recipe: string, variables: Expected['variables']): Promise<void> {
+  const [command, directory] = /^warren backup .*--from-directory (\S+).*$/m.exec(recipe)!;
+  const sums = `find ${directory} -printf '%p %s %T@\\n' -type f -exec sha256sum {} ';'`;
+  const lines = recipe.replace(command, () => `${sums} >sums\n${command}\n${sums} | cmp - sums`);
+  const answers = [new RegExp(`^${BATCH} messages of`, 'm'), new RegExp(`^${BATCH} messages skipped`, 'm')];
+  for (const [i, says] of answers.entries())
+    await type(`${what} ${i + 1}`, machine, lines, { says, variables: { ...LOGIN, ...variables } });
+}
+
+/** A broken worker acknowledges payments. The queue has the settings of docs/use/connect.md. */
+async function recoverQueue(primary: Machine, standby: Machine, outbox: Outbox): Promise<void> {
+  const declaration = sample('connect', 'The queue', 'use').replaceAll('jobs', PAYMENTS);
+  await type('the queue', primary, declaration, { says: /^/, variables: LOGIN });
+  const paid = await pay(primary);
+  const before = await followed(primary, POINTS_APART_MS);
+  await take('the broken worker', primary, PAYMENTS, paid);
+  await followed(primary);
+  const recipe = sample('standby', 'Recover a single queue').replace(TIME, before);
+  await outbox.during('one queue', primary, () => rescue('one queue', standby, recipe, {}));
+  await take('one queue', primary, PAYMENTS, paid);
+}
+
+/** The new primary has lost the payments that the directory of the former one still has. */
+async function readOldDirectory(former: Machine, primary: Machine, paid: readonly string[], outbox: Outbox) {
+  await take('the loss', primary, PAYMENTS, paid);
+  await former.run(`cp -a ${DATA} /var/lib/warren/old`);
+  const recipe = sample('recovery', 'Get messages from an old data directory');
+  const variables = { WARREN_ADDRESS: `${primary.host}:7672` };
+  await outbox.during('old directory', primary, () => rescue('old directory', former, recipe, variables));
+  await take('old directory', primary, PAYMENTS, paid);
+  await type('the end of the outbox', primary, 'warren shovels delete outbox\n', { says: /^/, variables: LOGIN });
 }
 
 /** A client publishes until its connection is closed. */
@@ -285,15 +383,21 @@ await runAcceptance('disaster-day', async () => {
   const machine = (name: string, host: string): Machine => new Machine(name, host, values.system!, values.packages!);
   const site = [0, 1, 2].map(i => machine(`warren-${i}`, `10.0.0.${i + 1}`));
   const [first, madrid] = [site[0]!, machine('madrid-1', '10.9.0.1')];
+  let outbox: Outbox | undefined;
   try {
     progress('installing');
     await Promise.all([
       ...site.map(one => install(one, member(one, site))),
       install(madrid, written(`${sample('standby', 'Set up')}standbyBehindMs: 1h`)),
     ]);
-    await copies(first, madrid);
+    await followed(first);
+    outbox = await startOutbox(first);
+    await outbox.during('rehearsals', first, () => rehearse(first, madrid));
+    await recoverQueue(first, madrid, outbox);
+    const paid = await pay(first);
     await switchOver('switchover', first, madrid);
     await stop(...site);
+    await readOldDirectory(first, madrid, paid, outbox);
     await follow(first, madrid);
     await switchOver('switchover back', madrid, first);
     await follow(madrid, first);
@@ -311,6 +415,7 @@ await runAcceptance('disaster-day', async () => {
     }
   } finally {
     await Promise.all([...site, madrid].map(one => one.remove()));
+    await outbox?.stop();
   }
   return criteria;
 });

@@ -7,6 +7,7 @@ import {
   type RequestOf,
 } from '../../broker/operators/leader-questions.ts';
 import { placesOf, type QueueHome } from '../../broker/records/topology-records.ts';
+import type { TopologyView } from '../../broker/topology/topology.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { QueueId } from '../../lib/ids.ts';
@@ -15,6 +16,9 @@ import { ANSWERS_OF_MOVED, ANSWERS_OF_PARTITIONS } from './ask-partitions.ts';
 /** `queue` is missing in questions about all queues of a shard. */
 export type Received<Name extends LeaderQuestion> = RequestOf<Name> &
   Pick<Asked, 'isPart'> & { readonly queue: QueueId };
+
+/** A shard whose messages can be read: on its leader, or in the data directory of a stopped node. */
+export type ShardData = Pick<ShardLeaderRole, 'machine' | 'bodies' | 'isServing'>;
 
 /** Undefined if the leader cannot answer yet. */
 type Answered<Name extends LeaderQuestion> = AnswerOf<Name> | undefined;
@@ -53,8 +57,13 @@ export function askLeader(node: ClusterNode, answers: LeaderAnswers): AskLeader 
     const sent = { ...request, queue: id as QueueId, home, ...(isPart && { isPart }) };
     return decode(await calls.leader(home, name, sent)) as AnswerOf<typeof name> | undefined;
   };
+  return askAllPlaces(() => replicas.metadata.machine.topology, askOne);
+}
+
+/** Returns the function that asks all partitions of a queue, and combines their answers. `askOne` asks one home. */
+export function askAllPlaces(topologyNow: () => TopologyView, askOne: AskLeader): AskLeader {
   return async (name, of, request) => {
-    const { topology } = replicas.metadata.machine;
+    const topology = topologyNow();
     // The queue may have moved to another shard since the caller found it.
     const current = of.isPart || of.id === undefined ? undefined : topology.queueById(of.id);
     const whole = current && (current.siblings ? ANSWERS_OF_PARTITIONS : current.previous && ANSWERS_OF_MOVED)?.[name];

@@ -1,10 +1,9 @@
 import type { DeadLetterPosition, WaitingDeadLetterPage } from '../../broker/operators/waiting-dead-letter.ts';
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
-import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { DeadLetterBox } from '../../queue/state/dead-letters.ts';
 import type { PendingDeadLetter } from '../../queue/state/pending-dead-letter.ts';
-import type { Received } from './ask-leader.ts';
+import type { Received, ShardData } from './ask-leader.ts';
 import { PAGE_MAX, readBlocks } from './message-blocks.ts';
 
 interface WaitingDeadLetter {
@@ -14,7 +13,7 @@ interface WaitingDeadLetter {
 
 /** Returns dead letters that are not sent yet. */
 export async function deadLetterPage(
-  { bodies, machine }: ShardLeaderRole,
+  { bodies, machine }: ShardData,
   { from, countMax, skip }: Received<'letters'>,
 ): Promise<WaitingDeadLetterPage> {
   const max = { ...PAGE_MAX, countMax: Math.min(countMax, PAGE_MAX.countMax) };

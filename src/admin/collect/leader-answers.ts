@@ -10,7 +10,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { withShiftedTimes } from '../../queue/rules/moving/remembered-ids.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { LeaderAnswers, Received } from './ask-leader.ts';
+import type { LeaderAnswers, Received, ShardData } from './ask-leader.ts';
 import { AFTER_ALL } from './ask-partitions.ts';
 import { deadLetterPage } from './dead-letter-pages.ts';
 import { MessageGroupCounter, type MessageGroupCounterDependencies } from './message-group-counter.ts';
@@ -23,19 +23,14 @@ export const EXPLAINED_MAX = 1_000;
 
 /** Returns the answers of this node to `LEADER_QUESTIONS` about the queues that it leads. */
 export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDependencies): LeaderAnswers {
-  const messages = new MessageReader(node, deps.clock);
+  const messages = new MessageReader(() => node.replicas.metadata.machine.topology, deps.clock);
   const messageGroups = new MessageGroupCounter(node, deps);
   return {
-    messages: (leader, request) => pageHere(leader, request, here => messages.read(leader, here)),
+    // Shards can have different times (R28), so a backup has times of day.
+    ...backupAnswers(messages, (leader: ShardLeaderRole) => node.members.wallMs() - leader.timeMs),
     'found-messages': (leader, request) => pageHere(leader, request, here => messages.search(leader, here)),
     'failure-groups': (leader, request) => pageHere(leader, request, here => messages.failures(leader, here)),
     'long-groups': (leader, request) => messageGroups.longest(leader, request),
-    'known-ids': ({ machine, timeMs }, { queue, from }) => {
-      const { ids, next } = machine.browser.knownIds(queue, from);
-      // Shards can have different times (R28), so a backup has times of day.
-      return { ids: withShiftedTimes(ids, node.members.wallMs() - timeMs), next };
-    },
-    'job-states': (leader, request) => jobStatePage(leader, request, node.members.wallMs() - leader.timeMs),
     'message-result': (leader, request) => messages.result(leader, request),
     results: resultPage,
     'message-progress': (leader, request) => messages.progress(leader, request),
@@ -44,7 +39,6 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
       earlier: machine.browser.earlierRecords(queue, id),
     }),
     'changed-messages': (leader, request) => changedMessages(leader, request, deps.clock),
-    'queue-mark': ({ machine }, request) => queueMark(machine, request),
     'last-publish': ({ machine }, { publisher, after }) => {
       const isOver = after === undefined || machine.isFenced(after.node, after.incarnation);
       return isOver ? { last: machine.browser.lastPublishOf(publisher) } : undefined;
@@ -55,9 +49,23 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
       ...(machine.browser.explain(queue, EXPLAINED_MAX) ?? { waiting: [], consumers: [] }),
       failures: mostFailures(machine, queue),
     }),
-    letters: deadLetterPage,
     'left-letters': leftDeadLetters,
     'drop-left-letters': dropLeftDeadLetters,
+  };
+}
+
+/** Returns the answers that a backup needs. `shiftMs` turns the times of a shard into times of day. */
+export function backupAnswers<Shard extends ShardData>(messages: MessageReader, shiftMs: (shard: Shard) => number) {
+  return {
+    messages: (shard: Shard, request: Received<'messages'>) =>
+      pageHere(shard, request, here => messages.read(shard, here)),
+    'known-ids': (shard: Shard, { queue, from }: Received<'known-ids'>) => {
+      const { ids, next } = shard.machine.browser.knownIds(queue, from);
+      return { ids: withShiftedTimes(ids, shiftMs(shard)), next };
+    },
+    'job-states': (shard: Shard, request: Received<'job-states'>) => jobStatePage(shard, request, shiftMs(shard)),
+    'queue-mark': ({ machine }: Shard, request: Received<'queue-mark'>) => queueMark(machine, request),
+    letters: deadLetterPage,
   };
 }
 
@@ -69,7 +77,7 @@ async function pageHere<
   Request extends { readonly queue: QueueId; readonly from: QueuePosition | undefined },
   Page extends { readonly next: QueuePosition | undefined },
 >(
-  { machine }: ShardLeaderRole,
+  { machine }: ShardData,
   request: Request,
   read: (request: Request) => Promise<Page | undefined>,
 ): Promise<Page | undefined> {

@@ -4,7 +4,7 @@ import { messageMatcher, needsBody, SEARCHED_BODY_BYTES, soughtIn } from '../../
 import type { MessageResult } from '../../broker/operators/message-status.ts';
 import type { FoundPage, QueuedMessageRow, QueuedPage, SearchRequest } from '../../broker/operators/queued-message.ts';
 import type { StreamPage } from '../../broker/operators/stream-search.ts';
-import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import type { TopologyView } from '../../broker/topology/topology.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -19,7 +19,7 @@ import { NEVER } from '../../queue/commands/shard-time.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { QueuedMessage, StreamOffsets } from '../../queue/views/browse.ts';
 import type { PastStatus } from '../../queue/views/past-status.ts';
-import type { Received } from './ask-leader.ts';
+import type { Received, ShardData } from './ask-leader.ts';
 import { base64, notesOf, PAGE_MAX, readBlocks } from './message-blocks.ts';
 
 /** After this time, the answer contains the position of the search, because other nodes wait at most a second for it. */
@@ -29,11 +29,11 @@ const ANSWER_BYTES = 1024 * 1024;
 
 /** Reads messages of the queues that this node leads, without changing them. */
 export class MessageReader {
-  readonly #node: Pick<ClusterNode, 'replicas'>;
+  readonly #topology: () => TopologyView;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
 
-  constructor(node: Pick<ClusterNode, 'replicas'>, clock: Pick<Clock, 'monotonicMs'>) {
-    this.#node = node;
+  constructor(topology: () => TopologyView, clock: Pick<Clock, 'monotonicMs'>) {
+    this.#topology = topology;
     this.#clock = clock;
   }
 
@@ -98,7 +98,7 @@ export class MessageReader {
     { queue, from }: Received<'failure-groups'>,
   ): Promise<FailurePage | undefined> {
     const groups = new FailureGroups();
-    const name = this.#node.replicas.metadata.machine.topology.queueById(queue)?.name ?? '';
+    const name = this.#topology().queueById(queue)?.name ?? '';
     const endMs = this.#clock.monotonicMs() + SEARCHING_MS;
     let [next, looked] = [from, 0];
     do {
@@ -168,7 +168,7 @@ export class MessageReader {
 
   /** Returns undefined if this node no longer leads the queue. */
   async read(
-    leader: ShardLeaderRole,
+    leader: ShardData,
     {
       queue,
       from,
@@ -181,7 +181,7 @@ export class MessageReader {
     }: Received<'messages'> & Pick<SearchRequest, 'through' | 'areReturned'>,
   ): Promise<QueuedPage | undefined> {
     if (!leader.isServing) return undefined;
-    const record = this.#node.replicas.metadata.machine.topology.queueById(queue);
+    const record = this.#topology().queueById(queue);
     const isKept = isHistory(queue) || queue === AUDIT_STREAM || (record !== undefined && isStream(record.arguments));
     const max = { ...PAGE_MAX, countMax: Math.min(countMax, PAGE_MAX.countMax) };
     const { browser } = leader.machine;

@@ -33,7 +33,16 @@ import { DeadLetterStorer } from '../rows/dead-letter-storer.ts';
 import { encodeIds, type KnownIdPage, rememberIds } from '../rows/known-ids.ts';
 import { readJobStates, storeJobStates } from './job-states.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
-import { type BackupLocation, GONE, type Stored, type StoredPiece, TRIES_MAX } from './stored-piece.ts';
+import { type SingleQueue, SingleQueueRestore } from './single-queue-restore.ts';
+import {
+  type BackupLocation,
+  GONE,
+  type OperatorCounts,
+  type SetByOperator,
+  type Stored,
+  type StoredPiece,
+  TRIES_MAX,
+} from './stored-piece.ts';
 
 /** The maximum number of messages in one page, and of bytes in one piece of a large message. */
 const COUNT = 200;
@@ -43,44 +52,45 @@ const MESSAGE_BYTES_MAX = 512 * 1024 * 1024;
 /** The ids of a queue are read at most this many times. Then the backup fails. */
 const ID_ROUNDS_MAX = 10;
 
-interface StoredMessagesDependencies extends AskingDependencies {
+interface BackupReaderDependencies extends AskingDependencies {
   readonly questions: Pick<ClusterQuestions, 'ask' | 'homes' | 'shards'>;
-  readonly gateway: Pick<
-    ClusterGateway,
-    'topology' | 'home' | 'settings' | 'whenRouting' | 'isEnded' | 'version' | 'aheadMs'
-  >;
-  readonly clock: Pick<Clock, 'wallMs' | 'after'>;
-  /** The operator whom the audit trail names for restored messages. */
-  readonly by?: Actor | undefined;
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
 }
 
-/** Reads messages for backups, and restores them. */
-export class StoredMessages {
-  readonly #deps: StoredMessagesDependencies;
+/** Reads messages for backups, from a running cluster or from a data directory. */
+export class BackupReader {
+  readonly #deps: BackupReaderDependencies;
 
-  constructor(deps: StoredMessagesDependencies) {
+  constructor(deps: BackupReaderDependencies) {
     this.#deps = deps;
   }
 
   /** Reads all messages of a queue or an exchange, page by page. */
   async *read(place: BackupLocation): AsyncGenerator<Result<readonly StoredPiece[]>> {
-    const found = this.#queuesOf(place);
+    const found = this.queuesOf(place);
     if (!found.ok) yield found;
     else for (const queue of found.value.flatMap(separatePlaces)) yield* this.#readQueue(queue);
   }
 
   /** Returns the ids that a queue uses for deduplication. */
   async *readIds(place: BackupLocation): AsyncGenerator<Result<Uint8Array>> {
-    const found = this.#queuesOf(place);
+    const found = this.queuesOf(place);
     if (!found.ok) yield found;
     else for (const queue of found.value) yield* readIds(this.#deps, queue);
   }
 
-  /** Returns the releases of workers that operators have stopped in the queue. */
-  async stoppedReleases(queue: QueueRecord): Promise<Result<readonly string[]>> {
-    if (this.#deps.gateway.settings.of(queue).releaseStart === undefined) return { ok: true, value: [] };
-    const mark = await leaderAnswer(this.#deps, 'queue-mark', queue, {}, TRIES_MAX);
-    return mark.ok ? { ok: true, value: mark.value.stoppedReleases ?? [] } : mark;
+  /** Returns the settings that operators have made by command. Undefined: there are none. */
+  async setByOperator(queue: QueueRecord, counts: OperatorCounts = {}): Promise<Result<SetByOperator | undefined>> {
+    const settings = this.#deps.gateway.settings.of(queue);
+    const mark =
+      settings.releaseStart !== undefined && (await leaderAnswer(this.#deps, 'queue-mark', queue, {}, TRIES_MAX));
+    if (mark && !mark.ok) return mark;
+    const stoppedReleases = (mark ? mark.value.stoppedReleases : undefined) ?? [];
+    const paused = counts.pausedSinceMs !== undefined;
+    const rate = counts.rateLimit === settings.rate?.perSecond ? undefined : counts.rateLimit;
+    const parts = queue.partsChange?.wanted;
+    const isSet = paused || rate !== undefined || parts !== undefined || stoppedReleases.length > 0;
+    return { ok: true, value: isSet ? { paused, rate, parts, stoppedReleases } : undefined };
   }
 
   /** Returns all waiting dead letters, including those of deleted queues. */
@@ -100,20 +110,8 @@ export class StoredMessages {
     }
   }
 
-  /** Restores a page of `readJobStates`, before the messages of the backup. */
-  async storeJobStates(vhost: string, name: string, page: Uint8Array): Promise<Result<unknown>> {
-    const queue = this.#deps.gateway.topology.queue(vhost, name);
-    // A queue with `x-expires` may have expired, and one that was declared during the backup may be missing.
-    return queue === undefined ? { ok: true, value: undefined } : storeJobStates(this.#deps, queue, page);
-  }
-
-  /** Begins to restore the messages of one backup. */
-  storer(): MessageStorer {
-    return new MessageStorer(this.#deps, place => this.#queuesOf(place));
-  }
-
   /** Returns the queues of a place. An exchange that delays messages has one queue in each shard. */
-  #queuesOf({ vhost, queue: name, exchange: delaying }: BackupLocation): Result<readonly QueueRecord[]> {
+  protected queuesOf({ vhost, queue: name, exchange: delaying }: BackupLocation): Result<readonly QueueRecord[]> {
     const { gateway, questions } = this.#deps;
     if (delaying === undefined) {
       const queue = gateway.topology.queue(vhost, name);
@@ -167,13 +165,45 @@ export class StoredMessages {
   }
 }
 
+interface StoredMessagesDependencies extends BackupReaderDependencies {
+  readonly gateway: Pick<
+    ClusterGateway,
+    'topology' | 'home' | 'settings' | 'whenRouting' | 'mayRoute' | 'isEnded' | 'version' | 'aheadMs'
+  >;
+  readonly clock: Pick<Clock, 'wallMs' | 'after'>;
+  /** The operator whom the audit trail names for restored messages. */
+  readonly by?: Actor | undefined;
+}
+
+/** Reads messages for backups, and restores them. */
+export class StoredMessages extends BackupReader {
+  readonly #deps: StoredMessagesDependencies;
+
+  constructor(deps: StoredMessagesDependencies) {
+    super(deps);
+    this.#deps = deps;
+  }
+
+  /** Restores a page of `readJobStates`, before the messages of the backup. */
+  async storeJobStates(vhost: string, name: string, page: Uint8Array): Promise<Result<unknown>> {
+    const queue = this.#deps.gateway.topology.queue(vhost, name);
+    // A queue with `x-expires` may have expired, and one that was declared during the backup may be missing.
+    return queue === undefined ? { ok: true, value: undefined } : storeJobStates(this.#deps, queue, page);
+  }
+
+  /** Begins to restore the messages of one backup. */
+  storer(): MessageStorer {
+    return new MessageStorer(this.#deps, place => this.queuesOf(place));
+  }
+}
+
 /** The two partitions of a moved queue are read one by one, because their positions can overlap after a recovery (R37). */
 const separatePlaces = (queue: QueueRecord): readonly QueueRecord[] =>
   queue.previous && !queue.siblings ? placesOf(queue).map(place => ({ ...place, isPart: true })) : [queue];
 
 /** The notes of a message become headers, as in its next delivery. */
 const pieceOf = (
-  { block, notes, length, expiresMs, restsUntilMs }: QueuedMessageRow,
+  { block, notes, length, position, expiresMs, restsUntilMs }: QueuedMessageRow,
   through: number,
 ): StoredPiece => ({
   block:
@@ -183,6 +213,7 @@ const pieceOf = (
   continues: through < length,
   expiresAtMs: expiresMs,
   notBeforeMs: restsUntilMs,
+  position,
   gone: false,
 });
 
@@ -198,6 +229,7 @@ class MessageStorer {
   #pieces: StoredPiece[] = [];
   #bytes = 0;
   #turn = 0;
+  #single: SingleQueueRestore | undefined;
 
   constructor(
     deps: Pick<StoredMessagesDependencies, 'gateway' | 'clock' | 'questions' | 'by'>,
@@ -216,7 +248,7 @@ class MessageStorer {
   }
 
   /** Stores the next pieces. Resolves when all complete messages are stored. */
-  async store(place: BackupLocation, pieces: readonly StoredPiece[]): Promise<Result<Stored>> {
+  async store(place: BackupLocation, pieces: readonly StoredPiece[], single?: SingleQueue): Promise<Result<Stored>> {
     const messages: EarlierMessage[] = [];
     for (const piece of pieces) {
       this.#pieces.push(piece);
@@ -231,6 +263,7 @@ class MessageStorer {
       this.#pieces = [];
       this.#bytes = 0;
     }
+    if (single !== undefined) return this.#storeSingle(place, messages, single);
     if (messages.length === 0) return { ok: true, value: { stored: 0, refused: 0 } };
     if (place.deadLetters !== undefined) {
       const result = await this.#deadLetters.store(place.vhost, place.deadLetters, messages.map(asNew));
@@ -250,6 +283,16 @@ class MessageStorer {
     this.#note(queue.vhost, queue.name, stored);
     const failure = results.filter(result => !result.ok).find(result => !hasExpired(result));
     return failure ?? { ok: true, value: { stored, refused: messages.length - stored } };
+  }
+
+  async #storeSingle(place: BackupLocation, messages: EarlierMessage[], single: SingleQueue): Promise<Result<Stored>> {
+    const { vhost, queue: name } = place;
+    const queue = this.#deps.gateway.topology.queue(vhost, name);
+    if (queue === undefined) return failed({ code: 'no-queue', vhost, name });
+    this.#single ??= new SingleQueueRestore(queue, single, this.#deps);
+    const result = await this.#single.store(messages);
+    if (result.ok) this.#note(vhost, name, result.value.stored);
+    return result;
   }
 
   #note(vhost: string, object: string, messages: number): void {
@@ -284,7 +327,7 @@ const isSound = (block: Uint8Array): boolean =>
  * Returns the deduplication ids of a queue. If the queue gets other partitions or another shard meanwhile, ids may have gone to a place that
  * was already read, so all are read again. A restore ignores ids that it gets twice.
  */
-async function* readIds(deps: StoredMessagesDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
+async function* readIds(deps: BackupReaderDependencies, queue: QueueRecord): AsyncGenerator<Result<Uint8Array>> {
   const places = (): string => {
     const now = deps.gateway.topology.queueById(queue.id);
     return JSON.stringify(now && [now.moves, now.partCount, placesOf(now).map(({ id }) => id)]);

@@ -10,6 +10,8 @@ export interface StoredPiece {
   readonly notBeforeMs?: number | undefined;
   /** Whether the message needs the release in its header. Undefined: it has no such header, or the backup is of an earlier release. */
   readonly needsRelease?: boolean | undefined;
+  /** Its place in its queue. */
+  readonly position?: number | undefined;
   /** Whether the message left its queue before all of it was read. */
   readonly gone: boolean;
 }
@@ -26,10 +28,28 @@ export interface BackupLocation {
   readonly deadLetters?: DeadLetterSource | undefined;
 }
 
+/** Settings of a queue that operators have made by command. They do not follow from its arguments and policies. */
+export interface SetByOperator {
+  readonly paused: boolean;
+  /** The maximum number of messages delivered per second. */
+  readonly rate?: number | undefined;
+  readonly parts?: number | undefined;
+  /** The releases of workers that get no messages. */
+  readonly stoppedReleases: readonly string[];
+}
+
+/** The numbers of a queue that show such settings. */
+export interface OperatorCounts {
+  readonly pausedSinceMs?: number | undefined;
+  readonly rateLimit?: number | undefined;
+}
+
 /** Attempts to reach a leader. They last long enough for an election. */
 export const TRIES_MAX = 100;
 
 export interface Stored {
   readonly stored: number;
   readonly refused: number;
+  /** Only in the restore of a single queue: an earlier one has stored them. */
+  readonly skipped?: number;
 }

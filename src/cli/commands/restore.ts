@@ -1,5 +1,3 @@
-import { stat } from 'node:fs/promises';
-import { resolve } from 'node:path';
 import { create, fromBinary } from '@bufbuild/protobuf';
 import { status } from '@grpc/grpc-js';
 import { definitionParts } from '../../admin/definitions/parts.ts';
@@ -12,18 +10,20 @@ import {
   StoreMessagesRequestSchema,
 } from '../../gen/warren/v1/admin_pb.ts';
 import { SystemClock } from '../../lib/clock.ts';
-import { parseLongJson } from '../../lib/exact-json.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
+import { UPSTREAM } from '../../service-definitions/federation/upstream.ts';
+import { SCHEDULE } from '../../service-definitions/schedule/definition.ts';
+import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
-import { readBackup } from '../lib/backup-file.ts';
+import { type OpenBackup, withBackup } from '../lib/backup-file.ts';
+import { checkBackup, countText, type Document, percentText } from '../lib/backup-records.ts';
 import { type Command, complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
 import { printable } from '../lib/table.ts';
-import { countText, exchangesOf, WITHOUT_JOB_STATES } from './backup.ts';
-
-type Document = Readonly<Record<string, unknown>>;
+import { exchangesOf } from './backup.ts';
+import { restoreQueue } from './restore-queue.ts';
 
 const RESERVED_PREFIX = 'amq.';
 const UNFIT: readonly ImportResult_Outcome[] = [
@@ -33,22 +33,24 @@ const UNFIT: readonly ImportResult_Outcome[] = [
 ];
 
 const AGAIN = 'again';
+const QUEUE = 'queue';
 
-async function restore({ positionals: [path], flags }: Given): Promise<number> {
+function restore({ positionals: [path], flags }: Given): Promise<number> {
+  const queue = flags.get(QUEUE);
+  const needless = queue === undefined ? ['to', 'vhost'].find(name => flags.has(name)) : undefined;
+  if (needless !== undefined) throw new WrongInput(`--${needless} needs --${QUEUE}`);
+  return withBackup(path!, backup =>
+    queue === undefined ? restoreAll(backup, flags) : restoreQueue(backup, queue, flags),
+  );
+}
+
+async function restoreAll(backup: OpenBackup, flags: Given['flags']): Promise<number> {
   // The whole file is checked before anything is changed.
-  const pieces: Buffer[] = [];
-  const { size } = await stat(path!);
-  let [checkedBytes, messageBytes, jobStatePages] = [0, 0, 0];
-  await withProgress(async show => {
-    for await (const { kind, bytes } of readBackup(path!)) {
-      if (kind === 'definitions') pieces.push(bytes);
-      else messageBytes += bytes.length;
-      if (kind === 'messages' && hasJobStates(fromBinary(StoreMessagesRequestSchema, bytes))) jobStatePages++;
-      checkedBytes += bytes.length;
-      show(`checking the file: ${percentText(checkedBytes, size)}`);
-    }
+  let [messageBytes, hasStates] = [0, false];
+  const document = await checkBackup(backup, (request, bytes) => {
+    messageBytes += bytes;
+    hasStates ||= hasJobStates(request);
   });
-  const document = parseLongJson(Buffer.concat(pieces).toString()) as Document;
   return withAdmin(flags, async client => {
     const content = await contentOf(client);
     const unfinished = content === undefined ? undefined : await unfinishedRestore(client);
@@ -66,23 +68,34 @@ async function restore({ positionals: [path], flags }: Given): Promise<number> {
         messages: bytes =>
           show(`restoring messages: ${percentText(bytes, messageBytes)}, ${countText(messages)} so far`),
       };
-      const requests = requestsOf(definitions, { path: path!, document, hasJobStates: jobStatePages > 0 }, progress);
+      const requests = requestsOf(definitions, { backup, document, hasJobStates: hasStates }, progress);
       for await (const answer of client.converse('storeMessages', requests)) {
-        if (answer.hasJobStates) jobStatePages--;
         messages += Number(answer.messageCount);
         refused += Number(answer.refused);
       }
     });
-    print(`${countText(messages)} and the definitions of ${path} were restored\n`);
+    print(`${countText(messages)} and the definitions of ${backup.name} were restored\n`);
+    for (const line of pausedIn(document)) print(`${line}\n`);
     for (const text of definitions.unsupported) complain(printable(text));
     if (refused > 0)
       complain(`${countText(refused)} could not be restored, because their queues are full or have expired`);
-    if (jobStatePages > 0) complain(`job states and results were not restored, ${WITHOUT_JOB_STATES}`);
-    return refused + jobStatePages + definitions.unsupported.length === 0 ? EXIT_OK : EXIT_PARTLY;
+    return refused + definitions.unsupported.length === 0 ? EXIT_OK : EXIT_PARTLY;
   });
 }
 
-const percentText = (done: number, total: number): string => `${Math.floor((100 * done) / total)} %`;
+/** The components of work that a restore leaves paused, with the name of the work and its command. */
+const PAUSED = [
+  [SCHEDULE, 'Schedules', 'schedules'],
+  [SHOVEL, 'Shovels, outboxes and webhooks', 'shovels'],
+  [UPSTREAM, 'Federation upstreams', 'federation'],
+] as const;
+
+function pausedIn(document: Document): string[] {
+  const parameters = (document.parameters ?? []) as readonly Document[];
+  return PAUSED.filter(([kind]) => parameters.some(({ component }) => component === kind)).map(
+    ([, work, command]) => `${work} are paused until you run warren ${command} resume.`,
+  );
+}
 
 interface RestoreProgress {
   definitions(parts: number, total: number): void;
@@ -90,7 +103,7 @@ interface RestoreProgress {
 }
 
 interface CheckedBackup {
-  readonly path: string;
+  readonly backup: OpenBackup;
   readonly document: Document;
   readonly hasJobStates: boolean;
 }
@@ -98,10 +111,10 @@ interface CheckedBackup {
 const hasJobStates = ({ jobStates }: StoreMessagesRequest): boolean => jobStates !== undefined;
 
 /** The calls must begin before the definitions are imported, because they may change the password of its user. */
-async function* requestsOf(definitions: OpenImport, backup: CheckedBackup, progress: RestoreProgress) {
-  const { path, document } = backup;
+async function* requestsOf(definitions: OpenImport, checked: CheckedBackup, progress: RestoreProgress) {
+  const { backup, document } = checked;
   yield create(StoreMessagesRequestSchema);
-  const restore = { file: resolve(path), beganAt: new Date(new SystemClock().wallMs()).toISOString() };
+  const restore = { file: backup.path, beganAt: new Date(new SystemClock().wallMs()).toISOString() };
   await definitions.import(restoreNote({ ...restore, isFinished: false }));
   const { limits, others } = splitLimits(withQueuesKept(withoutNote(document)));
   const parts = [...definitionParts(others)];
@@ -111,8 +124,8 @@ async function* requestsOf(definitions: OpenImport, backup: CheckedBackup, progr
   }
   let restoredBytes = 0;
   // Job states are at the end of the file, but come first: a restored job may run or expire at once, and its end must be the later one.
-  for (const areJobStates of backup.hasJobStates ? [true, false] : [false]) {
-    for await (const { kind, bytes } of readBackup(path)) {
+  for (const areJobStates of checked.hasJobStates ? [true, false] : [false]) {
+    for await (const { kind, bytes } of backup.records()) {
       const request = kind === 'messages' ? fromBinary(StoreMessagesRequestSchema, bytes) : undefined;
       if (request === undefined || hasJobStates(request) !== areJobStates) continue;
       yield request;
@@ -234,10 +247,21 @@ export const RESTORE_COMMAND: Command = {
   name: 'restore',
   positionals: [{ name: 'FILE', count: 'one' }],
   flags: [
+    { name: QUEUE, value: 'NAME', help: 'add only the messages of this queue to a cluster that is in use' },
+    {
+      name: 'to',
+      value: 'NAME',
+      help: 'with --queue: the queue that gets the messages (default: that of the same name)',
+    },
+    { name: 'vhost', value: 'VHOST', help: 'with --queue: the virtual host of both queues (default /)' },
+    {
+      name: AGAIN,
+      help: 'after an interrupted restore: delete its queues and exchanges, and restore all of them; with --queue: skip no message',
+    },
     ...CONNECTION_FLAGS,
-    { name: AGAIN, help: 'after an interrupted restore: delete its queues and exchanges, and restore all of them' },
   ],
-  help: 'Restore a backup into an empty cluster',
-  details: 'The whole file is checked first. Exit code 2: some messages, job states or definitions were not restored.',
+  help: 'Restore a backup into an empty cluster, or the messages of one queue into a running one',
+  details:
+    'The whole file is checked first. FILE can be a pipe, or - for standard input; it is then copied into a temporary file. With --queue, the messages are stored as by a move: they are not deduplicated, and their TTL starts again. A repetition stores only the missing ones. Exit code 2: some messages or definitions were not restored.',
   run: restore,
 };

@@ -1,6 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { type FileHandle, open, readdir, rename, rm, stat } from 'node:fs/promises';
-import { basename, dirname, join } from 'node:path';
+import { createReadStream, fstatSync, lstatSync, statSync } from 'node:fs';
+import { type FileHandle, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join, resolve } from 'node:path';
 import { SystemClock } from '../../lib/clock.ts';
 import { crc32 } from '../../lib/crc32.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
@@ -52,31 +54,77 @@ async function removeAbandoned(path: string): Promise<void> {
   }
 }
 
-/**
- * Writes a backup. The file gets its name only when it is complete; until then, each backup has a name of its own. Only its owner can read
- * it, because it contains password hashes.
- */
-export async function writeBackup(path: string, fill: (add: AddRecord) => Promise<void>): Promise<void> {
-  await removeAbandoned(path).catch(() => {});
-  const unfinished = `${path}.${randomBytes(4).toString('hex')}.part`;
-  const file = await open(unfinished, 'wx', 0o600);
-  let count = 0;
-  let unsyncedBytes = 0;
-  const write = async (kind: keyof typeof LETTERS, bytes: Uint8Array): Promise<void> => {
-    await file.appendFile(headOf(kind, bytes));
-    await file.appendFile(bytes);
-    unsyncedBytes += bytes.length;
-    if (unsyncedBytes < SYNCED_BYTES) return;
-    await file.datasync();
-    unsyncedBytes = 0;
-  };
-  try {
-    await file.appendFile(FIRST_LINE);
-    await fill((kind, bytes) => {
+/** The name of standard output for a backup, and of standard input for a restore. */
+const STANDARD = '-';
+const [STDIN, STDOUT] = [0, 1];
+
+/** Whether the path stands for this open file of the process, as `/dev/stdout` does. A socket cannot be opened by such a name. */
+function isStandard(path: string, descriptor: number): boolean {
+  if (path === STANDARD) return true;
+  const [named, own] = [statSync(path, { throwIfNoEntry: false }), fstatSync(descriptor)];
+  return named?.dev === own.dev && named.ino === own.ino;
+}
+
+/** Whether a backup to this path is written as a stream, and not as a file of its own. */
+export function isStream(path: string): boolean {
+  const found = path === STANDARD ? undefined : statSync(path, { throwIfNoEntry: false });
+  return isStandard(path, STDOUT) || found?.isFIFO() === true || found?.isCharacterDevice() === true;
+}
+
+type Append = (bytes: Uint8Array) => Promise<void>;
+
+/** Writes a backup. If it fails, a stream lacks the last record, and a file stays as it was. */
+export async function writeBackup<Result>(path: string, fill: (add: AddRecord) => Promise<Result>): Promise<Result> {
+  let result!: Result;
+  await (isStream(path) ? writeStream : writeFile)(path, async append => {
+    let count = 0;
+    const write = async (kind: keyof typeof LETTERS, bytes: Uint8Array): Promise<void> => {
+      await append(headOf(kind, bytes));
+      await append(bytes);
+    };
+    await append(FIRST_LINE);
+    result = await fill((kind, bytes) => {
       count++;
       return write(kind, bytes);
     });
     await write('end', Buffer.from(String(count)));
+  });
+  return result;
+}
+
+async function writeStream(path: string, write: (append: Append) => Promise<void>): Promise<void> {
+  if (!isStandard(path, STDOUT)) {
+    const pipe = await open(path, 'a');
+    return write(bytes => pipe.appendFile(bytes)).finally(() => pipe.close());
+  }
+  const { stdout } = process;
+  if (stdout.isTTY) throw new WrongInput('a backup is not written to a terminal: name a file, or use a pipe');
+  // Other commands succeed when the reader of their output ends. A backup must fail.
+  stdout.removeAllListeners('error').on('error', () => {});
+  await write(bytes => new Promise((done, fail) => stdout.write(bytes, error => (error ? fail(error) : done()))));
+}
+
+/**
+ * The file gets its name only when it is complete; until then, each backup has a name of its own. Only its owner can read it, because it
+ * contains passwords. A link stays, and the file that it names is replaced.
+ */
+async function writeFile(given: string, write: (append: Append) => Promise<void>): Promise<void> {
+  const isThere = lstatSync(given, { throwIfNoEntry: false }) !== undefined;
+  if (isThere && statSync(given, { throwIfNoEntry: false })?.isFile() !== true)
+    throw new WrongInput(`${given} is neither a regular file nor a pipe, and is not replaced`);
+  const path = isThere ? await realpath(given) : given;
+  await removeAbandoned(path).catch(() => {});
+  const unfinished = `${path}.${randomBytes(4).toString('hex')}.part`;
+  const file = await open(unfinished, 'wx', 0o600);
+  let unsyncedBytes = 0;
+  try {
+    await write(async bytes => {
+      await file.appendFile(bytes);
+      unsyncedBytes += bytes.length;
+      if (unsyncedBytes < SYNCED_BYTES) return;
+      await file.datasync();
+      unsyncedBytes = 0;
+    });
     await file.sync();
     await file.close();
     await rename(unfinished, path);
@@ -87,40 +135,78 @@ export async function writeBackup(path: string, fill: (add: AddRecord) => Promis
   }
 }
 
-/** Reads a backup. Throws `WrongInput` if the file is damaged or truncated. */
-export async function* readBackup(path: string): AsyncGenerator<BackupRecord> {
-  const file = await open(path, 'r');
+/** A backup that can be read several times. */
+export interface OpenBackup {
+  /** As the operator has given it, and as other operators can find it. */
+  readonly name: string;
+  readonly path: string;
+  readonly size: number;
+  /** Throws `WrongInput` if the backup is damaged or truncated. */
+  records(): AsyncGenerator<BackupRecord>;
+}
+
+/** Opens a backup for `work`. A pipe is first copied into a temporary file. */
+export async function withBackup<Result>(path: string, work: (backup: OpenBackup) => Promise<Result>): Promise<Result> {
+  const name = path === STANDARD ? 'standard input' : path;
+  const isFile = path !== STANDARD && (await stat(path)).isFile();
+  const file = isFile ? await open(path, 'r') : await copyOfPipe(path);
   try {
-    const first = await read(file, FIRST_LINE.length);
-    if (!FORMATS.some(format => first.equals(firstLineOf(format))))
-      throw new WrongInput(`${path} is not a backup that this release can read`);
-    let at = FIRST_LINE.length;
-    for (let count = 0; ; count++) {
-      const head = await read(file, HEAD_BYTES);
-      const length = head.length === HEAD_BYTES ? head.readUInt32BE(1) : 0;
-      const kind = KINDS.get(head[0] ?? 0) as keyof typeof LETTERS | undefined;
-      const isHead = head.length === HEAD_BYTES && kind !== undefined && length <= RECORD_BYTES_MAX;
-      if (head.length === HEAD_BYTES && !isHead) throw new WrongInput(`${path} is damaged at byte ${at}`);
-      const bytes = await read(file, length);
-      if (!isHead || bytes.length < length)
-        throw new WrongInput(`${path} is cut off at byte ${at + head.length + bytes.length}`);
-      if (!headOf(kind, bytes).equals(head)) throw new WrongInput(`${path} is damaged after byte ${at}`);
-      if (kind !== 'end') yield { kind, bytes };
-      else if (String(bytes) === String(count) && (await read(file, 1)).length === 0) return;
-      else throw new WrongInput(`${path} is damaged: records are missing, or there are too many`);
-      at += HEAD_BYTES + length;
-    }
+    return await work({
+      name,
+      path: isFile ? resolve(path) : name,
+      size: (await file.stat()).size,
+      records: () => recordsIn(file, name),
+    });
   } finally {
     await file.close();
   }
 }
 
-/** Reads the next `length` bytes, or fewer at the end of the file. */
-async function read(file: FileHandle, length: number): Promise<Buffer> {
+/** The copy has no name, so no other user can open it, and it ends with the process. */
+async function copyOfPipe(path: string): Promise<FileHandle> {
+  const isInput = isStandard(path, STDIN);
+  if (isInput && process.stdin.isTTY)
+    throw new WrongInput('a backup is not read from a terminal: name a file, or use a pipe');
+  const temporary = join(tmpdir(), `warren-restore-${randomBytes(8).toString('hex')}`);
+  const copy = await open(temporary, 'wx+', 0o600);
+  try {
+    await rm(temporary);
+    for await (const bytes of isInput ? process.stdin : createReadStream(path)) await copy.appendFile(bytes);
+    return copy;
+  } catch (error) {
+    await copy.close();
+    throw error;
+  }
+}
+
+async function* recordsIn(file: FileHandle, name: string): AsyncGenerator<BackupRecord> {
+  const first = await read(file, 0, FIRST_LINE.length);
+  if (!FORMATS.some(format => first.equals(firstLineOf(format))))
+    throw new WrongInput(`${name} is not a backup that this release can read`);
+  let at = FIRST_LINE.length;
+  for (let count = 0; ; count++) {
+    const head = await read(file, at, HEAD_BYTES);
+    const length = head.length === HEAD_BYTES ? head.readUInt32BE(1) : 0;
+    const kind = KINDS.get(head[0] ?? 0) as keyof typeof LETTERS | undefined;
+    const isHead = head.length === HEAD_BYTES && kind !== undefined && length <= RECORD_BYTES_MAX;
+    if (head.length === HEAD_BYTES && !isHead) throw new WrongInput(`${name} is damaged at byte ${at}`);
+    const bytes = await read(file, at + head.length, length);
+    const end = at + head.length + bytes.length;
+    if (!isHead || bytes.length < length) throw new WrongInput(`${name} is cut off at byte ${end}`);
+    if (!headOf(kind, bytes).equals(head)) throw new WrongInput(`${name} is damaged after byte ${at}`);
+    if (kind !== 'end') yield { kind, bytes };
+    else if (String(bytes) === String(count) && (await read(file, end, 1)).length === 0) return;
+    else throw new WrongInput(`${name} is damaged: records are missing, or there are too many`);
+    at = end;
+  }
+}
+
+/** Reads `length` bytes, or fewer at the end of the file. */
+async function read(file: FileHandle, position: number, length: number): Promise<Buffer> {
   const bytes = Buffer.alloc(length);
   let filled = 0;
   while (filled < length) {
-    const { bytesRead } = await file.read(bytes, filled, length - filled);
+    const { bytesRead } = await file.read(bytes, filled, length - filled, position + filled);
     if (bytesRead === 0) break;
     filled += bytesRead;
   }

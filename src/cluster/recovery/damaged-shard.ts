@@ -43,18 +43,20 @@ export async function salvageShard(
   sessions: readonly (readonly [NodeId, Incarnation])[],
   store: NodeStore,
 ): Promise<SalvagedShard | undefined> {
+  const shard = await replayShard(found, store);
+  await shard?.removeLost(sessions);
+  return shard;
+}
+
+/** Applies the whole log of a shard, which may be damaged, without a change to the disk. Undefined: its checkpoint is lost. */
+export async function replayShard(found: RecoveredGroup, store: NodeStore): Promise<ReplayedShard | undefined> {
   const { take, finish } = ShardMachine.restoring();
   const loaded = await store.loadCheckpoint(found.group, found.base.generation, take);
   const at = typeof loaded === 'string' ? NOTHING : loaded;
   if (at.index < found.base.last.index) return undefined;
-  const shard = new DamagedShard(
-    found,
-    typeof loaded === 'string' ? new ShardMachine() : runToEnd(finish(at)),
-    at,
-    store,
-  );
+  const machine = typeof loaded === 'string' ? new ShardMachine() : runToEnd(finish(at));
+  const shard = new ReplayedShard(found, machine, at, store);
   await shard.readLog();
-  await shard.removeLost(sessions);
   return shard;
 }
 
@@ -66,7 +68,7 @@ export async function readEntry(name: EntryName, store: NodeStore): Promise<Entr
   return typeof found === 'string' ? undefined : found;
 }
 
-class DamagedShard implements SalvagedShard {
+class ReplayedShard implements SalvagedShard {
   readonly entries: Entry[] = [];
   lostEntries = 0;
   lostMessages = 0;
@@ -84,26 +86,28 @@ class DamagedShard implements SalvagedShard {
     this.#lastIndex = lastIdOf(found).index;
   }
 
+  get machine(): ShardMachine {
+    return this.#machine;
+  }
+
   /** Applies the log after the checkpoint. Empty entries take the places of those that are lost. */
   async readLog(): Promise<void> {
     const { index: applied } = this.#applied;
     const log: Entry[] = [];
-    let firstLost = Number.POSITIVE_INFINITY;
     for (const { term, first, last } of this.#found.log) {
       for (let index = Math.max(first, applied + 1); index <= last; index++) {
         const entry = await readEntry({ group: this.#found.group, index, term }, this.#store);
-        if (entry === undefined) {
-          this.lostEntries++;
-          firstLost = Math.min(firstLost, index);
-        }
-        log.push(entry ?? { kind: EntryKind.empty, term, index, payload: EMPTY });
+        if (entry === undefined) this.lostEntries++;
+        // The log may be too long for the memory, so only the entries from the first lost one on are kept.
+        if (this.lostEntries > 0) log.push(entry ?? { kind: EntryKind.empty, term, index, payload: EMPTY });
+        else if (entry?.kind === EntryKind.command) this.#machine.apply(entry, entry.payload);
       }
     }
     for (const [i, entry] of log.entries()) {
       const isCommand = entry.kind === EntryKind.command;
-      const payload = isCommand && entry.index > firstLost ? this.#withoutGaps(log, i) : entry.payload;
+      const payload = isCommand ? this.#withoutGaps(log, i) : entry.payload;
       if (isCommand) this.#machine.apply(entry, payload);
-      if (entry.index >= firstLost) this.entries.push({ ...entry, payload });
+      this.entries.push({ ...entry, payload });
     }
     // The checkpoint contains the effects of entries that the log no longer has.
     while (this.#lastIndex < applied) this.entries.push({ ...this.#applied, index: ++this.#lastIndex });

@@ -81,7 +81,10 @@ export async function promotionOf(store: NodeStore, nodeName: string): Promise<P
 }
 
 /** Finds the newest recovery point until `untilMs` to which a standby can return, without changing its disk. */
-async function inspectStandby(store: NodeStore, untilMs = Number.POSITIVE_INFINITY): Promise<Successor | string> {
+export async function inspectStandby(
+  store: NodeStore,
+  untilMs = Number.POSITIVE_INFINITY,
+): Promise<Successor | string> {
   const recoveryPoints = (await store.recoveryPoints.load()).map(decodeRecoveryPoint);
   const last = recoveryPoints.at(-1);
   if (last === undefined) return 'it is not a standby, or has never caught up';

@@ -89,6 +89,12 @@ export class RecoveryPointFollower implements FollowedGroups {
     return { ...state, sinceMs, upToMs: last.atMs, moment: last.number, hasLostPast };
   }
 
+  /** For an operator who decides on a failover. */
+  get progress(): string {
+    const { upToMs } = this.state();
+    return upToMs === undefined ? 'it is catching up' : `it has everything until ${new Date(upToMs).toISOString()}`;
+  }
+
   /** Whether this node can take over with this entry of group 0, and so with everything that was answered before it. */
   hasRecoveryPointFrom(index: LogIndex): boolean {
     const ends = this.state().upToMs === undefined ? [] : this.#kept.at(-1)!.ends;

@@ -1,17 +1,19 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { decodeFormation, isCopy } from '../../cluster/metadata/formation.ts';
 import { type LastEntry, lastEntries, newestMs } from '../../cluster/recovery/last-entries.ts';
 import { becomeSoleVoter, inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
 import { type Clock, SystemClock } from '../../lib/clock.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
-import { journalOf } from '../../storage/files/data-directory.ts';
+import { DataDirectory, journalOf } from '../../storage/files/data-directory.ts';
 import { checkReadable } from '../../storage/files/read-bytes.ts';
 import { directoryFiles } from '../../storage/journal/disk-journal.ts';
 import { parseFileName } from '../../storage/journal/journal-work.ts';
 import type { Config } from '../config/config.ts';
 import type { RootLogger } from '../log/logging.ts';
 import { DiskStore, journalRefusal, type Refusal } from './disk-store.ts';
-import { readStoredFormation } from './stored-formation.ts';
+import { type DirectoryUser, readStoredFormation } from './stored-formation.ts';
 import { UnchangedStore } from './unchanged-store.ts';
 
 /** The result of a recovery from one disk. */
@@ -47,14 +49,21 @@ export type Recovered =
 /** Work on the disk of a node that does not run. Returns a sentence if it is impossible. */
 type DiskWork<Result> = (store: NodeStore, clock: Clock) => Promise<Result | string>;
 
-/** Opens the data directory for the work, and closes it. The work changes the disk only with `isForReal`. */
+export interface DiskMode {
+  /** Whether the work may change the disk. */
+  readonly isForReal: boolean;
+  /** Whether the former cluster continues without this directory. */
+  readonly asCopy?: boolean;
+}
+
+/** Opens the data directory for the work, and closes it. */
 export async function workOnDisk<Result extends object>(
-  config: Config,
-  { isForReal }: { readonly isForReal: boolean },
-  logger: RootLogger,
+  config: DirectoryUser & Partial<Pick<Config, 'diskFreeBytesMin'>>,
+  { isForReal, asCopy = false }: DiskMode,
+  logger: Logger,
   work: DiskWork<Result>,
 ): Promise<{ readonly ok: true; readonly result: Result } | { readonly ok: false; readonly error: string }> {
-  const stored = readStoredFormation(config);
+  const stored = readStoredFormation(config, { asCopy });
   if (!stored.ok) return stored;
   const refused = (why: string) => ({ ok: false, error: `the data directory ${config.dataDir} ${why}` }) as const;
   if (stored.formation === undefined) return refused('belongs to no cluster');
@@ -71,16 +80,25 @@ export async function workOnDisk<Result extends object>(
   const deps = { clock, logger, failed };
   const opening = isForReal
     ? DiskStore.open(
-        { directory: config.dataDir, id: stored.directoryId, freeBytesMin: config.diskFreeBytesMin, isOffline: true },
+        {
+          directory: config.dataDir,
+          id: stored.directoryId,
+          freeBytesMin: config.diskFreeBytesMin ?? 0,
+          isOffline: true,
+        },
         deps,
       )
     : UnchangedStore.open({ path: config.dataDir, id: stored.directoryId }, deps);
   const opened = await Promise.race([opening, hasFailed]);
   if (!opened.ok) return opened;
   const { store } = opened;
-  const result = await Promise.race([work(store, clock), hasFailed.then(({ error }) => error)]);
-  await store.close();
+  const result = await Promise.race([work(store, clock), hasFailed.then(({ error }) => error)]).finally(() =>
+    store.close(),
+  );
   if (failure !== undefined) return failure;
+  const isDone = isForReal && asCopy && typeof result !== 'string';
+  // A copy has no links, so it cannot meet the cluster that has superseded it.
+  if (isDone && isCopy(decodeFormation(store.formation!))) DataDirectory.at(config.dataDir).reinstate();
   return typeof result === 'string' ? refused(`cannot be used: ${result}`) : { ok: true, result };
 }
 
@@ -88,16 +106,12 @@ export async function workOnDisk<Result extends object>(
  * Restores the cluster from this node's disk alone, or only returns what would be lost, without a change to the disk. The node must not be
  * running.
  */
-export async function recoverCluster(
-  config: Config,
-  mode: { readonly isForReal: boolean },
-  logger: RootLogger,
-): Promise<Recovered> {
+export async function recoverCluster(config: Config, mode: DiskMode, logger: RootLogger): Promise<Recovered> {
   const done = await workOnDisk(config, mode, logger, async (store, clock) => {
     const survivor = await inspectSurvivor(store);
     if (typeof survivor === 'string') return `${survivor}; use the data directory of another node`;
     const ends = await lastEntries(store);
-    if (mode.isForReal) await becomeSoleVoter(newCluster(ends, clock), survivor, store);
+    if (mode.isForReal) await becomeSoleVoter(newCluster(ends, clock), survivor, store, mode);
     return { node: config.nodeName, ...described(survivor, ends) };
   });
   if (!done.ok) return done;

@@ -19,11 +19,14 @@ export type StoredFormation =
     }
   | { readonly ok: false; readonly error: string };
 
+/** Without a `nodeName`, the directory may be that of any node. */
+export type DirectoryUser = Pick<Config, 'dataDir'> & Partial<Pick<Config, 'nodeName' | 'standby' | 'peers'>>;
+
 /**
  * Reads the cluster of the data directory without changes. Opening the journal or the key-value store would change them, even if they
- * belong to a later release or another node.
+ * belong to a later release or another node. `asCopy`: the data will not meet its cluster again, so it may be superseded.
  */
-export function readStoredFormation(config: Config): StoredFormation {
+export function readStoredFormation(config: DirectoryUser, { asCopy = false } = {}): StoredFormation {
   const refused = (why: string): StoredFormation => ({
     ok: false,
     error: `the data directory ${config.dataDir} ${why}`,
@@ -34,8 +37,8 @@ export function readStoredFormation(config: Config): StoredFormation {
   } catch (error) {
     return refused(`cannot be read: ${(error as Error).message}`);
   }
-  if (stored.superseded !== undefined) return refused(`must not be used again: ${stored.superseded}`);
-  if (stored.formation === undefined && config.standby && config.peers.every(({ name }) => name === config.nodeName))
+  if (stored.superseded !== undefined && !asCopy) return refused(`must not be used again: ${stored.superseded}`);
+  if (stored.formation === undefined && config.standby && config.peers?.every(({ name }) => name === config.nodeName))
     return refused(
       'is empty, and "standby" is set: set "peers" to the nodes of the cluster that this node must follow',
     );
@@ -51,9 +54,11 @@ export function readStoredFormation(config: Config): StoredFormation {
   const { owner } = stored;
   const self =
     formation.members.find(({ directoryId }) => directoryId === stored.id) ??
-    formation.members.find(({ name, directoryId }) => name === config.nodeName && isIdOf(stored, directoryId));
+    formation.members.find(
+      ({ name, directoryId }) => name === (config.nodeName ?? name) && isIdOf(stored, directoryId),
+    );
   if (self === undefined) return refused('is not complete: its id is not among the members of its cluster');
-  if (self.name !== config.nodeName) {
+  if (config.nodeName !== undefined && self.name !== config.nodeName) {
     return refused(`belongs to node ${self.name}, not to ${config.nodeName}; set dataDir to this node's own directory`);
   }
   if (owner !== undefined && owner.id !== self.directoryId) {

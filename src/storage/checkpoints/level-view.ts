@@ -1,6 +1,8 @@
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
+import { accessSync, constants, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+
+const LOCK_FILE = 'LOCK';
 
 /** LevelDB renames and deletes its files when it opens them, and writes new ones, but never changes an existing one. */
 export interface LevelView {
@@ -13,11 +15,22 @@ export interface LevelView {
  * they are. The link to the lock file also keeps this process out while a node uses them.
  */
 export function viewLevel(directory: string): LevelView {
+  const names = readdirSync(directory).filter(name => name !== LOCK_FILE || !isReadOnly(directory));
   const folder = temporaryFolder(dirname(resolve(directory)));
   const view = join(folder, 'level');
   mkdirSync(view);
-  for (const name of readdirSync(directory)) symlinkSync(resolve(directory, name), join(view, name));
+  for (const name of names) symlinkSync(resolve(directory, name), join(view, name));
   return { directory: view, remove: () => rmSync(folder, { recursive: true, force: true }) };
+}
+
+/** On a read-only file system, such as that of a mounted snapshot, no node runs, and no file can be locked. */
+function isReadOnly(directory: string): boolean {
+  try {
+    accessSync(directory, constants.W_OK);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EROFS';
+  }
 }
 
 /** A container with a read-only root can write only to its volume, which is the data directory or the directory above it. */

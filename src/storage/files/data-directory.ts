@@ -1,8 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { mkdirSync, readdirSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { utf8Decode } from '../../lib/bytes.ts';
-import { readIfThere, writeDurably } from './durable-file.ts';
+import { readIfThere, syncDirectory, writeDurably } from './durable-file.ts';
 import { type JournalOwner, readOwner, writeOwner } from './journal-owner.ts';
 
 const ID_FILE = 'directory-id';
@@ -87,6 +87,12 @@ export class DataDirectory {
 
   supersede(reason: string): void {
     writeDurably(this.path, SUPERSEDED_FILE, Buffer.from(`${reason}\n`));
+  }
+
+  /** Lets a node use a superseded directory again. */
+  reinstate(): void {
+    rmSync(join(this.path, SUPERSEDED_FILE), { force: true });
+    syncDirectory(this.path);
   }
 
   /** Notes in the journal whose it is, and whether its node is running. A full disk must not keep the node down, so it does without the note. */

@@ -12,7 +12,7 @@ import { OBJECT_FLAG } from '../../lib/list-command.ts';
 import { isReachable } from '../../lib/reachable.ts';
 import { printable } from '../../lib/table.ts';
 import { TIME_HELP, timeMs } from '../../lib/time-flag.ts';
-import { beginOffline, isDataDirOverridden, isSecretOverridden } from './offline.ts';
+import { beginOffline, COPY_IS_PAUSED, checkCopy, isSecretOverridden } from './offline.ts';
 import { knownStandbys } from './standby.ts';
 
 const ACCEPT_LOSS = 'accept-loss';
@@ -155,8 +155,7 @@ async function cancelSwitchover(flags: Flags): Promise<number> {
 /** Works on the data directory of the standby. */
 async function failOver(flags: Flags): Promise<number> {
   const [at, asCopy, isForReal] = [flags.get('at'), flags.has(AS_COPY), flags.has(ACCEPT_LOSS)];
-  if (asCopy && isDataDirOverridden(flags))
-    return complain('WARREN_DATA_DIR overrides the "dataDir" of the copy, and may be that of the standby: unset it');
+  if (asCopy) checkCopy(flags);
   if (!asCopy && at !== undefined && flags.has(CUT_OFF) && isSecretOverridden(flags))
     return complain(
       `WARREN_SECRET overrides the different "secret" in ${flags.get('config')}, so this node would make the primary exit: for a copy, add --${AS_COPY}; for a real failover, remove "secret" from the file`,
@@ -227,7 +226,7 @@ const primaryWarning = (alive: readonly string[]): string[] => [
 
 const copiedText = ({ node, atMs }: FailoverReport): string[] => [
   `${node} is a copy of the cluster as it was at ${new Date(atMs).toISOString()}: start it.`,
-  'It has no links to other nodes, and its schedules, shovels and federation upstreams are paused.',
+  COPY_IS_PAUSED,
 ];
 
 const doneText = ({ node, atMs }: FailoverReport): string[] => [

@@ -31,7 +31,16 @@ function isOverridden(flags: Flags, setting: string, environment: Environment): 
   return withoutLineBreak(String(inFile)) !== withoutLineBreak(variable);
 }
 
-export const isDataDirOverridden = (flags: Flags): boolean => isOverridden(flags, 'dataDir', environmentOf(flags));
+/** Throws if a command with `--as-copy` may get the original instead of the copy. */
+export function checkCopy(flags: Flags): void {
+  if (isOverridden(flags, 'dataDir', environmentOf(flags)))
+    throw new WrongInput(
+      'WARREN_DATA_DIR overrides the "dataDir" of the copy, and may be that of the original: unset it',
+    );
+}
+
+export const COPY_IS_PAUSED =
+  'It has no links to other nodes, and its schedules, shovels and federation upstreams are paused.';
 
 /** The node may be started by this shell, or with the variables of the service. */
 export const isSecretOverridden = (flags: Flags): boolean =>

@@ -6,14 +6,16 @@ import { type Command, complain, EXIT_OK, print } from '../../lib/command.ts';
 import { CONFIG_FLAGS } from '../../lib/configuration.ts';
 import { JSON_FLAG } from '../../lib/list-command.ts';
 import { type Column, textTable } from '../../lib/table.ts';
-import { beginOffline } from './offline.ts';
+import { beginOffline, COPY_IS_PAUSED, checkCopy } from './offline.ts';
 import { recoverShard } from './recover-shard.ts';
 
 const ACCEPT_LOSS = 'accept-loss';
+const AS_COPY = 'as-copy';
 const FLAGS: readonly FlagSpec[] = [
   ...CONFIG_FLAGS,
   { name: ACCEPT_LOSS, help: 'recover; without this option, nothing is changed' },
   { name: 'shard', value: 'NUMBER', help: 'recover only this shard, while the cluster runs' },
+  { name: AS_COPY, help: 'turn a copy of the data directory into a separate node, while the cluster continues' },
   JSON_FLAG,
   ...CONNECTION_FLAGS,
 ];
@@ -33,24 +35,26 @@ export const RECOVER_COMMAND: Command = {
     'The command shows what may be lost, and changes nothing without --accept-loss. With --shard, it asks the running cluster, and the shard continues from its best replica. Without --shard, the whole cluster continues from one disk: run the command on the machine of a node while all nodes are stopped. It shows the last entry of each shard. Use the node with the newest entries. Then start this node, and the others with empty data directories.',
   flags: FLAGS,
   run: async ({ flags }) => {
-    const isForReal = flags.has(ACCEPT_LOSS);
+    const [isForReal, asCopy] = [flags.has(ACCEPT_LOSS), flags.has(AS_COPY)];
+    if (flags.has('shard') && asCopy) return complain(`--shard and --${AS_COPY} exclude each other`);
     if (flags.has('shard')) return recoverShard(flags, isForReal);
     const remote = CONNECTION_FLAGS.find(({ name, storedAs }) => flags.has(storedAs ?? name));
     if (remote !== undefined)
       return complain(`--${remote.name} needs --shard; without it, the command works on a disk`);
+    if (asCopy) checkCopy(flags);
     const { config, logger } = beginOffline(flags);
-    const recovered = await recoverCluster(config, { isForReal }, logger);
+    const recovered = await recoverCluster(config, { isForReal, asCopy }, logger);
     if (!recovered.ok) {
       return complain(recovered.error);
     }
     const { recovery } = recovered;
     if (flags.has('json')) print(`${JSON.stringify({ ...recovery, isDone: isForReal })}\n`);
-    else print(`${(isForReal ? done(recovery) : warning(recovery)).join('\n')}\n`);
+    else print(`${(isForReal ? (asCopy ? copied : done)(recovery) : warning(recovery, asCopy)).join('\n')}\n`);
     return EXIT_OK;
   },
 };
 
-function warning(recovery: DiskRecovery): string[] {
+function warning(recovery: DiskRecovery, asCopy: boolean): string[] {
   const { node, clusterId, shards, doubtfulShards, absentShards, damagedShards, emptyQueues, othersRunning } = recovery;
   const { lostMessages, lostEntries } = recovery;
   const named = emptyQueues.slice(0, QUEUES_NAMED_MAX).map(queue => `    ${queue}`);
@@ -96,10 +100,14 @@ function warning(recovery: DiskRecovery): string[] {
       : [
           `  - ${damagedShards} of ${shards} shards that are damaged on this node: they are neither deleted nor available.`,
         ]),
-    'The data directories of all other nodes can no longer be used.',
+    asCopy
+      ? `The cluster is not affected. This directory can no longer be used by ${node}.`
+      : 'The data directories of all other nodes can no longer be used.',
     `Nothing was changed. If another disk has newer entries, use that one. To continue from this one, add --${ACCEPT_LOSS}.`,
   ];
 }
+
+const copied = ({ node }: DiskRecovery): string[] => [`${node} is a copy of the cluster: start it.`, COPY_IS_PAUSED];
 
 const done = ({ node }: DiskRecovery): string[] => [
   `The cluster can now continue from ${node}: start it, and then the other nodes with empty data directories.`,

@@ -1,7 +1,9 @@
 import { create } from '@bufbuild/protobuf';
 import type { Management } from '../../../admin/management.ts';
-import type { StoredPiece } from '../../../admin/messages/stored-piece.ts';
-import { type SetByOperator, setAgain, setByOperator } from '../../../admin/set-by-operator.ts';
+import type { BackupReader } from '../../../admin/messages/stored-messages.ts';
+import type { OperatorCounts, SetByOperator, StoredPiece } from '../../../admin/messages/stored-piece.ts';
+import { setAgain } from '../../../admin/set-by-operator.ts';
+import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import {
   type ReadDeadLettersRequest,
   type ReadMessagesRequest,
@@ -11,16 +13,26 @@ import {
 import { fromBrokerError, RefusedCall } from '../status.ts';
 import type { Ended } from './call.ts';
 
-export async function* readMessages(management: Management, { vhost, queue, exchange }: ReadMessagesRequest) {
-  const { stored, topology } = management;
-  const record = exchange === undefined ? topology.queue(vhost, queue) : undefined;
-  const set = record && (await setByOperator(management, record));
+/** A running cluster, or the data directory of a stopped node. */
+export interface BackupSource extends Pick<Management, 'topology'> {
+  readonly stored: BackupReader;
+  queueRows(
+    records: readonly QueueRecord[],
+  ): Promise<(record: QueueRecord) => { readonly counts: OperatorCounts | undefined }>;
+}
+
+export async function* readMessages(source: BackupSource, request: ReadMessagesRequest) {
+  const { vhost, queue, exchange, withoutMessages, onlyMessages } = request;
+  const { stored, topology } = source;
+  const record = exchange === undefined && !onlyMessages ? topology.queue(vhost, queue) : undefined;
+  const set = record && (await stored.setByOperator(record, (await source.queueRows([record]))(record).counts));
   if (set?.ok === false) throw new RefusedCall(fromBrokerError(set.error));
   if (set?.value !== undefined) yield { setByOperator: withoutAbsent(set.value) };
-  for await (const ids of exchange === undefined ? stored.readIds({ vhost, queue, exchange }) : []) {
+  for await (const ids of exchange === undefined && !onlyMessages ? stored.readIds({ vhost, queue, exchange }) : []) {
     if (!ids.ok) throw new RefusedCall(fromBrokerError(ids.error));
     yield { knownIds: ids.value };
   }
+  if (withoutMessages) return;
   for await (const page of stored.read({ vhost, queue, exchange })) {
     // Fails the call, because an incomplete backup must not look complete.
     if (!page.ok) throw new RefusedCall(fromBrokerError(page.error));
@@ -28,7 +40,7 @@ export async function* readMessages(management: Management, { vhost, queue, exch
   }
 }
 
-export async function* readDeadLetters({ stored }: Management, { withJobStates }: ReadDeadLettersRequest) {
+export async function* readDeadLetters({ stored }: BackupSource, { withJobStates }: ReadDeadLettersRequest) {
   for await (const letters of stored.readDeadLetters()) {
     if (!letters.ok) throw new RefusedCall(fromBrokerError(letters.error));
     const { place, pieces } = letters.value;
@@ -56,8 +68,9 @@ const withoutAbsent = ({ paused, rate, parts, stoppedReleases }: SetByOperator) 
   ...(parts !== undefined && { parts }),
 });
 
-const storedMessage = ({ expiresAtMs, notBeforeMs, needsRelease, ...piece }: StoredPiece) => ({
+const storedMessage = ({ expiresAtMs, notBeforeMs, needsRelease, position, ...piece }: StoredPiece) => ({
   ...piece,
+  ...(position !== undefined && { position: BigInt(position) }),
   ...(needsRelease !== undefined && { needsRelease }),
   ...(expiresAtMs === undefined ? {} : { expiresAtMs: BigInt(Math.round(expiresAtMs)) }),
   ...(notBeforeMs === undefined ? {} : { notBeforeMs: BigInt(Math.ceil(notBeforeMs)) }),
@@ -90,10 +103,16 @@ export function storeMessages(management: Management) {
         expiresAtMs: expiresAtMs === undefined ? undefined : Number(expiresAtMs),
         notBeforeMs: notBeforeMs === undefined ? undefined : Number(notBeforeMs),
       })),
+      request.singleQueue,
     );
     if (!result.ok) return { ok: false, error: fromBrokerError(result.error) };
-    const { stored, refused } = result.value;
-    const answer = { messageCount: BigInt(stored), refused: BigInt(refused), hasJobStates };
+    const { stored, refused, skipped } = result.value;
+    const answer = {
+      messageCount: BigInt(stored),
+      refused: BigInt(refused),
+      hasJobStates,
+      ...(skipped !== undefined && { skipped: BigInt(skipped) }),
+    };
     return { ok: true, value: create(StoreMessagesResponseSchema, answer) };
   };
 }

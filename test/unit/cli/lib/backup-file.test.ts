@@ -1,8 +1,18 @@
-import { mkdtempSync, readdirSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import {
+  lstatSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  rmSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
-import { readBackup, writeBackup } from '../../../../src/cli/lib/backup-file.ts';
+import { withBackup, writeBackup } from '../../../../src/cli/lib/backup-file.ts';
 
 let directory: string;
 let path: string;
@@ -14,7 +24,9 @@ afterEach(() => rmSync(directory, { recursive: true }));
 
 async function records(): Promise<string[]> {
   const found: string[] = [];
-  for await (const { bytes } of readBackup(path)) found.push(Buffer.from(bytes).toString());
+  await withBackup(path, async backup => {
+    for await (const { bytes } of backup.records()) found.push(Buffer.from(bytes).toString());
+  });
   return found;
 }
 
@@ -45,4 +57,23 @@ it('deletes what killed backups to the same file have left', async () => {
   }
   await writeBackup(path, async () => {});
   expect(readdirSync(directory).sort()).toEqual(['nightly.backup', ...others]);
+});
+
+it('writes into a pipe, and reads from one', async () => {
+  execFileSync('mkfifo', [path]);
+  const [found] = await Promise.all([records(), writeBackup(path, add => add('messages', Buffer.from('piped')))]);
+  expect([found, lstatSync(path).isFIFO()]).toEqual([['piped'], true]);
+});
+
+it('keeps a link, and replaces nothing but a regular file', async () => {
+  const target = join(directory, 'target');
+  const write = () => writeBackup(path, add => add('messages', Buffer.from('linked')));
+  symlinkSync(target, path);
+  await expect(write()).rejects.toThrow('is not replaced');
+  mkdirSync(target);
+  await expect(write()).rejects.toThrow('is not replaced');
+  rmSync(target, { recursive: true });
+  writeFileSync(target, '');
+  await write();
+  expect([await records(), lstatSync(path).isSymbolicLink()]).toEqual([['linked'], true]);
 });

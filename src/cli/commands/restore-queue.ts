@@ -1,0 +1,72 @@
+import { createHash } from 'node:crypto';
+import { fromBinary } from '@bufbuild/protobuf';
+import { status } from '@grpc/grpc-js';
+import { type StoreMessagesRequest, StoreMessagesRequestSchema } from '../../gen/warren/v1/admin_pb.ts';
+import { WrongInput } from '../../node/config/text-input.ts';
+import { withAdmin } from '../lib/admin-client.ts';
+import { AdminError } from '../lib/admin-error.ts';
+import type { Given } from '../lib/arguments.ts';
+import type { OpenBackup } from '../lib/backup-file.ts';
+import { checkBackup, countText } from '../lib/backup-records.ts';
+import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
+import { withProgress } from '../lib/progress-line.ts';
+import { printable } from '../lib/table.ts';
+import { vhostIn } from '../lib/vhost-option.ts';
+
+/** Adds the messages of one queue of a backup to a queue of a running cluster. */
+export async function restoreQueue(backup: OpenBackup, name: string, flags: Given['flags']): Promise<number> {
+  const [vhost, to] = [vhostIn(flags), flags.get('to') ?? name];
+  const messagesOf = (request: StoreMessagesRequest) =>
+    request.vhost === vhost && request.queue === name ? request.messages : [];
+  // The digest does not depend on the file, so that two backups of the same data count as one.
+  const hash = createHash('sha256').update(JSON.stringify([vhost, name]));
+  const document = await checkBackup(backup, request => {
+    for (const { position, block } of messagesOf(request)) hash.update(`${position} ${block.length} `).update(block);
+  });
+  checkHasQueue(backup, (document.queues ?? []) as readonly Named[], { vhost, name });
+  const target = { vhost, queue: to, singleQueue: { digest: hash.digest(), again: flags.has('again') } };
+  async function* requests() {
+    // The first answer shows that the node knows this kind of restore, and that the queue exists.
+    yield target;
+    for await (const { kind, bytes } of backup.records()) {
+      const messages = kind === 'messages' ? messagesOf(fromBinary(StoreMessagesRequestSchema, bytes)) : [];
+      if (messages.length > 0) yield { ...target, messages };
+    }
+  }
+  return withAdmin(flags, async client => {
+    let [stored, refused, skipped] = [0, 0, 0];
+    await withProgress(async show => {
+      for await (const answer of client.converse('storeMessages', requests())) {
+        if (answer.skipped === undefined)
+          throw new WrongInput('--queue needs a node of Warren 0.6.0 or later; nothing was changed');
+        stored += Number(answer.messageCount);
+        refused += Number(answer.refused);
+        skipped += Number(answer.skipped);
+        show(`restoring messages: ${countText(stored)} so far`);
+      }
+    }).catch(error => {
+      if (!(error instanceof AdminError) || error.code !== status.NOT_FOUND) throw error;
+      throw new WrongInput(`${error.message}: declare it first, or name another queue with --to`);
+    });
+    print(`${printable(`${countText(stored)} of ${backup.name} restored to queue '${to}'`)}\n`);
+    if (skipped > 0)
+      print(`${countText(skipped)} skipped, which an earlier restore has stored; --again stores all again\n`);
+    if (refused === 0) return EXIT_OK;
+    complain(
+      `the queue has refused ${countText(refused)}, because it is full, or keeps newer messages with their ids; without --again, a repetition stores only the missing ones`,
+    );
+    return EXIT_PARTLY;
+  });
+}
+
+interface Named {
+  readonly vhost: string;
+  readonly name: string;
+}
+
+function checkHasQueue(backup: OpenBackup, queues: readonly Named[], { vhost, name }: Named): void {
+  const vhosts = queues.filter(queue => queue.name === name).map(queue => queue.vhost);
+  if (vhosts.includes(vhost)) return;
+  const advice = vhosts.length === 0 ? '' : `; it has one in '${vhosts.join("', '")}': add --vhost`;
+  throw new WrongInput(printable(`${backup.name} has no queue '${name}' in vhost '${vhost}'${advice}`));
+}

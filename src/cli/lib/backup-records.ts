@@ -1,0 +1,96 @@
+import { create, fromBinary, type MessageInitShape, toBinary } from '@bufbuild/protobuf';
+import { type StoreMessagesRequest, StoreMessagesRequestSchema } from '../../gen/warren/v1/admin_pb.ts';
+import { parseLongJson } from '../../lib/exact-json.ts';
+import { type AddRecord, isStream, type OpenBackup } from './backup-file.ts';
+import { print } from './command.ts';
+import { type ShowProgress, withProgress } from './progress-line.ts';
+
+/** A place of messages: a queue, or an exchange that delays messages. */
+export interface Place {
+  readonly vhost: string;
+  readonly queue?: string;
+  readonly exchange?: string;
+}
+
+export type PlaceRequest = Place & { readonly withoutMessages?: true; readonly onlyMessages?: true };
+
+type Page = Exclude<MessageInitShape<typeof StoreMessagesRequestSchema>, { $typeName: string }>;
+type PageOfPlace = Pick<Page, 'messages' | 'knownIds' | 'setByOperator'>;
+
+/** A running cluster, or a data directory. */
+export interface Source {
+  /** Without exclusive queues, which end with their connections. */
+  places(): Promise<readonly Place[]>;
+  definitions(): AsyncIterable<{ readonly json: Uint8Array }> | Iterable<{ readonly json: Uint8Array }>;
+  read(request: PlaceRequest): AsyncIterable<PageOfPlace>;
+  deadLettersAndJobStates(): AsyncIterable<MessageInitShape<typeof StoreMessagesRequestSchema>>;
+}
+
+export const countText = (messages: number): string => `${messages} ${messages === 1 ? 'message' : 'messages'}`;
+
+/** Adds all records of a backup, in the order that a cluster in use needs. Returns the number of messages. */
+export async function saveAll(source: Source, add: AddRecord, show: ShowProgress): Promise<number> {
+  let count = 0;
+  const save = async (step: string, page: MessageInitShape<typeof StoreMessagesRequestSchema>): Promise<void> => {
+    const request = create(StoreMessagesRequestSchema, page);
+    // A large message counts once, although it has several pieces.
+    count += request.messages.filter(({ continues, gone }) => !continues && !gone).length;
+    await add('messages', toBinary(StoreMessagesRequestSchema, request));
+    show(`${step}: ${countText(count)} so far`);
+  };
+  show('saving the definitions');
+  // The list comes first, so that the definitions have every place whose messages are saved.
+  const places = await source.places();
+  for await (const { json } of source.definitions()) await add('definitions', json);
+  // A job that runs again after a restore publishes its next job again. An id that is newer than the first job would drop the next one.
+  for (const place of places.filter(({ queue }) => queue !== undefined)) {
+    for await (const { messages = [], knownIds, setByOperator } of source.read({ ...place, withoutMessages: true })) {
+      if (messages.length > 0) break;
+      await save('saving ids', { ...place, ...(knownIds && { knownIds }), ...(setByOperator && { setByOperator }) });
+    }
+  }
+  for (const [index, place] of places.entries()) {
+    const step = `saving queue ${index + 1} of ${places.length}`;
+    show(`${step}: ${countText(count)} so far`);
+    for await (const { messages = [] } of source.read({ ...place, onlyMessages: true }))
+      if (messages.length > 0) await save(step, { ...place, messages });
+  }
+  // Dead letters and job states come last, because messages may be dead-lettered or done during the backup.
+  for await (const page of source.deadLettersAndJobStates()) {
+    if (page.jobStates?.length !== 0) await save(page.jobStates ? 'saving job states' : 'saving dead letters', page);
+  }
+  return count;
+}
+
+/** Tells the operator that the backup is complete. The text must not become a part of a stream. */
+export function printSaved(path: string, messages: number, more: readonly string[] = []): void {
+  const lines = [
+    `${countText(messages)} and the definitions are in ${path === '-' ? 'standard output' : path}`,
+    ...more,
+  ];
+  if (isStream(path)) process.stderr.write(`${lines.join('\n')}\n`);
+  else print(`${lines.join('\n')}\n`);
+}
+
+/** The definitions of a backup. */
+export type Document = Readonly<Record<string, unknown>>;
+
+export const percentText = (done: number, total: number): string => `${Math.floor((100 * done) / total)} %`;
+
+/** Reads a whole backup, and returns its definitions. `take` gets each other record with its size. */
+export async function checkBackup(
+  backup: OpenBackup,
+  take: (request: StoreMessagesRequest, bytes: number) => void,
+): Promise<Document> {
+  const pieces: Buffer[] = [];
+  let checkedBytes = 0;
+  await withProgress(async show => {
+    for await (const { kind, bytes } of backup.records()) {
+      if (kind === 'definitions') pieces.push(bytes);
+      else take(fromBinary(StoreMessagesRequestSchema, bytes), bytes.length);
+      checkedBytes += bytes.length;
+      show(`checking the file: ${percentText(checkedBytes, backup.size)}`);
+    }
+  });
+  return parseLongJson(Buffer.concat(pieces).toString()) as Document;
+}

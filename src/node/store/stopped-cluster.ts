@@ -1,0 +1,118 @@
+import { askAllPlaces, type Received } from '../../admin/collect/ask-leader.ts';
+import { backupAnswers } from '../../admin/collect/leader-answers.ts';
+import { MessageReader } from '../../admin/collect/message-reader.ts';
+import { exportDefinitions } from '../../admin/definitions/export.ts';
+import { BackupReader } from '../../admin/messages/stored-messages.ts';
+import type { AskLeader } from '../../broker/operators/leader-questions.ts';
+import { placesOf, type QueueHome, type QueueRecord } from '../../broker/records/topology-records.ts';
+import type { TopologyView } from '../../broker/topology/topology.ts';
+import { inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
+import { emptyShard, openStoppedShard, type StoppedShard } from '../../cluster/recovery/stopped-shard.ts';
+import { inspectStandby } from '../../cluster/standby/promotion.ts';
+import type { Clock } from '../../lib/clock.ts';
+import type { GroupId } from '../../lib/ids.ts';
+import type { Logger } from '../../lib/logger.ts';
+import type { NodeStore } from '../../replication/replica/node-store.ts';
+import { VERSION } from '../config/version.ts';
+import { workOnDisk } from './recover.ts';
+
+/**
+ * The cluster as the data directory of a stopped node has it, for a backup. The machines are those that a promotion or a recovery would
+ * continue with, but they exist only in memory, and get no further entry. They answer the questions of a backup in place of the leaders.
+ */
+
+/** The backup reports damage itself. */
+const SILENT: Logger = { info: () => {}, warn: () => {}, error: () => {} };
+
+/** Reads the directory for `work`, as it was at the last recovery point until `untilMs`. No file of the directory changes. */
+export const readStoppedCluster = <Result extends object>(
+  { dataDir, untilMs }: { readonly dataDir: string; readonly untilMs: number | undefined },
+  work: (cluster: StoppedCluster) => Promise<Result>,
+) =>
+  workOnDisk<Result>({ dataDir }, { isForReal: false, asCopy: true }, SILENT, async (store, clock) => {
+    const standby = await inspectStandby(store, untilMs);
+    if (typeof standby === 'string' && untilMs !== undefined) return `--at needs a recovery point, but ${standby}`;
+    if (typeof standby !== 'string' && untilMs !== undefined && untilMs > Math.max(standby.lastMs, clock.wallMs()))
+      return `--at is ${new Date(untilMs).toISOString()}, which is in the future; name the date, too`;
+    const survivor = typeof standby === 'string' ? await inspectSurvivor(store) : standby.survivor;
+    if (typeof survivor === 'string') return survivor;
+    const atMs = typeof standby === 'string' ? undefined : standby.moment.atMs;
+    return work(new StoppedCluster(survivor, await openShards(survivor, store), atMs, clock));
+  });
+
+async function openShards({ whole, recovered }: Survivor, store: NodeStore): Promise<Map<GroupId, StoppedShard>> {
+  const shards = new Map<GroupId, StoppedShard>();
+  for (const group of whole) {
+    const shard = await openStoppedShard(recovered.get(group)!, store);
+    if (shard !== undefined) shards.set(group, shard);
+  }
+  return shards;
+}
+
+export class StoppedCluster {
+  /** The time of the standby's recovery point. Undefined: each shard ends with its own last entry. */
+  readonly atMs: number | undefined;
+  readonly topology: TopologyView;
+  readonly stored: BackupReader;
+  readonly #survivor: Survivor;
+  readonly #shards: ReadonlyMap<GroupId, StoppedShard>;
+  readonly #empty = emptyShard();
+
+  constructor(survivor: Survivor, shards: ReadonlyMap<GroupId, StoppedShard>, atMs: number | undefined, clock: Clock) {
+    const { metadata } = survivor;
+    this.#survivor = survivor;
+    this.#shards = shards;
+    this.atMs = atMs;
+    this.topology = metadata.topology;
+    const topology = () => this.topology;
+    const answers = backupAnswers<StoppedShard>(new MessageReader(topology, clock), () => 0);
+    const jobStates = async (shard: StoppedShard, request: Received<'job-states'>) => {
+      const page = await answers['job-states'](shard, request);
+      // A page ends at a result that cannot be read, because a leader would find a newer one in its place.
+      return page.next === request.from ? { ...page, next: request.from + 1 } : page;
+    };
+    const all = { ...answers, 'job-states': jobStates };
+    const askOne = async (name: keyof typeof all, { id, home, isPart }: Parameters<AskLeader>[1], request: object) =>
+      all[name](this.#shardOf(home), { ...request, queue: id, isPart } as never);
+    const questions = {
+      ask: askAllPlaces(topology, askOne as AskLeader),
+      shards: () => [...shards.keys()],
+      homes: () => [...shards.keys()].map(group => ({ kind: 'shard', group }) as const),
+    };
+    this.stored = new BackupReader({ questions, gateway: metadata, clock });
+  }
+
+  definitions(): Iterable<string> {
+    const { access, topology, parameters } = this.#survivor.metadata;
+    return exportDefinitions({ access, topology, parameters, clusterName: '', version: VERSION }, undefined);
+  }
+
+  async queueRows() {
+    return ({ id, home }: QueueRecord) => ({ counts: this.#shardOf(home).machine.queueCounts(id) });
+  }
+
+  /** The share of a queue's messages that the directory has. Queues that are not durable were only in the memory of a node. */
+  shareOf(queue: QueueRecord): 'all' | 'some' | 'none' | 'volatile' {
+    if (queue.home.kind === 'volatile') return 'volatile';
+    const areThere = placesOf(queue).map(({ home }) => this.#shardOf(home) !== this.#empty);
+    if (!areThere.includes(false)) return 'all';
+    return areThere.includes(true) ? 'some' : 'none';
+  }
+
+  /** What the backup may lack apart from whole queues. The number of lost bodies is complete when all messages are read. */
+  get damage() {
+    const { metadata, doubtful, formation } = this.#survivor;
+    const shards = [...this.#shards.values()];
+    return {
+      absentShards: metadata.shards.count - shards.length,
+      doubtfulLogs: doubtful.length,
+      lostEntries: shards.reduce((sum, { lostEntries }) => sum + lostEntries, 0),
+      lostBodies: shards.reduce((sum, { lostBodies }) => sum + lostBodies.size, 0),
+      wasCatchingUp: formation.isStandby === true && this.atMs === undefined,
+    };
+  }
+
+  #shardOf(home: QueueHome): StoppedShard {
+    return (home.kind === 'shard' ? this.#shards.get(home.group) : undefined) ?? this.#empty;
+  }
+}
