@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConfirmChannel, connect } from 'amqplib';
 import { expect, it, onTestFinished } from 'vitest';
@@ -119,7 +119,10 @@ it('reads the past of a superseded standby, also expired messages, and opens it 
   const [file, directory] = [join(cluster.directory, 'backup'), cluster.dataDirectory(standby)];
   const backUp = (...more: string[]) => runHere(['backup', file, '--from-directory', directory, ...more]);
   expect(await backUp()).toMatchObject({ code: 1, error: expect.stringContaining('in use by another process') });
-  await cluster.stopNode(standby, 'SIGTERM');
+  // A superseded node does not note that it has stopped, so a copy of its directory looks like that of a running node.
+  await cluster.stopNode(standby);
+  renameSync(directory, `${directory}-original`);
+  cpSync(`${directory}-original`, directory, { recursive: true });
   writeFileSync(join(directory, 'superseded'), 'another standby became the primary\n');
   const bytes = bytesOf(directory);
   expect((await backUp('--at', '2999-01-01')).error).toContain('in the future');

@@ -85,6 +85,7 @@ export async function workOnDisk<Result extends object>(
           id: stored.directoryId,
           freeBytesMin: config.diskFreeBytesMin ?? 0,
           isOffline: true,
+          asCopy,
         },
         deps,
       )

@@ -408,7 +408,7 @@ export const ROUTES: readonly Row[] = [
     'GET /warren/operator-policies/:vhost/:name/removal',
     ['POST /warren/policy-warnings', { body: { changes: [] } }],
     'POST /warren/standbys/:standby/take-over',
-    'DELETE /warren/standbys/take-over',
+    'GET DELETE /warren/standbys/take-over',
     'POST /warren/users/:user/explain',
   ),
 ];
