@@ -1,4 +1,4 @@
-import { claimName, isClaim } from '../../broker/internal/claim.ts';
+import { claimName, isClaim } from '../../broker/internal/claim-names.ts';
 import type { ClusterState } from '../../broker/operators/cluster-state.ts';
 import { durationText, messagesText } from '../../broker/operators/problem.ts';
 import {
