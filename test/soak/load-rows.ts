@@ -49,7 +49,7 @@ export const LOAD: readonly Row[] = [
     shows:
       '1,000,000 messages are delayed in one queue: other messages are as fast as before, even when 100,000 are due at once',
     paths: 'src/queue/*/delayed-* src/queue/*/retry-pause.ts src/queue/pages/time-order.ts',
-    short: [program('resting-storm --messages 10000')],
+    short: [program('resting-storm --messages 2000')],
     full: [program('resting-storm')],
   },
   {

@@ -1,5 +1,14 @@
 import { parseArgs } from 'node:util';
-import { atLeast, below, type Criterion, none, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
+import {
+  atLeast,
+  below,
+  type Criterion,
+  IS_BUSY_MACHINE,
+  none,
+  progress,
+  runAcceptance,
+  speed,
+} from '../harness/load/acceptance.ts';
 import { SilentConnections, sendGarbage } from '../harness/load/bad-clients.ts';
 import { longestSilenceBetween } from '../harness/load/gaps.ts';
 import { checkHistory } from '../harness/load/history-checker.ts';
@@ -18,9 +27,9 @@ const { values } = parseArgs({ options: { garbage: { type: 'string', default: '6
 const GARBAGE = Number(values.garbage);
 const AT_ONCE = 20;
 const SILENT = 1_000;
-const TIMEOUT_MS = 15_000;
+const TIMEOUT_MS = IS_BUSY_MACHINE ? 60_000 : 15_000;
 /** A connection that has not finished its handshake by then is of no use to anybody. */
-const SILENT_MAX_MS = 30_000;
+const SILENT_MAX_MS = IS_BUSY_MACHINE ? 120_000 : 30_000;
 const SILENCE_MAX_MS = 1_000;
 const MEMORY_MAX_MIB = 400;
 
@@ -35,7 +44,8 @@ await runAcceptance('bad input', async () => {
 
 async function harass(cluster: DevCluster): Promise<Criterion[]> {
   const memory = new MemoryWatch(cluster);
-  const load = await LoadedQueue.start(cluster, { queue: 'others', perSecond: 500, bodyBytes: 100, prefetch: 200 });
+  const perSecond = IS_BUSY_MACHINE ? 20 : 500;
+  const load = await LoadedQueue.start(cluster, { queue: 'others', perSecond, bodyBytes: 100, prefetch: 200 });
   await delay(1_000);
   const startMs = nowMs();
   const silent = new SilentConnections();

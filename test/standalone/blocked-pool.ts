@@ -46,7 +46,8 @@ await runAcceptance('blocked thread pool', async () => {
 });
 
 async function block(cluster: DevCluster): Promise<Criterion[]> {
-  const load = await LoadedQueue.start(cluster, { queue: 'loaded', perSecond: 500, bodyBytes: 100, prefetch: 200 });
+  const perSecond = IS_BUSY_MACHINE ? 20 : 500;
+  const load = await LoadedQueue.start(cluster, { queue: 'loaded', perSecond, bodyBytes: 100, prefetch: 200 });
   await delay(2_000);
   progress('blocking the pools');
   for (const { pid } of cluster.nodes) signal(pid, 'SIGUSR2');

@@ -61,8 +61,9 @@ async function storm(cluster: DevCluster): Promise<Criterion[]> {
     await channel.waitForConfirms();
     progress(`${sent} confirmed`);
   }
-  const during = await rateOf(probe);
   const isEarly = Date.now() < dueMs;
+  const during = await rateOf(probe);
+  const isMeasuredEarly = Date.now() < dueMs;
 
   await delay(Math.max(0, dueMs - Date.now()));
   const startMs = nowMs();
@@ -90,6 +91,7 @@ async function storm(cluster: DevCluster): Promise<Criterion[]> {
     fact('all rested when the last was confirmed', isEarly),
     fact('those that were due are ready, and no others', left === DUE, String(left)),
     note('messages per second through another queue without them', Math.round(without)),
+    speed(fact('all rested during the second measurement', isMeasuredEarly)),
     speed(atLeast('the same during the storm, as a share', during / without, SHARE_MIN)),
     note('seconds until all of them were ready', takenMs / 1_000),
     speed(below('longest wait of others for a confirm meanwhile', longestMs, HOLD_UP_MAX_MS, ' ms')),
