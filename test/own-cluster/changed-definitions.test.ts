@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { connect } from 'amqplib';
 import { afterAll, afterEach, expect, it } from 'vitest';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -110,6 +111,48 @@ it('leaves out a policy that deletes messages, and does not set it over a newer 
   expect(await problems()).toEqual([]);
 });
 
+it('leaves out a policy that deletes the messages of a consumer when they return', async () => {
+  const queues = [queue('jobs')];
+  cluster = await RunningCluster.start(3, settings({ queues }));
+  const worker = await connect({ hostname: '127.0.0.1', port: cluster.ports[1]!.amqp });
+  const channel = await worker.createConfirmChannel();
+  for (let job = 0; job < 3; job++) channel.sendToQueue('jobs', Buffer.from('x'));
+  await channel.waitForConfirms();
+  for (let job = 0; job < 3; job++) await channel.get('jobs');
+  await cluster.restart(0, settings({ queues, policies: [policy('jobs', { 'max-length': 1 })] }));
+  await worker.close();
+  expect(await problems()).toEqual([expect.stringMatching(/policy 'jobs' .*2 messages/)]);
+  expect(await names('policies')).toEqual([]);
+});
+
+it('creates queues that are not durable at each start, and no deleted durable ones', async () => {
+  const queues = [queue('deleted'), { ...queue('in-memory'), durable: false }];
+  cluster = await RunningCluster.start(1, settings({ queues, bindings: [binding('deleted'), binding('in-memory')] }));
+  await http().ask('DELETE', '/api/queues/%2F/deleted');
+  await cluster.restart(0, {});
+  expect(await names('queues')).toEqual(['in-memory']);
+  expect(await http().get('/api/exchanges/%2F/amq.topic/bindings/source')).toMatchObject([
+    { destination: 'in-memory' },
+  ]);
+});
+
+it('lets the last file of a directory apply, and keeps its hashes while the directory is empty', async () => {
+  const directory = (...files: readonly object[]) => {
+    const definitionsFile = mkdtempSync(join(folder, 'files-'));
+    for (const [at, file] of files.entries()) writeFileSync(join(definitionsFile, `${at}.json`), JSON.stringify(file));
+    return { definitionsFile, importChangedDefinitions: true };
+  };
+  const files = (password: string) =>
+    directory({ users: [user('guest'), user('bob'), user('ada', password)] }, { users: [user('ada', 'production')] });
+  cluster = await RunningCluster.start(1, files('default'));
+  await cluster.administration().deleteUser('bob');
+  await cluster.restart(0, directory());
+  expect(await problems()).toEqual([expect.stringMatching(/is an empty directory/)]);
+  await cluster.restart(0, files('another default'));
+  expect(await names('users')).toEqual(['ada', 'guest']);
+  expect(await problems('ada:production')).toEqual([]);
+});
+
 it('reports other arguments for a queue, and creates it with its bindings when it has been deleted', async () => {
   const bindings = [binding('jobs')];
   cluster = await RunningCluster.start(1, settings({ queues: [queue('jobs')], bindings }));
@@ -142,6 +185,23 @@ it('starts new work, keeps paused work paused, and does not replace work by an i
   const shovels = await http().get<{ readonly name: string; readonly state: string }[]>('/api/shovels');
   expect(shovels.filter(({ state }) => !['starting', 'running'].includes(state))).toMatchObject([{ name: 'paused' }]);
   expect(await problems()).toEqual([expect.stringMatching(/parameter 'mistyped' of shovel/)]);
+});
+
+it('keeps a paused schedule paused when its entry changes', async () => {
+  const schedules = (cron: string) => ({
+    parameters: ['active', 'paused'].map(name => ({
+      vhost: '/',
+      component: 'schedule',
+      name,
+      value: { cron, key: 'jobs' },
+    })),
+  });
+  cluster = await RunningCluster.start(1, settings(schedules('0 3 * * *')));
+  await http().ask('PUT', '/api/schedules/vhost/%2F/paused/pause', {});
+  await cluster.restart(0, settings(schedules('0 4 * * *')));
+  const changed = { value: { cron: '0 4 * * *' } };
+  expect(await http().get('/api/parameters/schedule')).toMatchObject([changed, changed]);
+  expect(await http().get('/api/schedules')).toMatchObject([{ state: 'active' }, { state: 'paused' }]);
 });
 
 it('only records the first file of an existing cluster, and starts with an invalid one', async () => {

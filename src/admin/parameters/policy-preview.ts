@@ -1,3 +1,4 @@
+import type { QueueStatistics } from '../../broker/operators/queue-statistics.ts';
 import type { Matched } from '../../broker/policies/effective-settings.ts';
 import { checkParameterCommand } from '../../broker/policies/parameter-commands.ts';
 import { ADDITIVE_POLICY, type Parameter, POLICY } from '../../broker/policies/parameter-records.ts';
@@ -73,6 +74,16 @@ export class PolicyPreviews {
     this.#deps = deps;
   }
 
+  /** Returns previews for the time when all consumers have returned their messages, which then count towards length limits. */
+  afterRequeue(): PolicyPreviews {
+    const { count, countPartitions } = this.#deps;
+    return new PolicyPreviews({
+      ...this.#deps,
+      count: async ids => new Map(Array.from(await count(ids), ([id, counts]) => [id, requeued(counts)])),
+      countPartitions: async queue => (await countPartitions(queue)).map(counts => counts && requeued(counts)),
+    });
+  }
+
   async of(change: PolicyChange): Promise<Result<PolicyPreview>> {
     const fault = faultIn(change);
     if (fault !== undefined) return failed(fault);
@@ -138,6 +149,13 @@ export class PolicyPreviews {
     return warnings.all();
   }
 }
+
+const requeued = (counts: QueueStatistics): QueueStatistics => ({
+  ...counts,
+  ready: counts.ready + counts.unacked,
+  unacked: 0,
+  unackedBytes: 0,
+});
 
 const faultIn = ({ value, ...key }: PolicyChange): BrokerError | undefined =>
   value === undefined ? undefined : checkParameterCommand({ kind: 'set-parameter', ...key, value });

@@ -41,7 +41,7 @@ interface LeftOut {
 
 export class ChangedDefinitions {
   readonly #config: Settings;
-  readonly #file: DefinitionsFile | undefined;
+  #file: DefinitionsFile | undefined;
   readonly #deps: ChangedDefinitionsDependencies;
   #state: 'due' | 'importing' | 'done' | 'closed';
   #leftOut: readonly LeftOut[] = [];
@@ -72,9 +72,7 @@ export class ChangedDefinitions {
     const management = this.#deps.management();
     if (this.#state !== 'due' || management === undefined) return;
     this.#state = 'importing';
-    const entries = this.#file?.ok === true ? this.#file.entries : undefined;
-    const imported = entries === undefined ? Promise.resolve([]) : this.#import(entries, management, nextTurn);
-    void imported.then(leftOut => {
+    void this.#import({ management, nextTurn }).then(leftOut => {
       if (this.#state === 'closed') return;
       this.#state = management === this.#deps.management() ? 'done' : 'due';
       if (this.#state === 'due') return;
@@ -111,16 +109,23 @@ export class ChangedDefinitions {
     return problems;
   }
 
-  async #import(all: readonly FileEntry[], management: Management, nextTurn: () => Promise<void>): Promise<LeftOut[]> {
+  async #import(deps: EntryImportDependencies): Promise<LeftOut[]> {
+    if (this.#file?.ok !== true) return [];
+    const { entries: all, isEmptyDirectory } = this.#file;
     const { logger } = this.#deps;
     const { definitionsFile: path, importChangedDefinitions } = this.#config;
-    const deps = { management, nextTurn };
+    const { management } = deps;
     const seen = this.#readSeen();
     if (seen === undefined) {
       const results = [...(await checkEntries(all, deps)).values()];
       const items = results.filter(result => isImported(result) && !isUnchanged(result)).map(({ item }) => item);
       const text = `this node sees the definitions of ${path} for the first time, and an existing cluster gets only later changes`;
       if (items.length > 0) logger.warn({}, `${text}; to import ${listText(items)}, use warren definitions import`);
+      return [];
+    }
+    // Docker mounts an empty directory in place of a missing file. Without the hashes, each entry would be new when the file is back.
+    if (isEmptyDirectory && seen.size > 0) {
+      this.#file = { ok: false, error: `"definitionsFile" ${path} is an empty directory` };
       return [];
     }
     const isDue = (entry: FileEntry): boolean => {
@@ -130,13 +135,13 @@ export class ChangedDefinitions {
     const changed = all.filter(isDue);
     const leave = (entry: FileEntry, reason: string): LeftOut => ({ entry, reason, mark: markOf(entry, management) });
     if (!importChangedDefinitions) {
-      const supported = changed.filter(({ definitions }) => definitions[0]!.kind !== 'unsupported');
+      const supported = changed.filter(({ definition }) => definition.kind !== 'unsupported');
       return stillLeftOut(
         supported.map(entry => leave(entry, '')),
         deps,
       );
     }
-    const entries = await withDependents(changed, all, deps);
+    const entries = await withMissing(changed, all, deps);
     const results = await importHarmless(entries, deps);
     const count = [...results.values()].filter(result => isImported(result) && !isUnchanged(result)).length;
     if (count > 0) logger.info({}, `imported ${formatCount(count)} changed definitions from ${path}`);
@@ -191,8 +196,8 @@ async function stillLeftOut(leftOut: readonly LeftOut[], deps: EntryImportDepend
   );
 }
 
-const markOf = ({ definitions }: FileEntry, management: Management): string =>
-  hashOfJson(valueInCluster(definitions[0]!, management) ?? null);
+const markOf = ({ definition }: FileEntry, management: Management): string =>
+  hashOfJson(valueInCluster(definition, management) ?? null);
 
 /** The value that an import would replace. Queues, exchanges and bindings are never replaced. */
 function valueInCluster(definition: Definition, { parameters, administration: { view } }: Management): unknown {
@@ -213,17 +218,20 @@ function valueInCluster(definition: Definition, { parameters, administration: { 
   }
 }
 
-/** Adds the entries that belong to the objects that the changes create: a deleted queue has lost its bindings, a user its permissions. */
-async function withDependents(
+/**
+ * Adds the queues that have ended with their node because they are not durable, and the entries that belong to the objects that the import
+ * creates: a deleted queue has lost its bindings, a user its permissions.
+ */
+async function withMissing(
   changed: readonly FileEntry[],
   all: readonly FileEntry[],
   deps: EntryImportDependencies,
 ): Promise<readonly FileEntry[]> {
-  if (changed.length === 0) return changed;
-  const results = await checkEntries(changed, deps);
+  const inMemory = all.filter(({ definition }) => definition.kind === 'queue' && !definition.durable);
+  const results = await checkEntries([...changed, ...inMemory], deps);
   const isCreated = (item: string): boolean => results.get(item)?.outcome === 'created';
-  const isChanged = new Set(changed);
-  return all.filter(entry => isChanged.has(entry) || ownersOf(entry.definitions[0]!).some(isCreated));
+  const due = new Set([...changed, ...inMemory.filter(({ item }) => isCreated(item))]);
+  return all.filter(entry => due.has(entry) || ownersOf(entry.definition).some(isCreated));
 }
 
 /** The items of the objects whose deletion removes this one, too. */

@@ -6,7 +6,6 @@ import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { isObject } from '../../broker/records/json-arguments.ts';
 import { assert } from '../../lib/assert.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
-import { getOrCreate } from '../../lib/maps.ts';
 import { parseJsonInput } from '../config/json-input.ts';
 import { readTextFile } from '../config/text-input.ts';
 
@@ -16,16 +15,17 @@ type Document = Readonly<Record<string, unknown>>;
 export interface FileEntry {
   /** For example `queue 'q' in vhost '/'`. */
   readonly item: string;
-  /** Several if the file repeats the object. */
-  readonly definitions: readonly Definition[];
+  readonly definition: Definition;
   /** The hash of the JSON, not of the definitions, whose form may differ in the next release. The order of fields does not count. */
   readonly hash: string;
 }
 
 /** The entries are in an order in which they can be imported. */
 export type DefinitionsFile =
-  | { readonly ok: true; readonly entries: readonly FileEntry[] }
+  | { readonly ok: true; readonly entries: readonly FileEntry[]; readonly isEmptyDirectory: boolean }
   | { readonly ok: false; readonly error: string };
+
+const NEVER_REPLACED: readonly Definition['kind'][] = ['exchange', 'queue', 'binding'];
 
 const hashOf = (text: string): string => createHash('sha256').update(text).digest('base64url').slice(0, 22);
 
@@ -49,7 +49,7 @@ export function readDefinitionsFile(path: string): DefinitionsFile {
     if (!parsed.ok) return refused(`${file}: ${parsed.problems.join('; ')}`);
     read.push(input.value as Document);
   }
-  return { ok: true, entries: entriesOf(read) };
+  return { ok: true, entries: entriesOf(read), isEmptyDirectory: files.length === 0 };
 }
 
 /** Hidden files are left out: Kubernetes mounts some. */
@@ -62,8 +62,9 @@ function filesOf(path: string): readonly string[] {
     .filter(file => statSync(file).isFile());
 }
 
+/** If the files repeat an object that an import can replace, the last entry applies. */
 function entriesOf(documents: readonly Document[]): FileEntry[] {
-  const found = new Map<string, { readonly item: string; readonly definitions: Definition[]; json: string }>();
+  const found = new Map<string, FileEntry>();
   for (const section of new Set([...SECTIONS, ...documents.flatMap(Object.keys)])) {
     for (const { rabbit_version, rabbitmq_version, [section]: given = [] } of documents) {
       for (const value of Array.isArray(given) ? given.map(entry => [entry]) : [given]) {
@@ -72,20 +73,13 @@ function entriesOf(documents: readonly Document[]): FileEntry[] {
         const json = longJsonText(withSortedFields(value));
         for (const definition of parsed.definitions) {
           const item = itemName(definition);
-          // Bindings with the same name differ in their arguments.
-          const key = definition.kind === 'binding' ? json : item;
-          const entry = getOrCreate(found, key, () => ({ item, definitions: [], json: '' }));
-          entry.definitions.push(definition);
-          entry.json += json;
+          const hash = hashOf(item + json);
+          found.set(NEVER_REPLACED.includes(definition.kind) ? hash : item, { item, definition, hash });
         }
       }
     }
   }
-  return Array.from(found.values(), ({ item, definitions, json }) => ({
-    item,
-    definitions,
-    hash: hashOf(item + json),
-  }));
+  return [...found.values()];
 }
 
 function withSortedFields(value: unknown): unknown {

@@ -1,4 +1,4 @@
-import { type Definition, type ImportResult, policiesIn } from '../../admin/definitions/definitions.ts';
+import { type ImportResult, policiesIn } from '../../admin/definitions/definitions.ts';
 import type { DefinitionsImporter } from '../../admin/definitions/import.ts';
 import { PART_ENTRIES_MAX } from '../../admin/definitions/parts.ts';
 import type { Management } from '../../admin/management.ts';
@@ -32,8 +32,7 @@ export async function importEntries(
   const { definitions, parameters } = deps.management;
   const results = await inParts(entries, definitions.newImport(), deps);
   for (const entry of entries) {
-    const { item } = entry;
-    const definition = entry.definitions.at(-1)!;
+    const { item, definition } = entry;
     if (definition.kind !== 'parameter' || paused.has(entry) || !parameters.isPaused(definition)) continue;
     const resumed = await parameters.resume(definition, ADMINISTRATOR);
     if (resumed?.ok === false) results.set(item, { item, outcome: 'failed', detail: brokerErrorText(resumed.error) });
@@ -50,7 +49,7 @@ export async function importHarmless(
   const refusals = await deletingPolicies(entries, deps);
   const paused = new Set<FileEntry>();
   for (const entry of entries) {
-    const definition = entry.definitions.at(-1)!;
+    const { definition } = entry;
     if (definition.kind !== 'parameter') continue;
     if (parameters.isPaused(definition)) paused.add(entry);
     const refused = parameters.refusalOf(definition, ADMINISTRATOR);
@@ -67,9 +66,11 @@ async function deletingPolicies(
   entries: readonly FileEntry[],
   { management }: EntryImportDependencies,
 ): Promise<Map<FileEntry, string>> {
+  // A rolling restart soon disconnects the consumers of the other nodes, and their messages return to the queues.
+  const previews = management.policyPreviews.afterRequeue();
   const warningsOf = (some: readonly FileEntry[]) =>
-    management.policyPreviews.warningsOfImport(policiesIn(some.flatMap(({ definitions }) => definitions)));
-  const policies = entries.filter(({ definitions }) => policiesIn(definitions).length > 0);
+    previews.warningsOfImport(policiesIn(some.map(({ definition }) => definition)));
+  const policies = entries.filter(({ definition }) => policiesIn([definition]).length > 0);
   const deleting = new Map<FileEntry, string>();
   const harmless: FileEntry[] = [];
   // Few policies delete data, so halves are tried before single ones.
@@ -97,7 +98,7 @@ async function inParts(
   importer: DefinitionsImporter,
   { nextTurn }: EntryImportDependencies,
 ): Promise<Map<string, ImportResult>> {
-  const all: readonly Definition[] = entries.flatMap(({ definitions }) => definitions);
+  const all = entries.map(({ definition }) => definition);
   const lastParameter = all.findLastIndex(({ kind }) => kind === 'parameter');
   const results = new Map<string, ImportResult>();
   for (let at = 0; at < all.length; at += PART_ENTRIES_MAX) {

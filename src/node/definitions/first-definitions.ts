@@ -67,14 +67,12 @@ export class FirstDefinitions {
       const { item, outcome, detail } = result;
       if (!isImported(result)) logger.warn({}, `${outcome} in definitionsFile: ${item}: ${detail}`);
     }
-    const definitions = entries.flatMap(entry => entry.definitions);
-    const users = definitions.flatMap(definition => (definition.kind === 'user' ? definition.user : []));
+    const users = entries.flatMap(({ definition }) => (definition.kind === 'user' ? definition.user : []));
     // As in RabbitMQ, a file with users replaces the default user, whose password is public.
     if (users.length > 0 && !users.includes(GUEST) && this.#config.defaultPassword === '') {
       await management.administration.deleteUser(GUEST);
     }
     const cleared = await gateway.changeParameter({ kind: 'clear-parameter', ...AWAITED_DEFINITIONS });
-    if (cleared.ok)
-      logger.info({}, `imported ${definitions.length} definitions from definitionsFile into the new cluster`);
+    if (cleared.ok) logger.info({}, `imported ${entries.length} definitions from definitionsFile into the new cluster`);
   }
 }
