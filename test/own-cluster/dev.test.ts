@@ -55,6 +55,7 @@ it('shows addresses and warnings, keeps the log in a file, and names the remedy 
   const again = dev(usual, { RABBITMQ_DEFAULT_USER: 'admin', RABBITMQ_DEFAULT_PASS: 'secret' });
   await eventually('the summary', () => again.output().includes('Press Ctrl-C to stop.'));
   expect(again.output()).toContain('the cluster has no user admin: "defaultUser" is created with a new cluster only');
+  expect(again.output()).toContain('whatever is in RABBITMQ_DEFAULT_USER and RABBITMQ_DEFAULT_PASS');
   expect(again.output()).toContain('warren users add admin --tags administrator --user ADMINISTRATOR');
   again.child.kill('SIGTERM');
   expect(await ended(again.child)).toBe(0);
