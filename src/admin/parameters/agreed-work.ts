@@ -59,7 +59,8 @@ export abstract class AgreedWork {
 
   /** Changes the definition like `set`, but paused work stays paused. */
   protected async redefine(place: NameInVhost, value: JsonValue, setter: Setter): Promise<Result<void>> {
-    if (!this.#isPaused(place)) return this.set(place, value, setter);
+    const before = this.find(place);
+    if (before !== undefined && this.isAgreed(before)) return this.set(place, value, setter);
     const parameter = { ...place, component: this.component, value: jsonText(value) };
     return this.refusalOf(parameter, setter) ?? this.#change(parameter);
   }
@@ -79,20 +80,17 @@ export abstract class AgreedWork {
     const parameter = this.find(place);
     if (parameter === undefined) return this.#notThere(place);
     if (this.#work.gateway.parameters.get(this.#consent.key(place)) === undefined) return DONE;
-    const wasPaused = this.#isPaused(place);
-    const paused = await this.#change(this.#consent.pausing(parameter));
-    if (paused.ok && !wasPaused) this.#note('parameter.paused', place);
+    const wasAgreed = this.isAgreed(parameter);
+    const paused = await (this.#consent.needsMark(parameter)
+      ? this.#change(this.#consent.pausing(parameter))
+      : this.#work.gateway.changeParameter({ kind: 'clear-parameter', ...this.#consent.key(place) }));
+    if (paused.ok && wasAgreed) this.#note('parameter.paused', place);
     return paused;
   }
 
   /** Whether the work has a consent to its current definition. */
   isAgreed(parameter: Parameter): boolean {
     return this.#consent.of(parameter, this.#work.gateway.parameters) !== undefined;
-  }
-
-  #isPaused(place: NameInVhost): boolean {
-    const parameter = this.find(place);
-    return parameter === undefined || !this.isAgreed(parameter);
   }
 
   #note(event: 'parameter.paused' | 'parameter.resumed', { vhost, name: object }: NameInVhost): void {

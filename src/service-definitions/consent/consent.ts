@@ -20,9 +20,12 @@ export interface Agreement {
  */
 export class Consent {
   readonly component: string;
+  /** Whether paused work looks after its queues. Webhooks must have no mark: release 0.5.0 would resume them with a new secret. */
+  readonly needsMark: (parameter: Parameter) => boolean;
 
-  constructor(component: string) {
+  constructor(component: string, needsMark: Consent['needsMark'] = () => false) {
     this.component = component;
+    this.needsMark = needsMark;
   }
 
   /** `more`: further fields that this kind of work needs. */

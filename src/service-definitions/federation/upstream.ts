@@ -8,7 +8,7 @@ import { ParameterFields } from '../shovel/parameter-fields.ts';
 export const UPSTREAM = 'federation-upstream';
 export const UPSTREAM_SET = 'federation-upstream-set';
 /** Links run while an operator has consented to the current definition of their upstream. */
-export const upstreamConsent = new Consent('federation-upstream-consent');
+export const upstreamConsent = new Consent('federation-upstream-consent', () => true);
 
 /** Another cluster that sends messages to this one, and the settings of its links. */
 export interface Upstream {

@@ -16,7 +16,7 @@ import type { Opened, PumpSource, PumpTarget, SourceListener, TargetListener } f
 import { Pump } from '../pump/pump.ts';
 import { type QueueLevel, type ShovelDependencies, type ShovelProgress, STOP_WAIT_MS } from '../pump/work.ts';
 import type { SingletonDefinition } from '../singleton/singleton-service.ts';
-import { flowBetween, NO_FLOW } from './demand.ts';
+import { flowBetween, Lease, NO_FLOW } from './demand.ts';
 import { Portions } from './portions.ts';
 import { Room } from './room.ts';
 import { Valve } from './valve.ts';
@@ -26,16 +26,12 @@ const CHECK_MS = 500;
 /** While no message waits here and nothing has changed, only every fourth check asks the other end. */
 const QUIET_CHECKS = 4;
 
-interface RemoteQueue {
-  readonly addresses: readonly RemoteAddress[];
-  readonly queue: string;
-}
-
 export interface BridgeDependencies extends ShovelDependencies {
   readonly reach: Reach;
   /** Has other connections than `reach`, because a broker with an alarm stops reading from those that publish. */
   readonly reachToPublish: Reach;
   readonly settings?: (queue: LocalQueue) => { readonly expiresMs?: number | undefined } | undefined;
+  readonly isQuorum?: (queue: LocalQueue) => boolean;
   /** How messages are taken from the remote queue, if not as bridges do by default. */
   readonly tapped?: Omit<TappedQueue, 'queue'>;
 }
@@ -45,14 +41,15 @@ export class Bridge {
   readonly #definition: ShovelDefinition;
   readonly #deps: BridgeDependencies;
   readonly #name: string;
-  /** A paused bridge moves no messages, but keeps its queues from expiring. */
+  /** A paused bridge only keeps its queues from expiring. */
   readonly #isPaused: boolean;
   readonly #here: LocalQueue;
   readonly #hereEnd: ShovelDestination;
-  readonly #there: RemoteQueue;
+  readonly #there: { readonly addresses: readonly RemoteAddress[]; readonly queue: string };
   readonly #toHere: Direction;
   /** Keeps the queue here below its length limit. */
   readonly #room = new Room();
+  readonly #lease = new Lease();
   /** Undefined: consumers here get all messages that may move. */
   readonly #portions: Portions | undefined;
   /** Reports the level of the remote queue. */
@@ -80,9 +77,10 @@ export class Bridge {
     this.#hereEnd = { ...destination, queue: undefined, properties: {} };
     this.#there = { addresses: there.addresses as readonly RemoteAddress[], queue: there.queue! };
     this.#portions = definition.bridge === 'to-consumers-here' ? new Portions() : undefined;
-    this.#toHere = this.#newDirection({
+    this.#toHere = new Direction(source.prefetch, {
+      ...deps,
       openTap: ({ taken, lost }) =>
-        this.#openFirst(lost, async (address, over) => {
+        openFirst(this.#there.addresses, lost, async (address, over) => {
           const opened = await openRemoteTap(this.#deps.reach, address, this.#tapped, { taken, lost: over });
           if (opened.ok) this.#gauge = opened.end;
           return opened;
@@ -160,9 +158,16 @@ export class Bridge {
       ? flowBetween(this.#definition.bridge!, without(here, this.#toThere), without(there, this.#toHere))
       : NO_FLOW;
     const portion = here && this.#portions?.next(here, this.#toHere.pump.forwarded);
-    await this.#toHere.let(Math.min(toHere, portion ?? toHere, this.#room.messages));
+    const due = there === undefined ? 0 : this.#lease.due(there, this.#deps.clock.monotonicMs(), this.#leaseMs);
+    await this.#toHere.let(Math.min(Math.max(due, Math.min(toHere, portion ?? toHere)), this.#room.messages));
     if (toThere > 0) this.#toThere ??= this.#newDirectionThere();
     await this.#toThere?.let(toThere);
+  }
+
+  /** The `x-expires` of a quorum queue of RabbitMQ. The local queue is its copy, and AMQP does not report settings. */
+  get #leaseMs(): number | undefined {
+    if (this.#definition.bridge !== 'on-demand' || this.#gauge?.isWarren) return undefined;
+    return this.#deps.isQuorum?.(this.#here) ? this.#deps.settings?.(this.#here)?.expiresMs : undefined;
   }
 
   async #levelHere(): Promise<QueueLevel | undefined> {
@@ -174,16 +179,12 @@ export class Bridge {
 
   // ---- Ends ----
 
-  #newDirection(ends: Pick<ConstructorParameters<typeof Direction>[1], 'openTap' | 'openTarget'>): Direction {
-    const { clock, changed } = this.#deps;
-    return new Direction(this.#definition.source.prefetch, { ...ends, clock, changed });
-  }
-
   #newDirectionThere(): Direction {
-    return this.#newDirection({
+    return new Direction(this.#definition.source.prefetch, {
+      ...this.#deps,
       openTap: listener => openLocalTap(this.#here, listener),
       openTarget: ({ held, lost }) =>
-        this.#openFirst(lost, (address, over) =>
+        openFirst(this.#there.addresses, lost, (address, over) =>
           openRemoteFill(this.#deps.reachToPublish, address, this.#there.queue, { held, lost: over }),
         ),
     });
@@ -195,24 +196,11 @@ export class Bridge {
     const address = { kind: 'local', vhost, login: undefined, shown: '' } as const;
     const opened = await openLocalTarget({ broker, name: this.#name }, address, this.#hereEnd, listener);
     if (!opened.ok) return opened;
-    const { end } = opened;
-    return {
-      ok: true,
-      end: {
-        publish: (message, decided) => {
-          const publish = (then: typeof decided): void => end.publish({ ...message, into: queue }, then);
-          this.#room.publish(message.properties.length + message.bodyBytes, publish, decided);
-        },
-        close: () => end.close(),
-      },
+    const publish: PumpTarget['publish'] = (message, decided) => {
+      const send = (then: typeof decided): void => opened.end.publish({ ...message, into: queue }, then);
+      this.#room.publish(message.properties.length + message.bodyBytes, send, decided);
     };
-  }
-
-  #openFirst<End extends { close(): void }>(
-    lost: (reason: string) => void,
-    open: (address: RemoteAddress, over: (reason: string) => void) => Promise<Opened<End>>,
-  ): Promise<Opened<End>> {
-    return openFirst(this.#there.addresses, lost, (address, over) => open(address as RemoteAddress, over));
+    return { ok: true, end: { ...opened.end, publish } };
   }
 }
 

@@ -35,3 +35,14 @@ function wanted(taker: QueueLevel, giver: QueueLevel): number {
   if (giver.consumers === 0) return taker.messages < AHEAD_MAX ? Number.POSITIVE_INFINITY : 0;
   return taker.messages === 0 ? Math.ceil(giver.messages / 2) : 0;
 }
+
+/** RabbitMQ renews the `x-expires` of a quorum queue only for a consumer, and a consumer cannot decline a message that waits. */
+export class Lease {
+  #usedMs = Number.POSITIVE_INFINITY;
+
+  /** Returns the number of messages to take so that the queue does not expire. `there` includes the consumer of the bridge. */
+  due(there: QueueLevel, nowMs: number, expiresMs = Number.POSITIVE_INFINITY): number {
+    this.#usedMs = there.consumers > 0 ? nowMs : Math.min(this.#usedMs, nowMs);
+    return nowMs - this.#usedMs >= expiresMs / 3 ? 1 : 0;
+  }
+}

@@ -119,13 +119,7 @@ interface Declared {
 /** The queue of a shovel: the named one, or its own one behind an exchange. Otherwise, the reason why there is none. */
 async function queueOf(client: AmqpChannel, source: ShovelSource): Promise<Declared | string> {
   if (source.queue !== undefined) return declareMissing(client, source.queue, source);
-  const own = await client.ask({
-    name: 'queue.declare',
-    queue: '',
-    ...OWN,
-    noWait: false,
-    arguments: source.queueArguments,
-  });
+  const own = await declare(client, '', { ...OWN, arguments: source.queueArguments });
   if (own.name !== 'queue.declare-ok') return client.giveUp(own);
   const bound = await client.ask(bindingOf(own.queue, source));
   return bound.name === 'queue.bind-ok' ? { name: own.queue, messageCount: 0 } : client.giveUp(bound);
@@ -145,16 +139,12 @@ export async function declareMissing(
   if (isMissing && !isPredeclared) {
     const refused = await client.open();
     if (refused !== undefined) return refused;
-    answer = await client.ask({
-      name: 'queue.declare',
-      queue: name,
-      ...DURABLE,
-      noWait: false,
-      arguments: queueArguments,
-    });
+    answer = await declare(client, name, { ...DURABLE, arguments: queueArguments });
   }
   return answer.name === 'queue.declare-ok' ? { name, messageCount: answer.messageCount } : client.giveUp(answer);
 }
 
-export const lookUp = (client: AmqpChannel, queue: string): Promise<ChannelReply> =>
-  client.ask({ name: 'queue.declare', queue, ...PASSIVE, noWait: false });
+const declare = (client: AmqpChannel, queue: string, how: typeof PASSIVE): Promise<ChannelReply> =>
+  client.ask({ name: 'queue.declare', queue, ...how, noWait: false });
+
+export const lookUp = (client: AmqpChannel, queue: string): Promise<ChannelReply> => declare(client, queue, PASSIVE);

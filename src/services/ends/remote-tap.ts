@@ -39,6 +39,7 @@ export async function openRemoteTap(
   });
   if (typeof found === 'string') return failed(found);
   const tap: GaugedTap = {
+    isWarren: client.isWarren,
     level: async () => {
       const answer = await lookUp(client, queue);
       if (answer.name === 'queue.declare-ok') {
@@ -89,11 +90,6 @@ export async function openRemoteFill(
   });
   if (!opened.ok) return opened;
   const { end } = opened;
-  return {
-    ok: true,
-    end: {
-      publish: (message, decided) => end.publish({ ...message, exchange }, decided),
-      close: () => end.close(),
-    },
-  };
+  const publish: PumpTarget['publish'] = (message, decided) => end.publish({ ...message, exchange }, decided);
+  return { ok: true, end: { ...end, publish } };
 }

@@ -15,6 +15,7 @@ export interface Tap {
 
 /** A tap that also reports the level of its queue. */
 export interface GaugedTap extends Tap {
+  readonly isWarren: boolean;
   /** The level includes the tap as a consumer while it is open. Undefined: the connection has ended. */
   level(): Promise<QueueLevel | undefined>;
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { AHEAD_MAX, flowBetween, NO_FLOW } from '../../../../src/services/bridge/demand.ts';
+import { AHEAD_MAX, flowBetween, Lease, NO_FLOW } from '../../../../src/services/bridge/demand.ts';
 
 const ALL = Number.POSITIVE_INFINITY;
 const level = (messages: number, consumers: number) => ({ messages, consumers });
@@ -33,4 +33,12 @@ it('two ends with slow consumers come to rest with about as many messages each',
     moved += toHere + toThere;
   }
   expect([here, there, moved]).toEqual([250, 250, 250]);
+});
+
+it('a lease is due after a third of its time without a consumer, until a consumer is seen', () => {
+  const lease = new Lease();
+  const due = (nowMs: number, consumers: number): number => lease.due(level(5, consumers), nowMs, 30_000);
+  expect([due(50_000, 0), due(59_999, 0), due(60_000, 0), due(61_000, 0)]).toEqual([0, 0, 1, 1]);
+  expect([due(62_000, 1), due(71_999, 0), due(72_000, 0), due(999_000, 1)]).toEqual([0, 0, 1, 0]);
+  expect(lease.due(level(5, 0), 1e12)).toBe(0);
 });
