@@ -11,7 +11,7 @@ import { type ImportedEntry, sendDefinitions } from '../lib/imported-definitions
 import { rowsOf } from '../lib/node-lists.ts';
 import { WITHOUT_ASKING, warnOfPolicies } from '../lib/policy-warnings.ts';
 import { hasBegun, type Move, type WantedMove } from './bridges.ts';
-import { byMark, missingDefinitions } from './missing-definitions.ts';
+import { missingDefinitions, sharedMarks } from './missing-definitions.ts';
 import { type Entry, entriesOf, movedDefinitions } from './moved-definitions.ts';
 import type { Definitions, OtherBroker } from './other-broker.ts';
 import { keyOf, queueText, type SideQueue } from './side.ts';
@@ -54,8 +54,7 @@ async function pausedWork(client: AdminClient): Promise<readonly unknown[]> {
 /** Records which definitions both sides have, so that no later command brings back one that is deleted. */
 export async function recordShared(client: AdminClient, move: WantedMove): Promise<void> {
   const { own, others, past } = await readDefinitions(client, move);
-  const there = byMark(others, past);
-  const marks = [...new Set([...past.marks, ...[...byMark(own, past).keys()].filter(mark => there.has(mark))])];
+  const marks = sharedMarks(own, others, past);
   for (let at = 0; at < marks.length; at += MARKS_MAX) {
     const value = JSON.stringify(marks.slice(at, at + MARKS_MAX));
     await sendChange(client, { kind: 'parameter', name: `${COPIED_PREFIX}${at / MARKS_MAX}`, value });

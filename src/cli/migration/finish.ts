@@ -3,6 +3,7 @@ import type { AdminClient } from '../lib/admin-client.ts';
 import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { printable } from '../lib/table.ts';
 import { deleteBridge, forgetMove, type Move, putBridge } from './bridges.ts';
+import { recordShared } from './definitions.ts';
 import { persistentFault } from './persistent-fault.ts';
 import { isIdle, type MovingQueue, movingQueues, sidesOf } from './progress.ts';
 import { idleAmong, refusalToFinish, surplusAmong, unknownAmong } from './refusals.ts';
@@ -28,6 +29,7 @@ export async function finishMove(client: AdminClient, move: Move, clock: Clock):
       queues => unknownAmong(queues) ?? idleAmong(queues) ?? surplusAmong(queues),
     ));
   if (before !== undefined) return complain(printable(`cannot finish yet: ${before}`));
+  await recordShared(client, move);
   for (const bridge of bridges) await putBridge(client, move, bridge, to === 'here' ? 'to-here' : 'to-there');
   // Clients may have connected to the old broker in the meantime.
   const after = (await untilEmpty(client, move, clock)) ?? (await refusalToFinish(client, old, move));

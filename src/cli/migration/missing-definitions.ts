@@ -37,6 +37,13 @@ function markOf({ broker }: Past, section: Section, entry: Entry): string {
 export const byMark = (document: Definitions, past: Past): ReadonlyMap<string, Entry> =>
   new Map(SECTIONS.flatMap(section => entriesOf(document, section).map(one => [markOf(past, section, one), one])));
 
+/** Release 0.5.0 has recorded nothing, so after its `begin`, each user or permission that `others` lacks may have been deleted. */
+export function sharedMarks(own: Definitions, others: Definitions, past: Past): string[] {
+  const { users, permissions, topic_permissions } = past.hasBegun && past.marks.size === 0 ? own : ({} as Definitions);
+  const there = new Map([...byMark(others, past), ...byMark({ users, permissions, topic_permissions }, past)]);
+  return [...new Set([...past.marks, ...[...byMark(own, past).keys()].filter(mark => there.has(mark))])];
+}
+
 /** Returns the part of `wanted` that is copied to the broker with the definitions `there`, and the other differences. */
 export function missingDefinitions(wanted: Definitions, there: Definitions, past: Past) {
   const present = byMark(there, past);
@@ -53,8 +60,9 @@ export function missingDefinitions(wanted: Definitions, there: Definitions, past
     if (past.paused.some(key => isSame(key, [vhost, entry.component, name])))
       return 'it is not copied: it is paused here, and would run there';
     const isRebuilt =
-      section === 'bindings' &&
-      (!has(`${kind}s` as Section, { vhost, name: destination }) || isIn(fresh, 'exchanges', vhost, source));
+      section === 'bindings'
+        ? !has(`${kind}s` as Section, { vhost, name: destination }) || isIn(fresh, 'exchanges', vhost, source)
+        : vhost !== undefined && user === undefined && !has('vhosts', { name: vhost });
     if (section === 'vhosts') return past.hasBegun && !isFor({ vhost: name, pattern: '' }, fresh) ? LATER : undefined;
     if (!isRebuilt && past.marks.has(markOf(past, section, entry))) return 'it is not copied again: it was deleted';
     if (user !== undefined && !has('users', { name: user }) && !isIn(missing, 'users', undefined, user))

@@ -1,5 +1,10 @@
 import { expect, it } from 'vitest';
-import { byMark, missingDefinitions, type Past } from '../../../../src/cli/migration/missing-definitions.ts';
+import {
+  byMark,
+  missingDefinitions,
+  type Past,
+  sharedMarks,
+} from '../../../../src/cli/migration/missing-definitions.ts';
 import { entriesOf, movedDefinitions } from '../../../../src/cli/migration/moved-definitions.ts';
 import type { Definitions } from '../../../../src/cli/migration/other-broker.ts';
 
@@ -125,4 +130,18 @@ it('an existing virtual host gets only the settings that it lacks', () => {
     { name: '/', description: 'mine', default_queue_type: 'quorum' },
   ]);
   expect(begin(source, there, { marks }).missing.vhosts).toEqual([]);
+});
+
+it('a virtual host that is created again gets its policies, but no withdrawn permissions', () => {
+  const { copied } = begin(SHARED, { users: SHARED.users }, { marks });
+  expect(copied).toEqual(['bindings old', 'policies jobs', 'policies mails', 'vhosts /']);
+});
+
+it.each([
+  ['release 0.5.0', true, []],
+  ['no release', false, ['permissions app', 'permissions former', 'users former']],
+])('users and permissions that only this side has, after a begin of %s', (_, hasBegun, expected) => {
+  const recorded = new Set(sharedMarks(SHARED, CHANGED, { ...FIRST, hasBegun }));
+  const { copied } = begin(SHARED, CHANGED, { marks: recorded });
+  expect(copied).toEqual(['bindings old', ...expected, 'policies mails'].sort());
 });
