@@ -36,3 +36,6 @@ export interface FailedAttempt {
   /** The reason that the client gave; may be empty. */
   readonly reason: string;
 }
+
+/** This number of different failed jobs shows that the cause is not one invalid job. */
+export const SEVERAL = 3;

@@ -92,7 +92,7 @@ export function createMembership(
     nextTurn,
   });
   const questions = clusterQuestions(cluster, { clients: service, clock, holders, nextTurn, status, work: deps.work });
-  const jobs = new FailingJobs(cluster, { questions, holders, nextTurn });
+  const jobs = new FailingJobs(cluster, { questions, nextTurn });
   const stalls = newStallWatch(cluster, jobs, { questions, management: deps.management, clock, logger, nextTurn });
   return {
     cluster,

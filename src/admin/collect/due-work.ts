@@ -2,7 +2,7 @@ import { commandIn, type Problem, STALLED, timeText } from '../../broker/operato
 
 export const ROUND_MS = 10_000;
 export const STALLED_MS = 60_000;
-/** Failures are sampled in rounds, so those of a minute can seem to span a round less. */
+/** The first failure may be noticed a round late, so those of a minute can seem to span less. */
 export const TRIED_MS = STALLED_MS - ROUND_MS;
 
 /** The maximum number of stalled pieces of work of each kind that a node reports. */

@@ -48,6 +48,7 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
     explanation: ({ machine }, { queue }) => ({
       ...(machine.browser.explain(queue, EXPLAINED_MAX) ?? { waiting: [], consumers: [] }),
       failures: mostFailures(machine, queue),
+      succeededMs: machine.browser.attempts(queue)?.succeededMs ?? 0,
     }),
     'left-letters': leftDeadLetters,
     'drop-left-letters': dropLeftDeadLetters,

@@ -1,14 +1,20 @@
 import { commandIn, formatCount, type Problem } from '../../broker/operators/problem.ts';
+import type { QueueRecord } from '../../broker/records/topology-records.ts';
+import type { ClusterNode } from '../../cluster/cluster-node.ts';
+import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { decodeMessageBlock } from '../../message/message-block.ts';
+import { trackedIdOf } from '../../message/properties.ts';
+import { REPEATED_MIN } from '../../queue/commands/limits.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
+import type { RecentAttempts, RecentFailure } from '../../queue/state/recent-attempts.ts';
 import type { QueuedMessage } from '../../queue/views/browse.ts';
+import { readBlocks } from './message-blocks.ts';
 
-/** A job with this number of failures is reported. */
-export const REPEATED_MIN = 100;
-/** Failed jobs keep their places, so they are among the first messages of their queue. Later ones are not read. */
-const FIRST = { countMax: 200, bytesMax: Number.POSITIVE_INFINITY };
+const ONE = { countMax: 1, bytesMax: Number.POSITIVE_INFINITY };
 /** The delivery limit of quorum queues in RabbitMQ 4. */
 const ADVISED_LIMIT = 20;
+const LIMIT = 'delivery-limit';
 
 /** A job that has failed very often, and is still in its queue. */
 export interface RepeatedJob {
@@ -19,45 +25,68 @@ export interface RepeatedJob {
   readonly id: string | undefined;
   readonly reason: string | undefined;
   readonly hasDeadLetterExchange: boolean;
+  /** The priority with which a new policy overrides the delivery limits of the present ones. */
+  readonly priority: number;
 }
 
-export interface FirstMessages {
-  readonly messages: readonly QueuedMessage[];
-  /** Whether all are delayed and others follow, so that failing jobs may be out of sight. */
-  readonly areAllDelayed: boolean;
+/** A queue or a partition that this node leads. */
+export interface LedQueue {
+  readonly leader: ShardLeaderRole;
+  readonly id: QueueId;
+  readonly whole: QueueRecord;
+  readonly attempts: Readonly<RecentAttempts>;
 }
 
-export function firstMessages({ browser }: ShardMachine, queue: QueueId): FirstMessages {
-  const { messages, next } = browser.messages(queue, undefined, FIRST);
+/** The messages of these failures that are still in the queue. */
+export const stillQueued = (
+  { browser }: ShardMachine,
+  id: QueueId,
+  failures: readonly RecentFailure[],
+): QueuedMessage[] =>
+  failures
+    .filter(({ end }) => end === 'requeued')
+    .flatMap(from => browser.messages(id, from, ONE).messages.filter(({ position }) => position === from.position));
+
+/** The most failures of a job that has failed recently, and is delivered again without a delay. */
+export function mostFailures(machine: ShardMachine, queue: QueueId): number {
+  const failed = stillQueued(machine, queue, machine.browser.attempts(queue)?.jobs ?? []);
+  return Math.max(0, ...failed.filter(({ restsUntilMs }) => restsUntilMs === undefined).map(({ returns }) => returns));
+}
+
+export async function repeatedJobIn(node: ClusterNode, queue: LedQueue): Promise<RepeatedJob | undefined> {
+  const { leader, id, whole, attempts } = queue;
+  const [job] = stillQueued(leader.machine, id, attempts.repeated === undefined ? [] : [attempts.repeated]);
+  if (job === undefined || job.returns < REPEATED_MIN) return undefined;
+  const [block] = await readBlocks(leader.bodies, [job.body], 0, 0);
+  const { settings } = node.replicas.metadata.machine;
+  const { policy, additive = [] } = settings.policies.ofQueue(whole);
+  const limiting = [policy, ...additive].flatMap(one => (one && LIMIT in one.definition ? one.priority + 1 : []));
   return {
-    messages,
-    areAllDelayed: next !== undefined && messages.every(({ restsUntilMs }) => restsUntilMs !== undefined),
+    vhost: whole.vhost,
+    queue: whole.name,
+    failures: job.returns,
+    id: block && trackedIdOf(decodeMessageBlock(block).properties),
+    reason: job.failure?.reason,
+    hasDeadLetterExchange: settings.of(whole).deadLetter !== undefined,
+    priority: Math.max(0, ...limiting),
   };
 }
 
-export const isRepeated = ({ returns }: QueuedMessage): boolean => returns >= REPEATED_MIN;
-
-/** The most failures of a job that is delivered again without a delay. */
-export function mostFailures(machine: ShardMachine, queue: QueueId): number {
-  if ((machine.queueTraffic(queue)?.returned ?? 0) === 0) return 0;
-  const undelayed = firstMessages(machine, queue).messages.filter(({ restsUntilMs }) => restsUntilMs === undefined);
-  return Math.max(0, ...undelayed.map(({ returns }) => returns));
-}
-
 export function repeatedJobProblem(job: RepeatedJob): Problem {
-  const { vhost, queue, failures, id, reason, hasDeadLetterExchange } = job;
+  const { vhost, queue, failures, id, reason, hasDeadLetterExchange, priority } = job;
   const details = `; ${id === undefined ? 'it has no id' : `its id is ${id}`}${reason ? `; last reason: ${reason}` : ''}`;
   const target = `${queue}.failed`;
   // Without a dead-letter exchange, the limit would drop the job.
   const route = hasDeadLetterExchange ? {} : { 'dead-letter-exchange': '', 'dead-letter-routing-key': target };
-  const policy = JSON.stringify({ 'delivery-limit': ADVISED_LIMIT, ...route });
+  const policy = JSON.stringify({ [LIMIT]: ADVISED_LIMIT, ...route });
   const pattern = `^${queue.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$`;
+  const command = `policies set --apply-to queues --additive${priority === 0 ? '' : ` --priority ${priority}`}`;
   return {
     level: 'warning',
     text: `a job in queue ${queue} has failed ${formatCount(failures)} times`,
     failure: { text: details, vhost, queues: [queue] },
     next: `${hasDeadLetterExchange ? '' : `declare the queue ${target}, and `}set a delivery limit, so that such jobs are dead-lettered`,
-    command: commandIn(vhost, 'policies set --apply-to queues --additive', `limit-${queue}`, pattern, policy),
+    command: commandIn(vhost, command, `limit-${queue}`, pattern, policy),
     about: { kind: 'queue', vhost, name: queue },
     kind: 'repeated-job',
   };

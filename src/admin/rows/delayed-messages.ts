@@ -2,7 +2,7 @@ import { ask } from '../../broker/gateway/ask-home.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { removedBy, removeMessages } from '../../broker/operators/remove-messages.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, INTERRUPTED, NOT_SERVING } from '../../broker/port/broker-error.ts';
+import { failed, INTERRUPTED } from '../../broker/port/broker-error.ts';
 import { delayQueueId } from '../../broker/topology/delay-queues.ts';
 import type { GroupId } from '../../lib/ids.ts';
 
@@ -43,7 +43,8 @@ export async function cancelDelayed(
 ): Promise<Result<number>> {
   const queue = delayQueueId(exchange, shard);
   const home = gateway.home({ kind: 'shard', group: shard });
-  if (home === undefined) return failed(NOT_SERVING);
+  // The same request may have deleted messages in other shards.
+  if (home === undefined) return failed(INTERRUPTED);
   const count =
     positions === 'all'
       ? removedBy([await ask(home, { kind: 'purge', queue })])

@@ -60,9 +60,6 @@ export const FAILING_CLIENT = 'failing-client';
 /** The kind of problem with work that is due and makes no progress. The metric `warren_stalled_work` counts it. */
 export const STALLED = 'stalled';
 
-/** This number of different failed jobs shows that the cause is not one invalid job. */
-export const SEVERAL = 3;
-
 /** The kind of problem with the files or volumes of a node. Its text may name users and queues. */
 export const CONFIGURATION = 'configuration';
 

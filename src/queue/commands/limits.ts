@@ -240,3 +240,5 @@ export const READERS_MAX = 0xffff;
  * clients would get no other message.
  */
 export const SUSPECT_BYTES_MAX = 4_000_000;
+/** A job with this number of failures is reported. */
+export const REPEATED_MIN = 100;

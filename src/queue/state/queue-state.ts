@@ -20,6 +20,7 @@ import { Permits } from './permits.ts';
 import type { QueueFailures } from './queue-failures.ts';
 import type { QueueTotals } from './queue-totals.ts';
 import type { QueuedIds } from './queued-ids.ts';
+import type { RecentAttempts } from './recent-attempts.ts';
 import { StreamList } from './stream-list.ts';
 import type { StreamNames } from './stream-names.ts';
 import { Tracking } from './tracking.ts';
@@ -112,6 +113,9 @@ export class QueueState extends StatePage implements ConsumerRings {
 
   /** Undefined until there is something to count: see `ShardState.totalsOf`. */
   totals: QueueTotals | undefined = undefined;
+
+  /** Not stored. Undefined until a delivery has ended. */
+  attempts: RecentAttempts | undefined = undefined;
 
   /** Undefined: the queue has no rates. */
   pace: Pace | undefined = undefined;

@@ -34,6 +34,7 @@ import {
 import type { KnownIdPage } from '../state/id-window.ts';
 import type { MessageList } from '../state/message-list.ts';
 import type { QueueState } from '../state/queue-state.ts';
+import type { RecentAttempts } from '../state/recent-attempts.ts';
 import { bodyAt, type ShardState } from '../state/shard-state.ts';
 import { earlierRecords } from './earlier-records.ts';
 import { explain, type QueueExplanation } from './explain.ts';
@@ -102,6 +103,10 @@ export class QueueBrowser {
 
   failedAttempts(id: QueueId, messageId: Digest): FailedAttemptView[] {
     return failedAttempts(this.#state, id, messageId);
+  }
+
+  attempts(id: QueueId): Readonly<RecentAttempts> | undefined {
+    return this.#state.queues.get(id)?.attempts;
   }
 
   earlierRecords(id: QueueId, messageId: Digest): EarlierRecords {

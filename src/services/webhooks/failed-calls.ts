@@ -1,5 +1,5 @@
-import { SEVERAL } from '../../broker/operators/problem.ts';
 import type { FailingCalls } from '../../broker/operators/shovel-row.ts';
+import { SEVERAL } from '../../message/failure-reason.ts';
 
 /** The time for which a dead-lettered message still counts as work of the webhook. */
 const GIVEN_UP_MS = 60_000;

@@ -5,12 +5,14 @@ import { text as bodyOf } from 'node:stream/consumers';
 import { setImmediate } from 'node:timers/promises';
 import { expect, it, onTestFinished } from 'vitest';
 import { STALLED } from '../../../src/broker/operators/problem.ts';
+import { placesOf } from '../../../src/broker/records/topology-records.ts';
 import { order } from '../../../src/broker/session/declaring/queue-orders.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
-import { int, text } from '../../harness/broker/metadata.ts';
+import { tasksIn } from '../../../src/service-definitions/task.ts';
+import { int, table, text } from '../../harness/broker/metadata.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
-import type { ShellClient } from './shell-cluster.ts';
-import { MINUTE_MS, NO_PROGRESS, Scene } from './watched-scene.ts';
+import type { Received, ShellClient } from './shell-cluster.ts';
+import { MINUTE_MS, NO_PROGRESS, RUNNING, Scene } from './watched-scene.ts';
 
 const DEAD_LETTERS = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('sink') };
 /** The retries of the manual. */
@@ -38,6 +40,19 @@ async function work(scene: Scene, queue: string, endOf: (body: string) => End, w
     });
 }
 
+/** Starts a consumer like Celery's, which publishes each retry, and then acknowledges the failed task with a reason. */
+async function publishRetries(scene: Scene, queue: string, delayMs: number, isRepaired = () => false) {
+  const worker = await scene.worker(queue, 'keep');
+  worker.onDelivery = ({ handle, number, body }) => {
+    if (body === 'poll' || isRepaired())
+      return worker.session.settle(handle, number, number, body === 'poll' ? 'neutral' : 'settle');
+    const value = BigInt(Math.round(worker.node.clock.wallMs()) + delayMs);
+    const headers = table({ 'x-opt-deferred-time': { type: 'int64', value } });
+    worker.publish(queue, body, '', { headers: () => headers, properties: encodeProperties({ headers }) });
+    worker.session.settle(handle, number, number, 'settle', { reason: 'no IBAN' });
+  };
+}
+
 /** The texts of the problems of this kind, with their reasons and without their times. */
 async function reports({ client, watched }: Scene, kind = STALLED): Promise<string[]> {
   const { problems } = await client.answer('the status', watched.nodes[0]!.status.collect());
@@ -63,6 +78,8 @@ it('reports queues whose jobs only fail, until one succeeds or the work is gone,
     released: {},
     hidden: {},
     crashing: {},
+    celery: {},
+    polled: {},
   };
   let isRepaired = false;
   await scene.queue('sink');
@@ -74,14 +91,20 @@ it('reports queues whose jobs only fail, until one succeeds or the work is gone,
   await work(scene, 'hidden', body => (isRepaired ? 'settle' : failsFirst(body)));
   const tomorrow = BigInt(Math.round(client.node.clock.wallMs()) + 24 * 60 * MINUTE_MS);
   await scene.publish('hidden', 250, { 'x-opt-delivery-time': { type: 'int64', value: tomorrow } });
+  await publishRetries(scene, 'celery', 15_000, () => isRepaired);
   await work(scene, 'retried', () => 'return', 20, 10);
   for (const name of ['paused', 'purged', 'deleted', 'group']) await work(scene, name, failsFirst);
   for (const name of Object.keys(queues)) await scene.publish(name, 20, { customer: text('one') });
+  const poller = await shell.client('node-2', 'poller');
   const crash = async (times: number): Promise<void> => {
     for (let i = 0; i < times; i++) {
       const worker = await scene.worker('crashing', 'keep', 1);
       await shell.world.run(1_000);
       await client.answer('the crash', worker.connection.close('failed'));
+      client.publish('celery', 'poll');
+      const got = await poller.get('polled');
+      if (typeof got !== 'string')
+        poller.session.settle(got.handle, got.number, got.number, 'return', { reason: 'no IBAN' });
       await shell.world.run(10_000);
     }
   };
@@ -101,6 +124,7 @@ it('reports queues whose jobs only fail, until one succeeds or the work is gone,
 
   isRepaired = true;
   await scene.worker('crashing');
+  poller.settle((await poller.get('polled')) as Received);
   await scene.done(watched.management.orderQueue('/', 'paused', order('pause', true)));
   for (const name of ['purged', 'group']) await scene.done(client.session.purgeQueue(name));
   await scene.done(client.session.deleteQueue({ name: 'deleted', ifUnused: false, ifEmpty: false }));
@@ -115,14 +139,17 @@ it('reports no single invalid job, no retry delay, no open circuit and no deploy
   const scene = await Scene.begin();
   const { shell, watched, client } = scene;
   const breaker = { 'x-circuit-breaker': int(5) };
-  const queues = { some: {}, quiet: RETRIES, later: LONG_DELAY, breaker, deployed: {}, slow: DEAD_LETTERS };
+  const celery = { 'celery-quiet': {}, 'celery-later': {} };
+  const queues = { some: {}, quiet: RETRIES, later: LONG_DELAY, breaker, deployed: {}, slow: DEAD_LETTERS, ...celery };
   await scene.queue('sink');
   for (const [name, settings] of Object.entries(queues)) await scene.queue(name, settings);
   await work(scene, 'some', failsFirst, 10);
   for (const name of ['quiet', 'later', 'breaker']) await work(scene, name, () => 'return', 10, 10);
+  await publishRetries(scene, 'celery-quiet', 10_000);
+  await publishRetries(scene, 'celery-later', 10 * MINUTE_MS);
   const slow = await scene.worker('slow', 'keep', 1);
   slow.onDelivery = received => received.body === '0' && slow.settle(received, 'discard');
-  for (const name of Object.keys(queues)) await scene.publish(name, name === 'quiet' ? 1 : 20);
+  for (const name of Object.keys(queues)) await scene.publish(name, name.endsWith('quiet') ? 1 : 20);
   let worker: ShellClient | undefined;
   for (let i = 0; i < 7; i++) {
     // The last worker stops consuming, and ends a while after the next one has started.
@@ -137,10 +164,54 @@ it('reports no single invalid job, no retry delay, no open circuit and no deploy
   expect(await watched.problems('resting')).toEqual([expect.stringContaining('the circuit of queue breaker is open')]);
 });
 
-it('warns of a job that has failed 100 times, with a command that keeps it', async () => {
+it('reports long jobs that are all rejected, but no partition while another one has successes', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  await scene.queue('long');
+  await scene.queue('parts', { 'x-parts': int(3), 'x-group-header': text('customer') });
+  await work(scene, 'long', () => 'discard', 1, 75_000);
+  await scene.publish('long', 6);
+  const readyInEach = (): number[] =>
+    placesOf(scene.recordOf('parts')).flatMap(({ id, home }) =>
+      watched.nodes.flatMap(({ cluster }) => cluster.leaderOf(home)?.machine.queueCounts(id)?.ready ?? []),
+    );
+  await scene.publish('parts', 2, { customer: text('failing') });
+  // Finds a customer in another partition.
+  let customer = 0;
+  while (readyInEach().filter(Boolean).length < 2) await scene.publish('parts', 2, { customer: text(`${++customer}`) });
+  await scene.done(client.session.purgeQueue('parts'));
+  await work(scene, 'parts', failsFirst, 10, 10_000);
+  await scene.publish('parts', 2, { customer: text('failing') });
+  const headers = table({ customer: text(`${customer}`) });
+  for (let i = 0; i < 8; i++) {
+    client.publish('parts', 'valid', '', { headers: () => headers, properties: encodeProperties({ headers }) });
+    await shell.world.run(30_000);
+  }
+  expect(watched.logged).toEqual([expect.stringContaining('queue long')]);
+  await shell.world.run(90_000);
+  expect(await reports(scene)).toEqual([ofQueue('long'), ofQueue('parts')]);
+});
+
+it('reports a failing queue again after its leader has crashed', async () => {
+  const scene = await Scene.begin();
+  const { shell } = scene;
+  const names = ['a', 'b', 'c', 'd', 'e', 'f'];
+  for (const name of names) await scene.queue(name);
+  const name = names.find(one => shell.leaderOf(shell.homeOf(one)) === shell.node('node-2'))!;
+  await work(scene, name, failsFirst);
+  await scene.publish(name, 2);
+  await shell.world.run(20_000);
+  shell.kill('node-2');
+  await shell.world.run(90_000);
+  expect(await reports(scene)).toEqual([ofQueue(name)]);
+});
+
+it('warns of a job that has failed 100 times, with a command that keeps it and the other settings', async () => {
   const scene = await Scene.begin();
   const { shell, watched, client } = scene;
   await scene.queue('a+b');
+  const present = policySet('present', { 'delivery-limit': -1, 'max-length': 7 }, { pattern: 'b$', priority: 4 });
+  await scene.done(client.gateway.changeParameter(present));
   await work(scene, 'a+b', failsFirst, 10, 100);
   client.publish('a+b', '0', '', { properties: encodeProperties({ messageId: 'invoice-7' }) });
   await shell.world.run(9_000);
@@ -152,12 +223,15 @@ it('warns of a job that has failed 100 times, with a command that keeps it', asy
 
   const { problems } = await client.answer('the status', watched.nodes[0]!.status.collect());
   const { command } = problems.find(({ kind }) => kind === 'repeated-job')!;
-  const [, pattern, definition] = /^warren policies set .* limit-a\+b '(.*)' '(.*)'$/.exec(command!)!;
+  const [, priority, pattern, definition] = / --additive --priority (\d+) limit-a\+b '(.*)' '(.*)'$/.exec(command!)!;
+  const more = { component: 'additive_policy', pattern: pattern!, priority: Number(priority) } as const;
   await scene.queue('a+b.failed');
-  await scene.done(client.gateway.changeParameter(policySet('limit', JSON.parse(definition!), { pattern: pattern! })));
+  await scene.done(client.gateway.changeParameter(policySet('limit', JSON.parse(definition!), more)));
   await shell.world.run(NOTICED_MS);
   expect(await reports(scene, 'repeated-job')).toEqual([]);
   expect(await client.count('a+b.failed')).toBe(1);
+  const { settings } = watched.nodes[0]!.cluster.replicas.metadata.machine;
+  expect(settings.policies.argumentsOf(scene.recordOf('a+b')).has('x-max-length')).toBe(true);
 });
 
 it('reports webhooks whose calls only fail, but not one invalid message', async () => {
@@ -265,4 +339,44 @@ it('ends the attempts and the report of a shovel whose messages are refused when
   await shell.world.run(40_000);
   expect(await reports(scene)).toEqual([]);
   expect(await client.count('sink')).toBe(0);
+});
+
+it('reports dead letters, links and outboxes whose attempts all fail, and ends such a bulk operation', async () => {
+  const scene = await Scene.begin();
+  const { shell, watched, client } = scene;
+  await scene.queue('sink');
+  await scene.publish('sink', 1);
+  const limit = policySet('full', { 'max-length': 1, overflow: 'reject-publish' }, { pattern: '^sink$' });
+  await scene.done(client.gateway.changeParameter(limit));
+  await shell.world.run(2_000);
+  await scene.queue('letters', DEAD_LETTERS);
+  await scene.publish('letters', 1);
+  await scene.worker('letters', 'discard');
+  await scene.redrive('parked', 3);
+  // The simulator has no other broker and no database, so their rows stand in for the attempts.
+  const [name] = await scene.links('linked');
+  await scene.outbox('outbox');
+  scene.reportOutbox('outbox');
+  const { federation, shovels } = watched.reported;
+  const [link, outbox] = [{ ...RUNNING, name: name!, uri: '', lastMs: undefined, waiting: 0 }, shovels[0]!];
+  for (let attempt = 1; attempt <= 9; attempt++) {
+    const failed = { state: 'starting', reason: `login ${attempt} was refused`, sinceMs: attempt } as const;
+    federation[0] = { ...link, ...failed };
+    shovels[0] = { ...outbox, ...failed };
+    await shell.world.run(10_000);
+  }
+  const problems = async () => (await watched.problems()).filter(one => /letters|task-1|linked|outbox/.test(one));
+  expect(await problems()).toEqual([
+    expect.stringMatching('^queue letters has a dead letter that cannot be sent: .*full'),
+    expect.stringMatching(`^shovel outbox ${NO_PROGRESS}: login . was refused`),
+    expect.stringMatching(`^the federation link of exchange linked .* ${NO_PROGRESS}: login . was refused`),
+  ]);
+  expect(JSON.stringify(tasksIn(client.gateway.parameters)[0]!.end)).toMatch(/failed.*sink/);
+
+  federation[0] = link;
+  shovels[0] = outbox;
+  await scene.done(client.gateway.changeParameter(policySet('full', { 'max-length': 10 }, { pattern: '^sink$' })));
+  await shell.world.run(NOTICED_MS);
+  expect(await problems()).toEqual([]);
+  expect(await client.count('sink')).toBe(2);
 });

@@ -114,7 +114,7 @@ function equip({ world }: ShellCluster, node: ShellNode, reported: Rows, logged:
   };
   const management = new Management(used as ManagementDependencies);
   const logger = { ...SILENT, error: (_: object, text: string) => void logged.push(text) };
-  const jobs = new FailingJobs(cluster, { questions, holders, nextTurn });
+  const jobs = new FailingJobs(cluster, { questions, nextTurn });
   const stalls = newStallWatch(cluster, jobs, { questions, nextTurn, clock, logger, management: () => management });
   stalls.start();
   return { cluster, management, status, schedules, shovels, tasks };

@@ -22,6 +22,7 @@ import { forgetConsumer } from '../managing/deletion.ts';
 import { noteDeadline } from '../next-deadline.ts';
 import { comeBackToMessageGroup } from '../waiting/message-group-turns.ts';
 import { type Fate, fateOf, learn } from './fate.ts';
+import { recordAttempt } from './record-attempt.ts';
 import { requeue } from './requeue.ts';
 
 /**
@@ -222,6 +223,7 @@ function concludeDelivery(
 }
 
 function carryOut(state: ShardState, fate: Fate, pauseMs: number): void {
+  recordAttempt(state, fate);
   const { kind, consumer, chunk, i, countsAs, failure } = fate;
   const queue = queueOf(consumer);
   const storage = storageOf(chunk);

@@ -1,0 +1,40 @@
+import { SEVERAL } from '../../../message/failure-reason.ts';
+import { isShovelTag } from '../../../message/shovel-tags.ts';
+import { Settlement } from '../../commands/commands.ts';
+import { REPEATED_MIN } from '../../commands/limits.ts';
+import { WAS_DEFERRED } from '../../pages/chunk-storage.ts';
+import { RecentAttempts, type RecentFailure } from '../../state/recent-attempts.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+import { hasFailed } from '../failing/retry-pause.ts';
+import type { Fate } from './fate.ts';
+
+/** Consumers also release messages when they shut down. So a release without a reason is a failure only after this number of returns. */
+const FREE_RELEASES = 2;
+
+/** Records a success or a failure in `RecentAttempts`. The message has not changed yet. */
+export function recordAttempt({ timeMs }: ShardState, fate: Fate): void {
+  const { kind, consumer, chunk, i, outcome, failure: attempt } = fate;
+  if (consumer.state === 'taker') return;
+  const queue = consumer.queue!;
+  queue.attempts ??= new RecentAttempts();
+  const { attempts } = queue;
+  if (outcome === Settlement.settle || outcome === Settlement.taken) attempts.succeededMs = timeMs;
+  if (!isFailure(fate)) return;
+
+  const storage = chunk.storage!;
+  const position = chunk.positionAt(i);
+  const end = kind === 'requeued' || kind === 'acknowledged' ? kind : 'gone';
+  const failure: RecentFailure = { priority: chunk.priority, position, atMs: timeMs, outcome, attempt, end };
+  if (end === 'requeued' && storage.failuresAt(i, 0) + 1 >= REPEATED_MIN) attempts.repeated = failure;
+  // Shovels and webhooks have reports of their own.
+  if (isShovelTag(consumer.tag)) return;
+  attempts.last = failure;
+  // The retry that a framework has published is a deferred message, and no further job.
+  if (end === 'acknowledged' && storage.deferrals?.[i] === WAS_DEFERRED) return;
+  attempts.jobs = [...attempts.jobs.filter(job => job.position !== position), failure].slice(-SEVERAL);
+}
+
+function isFailure({ outcome, failure, chunk, i }: Fate): boolean {
+  if (outcome === Settlement.released && failure === undefined) return chunk.storage!.counts[i]! >= FREE_RELEASES;
+  return hasFailed(outcome) || outcome === Settlement.lost || outcome === Settlement.discard;
+}

@@ -1,0 +1,28 @@
+import type { FailedAttempt } from '../../message/failure-reason.ts';
+import type { Settlement } from '../commands/commands.ts';
+
+/** A delivery that has ended with a failure. */
+export interface RecentFailure {
+  readonly priority: number;
+  readonly position: number;
+  /** Shard time. */
+  readonly atMs: number;
+  readonly outcome: Settlement;
+  readonly attempt: FailedAttempt | undefined;
+  /** `acknowledged`: a framework may have published a retry. `gone`: the message has left the queue in another way. */
+  readonly end: 'requeued' | 'acknowledged' | 'gone';
+}
+
+/**
+ * How the last deliveries of a queue have ended, for `warren status`. This is not part of the replicated state: it is neither stored nor
+ * hashed, no rule reads it, and it begins anew when a replica is restored or the queue moves.
+ */
+export class RecentAttempts {
+  /** Shard time of the last success. 0: none is known. */
+  succeededMs = 0;
+  last: RecentFailure | undefined = undefined;
+  /** The last failures of at most `SEVERAL` different jobs, the newest last. */
+  jobs: readonly RecentFailure[] = [];
+  /** The last failure of a job that had failed `REPEATED_MIN` times. */
+  repeated: RecentFailure | undefined = undefined;
+}
