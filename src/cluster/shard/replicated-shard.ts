@@ -78,7 +78,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   readonly departures: ShardDepartures;
   /** The current leader, or the last one. */
   #leader: NodeId | undefined;
-  /** The term of the last applied command, or of the checkpoint that the machine was restored from. */
+  /** The term of the last applied command. If the log no longer has that entry: the term of the checkpoint or snapshot. */
   #commandTerm: Term;
   #lastRead = 0;
   /** Reads that wait until a majority has confirmed that this replica leads. */
@@ -104,7 +104,8 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
         return { take: restoring.take, prepare: at => this.#prepare(restoring, at, pause) };
       },
     });
-    this.#commandTerm = this.driver.applied.term;
+    // A checkpoint may end with later entries that are no commands, such as the first one of an epoch.
+    this.#commandTerm = this.driver.raft.termAt(machine.applied) ?? this.driver.applied.term;
     const bodies = new BodyReader(
       { cacheBytesMax: options.bodyCacheBytesMax },
       {
@@ -217,7 +218,8 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     if (!leading) return;
     this.#noteLate(id, effects);
     this.leaderRole.perform(effects);
-    this.departures.applied(effects);
+    // No command may precede those of `serve`.
+    if (this.driver.isServing) this.departures.applied(effects);
   }
 
   /** Called when an entry is written. */
