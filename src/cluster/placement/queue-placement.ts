@@ -85,7 +85,10 @@ export class QueuePlacement {
 
   /** Returns the shard for a new queue, and those that its further partitions must avoid. */
   place(): { readonly preferredShard: GroupId | undefined; readonly lostShards: GroupId[] | undefined } {
-    const lost = this.#deps.replicas.metadata.machine.version >= VERSIONS.v0_6_0 ? this.lost() : [];
+    const { machine, driver } = this.#deps.replicas.metadata;
+    // A node that is cut off takes working shards for lost ones, and its declaration is executed when it has links again.
+    const lost =
+      machine.version >= VERSIONS.v0_6_0 && this.#reachesMost(driver.raft.membership.voters) ? this.lost() : [];
     return { preferredShard: this.#shard(), lostShards: lost.length > 0 ? lost : undefined };
   }
 
@@ -99,8 +102,11 @@ export class QueuePlacement {
 
   /** Links close before a leader notices that it has lost its majority. */
   #reachesMajority(group: GroupId): boolean {
-    const { self, replicas, peers } = this.#deps;
-    const nodes = replicas.metadata.machine.shards.get(group)!.replicas;
+    return this.#reachesMost(this.#deps.replicas.metadata.machine.shards.get(group)!.replicas);
+  }
+
+  #reachesMost(nodes: readonly NodeId[]): boolean {
+    const { self, peers } = this.#deps;
     return nodes.filter(node => node === self || peers.link(node) !== undefined).length * 2 > nodes.length;
   }
 
