@@ -262,7 +262,7 @@ const LOST_LISTED_MAX = 20;
 function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Generator<Problem> {
   // The recovery of a single shard needs group 0.
   if (lostMajority !== undefined) return;
-  for (const { shard, queues, dependents = [], hasAuditTrail } of lostShards) {
+  for (const { shard, queues, dependents = [], hasAuditTrail, standbys = [] } of lostShards) {
     const remedy = {
       next: 'start the nodes that hold it; if their data is lost, see what a recovery of the shard would cost',
       command: `warren cluster recover --shard ${shard}`,
@@ -271,6 +271,10 @@ function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Genera
     yield { level: 'error', text, ...remedy, about: { kind: 'shard', name: String(shard) } };
     if (hasAuditTrail) {
       const text = `the audit trail is not available, because it is in shard ${shard}`;
+      yield { level: 'error', text, ...remedy, about: { kind: 'shard', name: String(shard) } };
+    }
+    if (standbys.length > 0) {
+      const text = `shard ${shard} holds up the recovery points of standbys, for all queues: ${standbys.join(', ')}`;
       yield { level: 'error', text, ...remedy, about: { kind: 'shard', name: String(shard) } };
     }
     for (const { place, list, ...first } of byVhost(queues)) {

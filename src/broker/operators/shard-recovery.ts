@@ -22,9 +22,11 @@ export type Dependent = Named & { readonly kind: keyof typeof DEPENDENTS };
 export interface LostShard {
   readonly shard: number;
   readonly queues: readonly Named[];
-  /** Missing in 0.5.0, like `hasAuditTrail`. */
+  /** Missing in 0.5.0, like the next two. */
   readonly dependents?: readonly Dependent[];
   readonly hasAuditTrail?: boolean;
+  /** All standbys, because a recovery point needs the leaders of all shards (R35). */
+  readonly standbys?: readonly string[];
 }
 
 /** How a shard that has lost its majority continues. */

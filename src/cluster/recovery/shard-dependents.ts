@@ -27,7 +27,7 @@ import type { MetadataMachine } from '../metadata/metadata-machine.ts';
 type Waits = (vhost: string, exchange: string, key?: string) => boolean;
 
 /** Returns the queues of the shard, and everything else that waits for it. The routing keys of bindings are not compared. */
-export function dependentsOf(group: GroupId, { topology, settings, parameters }: MetadataMachine): LostShard {
+export function dependentsOf(group: GroupId, { topology, settings, parameters, members }: MetadataMachine): LostShard {
   const all = topology.queues();
   const own = new Set(all.filter(queue => placesOf(queue).some(place => shardOf(place) === group)));
   // Each node chooses the shard for its delayed messages, and some messages choose their own. So any shard may have some.
@@ -73,6 +73,7 @@ export function dependentsOf(group: GroupId, { topology, settings, parameters }:
       ...named('schedule', schedules),
     ],
     hasAuditTrail: shardOf(auditStream) === group,
+    standbys: members.standbys().map(id => members.get(id)!.name),
   };
 }
 

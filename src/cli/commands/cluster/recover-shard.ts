@@ -24,8 +24,11 @@ const source = ({ node, lastEntry }: ShardRecovery): string =>
 const listed = (title: string, objects: ShardRecovery['queues']): string[] =>
   objects.length === 0 ? [] : [title, ...objects.map(({ vhost, name }) => `    ${name} in ${vhost}`)];
 
-const dependentLines = ({ dependents = [], hasAuditTrail }: ShardRecovery): string[] => [
+const dependentLines = ({ dependents = [], hasAuditTrail, standbys = [] }: ShardRecovery): string[] => [
   ...(hasAuditTrail ? ['It has the audit trail.'] : []),
+  ...(standbys.length > 0
+    ? [`It holds up the recovery points of standbys, for all queues: ${standbys.join(', ')}.`]
+    : []),
   ...Object.entries(DEPENDENTS).flatMap(([kind, { text }]) =>
     listed(
       `It holds up ${text}:`,

@@ -50,6 +50,7 @@ function machineWithDependents() {
     parameter('schedule', 'hourly', { every: '1h', exchange: '', key: 'healthy' }),
   ];
   for (const command of all) expect(log.run(command).kind).not.toBe('refused');
+  log.run(commands.join({ name: 'madrid', directoryId: 'of madrid', address: 'madrid:1', isStandby: true }));
   return log.machine;
 }
 
@@ -71,6 +72,7 @@ it('names everything that waits for a lost shard in its problems', () => {
   expect(problemsOf(state, []).map(problem => problem.text)).toEqual([
     'no leader for shard 1, which has lost its majority: two nodes are down',
     'the audit trail is not available, because it is in shard 1',
+    'shard 1 holds up the recovery points of standbys, for all queues: madrid',
     'queues of shard 1 are not available: lost',
     'shard 1 holds up delayed exchanges that may keep messages in it: reminders',
     'shard 1 holds up exchanges that route messages to it: inner, outer, first',
@@ -81,12 +83,13 @@ it('names everything that waits for a lost shard in its problems', () => {
   ]);
 });
 
-it('names only the delayed exchanges for a shard without queues', () => {
+it('names only the delayed exchanges and the standbys for a shard without queues', () => {
   expect(dependentsOf(groupId(3), machineWithDependents())).toEqual({
     shard: 3,
     queues: [],
     dependents: [{ kind: 'delayed-exchange', vhost: '/', name: 'reminders' }],
     hasAuditTrail: false,
+    standbys: ['madrid'],
   });
 });
 
