@@ -8,7 +8,7 @@ import { VERSIONS } from '../../../src/lib/versions.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { epochOf } from '../../../src/raft/epochs.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
-import { holdDecision } from './late-decision.ts';
+import { holdDecision, holdRequests } from './held-requests.ts';
 import { runLostShards, withShortTimes } from './lost-shards.ts';
 import { type Received, ShellCluster } from './shell-cluster.ts';
 
@@ -52,6 +52,14 @@ async function fiveNodes({ version, tickMs }: { readonly version?: number; reado
 function holdersOf(cluster: ShellCluster, shard: GroupId): string[] {
   const { members, shards } = cluster.leaderOf()!.cluster!.replicas.metadata.machine;
   return shards.get(shard)!.replicas.map(id => members.get(id)!.name);
+}
+
+/** Returns a client whose next queues go to the shard. */
+async function ownerOf(cluster: ShellCluster, shard: GroupId) {
+  // A node chooses the shard that it leads only while that has no more than its share of the queues.
+  for (const name of cluster.names) await (await cluster.client(name)).declare(`of-${name}`);
+  for (const name of cluster.names.slice(1)) await (await cluster.client(name)).declare(`also-of-${name}`);
+  return cluster.client(cluster.leaderOf(shard)!.name);
 }
 
 const raftOf = (cluster: ShellCluster, name: string, shard: GroupId) =>
@@ -207,10 +215,7 @@ it('is refused while the survivor of an earlier command is about to lead', async
 it('keeps auto-delete queues, wherever their consumers were, until a later consumer ends', async () => {
   const { cluster, world, shard, holders, client, ask, confirmed } = await fiveNodes();
   const [survivor, ...old] = holders;
-  // A node chooses the shard that it leads only while that has no more than its share of the queues.
-  for (const name of cluster.names) await (await cluster.client(name)).declare(`of-${name}`);
-  for (const name of cluster.names.slice(1)) await (await cluster.client(name)).declare(`also-of-${name}`);
-  const owner = await cluster.client(cluster.leaderOf(shard)!.name);
+  const owner = await ownerOf(cluster, shard);
   const consumers = { near: client, far: await cluster.client(old[0]) };
   for (const [queue, consumer] of Object.entries(consumers)) {
     await owner.declare(queue, { autoDelete: true });
@@ -235,6 +240,60 @@ it('keeps auto-delete queues, wherever their consumers were, until a later consu
   await world.until('it is delivered', () => client.bodies.includes('later'));
   await world.answer('the client closes', client.connection.close());
   await world.until('the queue is deleted', () => client.gateway.topology.queue('/', 'far') === undefined);
+});
+
+/** The auto-delete queue `kept` is in the shard, with one message and a consumer. The survivor is a follower. */
+async function withAutoDeleteQueue() {
+  const scene = await fiveNodes();
+  const { cluster, shard, holders, client, confirmed } = scene;
+  await (await ownerOf(cluster, shard)).declare('kept', { autoDelete: true });
+  expect(cluster.homeOf('kept')).toBe(shard);
+  await client.consume('kept', 1);
+  await confirmed('kept', 'kept');
+  await scene.world.run(500);
+  const survivor = holders.find(name => ![cluster.leaderOf(shard), cluster.leaderOf()].includes(cluster.node(name)))!;
+  const replica = cluster.node(survivor).cluster!.replicas.shard(shard)!;
+  const loseOthers = async (): Promise<void> => {
+    await scene.world.run(500);
+    for (const name of holders) if (name !== survivor) cluster.kill(name);
+    await scene.world.run(6_000);
+  };
+  return { ...scene, survivor, replica, loseOthers };
+}
+
+it('keeps auto-delete queues if the survivor fails after a checkpoint before the first command of its epoch', async () => {
+  const { cluster, world, ask, survivor, replica, loseOthers } = await withAutoDeleteQueue();
+  await loseOthers();
+  replica.driver.hold(Number.POSITIVE_INFINITY, { withProposals: true });
+  expect(await ask(true)).toMatchObject({ ok: true });
+  const { index } = replica.driver.applied;
+  // The base of the log stays: its record would follow the first command in the journal.
+  replica.replica.makeRoom(index, true);
+  replica.replica.tick();
+  replica.replica.makeRoom(0, false);
+  await world.until('the checkpoint is durable', () => replica.replica.covered >= index);
+  cluster.kill(survivor);
+  cluster.start(survivor);
+  await world.until('the survivor serves', () => cluster.node(survivor).isReady);
+  await world.run(2_000);
+  expect(await (await cluster.client(survivor)).count('kept')).toBe(1);
+});
+
+it('keeps auto-delete queues if the survivor leads before it has applied a move', async () => {
+  const { cluster, world, client, ask, move, replica, loseOthers } = await withAutoDeleteQueue();
+  const { driver } = replica;
+  driver.hold(driver.applied.index);
+  expect(await move('hit', cluster.homeOf('healthy'))).toBeUndefined();
+  await loseOthers();
+  const last = driver.raft.lastId.index;
+  await ask(true);
+  for (let index = driver.applied.index; index <= last; index++) {
+    driver.hold(index);
+    await world.run(200);
+  }
+  driver.hold(Number.POSITIVE_INFINITY);
+  await world.run(2_000);
+  expect(await client.count('kept')).toBe(1);
 });
 
 it('keeps auto-delete queues when the whole cluster continues from one disk', async () => {
@@ -264,7 +323,7 @@ it.each(['is refused', 'loses its node'])('confirms nothing behind the fence unt
   const operator = cluster.running().find(node => node !== client.node && node !== cluster.leaderOf())!;
   const held = holdDecision(cluster.network);
   const command = operator.cluster!.members.lostShards.recover({ shard, acceptsLoss: true });
-  await world.until('the survivor is chosen', () => held.isChosen);
+  await world.until('the survivor is chosen', () => held.isAsked);
   expect(await ask(true)).toMatchObject({ error: { text: expect.stringContaining(`${operator.name} is recovering`) } });
   for (const name of old) cluster.start(name);
   await cluster.allReady();
@@ -285,6 +344,58 @@ it('works without the fence until the upgrade is finished', async () => {
   expect(await ask(true)).toMatchObject({ ok: true });
   await world.run(500);
   await confirmed('hit', 'after');
+});
+
+it('uses no returning leader before its node has an incarnation, even without the fence', async () => {
+  const { cluster, world, shard, holders, client, confirmed } = await fiveNodes({ version: VERSIONS.v0_5_0 });
+  const survivor = holders.find(name => name !== cluster.leaderOf(shard)!.name)!;
+  const old = holders.filter(name => name !== survivor);
+  for (const name of old) cluster.network.cut(name, survivor, 100);
+  await confirmed('hit', 'only on the old majority');
+  for (const name of old) cluster.kill(name);
+  await world.run(7_000);
+  cluster.healAll();
+  const operator = cluster.running().find(node => node !== cluster.leaderOf())!;
+  const decision = holdDecision(cluster.network);
+  const command = operator.cluster!.members.lostShards.recover({ shard, acceptsLoss: true });
+  await world.until('the survivor is chosen', () => decision.isAsked);
+  holdRequests(cluster.network, 'recover-shard', 'register-start');
+  for (const name of old) cluster.start(name);
+  await world.until('a returning node leads', () => old.some(name => cluster.leaderOf(shard)?.name === name));
+  const waiting = client.publish('hit', 'waiting') as number;
+  await world.run(1_000);
+  expect(client.confirmedNumbers.has(waiting)).toBe(false);
+  holdRequests(cluster.network, 'register-start');
+  expect(await world.answer('the command', command)).toMatchObject({ value: { node: survivor } });
+});
+
+it('finds a leader that has announced itself before this node knew its member', async () => {
+  const cluster = await ShellCluster.formed({ nodes: 5, change: withShortTimes });
+  const { world } = cluster;
+  const behind = cluster.running().filter(node => node !== cluster.leaderOf());
+  const late = behind.slice(-2).map(node => node.cluster!);
+  for (const { replicas } of late) replicas.metadata.driver.hold(replicas.metadata.driver.applied.index);
+  cluster.grow('node-5');
+  const led = () => [...(cluster.node('node-5').cluster?.replicas.shards() ?? [])].find(one => one.driver.isServing);
+  await world.until('the new member leads a shard', () => led() !== undefined);
+  const { group } = led()!;
+  await world.run(500);
+  for (const { replicas } of late) replicas.metadata.driver.hold(Number.POSITIVE_INFINITY);
+  await world.run(500);
+  const withoutReplica = late.filter(({ replicas }) => replicas.shard(group) === undefined);
+  expect(withoutReplica).not.toHaveLength(0);
+  for (const { calls } of withoutReplica) expect(calls.leaderOf({ kind: 'shard', group })).toBe(cluster.idOf('node-5'));
+});
+
+it('gives a queue all its partitions if its node was cut off for a moment', async () => {
+  const cluster = await ShellCluster.formed();
+  const { name } = cluster.running().find(node => node !== cluster.leaderOf())!;
+  const client = await cluster.client(name);
+  cluster.isolate(name, 0);
+  await cluster.world.run(50);
+  cluster.world.schedule(500, () => cluster.healAll());
+  await client.declare('parted', { arguments: table({ 'x-parts': int(3) }) });
+  expect(placesOf(client.gateway.topology.queue('/', 'parted')!)).toHaveLength(3);
 });
 
 it.each(['down', 'empty'])('places nothing new in a shard whose other nodes are %s', async how => {

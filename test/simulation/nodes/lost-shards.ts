@@ -9,7 +9,7 @@ import type { Raft } from '../../../src/raft/raft.ts';
 import { NOTHING } from '../../../src/replication/replica/raft-start.ts';
 import { table, text } from '../../harness/broker/metadata.ts';
 import { withFewEntries } from './disasters.ts';
-import { holdDecision } from './late-decision.ts';
+import { holdDecision } from './held-requests.ts';
 import { type Received, ShellClient, ShellCluster } from './shell-cluster.ts';
 import { pick } from './workload/worker.ts';
 
@@ -422,8 +422,8 @@ class Run {
     const held = isFirst && this.#away.length === 2 && this.#chance(0.7) ? holdDecision(network) : undefined;
     const command = this.#beginCommand(name, shard);
     if (held !== undefined) {
-      await world.until('the survivor is chosen', () => held.isChosen || command.isDone);
-      if (held.isChosen) await this.#comeAndGo(shown.value, shard);
+      await world.until('the survivor is chosen', () => held.isAsked || command.isDone);
+      if (held.isAsked) await this.#comeAndGo(shown.value, shard);
       held.release();
     } else if (isFirst) {
       if (this.#away.length > 0 && this.#chance(0.4)) {
