@@ -59,8 +59,8 @@ export const only = (words: string, { command, files }: Step): Step => ({
   words,
 });
 
-/** Random tests take the seed of the run, and make `factor` times their usual number of runs. */
+/** Random tests take the seed of the run, and make `factor` times their usual number of runs. Only the soak limits their time. */
 export const times = (factor: number, step: Step): Step => ({
   ...step,
-  command: `SEED=$SEED TEST_RUNS_FACTOR=${factor} ${step.command}`,
+  command: `SEED=$SEED TEST_RUNS_FACTOR=${factor} ${step.command} --testTimeout 0`,
 });

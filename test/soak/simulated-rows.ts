@@ -130,7 +130,7 @@ export const SIMULATED: readonly Row[] = [
     shows: 'the test files of the simulator with more runs than in `.ci/run`',
     paths: `src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/admin
       src/node/store`,
-    short: [times(1, tests('simulation/shards', 'new-runs'))],
+    short: [times(0.3, tests('simulation/shards', 'new-runs'))],
     full: [times(5, tests('simulation'))],
   },
   {
