@@ -65,6 +65,9 @@ export function backupAnswers<Shard extends ShardData>(messages: MessageReader, 
       return { ids: withShiftedTimes(ids, shiftMs(shard)), next };
     },
     'job-states': (shard: Shard, request: Received<'job-states'>) => jobStatePage(shard, request, shiftMs(shard)),
+    'stored-offsets': ({ machine }: Shard, { queue }: Received<'stored-offsets'>) => ({
+      offsets: machine.browser.storedOffsets(queue),
+    }),
     'queue-mark': ({ machine }: Shard, request: Received<'queue-mark'>) => queueMark(machine, request),
     letters: deadLetterPage,
   };

@@ -1,3 +1,4 @@
+import { isStream } from '../../broker/arguments/queue-type.ts';
 import type { Actor } from '../../broker/audit/audit-trail.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { QueuedMessageRow, QueuePosition } from '../../broker/operators/queued-message.ts';
@@ -18,6 +19,7 @@ import { ByteWriter, utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
 import { isSame } from '../../lib/same.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';
 import { ownTimeOf, validTime } from '../../message/delivery-time.ts';
 import {
@@ -43,6 +45,7 @@ import {
   type StoredPiece,
   TRIES_MAX,
 } from './stored-piece.ts';
+import { storeOffsets, withOffsets } from './stream-offsets.ts';
 
 /** The maximum number of messages in one page, and of bytes in one piece of a large message. */
 const COUNT = 200;
@@ -54,7 +57,7 @@ const ID_ROUNDS_MAX = 10;
 
 interface BackupReaderDependencies extends AskingDependencies {
   readonly questions: Pick<ClusterQuestions, 'ask' | 'homes' | 'shards'>;
-  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings'>;
+  readonly gateway: Pick<ClusterGateway, 'topology' | 'settings' | 'version'>;
 }
 
 /** Reads messages for backups, from a running cluster or from a data directory. */
@@ -68,7 +71,9 @@ export class BackupReader {
   /** Reads all messages of a queue or an exchange, page by page. */
   async *read(place: BackupLocation): AsyncGenerator<Result<readonly StoredPiece[]>> {
     const found = this.queuesOf(place);
+    const [one] = found.ok && this.#deps.gateway.version >= VERSIONS.v0_6_0 ? found.value : [];
     if (!found.ok) yield found;
+    else if (one && isStream(one.arguments)) yield* withOffsets(this.#deps, one, this.#readQueue(one));
     else for (const queue of found.value.flatMap(separatePlaces)) yield* this.#readQueue(queue);
   }
 
@@ -189,6 +194,11 @@ export class StoredMessages extends BackupReader {
     const queue = this.#deps.gateway.topology.queue(vhost, name);
     // A queue with `x-expires` may have expired, and one that was declared during the backup may be missing.
     return queue === undefined ? { ok: true, value: undefined } : storeJobStates(this.#deps, queue, page);
+  }
+
+  async storeOffsets(vhost: string, name: string, bytes: Uint8Array): Promise<Result<void>> {
+    const stream = this.#deps.gateway.topology.queue(vhost, name);
+    return stream ? storeOffsets(this.#deps.gateway, stream, bytes) : failed({ code: 'no-queue', vhost, name });
   }
 
   /** Begins to restore the messages of one backup. */

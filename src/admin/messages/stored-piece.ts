@@ -14,6 +14,8 @@ export interface StoredPiece {
   readonly position?: number | undefined;
   /** Whether the message left its queue before all of it was read. */
   readonly gone: boolean;
+  /** Only in the last piece of a stream, which is gone. */
+  readonly streamOffsets?: Uint8Array | undefined;
 }
 
 export const GONE: StoredPiece = { block: new Uint8Array(0), continues: false, expiresAtMs: undefined, gone: true };

@@ -200,6 +200,10 @@ export class QueueBrowser {
     return atMs <= timeMs ? { atMs, config } : undefined;
   }
 
+  storedOffsets(id: QueueId): readonly (readonly [string, number])[] {
+    return [...(this.#state.queues.get(id)?.names?.offsets ?? [])];
+  }
+
   knownIds(id: QueueId, from: number): KnownIdPage {
     return knownIds(this.#state, id, from);
   }

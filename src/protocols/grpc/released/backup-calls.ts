@@ -68,8 +68,9 @@ const withoutAbsent = ({ paused, rate, parts, stoppedReleases }: SetByOperator) 
   ...(parts !== undefined && { parts }),
 });
 
-const storedMessage = ({ expiresAtMs, notBeforeMs, needsRelease, position, ...piece }: StoredPiece) => ({
+const storedMessage = ({ expiresAtMs, notBeforeMs, needsRelease, position, streamOffsets, ...piece }: StoredPiece) => ({
   ...piece,
+  ...(streamOffsets && { streamOffsets }),
   ...(position !== undefined && { position: BigInt(position) }),
   ...(needsRelease !== undefined && { needsRelease }),
   ...(expiresAtMs === undefined ? {} : { expiresAtMs: BigInt(Math.round(expiresAtMs)) }),
@@ -93,6 +94,9 @@ export function storeMessages(management: Management) {
       const known = await storer.storeIds({ vhost, queue, exchange }, knownIds);
       if (!known.ok) return { ok: false, error: fromBrokerError(known.error) };
     }
+    const offsets = request.singleQueue ? undefined : messages.at(-1)?.streamOffsets;
+    const placed = offsets && (await management.stored.storeOffsets(vhost, queue, offsets));
+    if (placed?.ok === false) return { ok: false, error: fromBrokerError(placed.error) };
     const result = await storer.store(
       { vhost, queue, exchange, deadLetters },
       messages.map(({ block, continues, gone, expiresAtMs, notBeforeMs, needsRelease }) => ({

@@ -1,0 +1,56 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it, onTestFinished } from 'vitest';
+import { Code, Key } from '../../src/protocols/stream/spec.ts';
+import { data, entry, type Received, StreamClient } from '../harness/clients/stream-client.ts';
+import { runHere } from '../harness/nodes/run-warren.ts';
+import { streamPortOf, withStreamPort } from '../harness/nodes/stream-ports.ts';
+import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
+import { eventually } from '../harness/waiting.ts';
+
+const STREAM = 'orders';
+const COUNT = 100;
+
+it('translates the stored offsets of a truncated stream, so that no reader skips a message', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'warren-offsets-'));
+  const cluster = await ServerCluster.start({ nodes: 1, configuration: withStreamPort });
+  const node = cluster.nodes[0]!;
+  const client = await StreamClient.open(streamPortOf(node), 'guest');
+  onTestFinished(async () => {
+    client.socket.destroy();
+    await cluster.stop();
+    rmSync(directory, { recursive: true });
+  });
+  const warren = (command: string) =>
+    runHere([command, join(directory, 'backup'), '--address', `127.0.0.1:${node.grpc}`]);
+  const storedBy = (reader: string) => client.query(Key.queryOffset, STREAM, reader);
+  const read = async (subscription: number): Promise<Received[]> => {
+    const received: Received[] = [];
+    await client.subscribe(subscription, STREAM, { take: chunk => received.push(...chunk) });
+    await eventually('the last message', () => Number(received.at(-1)?.body) === COUNT - 1);
+    return received;
+  };
+
+  await client.create(STREAM, { 'max-length-bytes': '20000', 'stream-max-segment-size-bytes': '2000' });
+  await client.declare(0, STREAM, '');
+  for (let i = 0; i < COUNT; i++) {
+    client.publish(0, [entry(i + 1, data(`${i}`.padEnd(1_000)))]);
+    await eventually('the confirm', () => client.confirmed.length > i, { pauseMs: 2 });
+  }
+  const first = (await read(0))[0]!.offset;
+  expect(first).toBeGreaterThan(10);
+  const stored = { truncated: 5, first, middle: 95, last: COUNT - 1, beyond: 500 };
+  for (const [reader, offset] of Object.entries(stored)) client.store(STREAM, reader, offset);
+  await storedBy('beyond');
+
+  expect(await warren('backup')).toMatchObject({ code: 0 });
+  await cluster.ask(admin => admin.api('DELETE', `queues/%2F/${STREAM}`));
+  expect(await warren('restore')).toMatchObject({ code: 0 });
+
+  const restored = await read(1);
+  expect(restored[0]!.offset).toBe(0);
+  const messageOf = async (reader: string) => Number(restored[(await storedBy(reader)).value]!.body);
+  expect(await Promise.all(['first', 'middle', 'last', 'beyond'].map(messageOf))).toEqual([first, 95, 99, 99]);
+  expect((await storedBy('truncated')).code).toBe(Code.noOffset);
+});
