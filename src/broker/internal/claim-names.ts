@@ -1,4 +1,4 @@
-const KINDS = ['federation', 'job', 'mqtt', 'schedule', 'shovel'] as const;
+const KINDS = ['federation', 'job', 'mqtt', 'schedule', 'shovel', 'stream-group'] as const;
 export type ClaimKind = (typeof KINDS)[number];
 
 /** Separates the kind of the work from its name. */

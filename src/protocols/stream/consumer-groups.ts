@@ -19,7 +19,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { digestOf } from '../../lib/digest.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 
-const PREFIX = claimName('job', 'stream-group-');
+const PREFIX = claimName('stream-group', '');
 const LOCK = 'lock';
 /** Members look at the claims at each tenth tick, and at each tick for a while after a change on this node. */
 const TICK_MS = 20;
