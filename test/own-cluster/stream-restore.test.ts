@@ -16,14 +16,14 @@ it('translates the stored offsets of a truncated stream, so that no reader skips
   const directory = mkdtempSync(join(tmpdir(), 'warren-offsets-'));
   const cluster = await ServerCluster.start({ nodes: 1, configuration: withStreamPort });
   const node = cluster.nodes[0]!;
-  const client = await StreamClient.open(streamPortOf(node), 'guest');
+  let client = await StreamClient.open(streamPortOf(node), 'guest');
   onTestFinished(async () => {
     client.socket.destroy();
     await cluster.stop();
     rmSync(directory, { recursive: true });
   });
-  const warren = (command: string) =>
-    runHere([command, join(directory, 'backup'), '--address', `127.0.0.1:${node.grpc}`]);
+  const warren = (command: string, file: string, ...more: string[]) =>
+    runHere([command, join(directory, file), ...more, '--address', `127.0.0.1:${node.grpc}`]);
   const storedBy = (reader: string) => client.query(Key.queryOffset, STREAM, reader);
   const read = async (subscription: number): Promise<Received[]> => {
     const received: Received[] = [];
@@ -40,17 +40,33 @@ it('translates the stored offsets of a truncated stream, so that no reader skips
   }
   const first = (await read(0))[0]!.offset;
   expect(first).toBeGreaterThan(10);
+  expect(await warren('backup', 'without-offsets')).toMatchObject({ code: 0 });
   const stored = { truncated: 5, first, middle: 95, last: COUNT - 1, beyond: 500 };
   for (const [reader, offset] of Object.entries(stored)) client.store(STREAM, reader, offset);
   await storedBy('beyond');
 
-  expect(await warren('backup')).toMatchObject({ code: 0 });
-  await cluster.ask(admin => admin.api('DELETE', `queues/%2F/${STREAM}`));
-  expect(await warren('restore')).toMatchObject({ code: 0 });
+  expect(await warren('backup', 'running')).toMatchObject({ code: 0 });
+  await cluster.stopNode(node.name, 'SIGTERM');
+  const offline = ['backup', join(directory, 'stopped'), '--from-directory', cluster.dataDirectory(node.name)];
+  expect(await runHere(offline)).toMatchObject({ code: 0 });
+  cluster.startNode(node.name);
+  await cluster.serving(node.name);
+  client = await StreamClient.open(streamPortOf(node), 'guest');
 
-  const restored = await read(1);
-  expect(restored[0]!.offset).toBe(0);
-  const messageOf = async (reader: string) => Number(restored[(await storedBy(reader)).value]!.body);
-  expect(await Promise.all(['first', 'middle', 'last', 'beyond'].map(messageOf))).toEqual([first, 95, 99, 99]);
-  expect((await storedBy('truncated')).code).toBe(Code.noOffset);
+  for (const [i, file] of ['running', 'stopped'].entries()) {
+    await cluster.ask(admin => admin.api('DELETE', `queues/%2F/${STREAM}`));
+    expect(await warren('restore', file)).toMatchObject({ code: 0 });
+    const restored = await read(i + 1);
+    expect(restored[0]!.offset).toBe(0);
+    const messageOf = async (reader: string) => Number(restored[(await storedBy(reader)).value]!.body);
+    expect(await Promise.all(['first', 'middle', 'last', 'beyond'].map(messageOf))).toEqual([first, 95, 99, 99]);
+    expect((await storedBy('truncated')).code).toBe(Code.noOffset);
+  }
+
+  // A restore of one queue changes no offset, and recognises a backup that differs only in the offsets.
+  client.store(STREAM, 'middle', 0);
+  await storedBy('middle');
+  expect(await warren('restore', 'running', '--queue', STREAM)).toMatchObject({ code: 0 });
+  expect((await warren('restore', 'without-offsets', '--queue', STREAM)).out).toContain('skipped');
+  expect(await storedBy('middle')).toEqual({ code: Code.ok, value: 0 });
 });

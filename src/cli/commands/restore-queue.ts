@@ -16,8 +16,9 @@ import { vhostIn } from '../lib/vhost-option.ts';
 /** Adds the messages of one queue of a backup to a queue of a running cluster. */
 export async function restoreQueue(backup: OpenBackup, name: string, flags: Given['flags']): Promise<number> {
   const [vhost, to] = [vhostIn(flags), flags.get('to') ?? name];
+  // The messages get other offsets in a stream that is in use, so the stored ones are left out.
   const messagesOf = (request: StoreMessagesRequest) =>
-    request.vhost === vhost && request.queue === name ? request.messages : [];
+    request.vhost === vhost && request.queue === name ? request.messages.filter(piece => !piece.streamOffsets) : [];
   // The digest does not depend on the file, so that two backups of the same data count as one.
   const hash = createHash('sha256').update(JSON.stringify([vhost, name]));
   const document = await checkBackup(backup, request => {

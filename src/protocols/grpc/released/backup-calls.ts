@@ -94,7 +94,7 @@ export function storeMessages(management: Management) {
       const known = await storer.storeIds({ vhost, queue, exchange }, knownIds);
       if (!known.ok) return { ok: false, error: fromBrokerError(known.error) };
     }
-    const offsets = request.singleQueue ? undefined : messages.at(-1)?.streamOffsets;
+    const offsets = messages.at(-1)?.streamOffsets;
     const placed = offsets && (await management.stored.storeOffsets(vhost, queue, offsets));
     if (placed?.ok === false) return { ok: false, error: fromBrokerError(placed.error) };
     const result = await storer.store(
