@@ -45,6 +45,7 @@ it("tells of a program at another node once, with RabbitMQ's keys and headers", 
   });
   expect(connected).toMatchObject({ key: 'connection.created', user_provided_name: 'program', protocol: '{0,9,1}' });
   expect(connected).toMatchObject({ ...byGuest, user: 'guest', peer_host: '{127,0,0,1}', node: 'rabbit@warren-1' });
+  expect(connected).toMatchObject({ ssl: false, ssl_hash: '', peer_cert_subject: '' });
   const { pid, name } = connected!;
   const opening = program.createChannel();
   const [opened] = await eventsOf(1, () => opening);
@@ -83,9 +84,12 @@ it("tells of a program at another node once, with RabbitMQ's keys and headers", 
 
   const [temporary] = await eventsOf(1, () => channel.assertQueue('temporary', { exclusive: true }));
   expect(temporary).toMatchObject({ key: 'queue.created', exclusive: true, durable: false, owner_pid: pid });
-  expect(await eventsOf(3, () => program.close())).toMatchObject([
-    { key: 'channel.closed', pid: opened!.pid },
+  expect(temporary!.arguments).toEqual(['{<<"x-queue-type">>,longstr,<<"classic">>}']);
+  await eventsOf(1, () => channel.consume('temporary', () => {}));
+  expect(await eventsOf(4, () => program.close())).toMatchObject([
+    { key: 'channel.closed', pid: opened!.pid, consumer_count: 1 },
     { key: 'connection.closed', pid, name },
+    { key: 'consumer.deleted', queue: 'temporary' },
     { key: 'queue.deleted', name: 'temporary', user_who_performed_action: 'rmq-internal' },
   ]);
 });

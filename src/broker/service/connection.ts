@@ -233,13 +233,13 @@ export class Connection implements BrokerConnection, ListedConnection {
         exclusiveDeclared: () => {
           this.#mayOwnQueues = true;
         },
-        closed: closed => {
+        closed: (closed, consumers) => {
           spans?.close();
           if (!this.#sessions.delete(closed)) return;
           if (this.isCounted) this.#deps.sessionEnded(this, closed);
           if (isInternal) return;
           this.#deps.churn.channelsClosed++;
-          channelEvents?.send('channel.closed', () => ({ pid }), this.user);
+          channelEvents?.send('channel.closed', () => ({ pid, consumer_count: consumers }), this.user);
           gateway.load.add('user-channels', this.user, -1);
         },
       },

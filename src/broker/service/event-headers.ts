@@ -2,7 +2,7 @@
 
 import { erlangTerm, typeWord } from '../../message/erlang-term.ts';
 import { type FieldTable, type FieldValue, text } from '../../message/field-table.ts';
-import { queueType } from '../arguments/queue-type.ts';
+import { QUEUE_TYPE, queueType } from '../arguments/queue-type.ts';
 import { splitAddress } from '../port/connection-link.ts';
 import {
   type ConnectionOwner,
@@ -33,6 +33,15 @@ export const tableOf = (headers: Headers): FieldTable =>
 export const pidOf = ({ node, incarnation, connection }: ConnectionOwner, session = 0): string =>
   `<${node}.${incarnation}.${connection}.${session}>`;
 
+const WITHOUT_CERTIFICATE: Headers = { peer_cert_issuer: '', peer_cert_subject: '', peer_cert_validity: '' };
+const WITHOUT_TLS: Headers = {
+  ssl_protocol: '',
+  ssl_cipher: '',
+  ssl_hash: '',
+  ssl_key_exchange: '',
+  ...WITHOUT_CERTIFICATE,
+};
+
 /** An IPv4 address is a tuple. */
 const hostText = (host: string): string =>
   host.replace(/^(?:ipv4:|::ffff:)?(\d+)\.(\d+)\.(\d+)\.(\d+)$/, '{$1,$2,$3,$4}');
@@ -61,8 +70,7 @@ export function newConnectionHeaders(row: ConnectionRow): Headers {
     peer_host: hostText(peer.host),
     peer_port: peer.port,
     ssl: link?.tls !== undefined,
-    ssl_protocol: link?.tls?.version ?? '',
-    ssl_cipher: link?.tls?.cipher ?? '',
+    ...(link?.tls ? { ssl_protocol: link.tls.version, ssl_cipher: link.tls.cipher } : WITHOUT_TLS),
     auth_mechanism: details?.mechanism,
     user,
     vhost,
@@ -84,8 +92,12 @@ export const newQueueHeaders = (queue: QueueRecord): Headers => ({
   durable: queue.durable,
   auto_delete: queue.autoDelete,
   exclusive: queue.exclusiveOwner !== undefined,
-  owner_pid: queue.exclusiveOwner && pidOf(queue.exclusiveOwner),
-  arguments: declaredArguments(queue),
+  owner_pid: queue.exclusiveOwner
+    ? pidOf(queue.exclusiveOwner)
+    : queueType(queue.arguments) === 'classic'
+      ? ''
+      : undefined,
+  arguments: new Map(declaredArguments(queue)).set(QUEUE_TYPE, text(queueType(queue.arguments))),
 });
 
 export const newExchangeHeaders = (exchange: ExchangeRecord): Headers => ({

@@ -62,7 +62,7 @@ export interface SessionDependencies
     ClientOutput,
     Pick<SessionConsumersDependencies, 'cancelled'> {
   readonly backlog: (home: Home) => void;
-  readonly closed: (session: Session) => void;
+  readonly closed: (session: Session, consumers: number) => void;
 }
 
 /** A channel: publishes, and has the consumers and the messages that the client got one by one. */
@@ -247,8 +247,9 @@ export class Session extends SessionTopology implements BrokerSession, ListedSes
   async close(end: ClientEnd = 'failed'): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    const { count } = this.#consumers;
     const closed = [this.#consumers.close(end), ...this.#getters.close(end)];
-    this.#deps.closed(this);
+    this.#deps.closed(this, count);
     await Promise.all([...closed, ...this.declaring]);
   }
 }

@@ -256,6 +256,10 @@ export class SessionConsumers implements ClientConsumerListener {
     await Promise.all(closed);
   }
 
+  get count(): number {
+    return this.#consumers.size;
+  }
+
   #announceEnd(consumer: ClientConsumer): void {
     if (this.#announced.delete(consumer)) this.#deps.events?.consumer('consumer.deleted', consumer.request, 0);
   }
