@@ -48,14 +48,14 @@ export class ApiFault extends Fault {
  * the first one of a list, because these programs are about a certain node.
  */
 export class OwnNode {
-  readonly #config: Config;
+  readonly config: Config;
   readonly #environment: Environment;
   readonly #named: SocketAddress | undefined;
   /** The warnings about policies so far, such as what a change has deleted. */
   readonly warnings: string[] = [];
 
   private constructor(config: Config, environment: Environment, named: SocketAddress | undefined) {
-    this.#config = config;
+    this.config = config;
     this.#environment = environment;
     this.#named = named;
   }
@@ -72,41 +72,36 @@ export class OwnNode {
 
   /** The name as in the HTTP API. Scripts look for `NAME@HOST`. A node at another address is called by its host. */
   get name(): string {
-    return rabbitName(this.#named === undefined ? this.#config.nodeName : this.host);
+    return rabbitName(this.#named === undefined ? this.config.nodeName : this.host);
   }
 
   /** Undefined for a node at another address. */
   get dataDir(): string | undefined {
-    return this.#named === undefined ? this.#config.dataDir : undefined;
-  }
-
-  /** The configuration on this machine, also for a node at another address. */
-  get config(): Config {
-    return this.#config;
+    return this.#named === undefined ? this.config.dataDir : undefined;
   }
 
   /** The ports for clients on which the node listens when it runs. */
   get ports(): readonly number[] {
-    const { amqpPort, managementPort, mqttPort } = this.#config.listen;
+    const { amqpPort, managementPort, mqttPort } = this.config.listen;
     return [amqpPort, managementPort, mqttPort].flatMap(port => this.#moved(port) ?? []);
   }
 
   /** The host for connections. An address that stands for all of a machine's is replaced by loopback. */
   get host(): string {
-    const host = this.#named?.host ?? this.#config.listen.host;
+    const host = this.#named?.host ?? this.config.listen.host;
     return host === '0.0.0.0' || host === '::' ? '127.0.0.1' : host;
   }
 
   /** `WARREN_ADDRESS` contains the gRPC port. The other ports of a node differ from the configured ones by the same number. */
   #moved(port: number | undefined): number | undefined {
-    const { grpcPort } = this.#config.listen;
+    const { grpcPort } = this.config.listen;
     if (port === undefined || this.#named === undefined || grpcPort === undefined) return port;
     return port + this.#named.port - grpcPort;
   }
 
   /** Sends a request to the health checks and metrics. Rejects if the node does not answer. */
   monitor(path: string): Promise<Response> {
-    const url = this.#url('http', this.#config.listen.metricsPort);
+    const url = this.#url('http', this.config.listen.metricsPort);
     return fetch(`${url}${path}`, { signal: AbortSignal.timeout(HEALTH_TIMEOUT_MS) });
   }
 
@@ -147,7 +142,7 @@ export class OwnNode {
 
   /** Returns the logins to try, each as `user:password`. With the cluster's secret or the node's token, no user is needed. */
   *logins(): Generator<string> {
-    const { secret } = this.#config;
+    const { secret } = this.config;
     const { dataDir } = this;
     if (dataDir !== undefined && secret.length >= SECRET_LENGTH_MIN) {
       yield secretCredentials(secret);
@@ -158,26 +153,26 @@ export class OwnNode {
     if (token !== undefined) yield secretCredentials(token);
     const loginOf = ({ defaultUser, defaultPassword }: Config): string =>
       `${user ?? defaultUser}:${password ?? (defaultPassword || defaultUser)}`;
-    yield loginOf(this.#config);
+    yield loginOf(this.config);
     // A cluster that is older than the mounted files does not have their first administrator.
     const unmounted = readInstalledConfig({ ...this.#environment, WARREN_RABBITMQ_DIRECTORY: '' });
-    if (unmounted.ok && loginOf(unmounted.config) !== loginOf(this.#config)) yield loginOf(unmounted.config);
+    if (unmounted.ok && loginOf(unmounted.config) !== loginOf(this.config)) yield loginOf(unmounted.config);
   }
 
   /** TLS is used only if the port without TLS is off. */
   get #isSecured(): boolean {
-    return this.#config.listen.managementPort === undefined && this.#config.tls.certificateFile !== '';
+    return this.config.listen.managementPort === undefined && this.config.tls.certificateFile !== '';
   }
 
   get managementUrl(): string {
-    const { managementPort, managementTlsPort } = this.#config.listen;
+    const { managementPort, managementTlsPort } = this.config.listen;
     return this.#isSecured ? this.#url('https', managementTlsPort) : this.#url('http', managementPort);
   }
 
   /** Returns the TLS settings for `managementUrl`. */
   async tlsOptions(): Promise<ConnectionOptions> {
     if (!this.#isSecured) return {};
-    const tls = await ownTls(this.#config.tls);
+    const tls = await ownTls(this.config.tls);
     if (typeof tls === 'string') throw new Fault(EXIT.unavailable, tls);
     return {
       secureContext: tls.contexts[0],

@@ -43,6 +43,9 @@ const optionsOf = (name: 'mqtt' | 'stomp', protocol: string, password: Option): 
 
 const HOUR_MS = 3_600_000;
 
+const advertisedPort = (path: string, help: string): Option =>
+  integer(path, 0, 0, 65_535, `${help}; 0: the port that the client has reached`);
+
 export const PROTOCOL_OPTIONS: readonly Option[] = [
   ...optionsOf(
     'mqtt',
@@ -64,25 +67,13 @@ export const PROTOCOL_OPTIONS: readonly Option[] = [
     '',
     'host to which clients of the stream protocol are sent; empty: the address that the client has reached',
   ),
-  integer(
-    'streamAdvertisedPort',
-    0,
-    0,
-    65_535,
-    'port to which these clients are sent; 0: the port that the client has reached',
-  ),
+  advertisedPort('streamAdvertisedPort', 'port to which these clients are sent'),
   text(
     'streamAdvertisedTlsHost',
     '',
     'host for clients with TLS; empty: streamAdvertisedHost, or the name of the machine',
   ),
-  integer(
-    'streamAdvertisedTlsPort',
-    0,
-    0,
-    65_535,
-    'port for clients with TLS; 0: the port that the client has reached',
-  ),
+  advertisedPort('streamAdvertisedTlsPort', 'port for clients with TLS'),
   bytes('streamFrameBytesMax', 1024 * 1024, 8_192, 128 * 1024 * 1024, 'maximum size of a frame of the stream protocol'),
   integer(
     'streamHeartbeatSeconds',

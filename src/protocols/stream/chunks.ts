@@ -12,7 +12,10 @@ const MAGIC_AND_VERSION = 0x50;
 const EPOCH = 1;
 const NOTHING: Uint8Array = new Uint8Array(0);
 
-export interface ChunkDependencies {
+export interface ChunkOptions {
+  readonly subscription: number;
+  readonly frameBytesMax: number;
+  readonly version: 1 | 2;
   readonly pool: OutputPool;
   /** Receives a Deliver frame, which is valid only during the call. */
   readonly built: (frame: Uint8Array) => void;
@@ -20,25 +23,18 @@ export interface ChunkDependencies {
 
 /** Builds the chunks of a subscription. They are never stored. The messages of a chunk have consecutive offsets and one time of arrival. */
 export class ChunkBuilder {
-  readonly #subscription: number;
-  readonly #version: number;
+  readonly #options: ChunkOptions;
   readonly #headBytes: number;
   readonly #bytesMax: number;
-  readonly #deps: ChunkDependencies;
   readonly #out = new AmqpWriter();
   #count = 0;
   #firstOffset = 0;
   #timeMs = 0;
 
-  constructor(
-    options: Readonly<Record<'subscription' | 'frameBytesMax' | 'version', number>>,
-    deps: ChunkDependencies,
-  ) {
-    this.#subscription = options.subscription;
-    this.#version = options.version;
+  constructor(options: ChunkOptions) {
+    this.#options = options;
     this.#headBytes = HEAD_BYTES + (options.version === 2 ? 8 : 0);
     this.#bytesMax = Math.min(options.frameBytesMax, CHUNK_BYTES_MAX);
-    this.#deps = deps;
   }
 
   add(message: Payload, offset: number, timeMs: number): void {
@@ -46,7 +42,7 @@ export class ChunkBuilder {
     const follows = offset === this.#firstOffset + this.#count && timeMs === this.#timeMs;
     if (!follows || out.length + 4 + message.length > this.#bytesMax) this.finish();
     if (this.#count++ === 0) {
-      out.bytes = this.#deps.pool.take();
+      out.bytes = this.#options.pool.take();
       out.length = this.#headBytes;
       this.#firstOffset = offset;
       this.#timeMs = timeMs;
@@ -62,13 +58,14 @@ export class ChunkBuilder {
     if (count === 0) return;
     const out = this.#out;
     const { bytes, length } = out;
+    const { subscription, version, pool, built } = this.#options;
     out.length = 0;
     out.u32(length - 4);
     out.u16(Key.deliver);
-    out.u16(this.#version);
-    out.u8(this.#subscription);
+    out.u16(version);
+    out.u8(subscription);
     // The newest chunk that this node knows to be committed.
-    if (this.#version === 2) out.u64(this.#firstOffset);
+    if (version === 2) out.u64(this.#firstOffset);
     out.u8(MAGIC_AND_VERSION);
     // The type of chunks with messages. The numbers of entries and of records follow.
     out.u8(0);
@@ -83,7 +80,7 @@ export class ChunkBuilder {
     out.u64(0);
     out.bytes = NOTHING;
     this.#count = 0;
-    this.#deps.built(bytes.subarray(0, length));
-    this.#deps.pool.give(bytes);
+    built(bytes.subarray(0, length));
+    pool.give(bytes);
   }
 }

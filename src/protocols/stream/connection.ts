@@ -12,15 +12,21 @@ import { KeepAlive } from '../socket/keep-alive.ts';
 import type { ConsumerGroups } from './consumer-groups.ts';
 import { FrameParser } from './frame-parser.ts';
 import { FrameWriter } from './frame-writer.ts';
-import type { StreamLimits } from './limits.ts';
 import type { Advertised } from './queries.ts';
 import type { Request, RequestOf } from './requests.ts';
 import { StreamSession } from './session.ts';
 import { Code, type Fault, Key } from './spec.ts';
 
+export interface StreamLimits {
+  /** The size of a frame after the login. Clients can ask for less. */
+  readonly frameBytesMax: number;
+  /** The interval of heartbeats that the server proposes; 0: none. */
+  readonly heartbeatSeconds: number;
+}
+
 export interface ConnectionDeps extends ShellDeps {
   readonly broker: InternalBroker;
-  readonly limits: StreamLimits;
+  readonly limits: StreamLimits & ShellDeps['limits'];
   readonly groups: ConsumerGroups;
   /** The addresses for clients without and with TLS. An empty host, or the port 0, stands for that of the connection. */
   readonly advertised: { readonly plain: Advertised; readonly tls: Advertised };
@@ -32,6 +38,8 @@ const TIMEOUT_INTERVALS = 3;
 const HEARTBEAT_SECONDS_MAX = 86_400;
 /** The length at which a client's description of itself is cut. */
 const PROPERTY_LENGTH_MAX = 255;
+/** The size of the responses that wait for a client before its connection is open. */
+const LOGIN_OUTPUT_BYTES_MAX = 64 * 1024;
 const OUT_OF_ORDER: Fault = { code: Code.unknownFrame, text: 'unexpected frame' };
 
 /** The connection of one client: its login, its heartbeats and its end. It handles the frames in their order. */
@@ -41,7 +49,7 @@ export class StreamConnection extends ClientShell<Request, Fault> implements Con
   readonly #writer: FrameWriter;
   #properties: ReadonlyMap<string, string> = new Map();
   #login: { readonly identity: Identity; readonly mechanism: string } | undefined;
-  #tuned: { readonly frameBytesMax: number; readonly heartbeatSeconds: number };
+  #tuned: StreamLimits;
   #session: StreamSession | undefined;
   /** Called when publishers are no longer blocked, or the connection has ended. */
   #onResumed: (() => void) | undefined;
@@ -63,7 +71,7 @@ export class StreamConnection extends ClientShell<Request, Fault> implements Con
   }
 
   protected take(request: Request): void {
-    if (this.output.length > this.#deps.limits.outputBytesMax) {
+    if (this.output.length > (this.#session ? this.#deps.limits.outputBytesMax : LOGIN_OUTPUT_BYTES_MAX)) {
       this.abort('the client does not read its responses');
       return;
     }

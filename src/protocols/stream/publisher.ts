@@ -23,7 +23,7 @@ export interface PublisherDependencies {
   /** Resolves when the connection may publish, or has ended. */
   readonly whenPublishing: () => Promise<void>;
   /** Called when `flush` has work. */
-  readonly wantsFlush: (publisher: Publisher) => void;
+  readonly wantsFlush: () => void;
   readonly streamGone: (stream: OpenStream) => void;
   /** Ends the connection, so that the client connects again and repeats what is not confirmed. */
   readonly drop: (reason: string) => void;
@@ -140,7 +140,7 @@ export class Publisher implements SessionListener {
   confirmed(first: number, last: number): void {
     if (this.#isClosed) return;
     this.#decide(first, last, this.#safe);
-    this.#deps.wantsFlush(this);
+    this.#deps.wantsFlush();
   }
 
   queuesGone(first: number, last: number): void {
@@ -160,6 +160,7 @@ export class Publisher implements SessionListener {
   /** Sends the collected confirms. */
   flush(): void {
     const ids = this.#safe;
+    if (ids.length === 0) return;
     this.#safe = [];
     this.#counts.confirmed += ids.length;
     for (let at = 0; at < ids.length; at += IDS_MAX) {

@@ -1,6 +1,7 @@
-import type { BrokerSession, ConsumerHandle, Delivery, SessionListener } from '../../broker/port/broker.ts';
+import type { BrokerSession } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import type { Identity } from '../../broker/port/identity.ts';
+import { NO_EVENTS } from '../../broker/port/no-events.ts';
 import { type OpenStream, STREAM_NAME_LENGTH_MAX, type StreamClients } from '../../broker/port/stream.ts';
 import { unreachable } from '../../lib/assert.ts';
 import type { Answer } from './frame-writer.ts';
@@ -30,26 +31,24 @@ export interface SessionDependencies
 }
 
 /** A connection after its login: its publishers, its subscriptions, and its requests about streams. */
-export class StreamSession implements SessionListener {
+export class StreamSession {
   readonly #deps: SessionDependencies;
   readonly #session: BrokerSession;
   readonly #subscriptions: Subscriptions;
   readonly #publishers = new Map<number, Publisher>();
-  /** Publishers with confirms for the client. */
-  readonly #confirming = new Set<Publisher>();
   #storing = 0;
   #deliverVersion: 1 | 2 = 1;
 
   constructor(deps: SessionDependencies) {
     this.#deps = deps;
-    const session = deps.connection.openSession(this);
-    this.#session = session;
-    this.#subscriptions = new Subscriptions({
-      ...deps,
-      session,
-      version: () => this.#deliverVersion,
-      streamGone: stream => this.#streamGone(stream),
+    // Publishers have sessions of their own.
+    this.#session = deps.connection.openSession({
+      ...NO_EVENTS,
+      deliver: delivery => this.#subscriptions.deliver(delivery),
+      consumerCancelled: consumer => this.#subscriptions.cancelled(consumer),
     });
+    const version = () => this.#deliverVersion;
+    this.#subscriptions = new Subscriptions({ ...deps, session: this.#session, version, streamGone: this.#streamGone });
   }
 
   rows(): StreamClients {
@@ -131,15 +130,7 @@ export class StreamSession implements SessionListener {
     const isTaken = this.#publishers.has(id) || [...this.#publishers.values()].some(isSame);
     if (isTaken || name.length > STREAM_NAME_LENGTH_MAX) return Code.preconditionFailed;
     if (this.#deps.connection.mayOpenSession() !== undefined) return Code.accessRefused;
-    const publisher = new Publisher(request, stream, {
-      ...this.#deps,
-      streamGone: gone => this.#streamGone(gone),
-      wantsFlush: confirming => {
-        this.#confirming.add(confirming);
-        this.#deps.wantsFlush();
-      },
-    });
-    this.#publishers.set(id, publisher);
+    this.#publishers.set(id, new Publisher(request, stream, { ...this.#deps, streamGone: this.#streamGone }));
     return Code.ok;
   }
 
@@ -182,7 +173,7 @@ export class StreamSession implements SessionListener {
   }
 
   /** Ends the publishers and subscriptions of the stream, and tells the client once. */
-  #streamGone({ id, name }: OpenStream): void {
+  readonly #streamGone = ({ id, name }: OpenStream): void => {
     const publishers = [...this.#publishers].filter(([, { stream }]) => stream.id === id);
     const subscriptions = this.#subscriptions.all().filter(({ stream }) => stream.id === id);
     if (publishers.length + subscriptions.length === 0) return;
@@ -195,26 +186,11 @@ export class StreamSession implements SessionListener {
       out.u16(Code.streamNotAvailable);
       out.string(name);
     });
-  }
-
-  deliver(delivery: Delivery): void {
-    this.#subscriptions.deliver(delivery);
-  }
-
-  consumerCancelled(consumer: ConsumerHandle): void {
-    this.#subscriptions.cancelled(consumer);
-  }
-
-  // Publishers have sessions of their own, and deliveries are settled at once.
-  confirmed(): void {}
-  rejected(): void {}
-  queuesGone(): void {}
-  timedOut(): void {}
+  };
 
   /** Sends the collected confirms, chunks and settlements. */
   flush(): void {
-    for (const publisher of this.#confirming) publisher.flush();
-    this.#confirming.clear();
+    for (const publisher of this.#publishers.values()) publisher.flush();
     this.#subscriptions.flush();
   }
 

@@ -1,24 +1,20 @@
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
 import { ClientConnections, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
-import { type ConnectionDeps, StreamConnection } from './connection.ts';
+import { type ConnectionDeps, StreamConnection, type StreamLimits } from './connection.ts';
 import { ConsumerGroups } from './consumer-groups.ts';
-import { DEFAULT_LIMITS, type StreamLimits } from './limits.ts';
 
-export interface StreamServerOptions extends Pick<ConnectionDeps, 'advertised'> {
-  /** Limits that differ from `DEFAULT_LIMITS`. */
-  readonly limits?: Partial<StreamLimits>;
-}
+const FIXED_LIMITS = { connectTimeoutMs: 10_000, closeTimeoutMs: 5_000, outputBytesMax: 320 * 1024 * 1024 } as const;
 
 /** Returns the server for clients of RabbitMQ's stream protocol. */
 export function streamServer(
-  { advertised, limits }: StreamServerOptions,
+  { advertised, limits }: Pick<ConnectionDeps, 'advertised'> & { readonly limits: StreamLimits },
   { room, certificateLogin, ...others }: ServerDeps & { readonly broker: InternalBroker },
 ): ClientConnections {
   const deps: ConnectionDeps = {
     ...others,
     advertised,
-    limits: { ...DEFAULT_LIMITS, ...limits },
+    limits: { ...FIXED_LIMITS, ...limits },
     groups: new ConsumerGroups(others.broker, others.clock),
     pool: new OutputPool(),
   };

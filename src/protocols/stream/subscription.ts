@@ -53,8 +53,8 @@ export class Subscription {
     this.stream = stream;
     this.#deps = deps;
     const { subscription, properties } = request;
-    const options = { subscription, frameBytesMax: deps.frameBytesMax, version: deps.version() };
-    this.#chunks = new ChunkBuilder(options, { pool: deps.pool, built: frame => this.#built(frame) });
+    const built = (frame: Uint8Array): void => this.#built(frame);
+    this.#chunks = new ChunkBuilder({ ...deps, subscription, version: deps.version(), built });
     for (const [name, value] of properties) if (name.startsWith(FILTER_PREFIX)) this.#filter.add(value);
     if (this.#filter.size > 0 && properties.get('match-unfiltered') === 'true') this.#filter.add(undefined);
   }

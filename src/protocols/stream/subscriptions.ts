@@ -40,8 +40,6 @@ export class Subscriptions {
   readonly #byId = new Map<number, Subscription>();
   readonly #byConsumer = new Map<ConsumerHandle, Subscription>();
   readonly #members = new Map<Subscription, GroupMember>();
-  /** Subscriptions with an unfinished chunk. */
-  readonly #building = new Set<Subscription>();
   readonly #updates = new Map<number, Update>();
   #lastConsumer = 0;
   #lastUpdate = 0;
@@ -172,11 +170,7 @@ export class Subscriptions {
   }
 
   deliver(delivery: Delivery): void {
-    const subscription = this.#byConsumer.get(delivery.consumer);
-    if (subscription !== undefined) {
-      subscription.deliver(delivery);
-      this.#building.add(subscription);
-    }
+    this.#byConsumer.get(delivery.consumer)?.deliver(delivery);
     this.#settlements.add(delivery.consumer, delivery.number, 'settle');
     this.#deps.wantsFlush();
   }
@@ -193,7 +187,6 @@ export class Subscriptions {
   /** Sends the broker the collected settlements, and the client its chunks. */
   flush(): void {
     this.#settlements.flush();
-    for (const subscription of this.#building) subscription.flush();
-    this.#building.clear();
+    for (const subscription of this.#byConsumer.values()) subscription.flush();
   }
 }
