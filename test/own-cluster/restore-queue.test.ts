@@ -104,6 +104,33 @@ it.each([
   expect(found.toSorted((a, b) => Number(a) - Number(b))).toEqual(numbers(450));
 });
 
+it('recognises a repetition although the ids spread the messages over partitions', async () => {
+  await fill('spread', 6_000);
+  await warren('backup', file);
+  await channel.deleteQueue('spread');
+  await fill('spread', 0, { ...ONCE, 'x-parts': 2 });
+  for (const says of [/^6000 messages of/, /^0 messages.*\n6000 messages skipped/]) {
+    const ended = await warren('restore', file, '--queue', 'spread');
+    expect(ended).toEqual({ code: 0, out: expect.stringMatching(says), error: '' });
+  }
+  expect(await channel.deleteQueue('spread')).toEqual({ messageCount: 6_000 });
+});
+
+it('names the repetition that stores the messages if a full queue has refused all of --again', async () => {
+  await fill('tight', 2, { 'x-max-length': 2 });
+  await warren('backup', file);
+  await take('tight');
+  const restore = (...more: string[]) => warren('restore', file, '--queue', 'tight', ...more);
+  await restore();
+  expect(await restore('--again')).toMatchObject({
+    code: 2,
+    error: expect.stringContaining('repetition with --again'),
+  });
+  await take('tight');
+  await restore('--again');
+  expect(await take('tight')).toEqual(numbers(2));
+});
+
 it('keeps delays, and starts the time to live again', async () => {
   await fill('later', 1, {}, { headers: { 'x-opt-delivery-time': Date.now() + 3_600_000 } });
   await fill('later', 1, {}, { expiration: 3_600_000 });

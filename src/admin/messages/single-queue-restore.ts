@@ -8,6 +8,7 @@ import { digestOf } from '../../lib/digest.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { decodeProperties } from '../../message/properties.ts';
 import { producerSequenceOf } from '../../message/publish-numbers.ts';
+import { PUBLISHER_RANGES_MAX } from '../../queue/commands/limits.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { type Stored, TRIES_MAX } from './stored-piece.ts';
 
@@ -29,8 +30,8 @@ interface SingleQueueDependencies extends AskingDependencies {
   readonly gateway: Parameters<typeof storeAgain>[0] & Pick<ClusterGateway, 'mayRoute'>;
 }
 
-/** The messages of one publisher. A shard remembers a limited number of gaps for each, and a queue that is full leaves one in each page. */
-const PUBLISHER_MESSAGES = 20_000;
+/** The messages of one publisher. A shard must remember all its numbers, although partitions or refusals can leave a gap after each. */
+const PUBLISHER_MESSAGES = 2 * PUBLISHER_RANGES_MAX;
 
 export class SingleQueueRestore {
   readonly #queue: QueueRecord;

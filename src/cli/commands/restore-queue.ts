@@ -53,8 +53,10 @@ export async function restoreQueue(backup: OpenBackup, name: string, flags: Give
     if (skipped > 0)
       print(`${countText(skipped)} skipped, which an earlier restore has stored; --again stores all again\n`);
     if (refused === 0) return EXIT_OK;
+    // The queue remembers a command with --again only by the messages that it has stored.
+    const repetition = !flags.has('again') ? '' : stored === 0 ? ' with --again' : ' without --again';
     complain(
-      `the queue has refused ${countText(refused)}, because it is full, or keeps newer messages with their ids; without --again, a repetition stores only the missing ones`,
+      `the queue has refused ${countText(refused)}, because it is full, or keeps newer messages with their ids; a repetition${repetition} stores only the missing ones`,
     );
     return EXIT_PARTLY;
   });
