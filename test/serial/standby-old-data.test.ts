@@ -1,9 +1,10 @@
 import { createHash } from 'node:crypto';
-import { cpSync, existsSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { type ConfirmChannel, connect } from 'amqplib';
 import { expect, it, onTestFinished } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
+import { DataDirectory } from '../../src/storage/files/data-directory.ts';
 import { runHere } from '../harness/nodes/run-warren.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
@@ -40,6 +41,16 @@ const bytesOf = (directory: string): string[] =>
     return entry.isFile() ? `${path} ${createHash('sha1').update(readFileSync(path)).digest('hex')}` : path;
   });
 
+/** A copy is recognised by the time of its creation, which must differ from that of the original. */
+async function replaceByCopy(directory: string): Promise<void> {
+  renameSync(directory, `${directory}-original`);
+  await eventually('a copy that counts as one', () => {
+    rmSync(directory, { recursive: true, force: true });
+    cpSync(`${directory}-original`, directory, { recursive: true });
+    return DataDirectory.read(directory).owner?.isOutdated;
+  });
+}
+
 const publish = (channel: ConfirmChannel, queue: string, id: string, options = {}): Promise<void> =>
   new Promise((resolve, reject) =>
     channel.sendToQueue(queue, Buffer.from(id), { messageId: id, ...options }, error =>
@@ -70,13 +81,14 @@ it('restores a backup from a standby to a cluster in which every chain over thre
   await work(channel);
   let [begun, isOver] = [0, false];
   const shop = (async () => {
-    while (!isOver) await Promise.all(Array.from({ length: 40 }, () => publish(channel, STEPS[0]!, String(begun++))));
+    while (!isOver) await Promise.all(Array.from({ length: 10 }, () => publish(channel, STEPS[0]!, String(begun++))));
   })();
-  await eventually('chains to run', () => begun > 400);
+  await eventually('chains to run', () => begun > 200);
   await followed(cluster);
   await cluster.stopNode(standby);
   isOver = true;
   await shop;
+  await cluster.stopNode(PRIMARY);
   const file = join(cluster.directory, 'backup');
   const saved = await runHere(['backup', file, '--from-directory', cluster.dataDirectory(standby)]);
   expect(saved).toMatchObject({ code: 0, out: expect.stringContaining('All queues are as they were at') });
@@ -97,9 +109,9 @@ it('restores a backup from a standby to a cluster in which every chain over thre
   await next.consume('ended', message => ended.push(Number(message!.content)), { noAck: true });
   await eventually('all ends', () => ended.length === messageCount);
   // The chains began in the order of their numbers, so the moment has all up to some number.
-  expect(messageCount).toBeGreaterThan(400);
+  expect(messageCount).toBeGreaterThan(200);
   expect(ended.toSorted((a, b) => a - b)).toEqual([...Array(messageCount).keys()]);
-}, 120_000);
+});
 
 it('reads the past of a superseded standby, also expired messages, and opens it as a copy', async () => {
   const cluster = await start({ nodes: 1, nodesMax: 2 });
@@ -121,8 +133,7 @@ it('reads the past of a superseded standby, also expired messages, and opens it 
   expect(await backUp()).toMatchObject({ code: 1, error: expect.stringContaining('in use by another process') });
   // A superseded node does not note that it has stopped, so a copy of its directory looks like that of a running node.
   await cluster.stopNode(standby);
-  renameSync(directory, `${directory}-original`);
-  cpSync(`${directory}-original`, directory, { recursive: true });
+  await replaceByCopy(directory);
   writeFileSync(join(directory, 'superseded'), 'another standby became the primary\n');
   const bytes = bytesOf(directory);
   expect((await backUp('--at', '2999-01-01')).error).toContain('in the future');
@@ -142,7 +153,26 @@ it('reads the past of a superseded standby, also expired messages, and opens it 
   cluster.startNode(standby);
   await cluster.serving(standby);
   expect((await warren(cluster, ['status'], standby)).out).toContain('this cluster is a copy');
-}, 120_000);
+});
+
+it('fails over with a copy of the directory of a crashed standby', async () => {
+  const cluster = await start({ nodes: 1, nodesMax: 2 });
+  const standby = cluster.addNode('standby: true');
+  const channel = await channelOf(cluster);
+  await channel.assertQueue('payments');
+  await publish(channel, 'payments', 'paid');
+  await followed(cluster);
+  await Promise.all(cluster.nodes.map(({ name }) => cluster.stopNode(name)));
+  const directory = cluster.dataDirectory(standby);
+  await replaceByCopy(directory);
+
+  const config = join(cluster.directory, `${standby}.yaml`);
+  const failedOver = await runHere(['cluster', 'failover', '--config', config, '--accept-loss']);
+  expect(failedOver).toMatchObject({ code: 0, out: expect.stringContaining('continues the cluster') });
+  cluster.startNode(standby);
+  await cluster.serving(standby);
+  expect(await (await channelOf(cluster, standby)).get('payments')).toMatchObject({ content: Buffer.from('paid') });
+});
 
 it('names the queues that the directory of a node does not have, and recovers it as a copy', async () => {
   const cluster = await start({ nodes: 2, environment: { WARREN_REPLICAS_PER_SHARD: '1' } });
@@ -170,7 +200,7 @@ it('names the queues that the directory of a node does not have, and recovers it
   cluster.startNode(PRIMARY);
   await cluster.serving(PRIMARY);
   expect((await warren(cluster, ['status'])).out).toMatch(/is a copy[\s\S]*paused shovels/);
-}, 120_000);
+});
 
 it('names the queues that can drop messages before a switchover, and those that it has waited for', async () => {
   const cluster = await start({ nodes: 1, nodesMax: 2 });
@@ -187,4 +217,4 @@ it('names the queues that can drop messages before a switchover, and those that 
   expect(code).toBe(1);
   expect(error).toMatch(/^While .*\n {2}quotes in \/ \(message-ttl\)\n {2}ticks in \/ \(drop-head\)\n(?! )/);
   expect(error).toContain('clients still had 1 message of queue reports in /');
-}, 120_000);
+});

@@ -94,11 +94,17 @@ export async function inspectStandby(
   if (moment === undefined) return `it can only return to ${timeText(first.atMs)} and later recovery points`;
   const recovered = groupsAt(moment, store);
   const survivor = recovered && (await inspectSurvivor(store, recovered));
-  const isWhole =
-    typeof survivor === 'object' && survivor.rests.size + survivor.damaged.length + survivor.absent.length === 0;
-  if (isWhole) return { survivor, moment, firstMs: first.atMs, lastMs: last.atMs };
+  if (typeof survivor === 'object' && hasEverything(survivor))
+    return { survivor, moment, firstMs: first.atMs, lastMs: last.atMs };
   return 'it was catching up, and its shards are from different points in time: warren cluster recover continues with them as they are';
 }
+
+/**
+ * A shard that is marked as damaged may only lack entries after the recovery point, as in a copy of the directory of a crashed standby. Then
+ * no entry has to be replaced or added.
+ */
+const hasEverything = ({ rests, damaged, absent }: Survivor): boolean =>
+  damaged.length + absent.length === 0 && [...rests.values()].every(({ entries }) => entries.length === 0);
 
 function groupsAt({ ends }: RecoveryPoint, { recovered }: NodeStore): Map<GroupId, RecoveredGroup> | undefined {
   const groups = new Map<GroupId, RecoveredGroup>();

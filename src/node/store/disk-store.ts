@@ -25,8 +25,6 @@ export interface DiskStoreOptions {
   readonly freeBytesMin: number;
   /** See `GroupStoreDependencies`. */
   readonly isOffline?: boolean;
-  /** The directory leaves its cluster, so it does not matter whether the original has stored more since it was copied. */
-  readonly asCopy?: boolean;
 }
 
 export interface DiskStoreDependencies {
@@ -109,11 +107,10 @@ export class DiskStore extends GroupStore {
       room.close();
       return levelRefusal(options.directory, error as Error);
     }
-    const opened = await openJournal(
-      directory,
-      { after: (delayMs, callback) => clock.after(delayMs, callback), failed },
-      options.asCopy ? { isOutdated: false } : {},
-    );
+    const opened = await openJournal(directory, {
+      after: (delayMs, callback) => clock.after(delayMs, callback),
+      failed,
+    });
     if ('error' in opened) {
       room.close();
       await level.close();
@@ -189,7 +186,7 @@ export class DiskStore extends GroupStore {
 export async function openJournal(
   directory: DataDirectory,
   deps: Parameters<typeof openDiskJournal>[1],
-  mode: { readonly isUnchanged?: boolean; readonly isOutdated?: boolean } = {},
+  mode: { readonly isUnchanged?: boolean } = {},
 ): Promise<Extract<OpenedJournal, { opened: true }> | Refusal> {
   try {
     const mustExist = directory.readFormation() !== undefined;
@@ -198,8 +195,8 @@ export async function openJournal(
       journal: JOURNAL_DEFAULTS,
       retryMs: RETRY_MS,
       mustExist,
-      isOutdated: directory.isOutdated,
       ...mode,
+      isOutdated: directory.isOutdated,
     };
     const opened = await openDiskJournal(options, deps);
     return opened.opened ? opened : { ok: false, error: journalSentence(directory.path, opened.reason) };

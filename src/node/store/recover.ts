@@ -85,7 +85,6 @@ export async function workOnDisk<Result extends object>(
           id: stored.directoryId,
           freeBytesMin: config.diskFreeBytesMin ?? 0,
           isOffline: true,
-          asCopy,
         },
         deps,
       )

@@ -105,7 +105,7 @@ export class StoppedCluster {
     const shards = [...this.#shards.values()];
     return {
       absentShards: metadata.shards.count - shards.length,
-      doubtfulLogs: doubtful.length,
+      doubtfulLogs: this.atMs === undefined ? doubtful.length : 0,
       lostEntries: shards.reduce((sum, { lostEntries }) => sum + lostEntries, 0),
       lostBodies: shards.reduce((sum, { lostBodies }) => sum + lostBodies.size, 0),
       wasCatchingUp: formation.isStandby === true && this.atMs === undefined,
