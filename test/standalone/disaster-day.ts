@@ -177,14 +177,15 @@ async function startOutbox(primary: Machine) {
     async during(what: string, cluster: Machine, work: () => Promise<void>): Promise<void> {
       const inserted: string[] = [];
       let isOver = false;
-      const working = work().finally(() => (isOver = true));
-      while (!isOver) {
-        inserted.push(String(++rows));
-        await database.query(
-          `INSERT INTO warren_outbox (routing_key, body) SELECT '${EVENTS}', '${rows}' FROM pg_sleep(0.05)`,
-        );
-      }
-      await working;
+      const insert = async (): Promise<void> => {
+        while (!isOver) {
+          inserted.push(String(++rows));
+          await database.query(
+            `INSERT INTO warren_outbox (routing_key, body) SELECT '${EVENTS}', '${rows}' FROM pg_sleep(0.05)`,
+          );
+        }
+      };
+      await Promise.all([work().finally(() => (isOver = true)), insert()]);
       await eventually(
         'the outbox to be empty',
         async () => (await database.query('SELECT id FROM warren_outbox')).rows.length === 0,
