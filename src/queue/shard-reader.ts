@@ -296,7 +296,7 @@ export class ShardReader {
     return messageCounts(this.state);
   }
 
-  /** Those of the meant queues that have unacknowledged messages. */
+  /** Returns the selected queues that have unacknowledged messages. */
   unackedIn(isMeant: (config: QueueConfig) => boolean): { readonly config: QueueConfig; readonly unacked: number }[] {
     const queues = [...this.state.queues.values()].filter(
       ({ config, messages }) => messages.unacked > 0 && isMeant(config),

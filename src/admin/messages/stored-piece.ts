@@ -10,7 +10,7 @@ export interface StoredPiece {
   readonly notBeforeMs?: number | undefined;
   /** Whether the message needs the release in its header. Undefined: it has no such header, or the backup is of an earlier release. */
   readonly needsRelease?: boolean | undefined;
-  /** Its place in its queue. */
+  /** The place of the message in its queue. */
   readonly position?: number | undefined;
   /** Whether the message left its queue before all of it was read. */
   readonly gone: boolean;

@@ -99,7 +99,7 @@ export class StoppedCluster {
     return areThere.includes(true) ? 'some' : 'none';
   }
 
-  /** What the backup may lack apart from whole queues. The number of lost bodies is complete when all messages are read. */
+  /** The gaps of the backup, apart from whole queues. The number of lost bodies is complete when all messages are read. */
   get damage() {
     const { metadata, doubtful, formation } = this.#survivor;
     const shards = [...this.#shards.values()];
