@@ -277,6 +277,8 @@ const COMMANDS = new Variants({
   ],
   /** Asks a stream for its offsets, and for the numbers of the reader and the publisher with this name. */
   'stream-state': [41, { queue, name: text(STREAM_NAME_LENGTH_MAX) }],
+  /** Whether the consumer gets no suspects, because its connection holds one. */
+  'bar-suspects': [45, { consumer, isBarred: flag }],
   /** Stops the client session's consumers of auto-delete queues, and keeps these queues. Sent before a switchover closes all clients. */
   'keep-queues': [34, {}],
   /** Restores the ends of earlier messages from a backup, or their failed attempts, the oldest first. */

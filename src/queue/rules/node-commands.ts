@@ -6,7 +6,16 @@ import type { ClientSession } from '../state/client-sessions.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { serveThenExpire } from './delivering/checkout.ts';
-import { cancel, close, consume, creditLeft, get, setCredit, withdraw } from './delivering/consumer-commands.ts';
+import {
+  barSuspects,
+  cancel,
+  close,
+  consume,
+  creditLeft,
+  get,
+  setCredit,
+  withdraw,
+} from './delivering/consumer-commands.ts';
 import { dropPermits, givePermits } from './delivering/permits.ts';
 import { setCanaryShare } from './failing/canary.ts';
 import { forgetDeadLetters } from './leaving/dead-letters.ts';
@@ -61,6 +70,9 @@ function execute(state: ShardState, session: ClientSession, command: Command): O
       return creditLeft(state, session, command);
     case 'withdraw':
       withdraw(state, session, command);
+      return undefined;
+    case 'bar-suspects':
+      barSuspects(state, session, command);
       return undefined;
     case 'cancel':
       cancel(state, session, command);

@@ -243,6 +243,7 @@ export class Restorer {
     const consumer = new QueueConsumer(options, session, queue, this.#state.version);
     consumer.lastDelivery = options.lastDelivery;
     consumer.bytesDelivered = options.bytesDelivered;
+    consumer.isBarred = options.isBarred;
     session.consumers.set(address.consumer, consumer);
     if (!queue) return consumer;
     queue.consumers ??= new Map();

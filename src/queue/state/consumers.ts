@@ -53,7 +53,7 @@ export interface ConsumerOptions {
 /** The `cursor` of a consumer that does not read a stream. */
 export const NO_CURSOR = -1;
 /** Flags on the page of the queue. */
-const ConsumerFlag = { exclusive: 1, reader: 2, expected: 4, asked: 8, named: 16 } as const;
+const ConsumerFlag = { exclusive: 1, reader: 2, expected: 4, asked: 8, named: 16, barred: 32 } as const;
 
 /**
  * A consumer that came with its queue from another shard is `expected` until its node requests it, and then `asked` until the node has
@@ -93,6 +93,8 @@ export class QueueConsumer {
 
   /** The number of suspects that it holds. At most 1, except after an upgrade; 0 for operators, and before `v0_6_0`. Not stored. */
   suspects = 0;
+  /** The consumer gets no suspect, because its connection holds one. Only its node knows that. */
+  isBarred = false;
   /** The consumer gets no further message until it has settled its suspect. Not stored. */
   isAlone = false;
   /** Counts left-over work on the messages of this consumer. Later work must wait for it. */
@@ -199,6 +201,7 @@ export class QueueConsumer {
       (this.isExclusive ? ConsumerFlag.exclusive : 0) |
         (this.isReader ? ConsumerFlag.reader : 0) |
         (this.following === undefined ? 0 : ConsumerFlag[this.following]) |
+        (this.isBarred ? ConsumerFlag.barred : 0) |
         (this.worker === '' ? 0 : ConsumerFlag.named),
     );
     out.f64(this.priority);
@@ -217,6 +220,7 @@ export class QueueConsumer {
 export interface DecodedConsumer extends ConsumerOptions {
   readonly lastDelivery: number;
   readonly bytesDelivered: number;
+  readonly isBarred: boolean;
 }
 
 export function decodeConsumer(from: ByteReader): DecodedConsumer {
@@ -235,6 +239,7 @@ export function decodeConsumer(from: ByteReader): DecodedConsumer {
     address,
     state,
     isExclusive: (flags & ConsumerFlag.exclusive) !== 0,
+    isBarred: (flags & ConsumerFlag.barred) !== 0,
     following:
       (flags & ConsumerFlag.expected) !== 0 ? 'expected' : (flags & ConsumerFlag.asked) !== 0 ? 'asked' : undefined,
     priority: from.f64(),

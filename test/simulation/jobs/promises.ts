@@ -220,10 +220,7 @@ export class Promises {
     // poison-messages.md: "Suspects wait for each other".
     const isSuspectOut = this.jobs.some(other => other.state === 'held' && maySuspect(other));
     if (maySuspect(job) && isSuspectOut) return true;
-    // poison-messages.md: while they wait, they "can use up a rate or a shared limit".
-    const isWaiting = (other: Job): boolean => other.state === 'waiting' && maySuspect(other);
-    if (isSuspectOut && this.#scenario.recipes.includes('calls-the-bank') && this.jobs.some(isWaiting)) return true;
-    // poison-messages.md: during the last attempt of a suspect, "its consumer gets no further job". It may wait for its connection.
+    // poison-messages.md: during the last attempt of a suspect, "its consumer gets no further job".
     if (isSuspectOut && living.some(other => maySuspect(other) && mayHaveLastAttempt(other))) return true;
     const { concurrency } = this.#scenario;
     if (concurrency === undefined) return false;

@@ -272,6 +272,7 @@ export class ShellNode {
           this.broker.service?.setSuspended(cluster.standbys.clients.areSuspended);
           if (cluster.standbys.clients.areDismissed) this.broker.service?.dismissAll();
           this.broker.service?.roomMade();
+          this.broker.service?.offerRefused();
         },
         roomMade: () => this.broker.service?.roomMade(),
         accessChanged: () => this.broker.service?.recheckAccess(),

@@ -12,7 +12,7 @@ import type { ShardState } from '../../../src/queue/state/shard-state.ts';
 import { shovelConsent } from '../../../src/service-definitions/shovel/consent.ts';
 import { table, text } from '../../harness/broker/metadata.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
-import { type ShellClient, ShellCluster } from './shell-cluster.ts';
+import { type ShellClient, ShellCluster, type ShellClusterOptions } from './shell-cluster.ts';
 import { WatchedCluster } from './watched-cluster.ts';
 
 export const MINUTE_MS = 60_000;
@@ -43,8 +43,8 @@ export class Scene {
     this.watched = new WatchedCluster(shell);
   }
 
-  static async begin(): Promise<Scene> {
-    const shell = await ShellCluster.formed();
+  static async begin(options: ShellClusterOptions = {}): Promise<Scene> {
+    const shell = await ShellCluster.formed(options);
     return new Scene(shell, await shell.client('node-0'));
   }
 

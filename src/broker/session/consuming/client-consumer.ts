@@ -25,7 +25,7 @@ import { PartitionConsumer, type PartitionListener } from './partition-consumer.
 
 export interface ClientConsumerDependencies extends ClientOutput {
   readonly queues: SessionQueues;
-  readonly gateway: Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings'>;
+  readonly gateway: Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings' | 'version'>;
   readonly node: NodeConsumers;
   readonly traffic: Traffic;
   /** See `SessionOptions`. */
@@ -280,6 +280,10 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
 
   // ---- Limits of the client ----
 
+  get prefetch(): number {
+    return this.#shares.prefetch;
+  }
+
   setPrefetch(prefetch: number): void {
     if (!this.autoAck) this.#shares.setPrefetch(prefetch);
   }
@@ -340,7 +344,9 @@ export class ClientConsumer implements ListedConsumer, PartitionListener {
   defer(partition: PartitionConsumer, number: number): boolean {
     // The pause must not grow, or the message would wait long after the connection is free.
     this.#deps.node.refused.forget(partition);
-    return this.refuse(number);
+    if (!this.refuse(number)) return false;
+    this.#deps.node.refused.bar(partition);
+    return true;
   }
 
   /** The consumer of a delivery, as its home knows it. */

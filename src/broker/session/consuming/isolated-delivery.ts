@@ -1,7 +1,12 @@
+import type { ConsumerId } from '../../../lib/ids.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import { writeCommand } from '../../../queue/commands/command-table.ts';
+import type { ClusterGateway, Home } from '../../gateway/gateway.ts';
+
 /**
  * The suspect that a connection holds (`queue/rules/failing/isolation.ts`). A crash ends the whole process, so a connection holds at most one
  * over all of its consumers. Their queues may be in different shards, so only the client's node can keep this rule. A further one returns to
- * its queue unseen.
+ * its queue unseen, and its consumer is barred from suspects until the connection is free.
  */
 export class IsolatedDelivery {
   #isHeld = (): boolean => false;
@@ -16,4 +21,16 @@ export class IsolatedDelivery {
     this.#isHeld = isHeld;
     return true;
   }
+}
+
+/** Without the bar, the shard delivers the suspect again and again, which uses up a rate or a shared limit. False: it knows no bars yet. */
+export function barSuspects(
+  { version }: Pick<ClusterGateway, 'version'>,
+  home: Home,
+  consumer: ConsumerId,
+  isBarred: boolean,
+): boolean {
+  if (version < VERSIONS.v0_6_0) return false;
+  home.request(out => writeCommand(out, { kind: 'bar-suspects', consumer, isBarred }), undefined);
+  return true;
 }

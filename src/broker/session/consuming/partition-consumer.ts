@@ -13,6 +13,7 @@ import type { QueuePartition } from '../declaring/session-queues.ts';
 import type { ConsumerOptions } from './consumer-options.ts';
 import { DeliveryAges } from './delivery-ages.ts';
 import type { DeliveryNumbers } from './delivery-numbers.ts';
+import { barSuspects } from './isolated-delivery.ts';
 import { RecentDeliveries } from './recent-deliveries.ts';
 
 /** The client's consumer, to which the consumers of all partitions belong. */
@@ -21,9 +22,11 @@ export interface PartitionListener {
   readonly isSuspended: boolean;
   /** Whether the client wants no messages: see `BrokerSession.withholdCredit`. */
   readonly isWithheld: boolean;
+  /** The prefetch of this consumer alone; 0 is unlimited. */
+  readonly prefetch: number;
   /** The numbers by which the client knows the deliveries of all partitions. */
   readonly numbers: DeliveryNumbers<PartitionConsumer>;
-  /** Returns the last delivery to its queue after a second, unseen. Returns false if that is not possible. */
+  /** Returns the last delivery to its queue unseen. Returns false if that is not possible. */
   defer(partition: PartitionConsumer, number: number): boolean;
   /** The shard has ended the consumer, which has lost its messages. */
   lost(partition: PartitionConsumer): void;
@@ -174,6 +177,16 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     return true;
   }
 
+  /** Whether the consumer goes on, and its connection holds a suspect. */
+  get needsBar(): boolean {
+    return !this.isEnding && this.#options.isolated.isTaken;
+  }
+
+  /** Returns whether the shard was told. */
+  setBarred(isBarred: boolean): boolean {
+    return !this.isEnding && barSuspects(this.gateway, this.home, this.id, isBarred);
+  }
+
   /** Called when deliveries up to `number`, with `bytes` in total, are in the socket's buffer. Settles automatic ones, renews credit. */
   flushedThrough(number: number, bytes: number): void {
     const { socket } = this.credit;
@@ -209,8 +222,10 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     if (first <= this.#suspect && this.#suspect <= last) this.#suspect = 0;
   }
 
+  /** A worker that keeps jobs until they are due needs room for others. So with a prefetch of 1, it has worked on its job, however long. */
   #settleAtShutdown(first: number, last: number): void {
-    for (const [how, range] of this.#recent.split(first, last)) this.home.settle(this.id, how, range);
+    if (this.#client.prefetch === 1) this.home.settle(this.id, Settlement.ended, [first, last]);
+    else for (const [how, range] of this.#recent.split(first, last)) this.home.settle(this.id, how, range);
   }
 
   // ---- Messages that the client does not get ----
@@ -223,13 +238,13 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     return true;
   }
 
-  /** Returns the messages to the queue for other consumers. This one receives nothing until `setSuspended(false)`. */
-  returnRefused(): void {
+  /** Returns the messages to the queue for other consumers. If this one yields, it receives nothing until `setSuspended(false)`. */
+  returnRefused({ yields } = { yields: true }): void {
     if (this.#refused.count === 0) return;
     const { ranges, bytes } = this.#refused.take();
     this.credit.takenBackBytes += bytes;
     if (!this.#hasEnded) {
-      this.credit.isYielding = true;
+      this.credit.isYielding ||= yields;
       this.credit.renew();
     }
     this.home.settle(this.id, Settlement.unseen, ranges);

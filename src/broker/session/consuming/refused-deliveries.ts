@@ -22,6 +22,8 @@ interface Pause {
 export class RefusedDeliveries {
   readonly #monotonicMs: () => number;
   readonly #pauses = new Map<PartitionConsumer, Pause>();
+  /** The consumers that get no suspects (`IsolatedDelivery`). */
+  readonly #barred = new Set<PartitionConsumer>();
 
   constructor(monotonicMs: () => number) {
     this.#monotonicMs = monotonicMs;
@@ -41,8 +43,21 @@ export class RefusedDeliveries {
     this.#pauses.delete(consumer);
   }
 
+  /** Called when the consumer has got a suspect while its connection holds another one. */
+  bar(consumer: PartitionConsumer): void {
+    if (!consumer.setBarred(true)) return;
+    this.#barred.add(consumer);
+    // The suspect does not come back, so it need not take a place in a shared limit for the pause.
+    consumer.returnRefused({ yields: false });
+  }
+
   /** Must be called regularly. */
   reconcile(): void {
+    for (const consumer of this.#barred) {
+      if (consumer.needsBar) continue;
+      this.#barred.delete(consumer);
+      consumer.setBarred(false);
+    }
     if (this.#pauses.size === 0) return;
     const now = this.#monotonicMs();
     for (const [consumer, { endsMs }] of this.#pauses) {

@@ -22,7 +22,7 @@ import type { SessionQueues } from '../declaring/session-queues.ts';
 import { type GotRow, longest } from '../listing/client-listing.ts';
 import type { Holder } from '../publishing/session-publisher.ts';
 import { DeliveryAges } from './delivery-ages.ts';
-import type { IsolatedDelivery } from './isolated-delivery.ts';
+import { barSuspects, type IsolatedDelivery } from './isolated-delivery.ts';
 import { Settlements } from './settlements.ts';
 
 /**
@@ -31,7 +31,7 @@ import { Settlements } from './settlements.ts';
  */
 export const IDLE_GETTERS_MAX = 100;
 
-type GetterGateway = Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings' | 'topology'>;
+type GetterGateway = Pick<ClusterGateway, 'changed' | 'nextConsumerId' | 'settings' | 'topology' | 'version'>;
 
 interface GetRequest {
   readonly autoAck: boolean;
@@ -53,6 +53,8 @@ interface Getter {
   hasFound: boolean;
   /** Whether the shard counts the worker for the canary deployment. */
   isCounted?: boolean;
+  /** Whether the shard gives it no suspects. */
+  isBarred?: boolean;
 }
 
 /** A message from `get`, with the pseudo consumer of the home that holds it, and its number there. */
@@ -176,6 +178,11 @@ export class SessionGetters {
     };
     const takeOne = () => takeFrom(home, queue, asked, cancelled);
     getter.isCounted ||= this.#hasCanary(queue);
+    const setBarred = (isBarred: boolean): void => {
+      getter.isBarred = isBarred;
+      barSuspects(this.#gateway, home, consumer, isBarred);
+    };
+    if (getter.isBarred && (request.autoAck || !this.#isolated.isTaken)) setBarred(false);
     let taken = await takeOne();
     // This node's topology was too old for the home to learn of the queue. A second attempt succeeds, unless the queue was deleted.
     if (taken.outcome?.kind === 'stale-topology') {
@@ -191,6 +198,7 @@ export class SessionGetters {
       this.#isolated.isTaken
     ) {
       const { number } = taken.outcome;
+      setBarred(true);
       taken = await takeOne();
       home.settle(consumer, Settlement.unseen, [number, number]);
     }
@@ -208,6 +216,7 @@ export class SessionGetters {
     const number = ++this.#lastNumber;
     const { deliveryCount, readyLeft, number: held } = outcome;
     if (isIsolatedIn(deliveryCount) && !request.autoAck && !this.#isolated.admits(() => this.#got.has(number))) {
+      setBarred(true);
       home.settle(consumer, Settlement.unseen, [held, held]);
       return { empty: true };
     }

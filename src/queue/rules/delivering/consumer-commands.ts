@@ -155,6 +155,13 @@ export function withdraw(
   withdrawRange(state, consumer, first, given);
 }
 
+export function barSuspects(state: ShardState, session: ClientSession, command: CommandOf<'bar-suspects'>): void {
+  const consumer = session.consumer(command.consumer);
+  if (consumer?.queue === undefined) return;
+  consumer.isBarred = command.isBarred;
+  offer(state, consumer);
+}
+
 export function cancel(state: ShardState, session: ClientSession, command: CommandOf<'cancel'>): void {
   const consumer = session.consumer(command.consumer);
   if (!consumer) return;

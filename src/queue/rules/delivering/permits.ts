@@ -8,7 +8,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { noteDeadline } from '../next-deadline.ts';
 
-/** What a queue uses of its shared limit (R36). */
+/** The part of its shared limit that a queue uses (R36). */
 export interface LimitUse {
   readonly queue: QueueId;
   readonly vhost: string;

@@ -32,7 +32,7 @@ const ENDS: ReadonlySet<Settlement> = new Set([Settlement.lost, Settlement.ended
  *
  * - The message: others succeed. Its failures count.
  * - The consumer: it has failed N new messages in a row, while others succeed. It gets only probes.
- * - The outside, for example a provider: N new messages have failed in a row, whoever consumed them. The circuit opens, and the queue delivers one
+ * - The outside, for example a provider: N new messages have failed in a row, at any consumers. The circuit opens, and the queue delivers one
  *   message at a time as a probe. If the first probes fail as well, there is an outage, and none of these failures counts.
  *
  * While other groups have work, the messages of one group are at most half of a row, so the failures of one customer do not stop the queue

@@ -16,8 +16,8 @@ import type { ShardState } from '../../state/shard-state.ts';
  *    share a crash. Other messages are delivered as usual, and no clock ends the isolation.
  * 3. During the last attempt of a suspect, its consumer gets no further message, which might be poison. Consumers with the same name get no
  *    suspect, because they might belong to the same process.
- * 4. A graceful shutdown counts as a crash for recent deliveries, but is a failure only of a suspect. The client's node knows which deliveries
- *    are recent (`broker/session/consuming/recent-deliveries.ts`), and settles them as `ended`.
+ * 4. A graceful shutdown counts as a crash for recent deliveries, and with a prefetch of 1, but is a failure only of a suspect. The client's
+ *    node knows these deliveries (`broker/session/consuming/partition-consumer.ts`), and settles them as `ended`.
  */
 
 /** An exclusive consumer gets all messages in order, and there are no other consumers to protect. */
@@ -73,7 +73,8 @@ const isolates = ({ state, queue }: QueueConsumer): boolean =>
   state !== 'taker' && queue!.config.deliveryLimit !== undefined;
 
 export const isFreeForSuspect = (taker: QueueConsumer): boolean =>
-  !isolates(taker) || (taker.suspects === 0 && taker.queue!.lastAttempts?.has(taker.worker) !== true);
+  !isolates(taker) ||
+  (taker.suspects === 0 && !taker.isBarred && taker.queue!.lastAttempts?.has(taker.worker) !== true);
 
 /** Called before the taker gets a message that was in enough crashes. Its page must have been touched. */
 export function suspectDelivered(taker: QueueConsumer, storage: ChunkStorage, i: number): void {

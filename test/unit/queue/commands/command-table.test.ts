@@ -93,6 +93,7 @@ const STORED: { readonly [Kind in Command['kind']]: readonly [Omit<CommandOf<Kin
   divide: [{ queue, to: groupId(2), senders: sessions }, '0000001b4c0102030405060000000200010000000100000002(5)03'],
   'store-offset': [{ queue, name: 'r', offset: 2 }, '000000122801020304050600017240(7)'],
   'stream-state': [{ queue, name: 'r' }, '0000000a29010203040506000172'],
+  'bar-suspects': [{ consumer: consumerId(1), isBarred: true }, '000000062d0000000101'],
   'keep-queues': [{}, '0000000122'],
   'keep-queues-of': [{ node: nodeId(1) }, '000000055100000001'],
   'use-queues': [{}, '0000000152'],

@@ -92,6 +92,7 @@ function divided(workers: readonly string[], isInOrder: boolean) {
     const client = {
       isSuspended: false,
       isWithheld: false,
+      prefetch: 0,
       numbers: new DeliveryNumbers<PartitionConsumer>(false),
       defer: () => false,
       lost: () => {},

@@ -1,0 +1,97 @@
+import { expect, it } from 'vitest';
+import { VERSIONS } from '../../../src/lib/versions.ts';
+import { int, text } from '../../harness/broker/metadata.ts';
+import type { ShellClient } from './shell-cluster.ts';
+import { Scene } from './watched-scene.ts';
+
+const LIMIT = { 'x-delivery-limit': int(4) };
+const BREAKER = { ...LIMIT, 'x-circuit-breaker': int(2), 'x-delayed-retry-min': int(1_000) };
+/** The nodes look at their queues within this time. */
+const SAMPLED_MS = 6_000;
+
+/** Declares a queue with three suspects. */
+async function crashTwice(scene: Scene, queue: string): Promise<void> {
+  await scene.queue(queue, LIMIT);
+  await scene.publish(queue, 3);
+  for (let crash = 0; crash < 2; crash++) {
+    const worker = await scene.worker(queue, 'keep');
+    await scene.shell.world.until('the jobs', () => worker.received.length === 3);
+    await worker.answer('the crash', worker.connection.close('failed'));
+  }
+}
+
+/** Lets the worker acknowledge the jobs that it keeps, and all later ones. */
+function finishJobs(worker: ShellClient): void {
+  worker.onDelivery = received => worker.settle(received);
+  for (const received of [...worker.received]) worker.settle(received);
+}
+
+async function problemsOf({ client, watched }: Scene, pattern: RegExp) {
+  const { problems } = await client.answer('the status', watched.nodes[0]!.status.collect());
+  return problems.filter(problem => pattern.test(problem.text));
+}
+
+it('reports suspects while they wait', async () => {
+  const scene = await Scene.begin();
+  await crashTwice(scene, 'q');
+  const worker = await scene.worker('q', 'keep');
+  await scene.shell.world.run(SAMPLED_MS);
+  expect(await problemsOf(scene, /isolates/)).toMatchObject([
+    { text: expect.stringContaining('queue q isolates 2 messages'), command: 'warren queues explain q' },
+  ]);
+  finishJobs(worker);
+  await scene.shell.world.until('all jobs', () => worker.received.length === 3);
+  expect(await problemsOf(scene, /isolates/)).toEqual([]);
+});
+
+it('names the jobs that hold up a group behind an open circuit, and the command that gives them up', async () => {
+  const scene = await Scene.begin();
+  const deadLetters = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('failed') };
+  await scene.queue('q', { ...BREAKER, ...deadLetters, 'x-group-header': text('key') });
+  await scene.publish('q', 3, { key: text('a') });
+  await scene.worker('q', 'return');
+  await scene.shell.world.run(20_000 + SAMPLED_MS);
+  // The first job has failed alone, and has reached the limit.
+  expect(await problemsOf(scene, /waits behind the open circuit/)).toMatchObject([
+    {
+      text: expect.stringContaining('for 1 message that failed, at position 1'),
+      command: 'warren messages move --position 1 q failed',
+    },
+  ]);
+});
+
+it('goes on after an upgrade with an open circuit and suspects, and a change of the leader', async () => {
+  const scene = await Scene.begin({ version: VERSIONS.v0_5_0 });
+  const { shell, client } = scene;
+  await crashTwice(scene, 'suspects');
+  const keeper = await scene.worker('suspects', 'keep');
+  await scene.done(keeper.consume('suspects', 100, { window: 10 }));
+  await scene.queue('outage', BREAKER);
+  await scene.publish('outage', 20);
+  const caller = await scene.worker('outage', 'return', 1);
+  await shell.world.run(SAMPLED_MS);
+  expect(await problemsOf(scene, /circuit of queue outage is open/)).toHaveLength(1);
+  expect(client.gateway.version).toBe(VERSIONS.v0_5_0);
+
+  await scene.done(shell.leaderOf()!.cluster!.upgrade.finish());
+  await shell.world.run(20_000);
+  expect(await problemsOf(scene, /circuit of queue outage is open/)).toHaveLength(1);
+  expect(keeper.received).toHaveLength(1);
+
+  // Each node but that of the workers restarts, and the leaders among them are replaced.
+  for (const name of ['node-0', 'node-2']) {
+    shell.kill(name);
+    await shell.world.run(3_000);
+    shell.start(name);
+    await shell.allReady();
+  }
+  const paid = new Set<string>();
+  caller.onDelivery = received => {
+    paid.add(received.body);
+    caller.settle(received);
+  };
+  expect(keeper.received).toHaveLength(1);
+  finishJobs(keeper);
+  await shell.world.until('all jobs are done', () => paid.size === 20 && keeper.received.length === 3, 15_000);
+  expect(keeper.bodies.toSorted()).toEqual(['0', '1', '2']);
+});
