@@ -143,14 +143,14 @@ export async function becomeSoleVoter(
   const beginsEpoch = recovery.by === undefined && version >= VERSIONS.v0_5_0;
   const epoch = metadata.shards.lastEpoch + 1;
   const firstTerm = (group: GroupId): Term => firstTermOf(beginsEpoch ? epoch : metadata.shards.epochOf(group));
+  const running = metadata.members.list().map(({ id }) => id);
   for (const group of absent) await startEmptyGroup(group, self, store, firstTerm(group));
   for (const { group, timeMs = 0 } of await lastEntries({ recovered, findEntry: store.findEntry.bind(store) })) {
     if (!whole.includes(group)) continue;
     const beginning = { rest: rests.get(group), at: checkpoints.get(group), firstTerm: firstTerm(group) };
-    const command = version >= VERSIONS.v0_6_0 ? useOfQueues(timeMs) : undefined;
+    const command = version >= VERSIONS.v0_6_0 ? keepingQueues(running, timeMs) : undefined;
     await continueAlone(recovered.get(group)!, self, store, { ...beginning, command });
   }
-  const running = metadata.members.list().map(({ id }) => id);
   const map = [
     ...[...absent, ...whole].map(group => recoverShard({ group, epoch, survivor: self, lastIndex: 0, running })),
     ...damaged.map(group => setShardReplicas({ group, replicas: [self], preferredLeader: self })),
@@ -181,12 +181,16 @@ function payloadOf(commands: readonly MetadataCommand[]): Uint8Array {
   return payload;
 }
 
-/** The time without a cluster must not delete queues with `x-expires`. The entry has the time of the one before it. */
-function useOfQueues(timeMs: number): Uint8Array {
+/**
+ * Returns the first entry of a shard after the recovery, with the time of the one before it. Neither the end of the nodes' consumers nor the
+ * time without a cluster may delete a queue.
+ */
+function keepingQueues(nodes: readonly NodeId[], timeMs: number): Uint8Array {
   const [commands, out] = [new ByteWriter(), new ByteWriter()];
+  for (const node of nodes) writeCommand(commands, { kind: 'keep-queues-of', node });
   writeCommand(commands, { kind: 'use-queues' });
   writePayloadHeader(out, timeMs);
-  writeLeaderBatch(out, 1, commands.finish());
+  writeLeaderBatch(out, nodes.length + 1, commands.finish());
   return out.finish();
 }
 
