@@ -124,9 +124,10 @@ it('a client counts its own messages while they wait for the move', async () => 
 /** A queue, another shard, and the nodes whose loss leaves only that shard without a majority. */
 async function withDistantShard() {
   const cluster = await ShellCluster.formed({ nodes: 5 });
-  const publisher = await cluster.client('node-0');
-  await publisher.declare('q');
-  const leader = cluster.leaderOf(cluster.homeOf('q'))!.cluster!;
+  await (await cluster.client('node-0')).declare('q');
+  // This node has a replica of the queue, so it is none of those that are lost.
+  const publisher = await cluster.client(cluster.leaderOf(cluster.homeOf('q'))!.name);
+  const leader = publisher.node.cluster!;
   const { topology, shards } = leader.replicas.metadata.machine;
   const own = shards.get(cluster.homeOf('q'))!.replicas;
   const to = shards.groups.find(group => shards.get(group)!.replicas.filter(node => !own.includes(node)).length >= 2)!;
