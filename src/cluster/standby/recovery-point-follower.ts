@@ -10,6 +10,7 @@ import {
   encodeRecoveryPoint,
   type RecoveryPoint,
   type RecoveryPointEnd,
+  type SentRecoveryPoint,
 } from './recovery-point.ts';
 import type { StandbyState } from './recovery-point-maker.ts';
 
@@ -37,7 +38,7 @@ export class RecoveryPointFollower implements FollowedGroups {
   readonly #deps: RecoveryPointFollowerDependencies;
   readonly #behindMs: number;
   /** Recovery points whose entries have not all arrived, ascending. */
-  #awaited: RecoveryPoint[] = [];
+  #awaited: SentRecoveryPoint[] = [];
   /** Recovery points to which this node can return, ascending. All entries up to the first one may be applied. */
   #kept: RecoveryPoint[] = [];
   /**
@@ -54,7 +55,7 @@ export class RecoveryPointFollower implements FollowedGroups {
   constructor(behindMs: number, deps: RecoveryPointFollowerDependencies) {
     this.#behindMs = behindMs;
     this.#deps = deps;
-    deps.calls.answer('moment', (recoveryPoint: RecoveryPoint) => this.#received(recoveryPoint));
+    deps.calls.answer('moment', (recoveryPoint: SentRecoveryPoint) => this.#received(recoveryPoint));
   }
 
   /** Must resolve before the first replica is opened. */
@@ -117,17 +118,30 @@ export class RecoveryPointFollower implements FollowedGroups {
 
   tick(): void {
     if (this.#awaited.length > 0 && this.#isInstalling) for (const point of this.#awaited) this.#unusable.add(point);
-    const isWhole = (point: RecoveryPoint): boolean =>
-      !this.#unusable.has(point) && point.ends.every(end => this.#has(end));
+    const isWhole = (point: SentRecoveryPoint): boolean =>
+      !this.#unusable.has(point) && this.#followsSnapshots(point) && point.ends.every(end => this.#has(end));
     const at = this.#isSaving ? -1 : this.#awaited.findLastIndex(isWhole);
     if (at === -1) return;
-    const recoveryPoint = this.#awaited[at]!;
+    const { heard: _, ...recoveryPoint } = this.#awaited[at]!;
     this.#awaited = this.#awaited.slice(at + 1);
     const [first = recoveryPoint] = this.#kept;
     void this.#saveRecoveryPoint({ ...recoveryPoint, firstMs: first.firstMs ?? first.atMs });
   }
 
-  async #received(recoveryPoint: RecoveryPoint): Promise<StandbyState> {
+  /**
+   * Whether the primary knew of each installed snapshot when it set the recovery point. A point from the time of a snapshot can also arrive
+   * after it. Only a snapshot makes a replica apply entries after the first kept point.
+   */
+  #followsSnapshots({ ends, heard }: SentRecoveryPoint): boolean {
+    if (heard === undefined) return true;
+    const positions = new Map(heard);
+    return ends.every(([group]) => {
+      const applied = this.#deps.replicas().driver(group)?.raft.applied ?? 0;
+      return applied <= Math.max(this.heldAt(group), positions.get(group) ?? 0);
+    });
+  }
+
+  async #received(recoveryPoint: SentRecoveryPoint): Promise<StandbyState> {
     this.#awaited = [...this.#awaited, recoveryPoint].slice(-AWAITED_MAX);
     void this.#deps.replicas().openShards();
     const kept = new Promise<void>(resolve => {

@@ -6,7 +6,7 @@ import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
 import type { Peers } from '../peers/peers.ts';
 import { type BeginRequest, HOLD_MS } from './held-leaders.ts';
-import type { RecoveryPoint, RecoveryPointEnd } from './recovery-point.ts';
+import type { RecoveryPoint, RecoveryPointEnd, SentRecoveryPoint } from './recovery-point.ts';
 
 /**
  * A standby learns each group separately, so its shards are at different instants. It may continue only from a
@@ -138,6 +138,7 @@ export class RecoveryPointMaker {
   async #check(standbys: readonly NodeId[]): Promise<void> {
     const { clock, logger } = this.#deps;
     this.#isBusy = true;
+    const heard = standbys.map(standby => this.#states.get(standby)?.positions ?? []);
     const found = await this.#find();
     this.#isBusy = false;
     this.#pausedUntilMs = clock.monotonicMs() + this.#holdMs;
@@ -153,10 +154,14 @@ export class RecoveryPointMaker {
     this.#holdMs = Math.max(HOLD_MS, Math.floor(this.#holdMs * 0.75));
     this.#failures = 0;
     this.#problem = undefined;
-    for (const standby of standbys) void this.#ask(standby, 'moment', found);
+    for (const [i, standby] of standbys.entries()) void this.#ask(standby, 'moment', { ...found, heard: heard[i]! });
   }
 
-  async #ask(standby: NodeId, call: 'moment' | 'standby-state', recoveryPoint: RecoveryPoint | null): Promise<void> {
+  async #ask(
+    standby: NodeId,
+    call: 'moment' | 'standby-state',
+    recoveryPoint: SentRecoveryPoint | null,
+  ): Promise<void> {
     const { calls, clock } = this.#deps;
     const state = (await calls.call(standby, call, recoveryPoint, STANDBY_ANSWER_MS)) as StandbyState | undefined;
     if (state !== undefined) this.#states.set(standby, { ...state, heardMs: clock.monotonicMs() });

@@ -18,6 +18,11 @@ export interface RecoveryPoint {
   readonly firstMs?: number;
 }
 
+export interface SentRecoveryPoint extends RecoveryPoint {
+  /** The positions of the standby that the primary had heard of before it set the recovery point. Missing in 0.5.0. */
+  readonly heard?: readonly (readonly [GroupId, LogIndex])[];
+}
+
 export const encodeRecoveryPoint = (recoveryPoint: RecoveryPoint): Uint8Array =>
   utf8Encode(JSON.stringify(recoveryPoint));
 export const decodeRecoveryPoint = (bytes: Uint8Array): RecoveryPoint => JSON.parse(utf8Decode(bytes)) as RecoveryPoint;

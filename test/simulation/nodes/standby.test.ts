@@ -139,38 +139,40 @@ describe('a standby', () => {
     expect([parameters.get(schedule)?.value, parameters.get(consent)]).toEqual(['{}', undefined]);
   });
 
-  it('has the bodies of all messages at its first recovery point, if consumers worked while it was filled', async () => {
-    const change = (options: ClusterOptions) => ({ ...withShortLogs(options), standbyBehindMs: 60_000 });
-    const cluster = await ShellCluster.formed({ change });
-    const { world } = cluster;
-    const client = await cluster.client('node-0');
-    await client.declare('q');
-    // Each message has an entry of its own, which the snapshot omits when the message is acknowledged.
-    for (let i = 0; i < 200; i++) {
-      client.publish('q', String(i));
-      await world.until('it is confirmed', () => client.unanswered === 0);
-    }
-    // With this pause, a recovery point is set between the offer of the snapshot and the request for it.
-    const pauseMs = 750;
-    let taken = 0;
-    client.onDelivery = received =>
-      world.schedule(pauseMs + 100 * ++taken, () => client.settle(received), client.node.life);
-    await client.consume('q', 1);
-    await world.run(pauseMs);
-    for (const name of cluster.names) cluster.network.slowLinks.set(keyOf(name, SITE), 200);
-    const standby = cluster.follow(SITE);
-    await untilFollowed(cluster);
-    const { sinceMs } = standby.cluster!.standbys.follower!.state();
-    for (const name of [...cluster.names, SITE]) cluster.kill(name);
-    await cluster.failOver(SITE, sinceMs);
-    cluster.start(SITE);
-    await cluster.allReady();
-    const reader = await cluster.client(SITE);
-    const left = await reader.count('q');
-    expect(left).toBeGreaterThan(0);
-    await reader.consume('q', 1);
-    await world.until('all have come', () => reader.received.length === left);
-  });
+  // With these pauses, a recovery point is set while the snapshot is sent, and arrives before or after its end.
+  it.each([250, 500, 750])(
+    'has all bodies at its first recovery point, if consumers worked while it was filled (%i ms)',
+    async pauseMs => {
+      const change = (options: ClusterOptions) => ({ ...withShortLogs(options), standbyBehindMs: 60_000 });
+      const cluster = await ShellCluster.formed({ change });
+      const { world } = cluster;
+      const client = await cluster.client('node-0');
+      await client.declare('q');
+      // Each message has an entry of its own, which the snapshot omits when the message is acknowledged.
+      for (let i = 0; i < 200; i++) {
+        client.publish('q', String(i));
+        await world.until('it is confirmed', () => client.unanswered === 0);
+      }
+      let taken = 0;
+      client.onDelivery = received =>
+        world.schedule(pauseMs + 100 * ++taken, () => client.settle(received), client.node.life);
+      await client.consume('q', 1);
+      await world.run(pauseMs);
+      for (const name of cluster.names) cluster.network.slowLinks.set(keyOf(name, SITE), 200);
+      const standby = cluster.follow(SITE);
+      await untilFollowed(cluster);
+      const { sinceMs } = standby.cluster!.standbys.follower!.state();
+      for (const name of [...cluster.names, SITE]) cluster.kill(name);
+      await cluster.failOver(SITE, sinceMs);
+      cluster.start(SITE);
+      await cluster.allReady();
+      const reader = await cluster.client(SITE);
+      const left = await reader.count('q');
+      expect(left).toBeGreaterThan(0);
+      await reader.consume('q', 1);
+      await world.until('all have come', () => reader.received.length === left);
+    },
+  );
 
   it('ends the nodes of the former site when they come back', async () => {
     const cluster = await ShellCluster.formed();
