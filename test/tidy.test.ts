@@ -274,8 +274,8 @@ const HARD_TO_READ_MAX: Readonly<Record<string, number>> = {
   docs: 6,
   examples: 0,
   scripts: 0,
-  src: 50,
-  test: 164,
+  src: 47,
+  test: 158,
   web: 2,
 };
 

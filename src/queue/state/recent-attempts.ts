@@ -15,7 +15,7 @@ export interface RecentFailure {
 
 /**
  * How the last deliveries of a queue have ended, for `warren status`. This is not part of the replicated state: it is neither stored nor
- * hashed, no rule reads it, and it begins anew when a replica is restored or the queue moves.
+ * hashed, no rule reads it, and it starts again when a replica is restored or the queue moves.
  */
 export class RecentAttempts {
   /** Shard time of the last success. 0: none is known. */

@@ -187,7 +187,7 @@ export interface ModelConsumer {
   readonly queueId: QueueId;
   /** The suspect that it holds. */
   suspect?: ModelMessage | undefined;
-  /** Its suspect has its last attempt, so it gets nothing else. */
+  /** Whether its suspect has its last attempt, so it gets nothing else. */
   isAlone: boolean;
   /** It is being closed: as good as gone for every command. */
   isLeaving: boolean;
