@@ -105,12 +105,15 @@ export function learnForCircuit(state: ShardState, attempt: Attempt): void {
   const position = chunk.positionAt(i);
   const isProbe = circuit.isOpen && circuit.row.has(position);
   const isNew = chunk.storage!.counts[i] === 0;
+  const { nextProbeMs } = circuit;
   if (isProbe && (isNew ? hasFailed(outcome) : outcome === Settlement.settle)) forgiveRow(state, queue);
   if (outcome === Settlement.settle) succeeded(queue, consumer, isProbe);
   else if (hasFailed(outcome)) failed(state, queue, attempt);
   // Only a probe that may have failed needs a pause after it.
   const isHarmless = outcome === Settlement.neutral || (outcome === Settlement.settle && !circuit.isOpen);
   if (isHarmless && position === circuit.lastTried) circuit.nextProbeMs = 0;
+  // Another consumer may wait for the probe, and a settlement serves the queue only if its own consumer can take a message.
+  if (circuit.nextProbeMs < nextProbeMs) state.pending.touch(queue);
 }
 
 function succeeded(queue: QueueState, consumer: QueueConsumer, isProbe: boolean): void {
