@@ -11,10 +11,12 @@ import { ThrowAwayAuthority } from '../../src/cli/server/throw-away-authority.ts
 import type { PortName } from '../../src/node/config/client-ports.ts';
 import { ConfSettings } from '../../src/node/config/conf-settings.ts';
 import { convertRabbitmqConf } from '../../src/node/config/rabbitmq-conf.ts';
+import { Key } from '../../src/protocols/stream/spec.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { CONNECT, RawMqttClient } from '../harness/clients/mqtt-client.ts';
 import { RheaClient } from '../harness/clients/rhea-client.ts';
 import { RawStompClient } from '../harness/clients/stomp-client.ts';
+import { frame, list, login, map, string, u32 } from '../harness/clients/stream-client.ts';
 import { nowMs } from '../harness/nodes/certificates.ts';
 import { ConfiguredNode } from '../harness/nodes/configured-node.ts';
 import { SmallDirectory } from '../harness/nodes/small-directory.ts';
@@ -530,7 +532,70 @@ withFile(
   ],
 );
 
+const STREAM_GREETING = frame(Key.peerProperties, [u32(1), map({})]);
+
+/** Logs in with the stream protocol, asks where a stream is, and waits until the answers contain these bytes. */
+async function expectFromStreams(socket: Socket, ...wanted: readonly Buffer[]): Promise<void> {
+  const answers: Buffer[] = [];
+  socket.on('data', chunk => answers.push(chunk));
+  socket.write(STREAM_GREETING);
+  socket.write(frame(Key.saslAuthenticate, [u32(2), ...login('guest', 'guest')]));
+  socket.write(frame(Key.tune, [u32(0), u32(0)]));
+  socket.write(frame(Key.open, [u32(3), string('/')]));
+  socket.write(frame(Key.metadata, [u32(4), list([string('any')])]));
+  await eventually('the answer', () => Buffer.concat(answers).includes(Buffer.concat(wanted)));
+  socket.destroy();
+}
+
+withFile(
+  'streams',
+  ['amqp', 'stream', 'streamTls'],
+  [
+    AMQP,
+    [
+      { 'stream.listeners.tcp.1': port('stream'), 'stream.advertised_host': 'plain', 'stream.advertised_port': 7_000 },
+      () => expectFromStreams(connectPlain(node.ports.stream, HERE), string('plain'), u32(7_000)),
+    ],
+    [
+      { 'stream.frame_max': 65_536, 'stream.heartbeat': 17 },
+      () => expectFromStreams(connectPlain(node.ports.stream, HERE), frame(Key.tune, [u32(65_536), u32(17)])),
+    ],
+    [
+      {
+        'ssl_options.certfile': () => node.write('node.pem', ofServer.certificate),
+        'ssl_options.keyfile': () => node.write('node.key', ofServer.key),
+        'stream.listeners.ssl.1': port('streamTls'),
+        'stream.advertised_tls_host': 'secured',
+        'stream.advertised_tls_port': 7_001,
+      },
+      () => {
+        const socket = connectTls({ host: HERE, port: node.ports.streamTls, ca: root.certificate });
+        return expectFromStreams(socket, string('secured'), u32(7_001));
+      },
+    ],
+  ],
+);
+
+withFile(
+  'events',
+  ['amqp', 'management'],
+  [
+    AMQP,
+    HTTP,
+    definitions('load_definitions'),
+    [
+      { 'event_exchange.vhost': 'things' },
+      async () => {
+        const isThere = async () => succeeds((await channel('things')).checkExchange('amq.rabbitmq.event'));
+        await eventually('the exchange', isThere);
+      },
+    ],
+  ],
+  { eventExchange: true },
+);
+
 const PROXIED = [
+  ['stream.proxy_protocol', 'stream', STREAM_GREETING],
   ['proxy_protocol', 'amqp', GET],
   ['mqtt.proxy_protocol', 'mqtt', NAMELESS.mqtt],
   ['stomp.proxy_protocol', 'stomp', NAMELESS.stomp],
@@ -545,7 +610,7 @@ const signing = generateKeyPairSync('rsa', { modulusLength: 2_048 });
 
 withFile(
   'load balancers',
-  ['amqp', 'mqtt', 'stomp', 'mqttWeb', 'stompWeb', 'management', 'metricsTls'],
+  ['amqp', 'mqtt', 'stomp', 'stream', 'mqttWeb', 'stompWeb', 'management', 'metricsTls'],
   [
     AMQP,
     HTTP,
