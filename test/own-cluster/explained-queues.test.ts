@@ -138,11 +138,12 @@ const CASES: Readonly<Record<string, Case>> = {
     },
     wanted: ['none', 'broken: trials', 'sound: none'],
   },
-  'a message that was lost with two consumers': {
-    arguments: { 'x-delivery-limit': 2 },
+  'the last attempt of a suspect': {
+    arguments: { 'x-delivery-limit': 1 },
     play: async stage => {
       await stage.publish(3);
-      for (const name of ['lost', 'lost again']) {
+      // Two shutdowns make suspects, and the third one uses up an attempt of the first suspect.
+      for (const name of ['first', 'second', 'third']) {
         const client = await cluster.connect('guest', { name });
         const channel = await client.createChannel();
         await new Promise(resolve => void channel.consume(stage.queue, resolve));
