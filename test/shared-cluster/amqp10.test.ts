@@ -1,10 +1,12 @@
 import { type ChannelModel, connect } from 'amqplib';
-import { message as encoding, type Message, types } from 'rhea';
+import rhea, { type Message } from 'rhea';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RheaClient } from '../harness/clients/rhea-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
+
+const { message: encoding, types } = rhea;
 
 /** AMQP 1.0 as a client library speaks it. */
 let cluster: RunningCluster;

@@ -1,9 +1,11 @@
 import { type ChannelModel, connect } from 'amqplib';
-import { types } from 'rhea';
+import rhea from 'rhea';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { type Received, RheaClient, type RheaReceiver } from '../harness/clients/rhea-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
+
+const { types } = rhea;
 
 /** The annotations that consumers of AMQP 1.0 give to the messages that they return or discard. */
 let cluster: RunningCluster;

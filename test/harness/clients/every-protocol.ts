@@ -1,9 +1,11 @@
 import { connect } from 'amqplib';
-import { message, types } from 'rhea';
+import rhea from 'rhea';
 import { GrpcTestClient } from './grpc-client.ts';
 import { RawMqttClient } from './mqtt-client.ts';
 import { RheaClient } from './rhea-client.ts';
 import { RawStompClient } from './stomp-client.ts';
+
+const { message, types } = rhea;
 
 /** A client that is subscribed to the topic `a/b`, and sends to it. */
 export interface Peer {

@@ -1,6 +1,8 @@
-import { generate_uuid, type Message, message, string_to_uuid, types } from 'rhea';
+import rhea, { type Message } from 'rhea';
 import { declaredPartitions } from './declared-partitions.ts';
 import type { RheaClient, RheaReceiver, RheaSender } from './rhea-client.ts';
+
+const { generate_uuid, message, string_to_uuid, types } = rhea;
 
 export interface ManagementAnswer {
   readonly status: number;
