@@ -23,7 +23,7 @@ const IN_PARTS = [
 const project = (
   name: string,
   include: readonly string[],
-  { exclude = [] as readonly string[], isAlone = false, setupFiles = [] as readonly string[] } = {},
+  { exclude = [] as readonly string[], isAlone = false, waits = false, setupFiles = [] as readonly string[] } = {},
 ): TestProjectInlineConfiguration => ({
   extends: true,
   test: {
@@ -32,7 +32,9 @@ const project = (
     exclude: [...exclude],
     setupFiles: [...setupFiles],
     isolate: isAlone,
-    ...(isAlone && { maxWorkers: 1, sequence: { groupOrder: 1 } }),
+    // Tests of real clusters wait for half of their time.
+    ...(waits && { maxWorkers: 2 * availableParallelism(), sequence: { groupOrder: 1 } }),
+    ...(isAlone && { maxWorkers: 1, sequence: { groupOrder: 2 } }),
   },
 });
 
@@ -61,8 +63,8 @@ export default defineConfig({
       // `npm run test:ci`
       project('installation', INSTALLATION),
       project('simulation', ['test/simulation/**/*.test.ts']),
-      project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK }),
-      project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS }),
+      project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK, waits: true }),
+      project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS, waits: true }),
       project('work', WORK, { isAlone: true }),
       project('releases', ['test/releases/**/*.test.ts']),
       // `npm run soak`
