@@ -423,9 +423,9 @@ it.each([...samples])('%s', async (place, code) => {
   await PROGRAMS[place]!(atHome(code, cluster.ports[0]!));
 });
 
-/** These commands need another cluster or broker, a shell variable, ids or times of messages. Other tests run them. */
+/** These commands need another cluster or broker, a stopped node, a pipe, a shell variable, ids or times of messages. Other tests run them. */
 const ELSEWHERE =
-  /^(server|perf|users add shop|restore|migrate|shovels (add|secret)|cluster (remove|recover|failover|switchover|take-over)|(status|queues list) --address|delays cancel delayed-reminders \d|permissions set jobs)/;
+  /^(server|perf|users add shop|backup (-|\S+ --from-directory) |restore|migrate|shovels (add|secret)|cluster (remove|recover|failover|switchover|take-over)|(status|queues list) --address|delays cancel delayed-reminders \d|permissions set jobs)/;
 
 it('the commands of the documents', async () => {
   const input = vi.spyOn(process, 'stdin', 'get');
