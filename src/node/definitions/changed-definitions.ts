@@ -175,14 +175,16 @@ export class ChangedDefinitions {
 
   #reviewLater(): void {
     if (this.#leftOut.length === 0) return;
-    this.#cancelReview = this.#deps.clock.after(REVIEW_MS, async () => {
-      const { nextTurn } = this.#deps;
-      const management = this.#deps.management();
-      const rest = management ? await stillLeftOut(this.#leftOut, { management, nextTurn }) : this.#leftOut;
-      if (this.#state === 'closed') return;
-      if (rest.length < this.#leftOut.length) this.#record(rest);
-      else this.#reviewLater();
-    });
+    this.#cancelReview = this.#deps.clock.after(REVIEW_MS, () => void this.#review());
+  }
+
+  async #review(): Promise<void> {
+    const { nextTurn } = this.#deps;
+    const management = this.#deps.management();
+    const rest = management ? await stillLeftOut(this.#leftOut, { management, nextTurn }) : this.#leftOut;
+    if (this.#state === 'closed') return;
+    if (rest.length < this.#leftOut.length) this.#record(rest);
+    else this.#reviewLater();
   }
 }
 

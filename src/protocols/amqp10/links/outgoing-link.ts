@@ -161,9 +161,9 @@ export class OutgoingLink implements Link {
     const unseen = this.#transfers.withdraw(handle).map(({ number }) => number);
     this.#settlements.flush();
     await this.#host.broker.cancel(consumer);
+    for (const number of unseen) this.#settlements.add(consumer, number, 'spare');
     for (const number of this.#unsettled.take(this))
       this.#settlements.add(consumer, number, end === 'orderly' ? 'end' : 'return');
-    for (const number of unseen) this.#settlements.add(consumer, number, 'spare');
     this.#settlements.flush();
   }
 }

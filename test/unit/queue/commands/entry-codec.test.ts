@@ -97,7 +97,7 @@ describe('a batch from another node', () => {
     ).toBe('leader-command');
   });
 
-  it.each([4, 40])('is refused when it holds a command of kind %i, which does not exist', kind => {
+  it.each([4, 63])('is refused when it holds a command of kind %i, which does not exist', kind => {
     expect(problemOf(batchOf({}, out => out.bytes(new Uint8Array([0, 0, 0, 1, kind]))))).toBe('unknown-command');
   });
 

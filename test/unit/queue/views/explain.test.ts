@@ -45,15 +45,15 @@ it('names a consumer without credit, and no more consumers than it is asked for'
   expect(driver.machine.browser.explain(QUEUE, 1)!.consumers).toHaveLength(1);
 });
 
-it('says that a message which was lost twice waits for a consumer without others', () => {
+it('says that a suspect waits for a consumer without another one', () => {
   const needs = { release: '1.43', queue: 0 };
   const poison: Write = out => writeEnqueue(out, [QUEUE], { ...message('poison'), needs });
-  const driver = driverWith({ deliveryLimit: 20 }, poison);
+  const driver = driverWith({ deliveryLimit: 20 }, poison, poison);
   for (const number of [1, 2]) {
     driver.run(ALICE, worker(number, '1.43'));
     driver.run(ALICE, lose(number));
   }
-  driver.run(ALICE, worker(3, '1.42'), enqueue('a'));
+  driver.run(ALICE, worker(3, '1.43'));
   expect(explained(driver)).toEqual({ waiting: { consumers: 1 }, consumers: ['busy'] });
 });
 
