@@ -6,6 +6,9 @@ const mqtt = new Mqtt5();
 
 describe('$SYS', () => {
   it('tells a monitor of the node, but no client that subscribes to all topics', async () => {
+    const publisher = await mqtt.enter('publisher');
+    publisher.send(publish('counted', '', { qos: 1, messageId: 1 }));
+    await publisher.next('puback');
     const all = await mqtt.subscriber('all', '#', { rh: 2 });
     const monitor = await mqtt.subscriber('monitor', '$SYS/#', {}, { subscriptionIdentifier: 7 });
     const told = new Map<string, string>();
