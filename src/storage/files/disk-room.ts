@@ -1,4 +1,4 @@
-import { closeSync, openSync, rmSync, statfsSync, statSync } from 'node:fs';
+import { closeSync, openSync, rmSync, statfsSync, statSync, truncateSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Clock, pause } from '../../lib/clock.ts';
@@ -10,8 +10,8 @@ import { type Clock, pause } from '../../lib/clock.ts';
  * 1. Tight: the free space is near `freeBytesMin`. The largest histories of queues drop their oldest messages.
  * 2. Short: it is below `freeBytesMin`. The publishers of the whole cluster wait, because the replicas of this node
  *    could not follow. Consumers continue, and dead data is deleted at once. The state ends 16 MiB above the limit.
- * 3. Nearly full: the node deletes its reserve file of 32 MiB, so that checkpoints and cleaning can go on. It creates
- *    the file again when there is room.
+ * 3. Nearly full: the node frees most of its reserve file, so that checkpoints and cleaning can go on. Another program
+ *    can take that room, too, so the rest is freed only by the next start. The file is written again when there is room.
  *
  * No step drops a message that a queue still has to deliver.
  */
@@ -24,7 +24,9 @@ interface DiskRoomOptions {
 }
 
 const RESERVE_FILE = 'reserve';
-const RESERVE_BYTES = 32 * 1024 * 1024;
+const RESERVE_BYTES = 40 * 1024 * 1024;
+/** The part of the reserve that is kept for the next start: LevelDB cannot open without writing its logs into tables. */
+const START_BYTES = 8 * 1024 * 1024;
 /** Each slice is synced by itself, with a pause after it, so that no sync of the journal waits long for the reserve. */
 const SLICE = new Uint8Array(256 * 1024);
 const SLICE_PAUSE_MS = 100;
@@ -57,7 +59,7 @@ export class DiskRoom {
     this.#clock = clock;
     this.#file = join(options.directory, RESERVE_FILE);
     this.#hasReserve = statSync(this.#file, { throwIfNoEntry: false })?.size === RESERVE_BYTES;
-    // The last process has ended before the reserve was complete.
+    // The last process has used the reserve, or has ended before it was complete.
     if (!this.#hasReserve) rmSync(this.#file, { force: true });
     this.check();
     this.#cancel = clock.every(options.checkMs, () => this.check());
@@ -93,7 +95,12 @@ export class DiskRoom {
   giveUpReserve(): boolean {
     if (!this.#hasReserve) return false;
     this.#hasReserve = false;
-    rmSync(this.#file, { force: true });
+    try {
+      truncateSync(this.#file, START_BYTES);
+    } catch {
+      // The file is missing, or the file system needs room to shorten it.
+      rmSync(this.#file, { force: true });
+    }
     return true;
   }
 
@@ -128,7 +135,7 @@ export class DiskRoom {
         await file.close();
       }
     } catch {
-      // Another program has taken the room in the meantime. An incomplete reserve is deleted like a complete one.
+      // Another program has taken the room in the meantime. An incomplete reserve is given up like a complete one.
     } finally {
       this.#isFilling = false;
     }
