@@ -78,6 +78,8 @@ const CASES: Readonly<Record<string, Case>> = {
 
 interface Broker {
   readonly name: string;
+  /** The broker prints this when all its ports are open, whatever its log level is. */
+  readonly started?: string;
   readonly start: (
     folder: string,
     environment: Readonly<Record<string, string>>,
@@ -107,6 +109,7 @@ const WARREN: Broker = {
 
 const RABBITMQ: Broker = {
   name: 'RabbitMQ',
+  started: 'completed with',
   start: (folder, environment) => {
     writeFileSync(join(folder, 'plugins'), '[].');
     return [
@@ -198,7 +201,8 @@ async function run(broker: Broker, { file, environment = {} }: Case): Promise<st
   const ports = HOSTS.flatMap(host => [PORTS.first, PORTS.second, PORTS.tls].map(port => [host, port] as const));
   const anyOpen = async (): Promise<boolean> =>
     (await Promise.all(ports.map(([host, port]) => isOpen(host, port)))).includes(true);
-  await eventually(`${broker.name} to start`, async () => isOver || (await anyOpen()));
+  const hasStarted = (): boolean => readFileSync(log, 'utf8').includes(broker.started ?? '');
+  await eventually(`${broker.name} to start`, async () => isOver || ((await anyOpen()) && hasStarted()));
   // Ports open one after the other.
   const isReady = async (): Promise<boolean> => {
     const before = await observe();
