@@ -57,10 +57,13 @@ it('translates the stored offsets of a truncated stream, so that no reader skips
     await cluster.ask(admin => admin.api('DELETE', `queues/%2F/${STREAM}`));
     expect(await warren('restore', file)).toMatchObject({ code: 0 });
     const restored = await read(i + 1);
-    expect(restored[0]!.offset).toBe(0);
-    const messageOf = async (reader: string) => Number(restored[(await storedBy(reader)).value]!.body);
-    expect(await Promise.all(['first', 'middle', 'last', 'beyond'].map(messageOf))).toEqual([first, 95, 99, 99]);
-    expect((await storedBy('truncated')).code).toBe(Code.noOffset);
+    expect(restored[0]!.offset).toBe(1);
+    const nextOf = async (reader: string) => {
+      const { code, value } = await storedBy(reader);
+      expect(code).toBe(Code.ok);
+      return Number(restored.find(({ offset }) => offset > value)?.body ?? COUNT);
+    };
+    expect(await Promise.all(Object.keys(stored).map(nextOf))).toEqual([first, first + 1, 96, COUNT, COUNT]);
   }
 
   // A restore of one queue changes no offset, and recognises a backup that differs only in the offsets.

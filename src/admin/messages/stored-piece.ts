@@ -14,7 +14,7 @@ export interface StoredPiece {
   readonly position?: number | undefined;
   /** Whether the message left its queue before all of it was read. */
   readonly gone: boolean;
-  /** Only in the last piece of a stream, which is gone. */
+  /** Only in the first and the last piece of a stream, which are gone. */
   readonly streamOffsets?: Uint8Array | undefined;
 }
 

@@ -1,4 +1,7 @@
-/** The offsets that readers have stored in a stream, in a backup. A restore numbers the messages of the backup from 0. */
+/**
+ * The offsets that readers have stored in a stream, in a backup. A restore numbers the messages of such a stream from 1, so that the offset
+ * 0 is free for readers that are before all of them.
+ */
 import { ask } from '../../broker/gateway/ask-home.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { Result } from '../../broker/port/broker.ts';
@@ -15,53 +18,46 @@ const OFFSETS = map('u16', text(), number('u48'));
 
 type Pages = AsyncIterable<Result<readonly StoredPiece[]>>;
 
-/**
- * Passes on the pages of a stream, and adds a piece with the new offsets: each becomes that of the last saved message up to it. An offset
- * before all saved messages is dropped, as RabbitMQ drops it when the stream is truncated.
- */
+/** Passes on the pages of a stream. A piece before them has all offsets at 0, and one after them each at the last saved message up to it. */
 export async function* withOffsets(deps: AskingDependencies, stream: QueueRecord, pages: Pages): Pages {
   const stored = await leaderAnswer(deps, 'stored-offsets', stream, {}, TRIES_MAX);
-  if (!stored.ok) {
-    yield stored;
-    return;
-  }
+  if (!stored.ok) return yield stored;
+  if (stored.value.offsets.length === 0) return yield* pages;
   const ahead = stored.value.offsets.toSorted(([, a], [, b]) => b - a);
-  const translated = new Map<string, number>();
+  const translated = new Map(ahead.map(([name]) => [name, 0]));
+  const piece = () => ({ ok: true, value: [{ ...GONE, streamOffsets: encoded(OFFSETS, translated) }] }) as const;
+  yield piece();
   let count = 0;
-  const pass = (position: number): void => {
-    while (ahead.length > 0 && ahead.at(-1)![1] < position) {
-      const [name] = ahead.pop()!;
-      if (count > 0) translated.set(name, count - 1);
-    }
-  };
   for await (const page of pages) {
     yield page;
     if (!page.ok) return;
     for (const { continues, gone, position } of page.value) {
       if (continues || gone) continue;
-      pass(position!);
+      while (ahead.length > 0 && ahead.at(-1)![1] < position!) translated.set(ahead.pop()![0], count);
       count++;
     }
   }
-  pass(Number.POSITIVE_INFINITY);
-  if (translated.size > 0) yield { ok: true, value: [{ ...GONE, streamOffsets: encoded(OFFSETS, translated) }] };
+  for (const [name] of ahead) translated.set(name, count);
+  yield piece();
 }
 
-/** Restores the offsets, after the messages. */
+/** Restores a piece of `withOffsets`. */
 export async function storeOffsets(
-  gateway: Pick<ClusterGateway, 'home' | 'version'>,
-  { id, home: place, name: stream }: QueueRecord,
+  gateway: Pick<ClusterGateway, 'home' | 'settings' | 'version'>,
+  stream: QueueRecord,
   bytes: Uint8Array,
 ): Promise<Result<void>> {
   const offsets = attempt(() => [...decoded(OFFSETS, bytes)]);
   if (offsets === undefined || offsets.some(([name]) => name.length > STREAM_NAME_LENGTH_MAX))
     return invalid('the request does not contain valid offsets');
-  if (gateway.version < VERSIONS.v0_6_0) return invalid(`the offsets of stream '${stream}' need a finished upgrade`);
-  const home = gateway.home(place);
+  if (gateway.version < VERSIONS.v0_6_0)
+    return invalid(`the offsets of stream '${stream.name}' need a finished upgrade`);
+  const home = gateway.home(stream.home);
+  home?.introduce(stream.id, gateway.settings.of(stream));
+  const command = { kind: 'store-offset', queue: stream.id, isRestored: true } as const;
   const outcomes =
-    home &&
-    (await Promise.all(offsets.map(([name, offset]) => ask(home, { kind: 'store-offset', queue: id, name, offset }))));
+    home && (await Promise.all(offsets.map(([name, offset]) => ask(home, { ...command, name, offset }))));
   return outcomes?.every(outcome => outcome === undefined)
     ? { ok: true, value: undefined }
-    : failed({ code: 'unavailable', text: `stream '${stream}' has not stored its offsets` });
+    : failed({ code: 'unavailable', text: `stream '${stream.name}' has not stored its offsets` });
 }

@@ -39,6 +39,7 @@ import { streamOffset } from './stream-offset.ts';
 const queue = number<QueueId>('u48', 1);
 const consumer = number<ConsumerId>('u32', 1);
 const topologyIndex = number('u48');
+const storedOffset = checked(number('f64'), Number.isSafeInteger);
 
 /** The limits are absolute and cumulative over the consumer's life, so a repeated command is harmless. They may also be lowered (R26). */
 export interface Credit {
@@ -271,10 +272,7 @@ const COMMANDS = new Variants({
   /** Like `grant`, for a client that needs the answer. The outcome is `late` if a later entry may bring a message. */
   drain: [32, { consumer, credit }],
   /** Stores the offset of a reader in a stream. The outcome is `refused` if the stream has `STREAM_NAMES_MAX` other names. */
-  'store-offset': [
-    40,
-    { queue, name: text(STREAM_NAME_LENGTH_MAX), offset: checked(number('f64'), Number.isSafeInteger) },
-  ],
+  'store-offset': [40, { queue, name: text(STREAM_NAME_LENGTH_MAX), offset: storedOffset, isRestored: flag }],
   /** Asks a stream for its offsets, and for the numbers of the reader and the publisher with this name. */
   'stream-state': [41, { queue, name: text(STREAM_NAME_LENGTH_MAX) }],
   /** Whether the consumer gets no suspects, because its connection holds one. */

@@ -118,6 +118,13 @@ export class MessageList {
     return place;
   }
 
+  /** Leaves the position 0 unused. No message may have arrived yet. */
+  beginAtOne(tracker: PageTracker): void {
+    const chunk = this.#addChunk(this.#list);
+    tracker.touch(chunk);
+    this.#list.goOnAt(++chunk.origin);
+  }
+
   /** Position of the first ready message. Requires `ready` above 0. */
   get firstReady(): number {
     return this.#list.first;

@@ -31,7 +31,7 @@ export function openStream(
     async storeOffset(reader, offset) {
       if (reader.length > STREAM_NAME_LENGTH_MAX)
         return invalid(`the name of an offset has ${reader.length} characters; at most ${STREAM_NAME_LENGTH_MAX}`);
-      const outcome = await queues.askAll(queue, { kind: 'store-offset', name: reader, offset });
+      const outcome = await queues.askAll(queue, { kind: 'store-offset', name: reader, offset, isRestored: false });
       if (outcome?.kind === 'refused')
         return invalid(`stream '${name}' has stored offsets for its maximum of ${STREAM_NAMES_MAX} names`);
       return outcome === undefined ? { ok: true, value: undefined } : queues.gone(queue, outcome);

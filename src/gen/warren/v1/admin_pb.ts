@@ -4825,7 +4825,7 @@ export type StoredMessage = Message<"warren.v1.StoredMessage"> & {
   position?: bigint;
 
   /**
-   * With a piece that is gone, after the messages of a stream: the offsets that its readers have stored; opaque.
+   * With a piece that is gone, before and after the messages of a stream: the offsets that its readers have stored; opaque.
    *
    * @generated from field: optional bytes stream_offsets = 8;
    */

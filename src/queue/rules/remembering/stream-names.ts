@@ -27,11 +27,17 @@ function namesToChange(state: ShardState, queue: QueueState): StreamNames {
 export function storeOffset(
   state: ShardState,
   queue: QueueState,
-  { name, offset }: CommandOf<'store-offset'>,
+  { name, offset, isRestored }: CommandOf<'store-offset'>,
 ): Outcome | undefined {
   if (!queue.isStream) return { kind: 'no-such-queue' };
   const { offsets } = namesToChange(state, queue);
   if (offsets.size >= STREAM_NAMES_MAX && !offsets.has(name)) return { kind: 'refused' };
+  if (isRestored && queue.messages.tail === 0) {
+    // The offset 0 is before all restored messages. The unused position counts as no publish.
+    state.tracker.touch(queue);
+    queue.messages.beginAtOne(state.tracker);
+    state.totalsOf(queue).repositioned++;
+  }
   offsets.set(name, offset);
   state.hash.mix(offset | 0);
   return undefined;

@@ -14,8 +14,10 @@ it('translates each offset to the last saved message up to it, also if retention
     for (const value of [[at(10), at(11)], [at(12, true)], [GONE], [at(20, true)], [at(20), at(21)]])
       yield { ok: true, value } as const;
   }
-  let last: StoredPiece | undefined;
-  for await (const page of withOffsets(deps, {} as QueueRecord, pages())) if (page.ok) last = page.value.at(-1);
-  const translated = Object.fromEntries(decoded(map('u16', text(), number('u48')), last!.streamOffsets!));
-  expect(translated).toEqual({ first: 0, lost: 1, skipped: 1, large: 2, beyond: 3 });
+  const pieces: StoredPiece[] = [];
+  for await (const page of withOffsets(deps, {} as QueueRecord, pages())) if (page.ok) pieces.push(...page.value);
+  const offsetsAt = (at: number) =>
+    Object.fromEntries(decoded(map('u16', text(), number('u48')), pieces.at(at)!.streamOffsets!));
+  expect(offsetsAt(0)).toEqual({ truncated: 0, first: 0, lost: 0, skipped: 0, large: 0, beyond: 0 });
+  expect(offsetsAt(-1)).toEqual({ truncated: 0, first: 1, lost: 2, skipped: 2, large: 3, beyond: 4 });
 });

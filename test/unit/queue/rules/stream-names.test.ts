@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { namedSequence, publisherOf } from '../../../../src/message/named-publishers.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../src/queue/commands/command-writers.ts';
-import { STREAM_NAMES_MAX } from '../../../../src/queue/commands/limits.ts';
+import { CHUNK_REFERENCES, STREAM_NAMES_MAX } from '../../../../src/queue/commands/limits.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import {
   ALICE,
@@ -30,9 +30,9 @@ const named =
   out =>
     writeEnqueue(out, [QUEUE], { ...message(body), producerSequence: namedSequence(publisherOf(name), id, isLast) });
 const store =
-  (name: string, offset: number): Write =>
+  (name: string, offset: number, isRestored = false): Write =>
   out =>
-    writeCommand(out, { kind: 'store-offset', queue: QUEUE, name, offset });
+    writeCommand(out, { kind: 'store-offset', queue: QUEUE, name, offset, isRestored });
 const stateOf = (driver: ShardDriver, name: string): unknown =>
   outcomes(driver.run(BOB, out => writeCommand(out, { kind: 'stream-state', queue: QUEUE, name })))[0];
 const kept = (driver: ShardDriver): string[] =>
@@ -76,6 +76,25 @@ describe('stored offsets', () => {
       { storedOffset: 3 },
       { storedOffset: undefined },
     ]);
+  });
+
+  it('of a backup make a new stream begin at 1, also after a checkpoint', () => {
+    const driver = stream();
+    driver.run(BOB, store('client', 0));
+    expect(stateOf(driver, '')).toMatchObject({ first: 0, end: 0 });
+    driver.run(BOB, store('r', 0, true), store('s', 0, true));
+    expect(stateOf(driver, 'r')).toMatchObject({ first: 1, end: 1, storedOffset: 0 });
+    const messages = Array.from({ length: CHUNK_REFERENCES }, (_, i) => named('p', i, `${i}`));
+    for (const writes of [[], [...messages, store('r', 2, true)]]) {
+      if (writes.length > 0) driver.run(BOB, ...writes);
+      const pages = dump(driver.machine, driver.index);
+      const restored = restoreMachine(pages, { term: 1, index: driver.index });
+      expectEqualPages(dump(restored, driver.index), pages);
+      for (const machine of [driver.machine, restored]) checkInvariants(machine);
+    }
+    expect(stateOf(driver, 'r')).toMatchObject({ first: 1, end: CHUNK_REFERENCES + 1, storedOffset: 2 });
+    const read = driver.run(ALICE, consume(1, { offset: { from: 'offset', offset: 0 }, prefetch: 2 }));
+    expect([driver.bodies(read), read.deliveries.offsetAt(0)]).toEqual([['0', '1'], 1]);
   });
 
   it('are in a checkpoint, with the ids of publishers, until the stream is deleted', () => {
