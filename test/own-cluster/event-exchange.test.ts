@@ -65,7 +65,7 @@ it("tells of a program at another node once, with RabbitMQ's keys and headers", 
   ).toMatchObject([
     { key: 'binding.created', ...binding, routing_key: 'a.#', arguments: [], ...byGuest },
     { key: 'consumer.created', ...consumer, ack_required: true, exclusive: false, prefetch_count: 5 },
-    { key: 'exchange.created', name: 'x', type: 'topic', durable: true, internal: false, ...byGuest },
+    { key: 'exchange.created', name: 'x', type: 'topic', durable: true, internal: false, policy: '', ...byGuest },
     { key: 'queue.created', name: 'q', arguments: ['{<<"x-queue-type">>,longstr,<<"quorum">>}'], ...byGuest },
   ]);
 
@@ -77,21 +77,39 @@ it("tells of a program at another node once, with RabbitMQ's keys and headers", 
     }),
   ).toMatchObject([
     { key: 'binding.deleted', ...binding, ...byGuest },
-    { key: 'consumer.deleted', ...consumer },
+    { key: 'consumer.deleted', ...consumer, user_who_performed_action: 'rmq-internal' },
     { key: 'exchange.deleted', name: 'x', ...byGuest },
     { key: 'queue.deleted', name: 'q', type: 'rabbit_quorum_queue', ...byGuest },
   ]);
 
   const [temporary] = await eventsOf(1, () => channel.assertQueue('temporary', { exclusive: true }));
   expect(temporary).toMatchObject({ key: 'queue.created', exclusive: true, durable: false, owner_pid: pid });
+  expect(temporary).toMatchObject({ leader: 'rabbit@warren-1', members: ['rabbit@warren-1'] });
   expect(temporary!.arguments).toEqual(['{<<"x-queue-type">>,longstr,<<"classic">>}']);
-  await eventsOf(1, () => channel.consume('temporary', () => {}));
+  await eventsOf(1, () => channel.assertQueue('quorum', { arguments: { 'x-queue-type': 'quorum' } }));
+  for (const [consumerTag, queue] of Object.entries({ a: 'temporary', b: 'temporary', c: 'quorum' }))
+    await eventsOf(1, () => channel.consume(queue, () => {}, { consumerTag }));
+  expect(await eventsOf(1, () => channel.cancel('a'))).toMatchObject([{ key: 'consumer.deleted', ...byGuest }]);
+  // Only the consumer of the quorum queue has an event, as in RabbitMQ.
   expect(await eventsOf(4, () => program.close())).toMatchObject([
-    { key: 'channel.closed', pid: opened!.pid, consumer_count: 1 },
+    { key: 'channel.closed', pid: opened!.pid, consumer_count: 2 },
     { key: 'connection.closed', pid, name },
-    { key: 'consumer.deleted', queue: 'temporary' },
+    { key: 'consumer.deleted', queue: 'quorum', user_who_performed_action: 'rmq-internal' },
     { key: 'queue.deleted', name: 'temporary', user_who_performed_action: 'rmq-internal' },
   ]);
+});
+
+it('names the policy of an exchange, and no user for a consumer that has lost its queue', async () => {
+  const policy = { pattern: '^ruled$', definition: { 'alternate-exchange': 'other' } };
+  await cluster.ask(admin => admin.api('PUT', 'policies/%2F/rule', policy));
+  const opening = watcher.createChannel();
+  await eventsOf(1, () => opening);
+  const channel = await opening;
+  expect(await eventsOf(1, () => channel.assertExchange('ruled', 'topic'))).toMatchObject([{ policy: 'rule' }]);
+  await eventsOf(1, () => channel.consume('quorum', () => {}));
+  const [lost] = await eventsOf(2, () => channel.deleteQueue('quorum'));
+  expect(lost).toMatchObject({ key: 'consumer.deleted', queue: 'quorum' });
+  expect(lost).not.toHaveProperty('user_who_performed_action');
 });
 
 it('takes no messages of clients', async () => {

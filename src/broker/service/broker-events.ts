@@ -9,6 +9,7 @@ import { ExpiringCache } from '../../lib/brief-memory.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { encodeProperties } from '../../message/properties.ts';
 import type { StateChange } from '../access/state-change.ts';
+import { queueType } from '../arguments/queue-type.ts';
 import type { ClusterGateway } from '../gateway/gateway.ts';
 import { isClaim } from '../internal/claim-names.ts';
 import type { BrokerSession } from '../port/broker.ts';
@@ -22,6 +23,7 @@ import { type Headers, newExchangeHeaders, newQueueHeaders, queueHeaders, tableO
 const NO_USER = 'rmq-internal';
 /** The time and the number for which the users of requests are remembered. Beyond them, an event names no user. */
 const ACTORS = { lifeMs: 30_000, countMax: 10_000 } as const;
+const WITHOUT_BODY = { body: [], bodyBytes: 0, expirationMs: undefined, sequence: 0 };
 
 /** The user who has asked for a change. */
 export interface Request {
@@ -36,21 +38,26 @@ export interface BrokerEventsDependencies {
   /** Opens a session for messages that no client publishes. */
   readonly openSession: (vhost: string) => BrokerSession;
   /** Calls `requested` on all other nodes. */
-  readonly tellOthers: (request: Request) => void;
+  readonly tellRequest?: ((request: Request) => void) | undefined;
 }
 
 const keyOf = (event: string, vhost: string, ...subject: Subject): string => [event, vhost, ...subject].join('\0');
+const made = (event: string, headers: Headers, vhost: string, ...subject: Subject) =>
+  ({ event, headers, key: keyOf(event, vhost, ...subject) }) as const;
 
 export class BrokerEvents {
   /** The virtual host of the exchange. */
   readonly #vhost: string;
+  /** The name of this node in events. */
+  readonly #node: string;
   readonly #deps: BrokerEventsDependencies;
   readonly #actors = new ExpiringCache<string>(ACTORS.lifeMs, ACTORS.countMax);
   #session: BrokerSession | undefined;
   #isDeclaring = false;
 
-  constructor(vhost: string, deps: BrokerEventsDependencies) {
+  constructor(vhost: string, nodeName: string, deps: BrokerEventsDependencies) {
     this.#vhost = vhost;
+    this.#node = `rabbit@${nodeName}`;
     this.#deps = deps;
   }
 
@@ -71,29 +78,22 @@ export class BrokerEvents {
     return (this.#deps.gateway.topology.exchange(this.#vhost, EVENT_EXCHANGE)?.bindingCount ?? 0) > 0;
   }
 
-  send(routingKey: string, headersOf: () => Headers, user?: string): void {
+  send(routingKey: string, headersOf: (node: string) => Headers, user?: string): void {
     const { gateway, openSession, wallMs } = this.#deps;
     if (!this.#isWanted || !gateway.mayRoute()) return;
     const nowMs = wallMs();
-    const build = () => tableOf({ ...headersOf(), user_who_performed_action: user, timestamp_in_ms: nowMs });
+    const build = () => tableOf({ ...headersOf(this.#node), user_who_performed_action: user, timestamp_in_ms: nowMs });
     const routable = { routingKey, moreRoutingKeys: [], headers: build, property: () => undefined };
     const { id } = gateway.topology.exchange(this.#vhost, EVENT_EXCHANGE)!.record;
     const route = gateway.router.routeDelayed(id, routable);
     if (route === undefined || 'code' in route || route.length === 0) return;
     const timestamp = BigInt(Math.floor(nowMs / 1_000));
     const properties = encodeProperties({ headers: build(), deliveryMode: 2, timestamp });
-    const event = {
-      ...routable,
-      exchange: EVENT_EXCHANGE,
-      properties,
-      body: [],
-      bodyBytes: 0,
-      expirationMs: undefined,
-    };
+    const event = { ...routable, ...WITHOUT_BODY, exchange: EVENT_EXCHANGE, properties };
     this.#session ??= openSession(this.#vhost);
     for (const { name, home } of route) {
       // Events for a queue without a majority would fill the memory.
-      if (gateway.home(home)?.isFull === false) this.#session.publish({ ...event, into: name, sequence: 0 });
+      if (gateway.home(home)?.isFull === false) this.#session.publish({ ...event, into: name });
     }
   }
 
@@ -105,12 +105,17 @@ export class BrokerEvents {
         const request = { key: keyOf(event, vhost, ...subject), user };
         this.requested(request);
         // The leader of the queue's shard may ask group 0 for the removal first.
-        if (event === 'queue.deleted') this.#deps.tellOthers(request);
+        if (event === 'queue.deleted') this.#deps.tellRequest?.(request);
       },
-      consumer: (event, { queue, tag, exclusive, autoAck, arguments: table }, prefetch) => {
+      consumer: (change, { request, queue, prefetch }) => {
+        const { tag, exclusive, autoAck, arguments: table } = request;
+        const headers = { consumer_tag: tag, queue: queue.name, vhost, channel };
         const own = { exclusive, ack_required: !autoAck, prefetch_count: prefetch, arguments: table };
-        const headers = { consumer_tag: tag, queue, vhost, channel, ...(event === 'consumer.created' && own) };
-        this.send(event, () => headers, user);
+        if (change === 'created') this.send('consumer.created', () => ({ ...headers, ...own }), user);
+        else if (change === 'lost') this.send('consumer.deleted', () => headers);
+        else if (queueType(queue.arguments) === 'quorum') this.send('consumer.deleted', () => headers, NO_USER);
+        // RabbitMQ 4.2 does not report the consumers of other queues that end with their channel.
+        else if (change === 'cancelled') this.send('consumer.deleted', () => headers, user);
       },
     };
   }
@@ -134,23 +139,18 @@ export class BrokerEvents {
   }
 
   #eventOf(change: StateChange, removals: readonly StateChange[]) {
-    const made = (event: string, headers: Headers, vhost: string, ...subject: Subject) => ({
-      event,
-      headers,
-      key: keyOf(event, vhost, ...subject),
-    });
     if (change.kind === 'queue-declared' || change.kind === 'queue-removed') {
       const { queue } = change;
       if (isClaim(queue)) return undefined;
       return change.kind === 'queue-declared'
-        ? made('queue.created', newQueueHeaders(queue), queue.vhost, queue.name)
+        ? made('queue.created', newQueueHeaders(queue, this.#node), queue.vhost, queue.name)
         : made('queue.deleted', queueHeaders(queue), queue.vhost, queue.name);
     }
     if (change.kind === 'exchange-declared' || change.kind === 'exchange-removed') {
       const { name, vhost } = change.exchange;
-      return change.kind === 'exchange-declared'
-        ? made('exchange.created', newExchangeHeaders(change.exchange), vhost, name)
-        : made('exchange.deleted', { name, vhost }, vhost, name);
+      if (change.kind === 'exchange-removed') return made('exchange.deleted', { name, vhost }, vhost, name);
+      const { policy } = this.#deps.gateway.settings.policies.ofExchange(change.exchange);
+      return made('exchange.created', newExchangeHeaders(change.exchange, policy?.name), vhost, name);
     }
     if (change.kind !== 'bound' && change.kind !== 'unbound') return undefined;
     const headers = this.#bindingHeaders(change.binding, removals);

@@ -82,7 +82,7 @@ export interface BrokerServiceDependencies extends LoginDependencies {
   /** Asks other nodes to return the messages of a queue that wait there for room in its consumers (`ParkedDeliveries`). */
   readonly giveBackElsewhere: (queue: QueueId) => Promise<boolean>;
   readonly wallMs: () => number;
-  readonly tellRequest?: BrokerEventsDependencies['tellOthers'];
+  readonly tellRequest?: BrokerEventsDependencies['tellRequest'];
   /** Undefined: the node reports no spans. */
   readonly tracer?: Tracer | undefined;
 }
@@ -137,15 +137,9 @@ export class BrokerService implements InternalBroker {
       nodeName: options.serverInfo.nodeName,
       openSession: vhost => this.openOperatorSession(vhost),
     });
-    const { eventVhost } = options;
-    this.events =
-      eventVhost === undefined
-        ? undefined
-        : new BrokerEvents(eventVhost, {
-            ...deps,
-            openSession: vhost => this.openOperatorSession(vhost),
-            tellOthers: request => deps.tellRequest?.(request),
-          });
+    const { eventVhost, serverInfo } = options;
+    const events = { ...deps, openSession: (vhost: string) => this.openOperatorSession(vhost) };
+    this.events = eventVhost === undefined ? undefined : new BrokerEvents(eventVhost, serverInfo.nodeName, events);
   }
 
   get suspendedWorkers(): SuspendedWorkers {
@@ -238,7 +232,6 @@ export class BrokerService implements InternalBroker {
         churn: this.churn,
         trace: this.#trace,
         events: this.events,
-        nodeName: this.serverInfo.nodeName,
         tracer: this.#deps.tracer,
         waiting: waiting => this.#waiting.add(waiting),
         sessionEnded: (ended, session) => {

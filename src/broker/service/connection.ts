@@ -68,7 +68,6 @@ export interface ConnectionDependencies {
   readonly trace: MessageTrace;
   /** Undefined: the node publishes no events. */
   readonly events: BrokerEvents | undefined;
-  readonly nodeName: string;
   /** Undefined: the node reports no spans. */
   readonly tracer: Tracer | undefined;
   /** Not called for internal connections. */
@@ -138,8 +137,7 @@ export class Connection implements BrokerConnection, ListedConnection {
     deps.churn.connectionsOpened++;
     load.add('vhost-connections', options.request.vhost, 1);
     load.add('user-connections', this.user, 1);
-    const headers = () => ({ ...connectionHeaders(this.row(), deps.nodeName), ...newConnectionHeaders(this.row()) });
-    this.#linkEvents?.send('connection.created', headers, this.user);
+    this.#linkEvents?.send('connection.created', node => newConnectionHeaders(this.row(), node), this.user);
   }
 
   /** A request to the HTTP API has no link, and is no connection for the event exchange. */
@@ -248,11 +246,8 @@ export class Connection implements BrokerConnection, ListedConnection {
     if (isInternal) return session;
     this.#deps.churn.channelsOpened++;
     const about = { number: channel, pid, connection: pidOf(owner), user: this.user, vhost: request.vhost };
-    channelEvents?.send(
-      'channel.created',
-      () => ({ name: `${connectionName(this.row())} (${channel})`, ...about }),
-      this.user,
-    );
+    const name = (): string => `${connectionName(this.row())} (${channel})`;
+    channelEvents?.send('channel.created', () => ({ name: name(), ...about }), this.user);
     gateway.load.add('user-channels', this.user, 1);
     if (spans === undefined) return new GuardedSession(session, this.#access, tap);
     const queue = (name: string) => gateway.topology.queue(request.vhost, name);
@@ -415,7 +410,7 @@ export class Connection implements BrokerConnection, ListedConnection {
       this.#deps.gateway.load.add('user-connections', this.user, -1);
     }
     const closing = [...this.#sessions].map(session => session.close(end));
-    this.#linkEvents?.send('connection.closed', () => connectionHeaders(this.row(), this.#deps.nodeName));
+    this.#linkEvents?.send('connection.closed', node => connectionHeaders(this.row(), node));
     await Promise.all(closing);
     // Other nodes never end these queues. They must be deleted even if this node does not know them yet.
     if (this.#mayOwnQueues) await this.#deps.gateway.connectionClosed(this.owner);

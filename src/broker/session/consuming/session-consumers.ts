@@ -19,7 +19,7 @@ import { checkOnePartition } from '../../topology/queue-partitions.ts';
 import { checkNotStream, checkReader, tooManyReaders } from '../../topology/stream-requests.ts';
 import { SharedPrefetch } from '../credit/shared-prefetch.ts';
 import { type ChannelRow, longest, QUEUES_NAMED_MAX, type Taker } from '../listing/client-listing.ts';
-import type { SessionEvents } from '../listing/session-events.ts';
+import type { ConsumerEnd, SessionEvents } from '../listing/session-events.ts';
 import type { Holder } from '../publishing/session-publisher.ts';
 import { ClientConsumer, type ClientConsumerDependencies, type ClientConsumerListener } from './client-consumer.ts';
 import type { WorkerName } from './suspended-workers.ts';
@@ -134,7 +134,7 @@ export class SessionConsumers implements ClientConsumerListener {
     else consumer.follow();
     if (consumer.isConsuming && this.#deps.events !== undefined) {
       this.#announced.add(consumer);
-      this.#deps.events.consumer('consumer.created', request, limits.prefetch);
+      this.#deps.events.consumer('created', { request, queue, prefetch: limits.prefetch });
     }
     return { ok: true, value: { offset: outcome?.offset } };
   }
@@ -149,7 +149,7 @@ export class SessionConsumers implements ClientConsumerListener {
     if (consumer === undefined) return;
     await consumer.cancel();
     if (!this.#consumers.delete(handle)) return;
-    this.#announceEnd(consumer);
+    this.#announceEnd(consumer, 'cancelled');
     this.#lingering.set(handle, consumer);
     await consumer.closeFinished();
     if (consumer.isFinished) this.finished(consumer);
@@ -219,7 +219,7 @@ export class SessionConsumers implements ClientConsumerListener {
   lost(consumer: ClientConsumer): void {
     const { handle } = consumer;
     this.#deps.cancelled?.(handle);
-    this.#announceEnd(consumer);
+    this.#announceEnd(consumer, 'lost');
     if (this.#lingering.get(handle) === consumer) this.#lingering.delete(handle);
     if (this.#consumers.get(handle) !== consumer) return;
     this.#consumers.delete(handle);
@@ -249,7 +249,7 @@ export class SessionConsumers implements ClientConsumerListener {
   async close(end: ClientEnd): Promise<void> {
     this.#isClosed = true;
     this.#channelPrefetch.clear();
-    for (const consumer of this.#consumers.values()) this.#announceEnd(consumer);
+    for (const consumer of this.#consumers.values()) this.#announceEnd(consumer, 'closed');
     const closed = Array.from(this.#holders(), consumer => consumer.close(end));
     this.#consumers.clear();
     this.#lingering.clear();
@@ -260,8 +260,8 @@ export class SessionConsumers implements ClientConsumerListener {
     return this.#consumers.size;
   }
 
-  #announceEnd(consumer: ClientConsumer): void {
-    if (this.#announced.delete(consumer)) this.#deps.events?.consumer('consumer.deleted', consumer.request, 0);
+  #announceEnd(consumer: ClientConsumer, end: ConsumerEnd): void {
+    if (this.#announced.delete(consumer)) this.#deps.events?.consumer(end, consumer);
   }
 
   #prefetchOf(request: ConsumeRequest): number {
