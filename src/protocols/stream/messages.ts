@@ -5,11 +5,10 @@
 
 import { type Author, type Delivery, NO_OFFSET } from '../../broker/port/broker.ts';
 import { ReusedPublish } from '../../broker/port/reused-publish.ts';
-import { bytesEqual } from '../../lib/bytes.ts';
 import { type FieldTable, text, textOf } from '../../message/field-table.ts';
 import { encodedName, mayHaveHeader } from '../../message/header-scan.ts';
-import { decodeMessageBlock } from '../../message/message-block.ts';
-import { AmqpWriter } from '../../message/primitives.ts';
+import { decodeMessageBlock, propertiesStart } from '../../message/message-block.ts';
+import { AmqpWriter, readU32 } from '../../message/primitives.ts';
 import { type BasicProperties, decodeProperties, encodeProperties, hasSections } from '../../message/properties.ts';
 import { Payload } from '../amqp10/codec/frame-writer.ts';
 import { toPayload, writeDataHead } from '../amqp10/messages/delivered-message.ts';
@@ -69,15 +68,19 @@ const head = new AmqpWriter();
 
 /** Returns the bytes of a message for a reader. They are valid until the next call. */
 export function toEntry(delivery: Delivery): Payload {
-  const { exchange, properties, body } = decodeMessageBlock(delivery.content);
-  const pieces = [body, ...delivery.more];
-  if (exchange.length === 0 && bytesEqual(properties, PLAIN)) {
+  const { content, more } = delivery;
+  const at = propertiesStart(content);
+  // A message of the default exchange with the plain properties is recognised in place, because views are costly.
+  const mayBePlain = content[0] === 0 && readU32(content, at - 4) === PLAIN.length;
+  if (mayBePlain && PLAIN.every((byte, i) => content[at + i] === byte)) {
+    const body = [content.subarray(at + PLAIN.length), ...more];
     head.length = 0;
-    writeDataHead(head, pieces);
-    return new Payload([head.bytes.subarray(0, head.length), ...pieces]);
+    writeDataHead(head, body);
+    return new Payload([head.bytes.subarray(0, head.length), ...body]);
   }
+  const { properties, body } = decodeMessageBlock(content);
   const stored = hasSections(properties, 0) ? decodeProperties(properties)?.sections : undefined;
-  const exact = stored && exactPieces(stored, pieces);
+  const exact = stored && exactPieces(stored, [body, ...more]);
   // The chunk has the offset.
   return exact === undefined ? toPayload({ ...delivery, offset: NO_OFFSET }) : new Payload(exact);
 }

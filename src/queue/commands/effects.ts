@@ -37,7 +37,7 @@ export class DeliveryList {
   /** The pieces of large messages, by index in the columns. */
   readonly large = new Map<number, readonly BodyPiece[]>();
   /** The stream offsets of messages from streams, by index in the columns. */
-  readonly offsets = new Map<number, number>();
+  readonly offsets: number[] = [];
   /** The shard times at which messages arrived in their streams, by index in the columns. Empty before version `v0_6_0`. */
   readonly arrivals: number[] = [];
 
@@ -68,7 +68,7 @@ export class DeliveryList {
 
   /** The message's offset in its stream; `NO_OFFSET` in other queues. */
   offsetAt(i: number): number {
-    return this.offsets.size === 0 ? NO_OFFSET : (this.offsets.get(i) ?? NO_OFFSET);
+    return this.offsets.length === 0 ? NO_OFFSET : (this.offsets[i] ?? NO_OFFSET);
   }
 
   bodyAt(i: number): BodyReference {
