@@ -1,6 +1,7 @@
 import { parseArgs } from 'node:util';
 import { connect as connectAmqp } from 'amqplib';
 import { connect, Offset } from 'rabbitmq-stream-js-client';
+import { creditsOnChunkCompleted } from 'rabbitmq-stream-js-client/dist/consumer_credit_policy.js';
 import { processorSeconds } from '../test/harness/process/process-resources.ts';
 import { nowMs } from '../test/harness/waiting.ts';
 
@@ -53,17 +54,22 @@ async function sendAll(confirms: Counter, send: () => unknown): Promise<void> {
   await confirms.reached(MESSAGES);
 }
 
+/** `credit` is the number of chunks that the broker may send ahead. The client's default is 1. */
+async function read(stream: string, done: Counter, credit: number): Promise<void> {
+  const options = { stream, offset: Offset.first(), creditPolicy: creditsOnChunkCompleted(credit, 1) };
+  const consumer = await client.declareConsumer(options, () => done.add());
+  await done.reached(MESSAGES);
+  await client.closeConsumer(consumer.extendedId);
+}
+
 const LOADS: Readonly<Record<string, (stream: string, done: Counter) => Promise<void>>> = {
   'stream protocol, writing': async (stream, done) => {
     const publisher = await client.declarePublisher({ stream });
     publisher.on('publish_confirm', (error, ids) => done.add(error === null ? ids.length : 0));
     await sendAll(done, () => publisher.send(BODY));
   },
-  'stream protocol, reading': async (stream, done) => {
-    const consumer = await client.declareConsumer({ stream, offset: Offset.first() }, () => done.add());
-    await done.reached(MESSAGES);
-    await client.closeConsumer(consumer.extendedId);
-  },
+  'stream protocol, reading with a credit of 10': (stream, done) => read(stream, done, 10),
+  'stream protocol, reading': (stream, done) => read(stream, done, 1),
   'AMQP, writing': async (stream, done) => {
     const channel = await amqp.createConfirmChannel();
     await sendAll(done, () => channel.sendToQueue(stream, BODY, {}, error => done.add(error ? 0 : 1)));
@@ -84,25 +90,34 @@ const LOADS: Readonly<Record<string, (stream: string, done: Counter) => Promise<
 
 const brokerSeconds = (): number => PIDS.reduce((sum, pid) => sum + processorSeconds(pid), 0);
 const median = (all: readonly number[]): number => all.toSorted((a, b) => a - b)[Math.floor(all.length / 2)]!;
-const results = new Map(Object.keys(LOADS).map(load => [load, { rates: [] as number[], micros: [] as number[] }]));
+const results = new Map(Object.keys(LOADS).map(load => [load, [] as { wall: number; broker: number; own: number }[]]));
+
+/** The time of day, and the CPU times of the broker and of this process, in microseconds per message. */
+function times() {
+  const { user, system } = process.cpuUsage();
+  return {
+    wall: (nowMs() * 1e3) / MESSAGES,
+    broker: (brokerSeconds() * 1e6) / MESSAGES,
+    own: (user + system) / MESSAGES,
+  };
+}
 
 // Round 0 is a warm-up.
 for (let round = 0; round <= Number(values.rounds); round++) {
   for (const [load, run] of Object.entries(LOADS)) {
     const stream = `bench-${process.pid}-${round}-${load.slice(0, 4)}`;
     if (load.endsWith('writing')) await client.createStream({ stream });
-    const [startMs, startSeconds] = [nowMs(), brokerSeconds()];
+    const start = times();
     await run(stream, new Counter());
-    if (round > 0) {
-      results.get(load)!.rates.push((MESSAGES * 1_000) / (nowMs() - startMs));
-      results.get(load)!.micros.push(((brokerSeconds() - startSeconds) * 1e6) / MESSAGES);
-    }
+    const { wall, broker, own } = times();
+    if (round > 0)
+      results.get(load)!.push({ wall: wall - start.wall, broker: broker - start.broker, own: own - start.own });
     if (load.endsWith('reading')) await client.deleteStream({ stream });
   }
 }
-for (const [load, { rates, micros }] of results) {
-  console.log(
-    `${load}: ${Math.round(median(rates))}/s; ${median(micros).toFixed(1)} us of the broker's CPU per message`,
-  );
+for (const [load, rounds] of results) {
+  const of = (name: 'wall' | 'broker' | 'own'): number => median(rounds.map(round => round[name]));
+  const cpu = `${of('broker').toFixed(1)} us in the broker, ${of('own').toFixed(1)} us in the client`;
+  console.log(`${load}: ${Math.round(1e6 / of('wall'))}/s; CPU per message: ${cpu}`);
 }
 process.exit(0);
