@@ -64,6 +64,16 @@ it('confirms all that it has stored when it stops, and sends no Close frame', as
   expect(publisher.confirmed).toEqual(Array.from({ length: value }, (_, i) => i + 1));
 });
 
+it('counts chunks without credit towards the limit of the output', async () => {
+  const channel = await (await cluster.connect('guest')).createConfirmChannel();
+  channel.sendToQueue(STREAM, Buffer.alloc(15 * 1024 * 1024));
+  await channel.waitForConfirms();
+  const reader = await open();
+  for (let id = 0; id < 24; id++) await reader.subscribe(id, STREAM, { take: () => {} }, { credit: 0 });
+  await eventually('the end of the connection', () => reader.socket.destroyed);
+  expect(cluster.warnings.join()).toMatch(/connection ended: \d+ bytes of output wait for the client/);
+});
+
 it('collects no responses for a client that has not logged in', async () => {
   const client = new StreamClient(cluster.ports[0]!.stream);
   clients.push(client);

@@ -63,7 +63,9 @@ export class StreamConnection extends ClientShell<Request, Fault> implements Con
   }
 
   protected flush(): void {
-    if (!this.hasEnded) this.#session?.flush();
+    if (this.hasEnded || this.#session === undefined) return;
+    const bytes = this.#session.flush() + this.output.length;
+    if (bytes > this.#deps.limits.outputBytesMax) this.abort(`${bytes} bytes of output wait for the client`);
   }
 
   protected mayPublish({ kind }: Request): boolean {

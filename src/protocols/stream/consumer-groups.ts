@@ -100,22 +100,19 @@ export class ConsumerGroups {
       const isWanted = members[member.partition % members.length] === seat.name;
       const isFree = members.length === claims.length;
       if (seat.lock === undefined ? !(isWanted && isFree) : isWanted) continue;
-      seat.change = (isWanted ? this.#activate(member, seat) : this.#deactivate(member, seat)).then(() => {
+      seat.change = this.#change(member, seat).then(() => {
         seat.change = undefined;
       });
     }
   }
 
-  async #activate(member: GroupMember, seat: Seat): Promise<void> {
+  /** Makes an active member inactive, and an inactive one active. */
+  async #change(member: GroupMember, seat: Seat): Promise<void> {
+    if (seat.lock !== undefined) return member.deactivate().then(() => this.#unlock(member, seat));
     seat.lock = await claim(this.#broker, { vhost: member.vhost }, `${seat.group}.${LOCK}`, () => {
       if (seat.lock !== undefined) member.lost();
     });
     if (seat.lock !== undefined && this.#seats.has(member)) await member.activate();
-  }
-
-  async #deactivate(member: GroupMember, seat: Seat): Promise<void> {
-    await member.deactivate();
-    await this.#unlock(member, seat);
   }
 
   async #unlock(member: GroupMember, seat: Seat): Promise<void> {

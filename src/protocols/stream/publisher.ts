@@ -29,13 +29,14 @@ export interface PublisherDependencies {
   readonly drop: (reason: string) => void;
 }
 
-export function sendErrors(writer: FrameWriter, publisher: number, ids: readonly bigint[], code: Code): void {
+/** Sends confirms, or errors with the code. */
+export function sendOutcomes(writer: FrameWriter, publisher: number, ids: readonly bigint[], code: Code): void {
   for (let at = 0; at < ids.length; at += IDS_MAX) {
-    writer.send(Key.publishError, out => {
+    writer.send(code === Code.ok ? Key.publishConfirm : Key.publishError, out => {
       out.u8(publisher);
       out.list(ids.slice(at, at + IDS_MAX), id => {
         out.bits64(id);
-        out.u16(code);
+        if (code !== Code.ok) out.u16(code);
       });
     });
   }
@@ -54,7 +55,7 @@ export class Publisher implements SessionListener {
   /** The publishing ids of unconfirmed entries, by the sequence of their last message. */
   readonly #unconfirmed = new Map<number, bigint>();
   /** Confirmed ids that the client has not been told. */
-  #safe: bigint[] = [];
+  readonly #safe: bigint[] = [];
   #lastSequence = 0;
   readonly #counts = { published: 0, confirmed: 0, errored: 0 };
   #isClosed = false;
@@ -125,7 +126,7 @@ export class Publisher implements SessionListener {
   #refuse(ids: readonly bigint[], code: Code): void {
     if (this.#isClosed) return;
     this.#counts.errored += ids.length;
-    sendErrors(this.#deps.writer, this.#id, ids, code);
+    sendOutcomes(this.#deps.writer, this.#id, ids, code);
   }
 
   /** Moves the ids of these publishes to the list. */
@@ -159,16 +160,9 @@ export class Publisher implements SessionListener {
 
   /** Sends the collected confirms. */
   flush(): void {
-    const ids = this.#safe;
-    if (ids.length === 0) return;
-    this.#safe = [];
+    const ids = this.#safe.splice(0);
     this.#counts.confirmed += ids.length;
-    for (let at = 0; at < ids.length; at += IDS_MAX) {
-      this.#deps.writer.send(Key.publishConfirm, out => {
-        out.u8(this.#id);
-        out.list(ids.slice(at, at + IDS_MAX), id => out.bits64(id));
-      });
-    }
+    sendOutcomes(this.#deps.writer, this.#id, ids, Code.ok);
   }
 
   /** Resolves when all publishes so far are decided. */

@@ -5,7 +5,7 @@ import { NO_EVENTS } from '../../broker/port/no-events.ts';
 import { type OpenStream, STREAM_NAME_LENGTH_MAX, type StreamClients } from '../../broker/port/stream.ts';
 import { unreachable } from '../../lib/assert.ts';
 import type { Answer } from './frame-writer.ts';
-import { Publisher, type PublisherDependencies, sendErrors } from './publisher.ts';
+import { Publisher, type PublisherDependencies, sendOutcomes } from './publisher.ts';
 import * as queries from './queries.ts';
 import type { Request, RequestOf } from './requests.ts';
 import { Code, codeOf, type Fault, Key } from './spec.ts';
@@ -148,7 +148,7 @@ export class StreamSession {
     const publisher = this.#publishers.get(id);
     if (publisher !== undefined) return publisher.publish(entries);
     const ids = entries.map(entry => entry.id);
-    sendErrors(this.#deps.writer, id, ids, Code.publisherDoesNotExist);
+    sendOutcomes(this.#deps.writer, id, ids, Code.publisherDoesNotExist);
     return undefined;
   }
 
@@ -188,10 +188,10 @@ export class StreamSession {
     });
   };
 
-  /** Sends the collected confirms, chunks and settlements. */
-  flush(): void {
+  /** Sends the collected confirms, chunks and settlements. Returns the size of the chunks that wait for credit. */
+  flush(): number {
     for (const publisher of this.#publishers.values()) publisher.flush();
-    this.#subscriptions.flush();
+    return this.#subscriptions.flush();
   }
 
   close(): void {

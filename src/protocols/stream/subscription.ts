@@ -28,9 +28,9 @@ export interface SubscriptionDependencies {
   readonly frameBytesMax: number;
   /** The version of Deliver frames. */
   readonly version: () => 1 | 2;
-  /** Returns the handle of a new consumer, whose deliveries are for this subscription. */
-  readonly register: (subscription: Subscription) => ConsumerHandle;
-  readonly unregister: (consumer: ConsumerHandle) => void;
+  /** The subscriptions of the connection that read, by the handles of their consumers. */
+  readonly readers: Map<ConsumerHandle, Subscription>;
+  readonly nextHandle: () => ConsumerHandle;
 }
 
 export class Subscription {
@@ -74,7 +74,8 @@ export class Subscription {
   /** Begins to read. Without `start`, it begins where the client has subscribed. */
   async read(start: StreamOffset | undefined = this.request.start): Promise<Code> {
     if (!this.stream.exists) return Code.streamDoesNotExist;
-    const consumer = this.#deps.register(this);
+    const consumer = this.#deps.nextHandle();
+    this.#deps.readers.set(consumer, this);
     this.#consumer = consumer;
     const consumed = await this.#deps.session.consume({
       queue: this.stream.name,
@@ -90,15 +91,15 @@ export class Subscription {
   }
 
   /** Stops reading. No chunk follows the call. */
-  async stop(): Promise<void> {
+  stop(): void {
     const consumer = this.#consumer;
     if (consumer === undefined) return;
     this.#consumer = undefined;
     this.#chunks.finish();
     this.#waiting = [];
     this.#waitingBytes = 0;
-    this.#deps.unregister(consumer);
-    await this.#deps.session.cancel(consumer);
+    this.#deps.readers.delete(consumer);
+    void this.#deps.session.cancel(consumer);
   }
 
   deliver(delivery: Delivery): void {
@@ -108,9 +109,10 @@ export class Subscription {
     this.#chunks.add(toEntry(delivery), delivery.offset, delivery.arrivedMs ?? 0);
   }
 
-  /** Ends the current chunk. */
-  flush(): void {
+  /** Ends the current chunk. Returns the size of the waiting ones. */
+  flush(): number {
     this.#chunks.finish();
+    return this.#waitingBytes;
   }
 
   addCredit(chunks: number): void {

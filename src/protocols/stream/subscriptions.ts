@@ -16,7 +16,7 @@ const PROPERTIES_LENGTH_MAX = 64 * 1024;
 const FIRST_CHUNK_MS = 20;
 const DELETION_MS = 1_000;
 
-export interface SubscriptionsDependencies extends Omit<SubscriptionDependencies, 'register' | 'unregister'> {
+export interface SubscriptionsDependencies extends Omit<SubscriptionDependencies, 'readers' | 'nextHandle'> {
   readonly vhost: string;
   readonly clock: Clock;
   readonly groups: ConsumerGroups;
@@ -70,14 +70,8 @@ export class Subscriptions {
     const name = properties.get('name') ?? '';
     const isTooLong = name.length > STREAM_NAME_LENGTH_MAX || [...properties].join().length > PROPERTIES_LENGTH_MAX;
     if (isTooLong || (isInGroup && name === '')) return Code.preconditionFailed;
-    const subscription = new Subscription(request, found.value, {
-      ...this.#deps,
-      register: reader => {
-        this.#byConsumer.set(++this.#lastConsumer, reader);
-        return this.#lastConsumer;
-      },
-      unregister: consumer => this.#byConsumer.delete(consumer),
-    });
+    const deps = { ...this.#deps, readers: this.#byConsumer, nextHandle: () => ++this.#lastConsumer };
+    const subscription = new Subscription(request, found.value, deps);
     this.#byId.set(id, subscription);
     const code = await (isInGroup ? this.#join(subscription, name) : subscription.read());
     const isWanted = this.#has(subscription);
@@ -107,7 +101,7 @@ export class Subscriptions {
         if (code !== Code.ok && this.#has(subscription)) this.#deps.streamGone(stream);
       },
       deactivate: async () => {
-        void subscription.stop();
+        subscription.stop();
         await this.#update(subscription, 'inactive');
       },
       stored: async () => void (await stream.state('')),
@@ -152,7 +146,7 @@ export class Subscriptions {
   /** No frames for the subscription follow. */
   remove(subscription: Subscription): void {
     if (this.#has(subscription)) this.#byId.delete(subscription.request.subscription);
-    void subscription.stop();
+    subscription.stop();
     for (const update of this.#updates.values()) if (update.subscription === subscription) update.answered(undefined);
     const member = this.#members.get(subscription);
     if (this.#members.delete(subscription)) void this.#deps.groups.leave(member!);
@@ -184,9 +178,11 @@ export class Subscriptions {
     this.#deps.clock.after(DELETION_MS, () => this.#has(subscription) && this.#deps.streamGone(subscription.stream));
   }
 
-  /** Sends the broker the collected settlements, and the client its chunks. */
-  flush(): void {
+  /** Sends the broker the collected settlements, and the client its chunks. Returns the size of those that wait for credit. */
+  flush(): number {
     this.#settlements.flush();
-    for (const subscription of this.#byConsumer.values()) subscription.flush();
+    let waitingBytes = 0;
+    for (const subscription of this.#byConsumer.values()) waitingBytes += subscription.flush();
+    return waitingBytes;
   }
 }

@@ -22,16 +22,10 @@ const publishersOf = ({ stream }: ConnectionRow) =>
   stream!.publishers.map(({ id, name, ...row }) => ({ ...row, publisher_id: id, reference: name }));
 
 const consumersOf = ({ stream }: ConnectionRow) =>
-  stream!.consumers.map(({ id, isActive, ...row }) => ({
-    ...row,
-    subscription_id: id,
-    active: isActive,
-    activity_status: !isActive
-      ? 'waiting'
-      : row.properties['single-active-consumer'] === 'true'
-        ? 'single_active'
-        : 'up',
-  }));
+  stream!.consumers.map(({ id, isActive, ...row }) => {
+    const whenActive = row.properties['single-active-consumer'] === 'true' ? 'single_active' : 'up';
+    return { ...row, subscription_id: id, active: isActive, activity_status: isActive ? whenActive : 'waiting' };
+  });
 
 function connectionDetails({ management }: Call, row: ConnectionRow): JsonObject {
   const { host, port } = splitAddress(row.peerAddress);
