@@ -24,7 +24,7 @@ import {
  *   start WORKER PREFETCH
  *   ack JOB..., fail JOB...     the worker that holds the job acknowledges or requeues it
  *   crash WORKER
- *   shutdown WORKER             a graceful one, shortly after its deliveries
+ *   shutdown WORKER             a graceful one, shortly after its start
  *   wait SECONDS
  */
 export class JobEnvironment {

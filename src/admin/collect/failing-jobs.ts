@@ -8,7 +8,7 @@ import type { QueuedMessage } from '../../queue/views/browse.ts';
 import type { WaitingMessages } from '../../queue/views/explain.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { type DueWork, REPORTED_MAX, STALLED_MS } from './due-work.ts';
-import { type LedQueue, type RepeatedJob, repeatedJobIn, stillQueued } from './repeated-jobs.ts';
+import { type LedQueue, loopingJobOf, type RepeatedJob, repeatedJobIn, stillQueued } from './repeated-jobs.ts';
 
 /**
  * A queue whose jobs only fail is busy, so its deliveries are no sign of progress. The leader reads `RecentAttempts` in each
@@ -66,7 +66,9 @@ export class FailingJobs {
     for (const leader of this.#node.shardLeaders()) {
       for (const id of leader.isServing ? leader.machine.queueIds() : []) {
         const attempts = leader.machine.browser.attempts(id);
-        if (attempts === undefined || (attempts.repeated === undefined && !this.#onlyFails(attempts))) continue;
+        if (attempts === undefined) continue;
+        const hasRepeated = (attempts.repeated ?? loopingJobOf(attempts, leader.timeMs)) !== undefined;
+        if (!hasRepeated && !this.#onlyFails(attempts)) continue;
         const record = topology.queueById(id);
         if (record !== undefined)
           yield { leader, id, whole: topology.queueById(record.partOf ?? id) ?? record, attempts };

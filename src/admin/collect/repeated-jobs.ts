@@ -7,7 +7,7 @@ import { decodeMessageBlock } from '../../message/message-block.ts';
 import { trackedIdOf } from '../../message/properties.ts';
 import { REPEATED_MIN } from '../../queue/commands/limits.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { RecentAttempts, RecentFailure } from '../../queue/state/recent-attempts.ts';
+import { INTERRUPTION_GAP_MS, type RecentAttempts, type RecentFailure } from '../../queue/state/recent-attempts.ts';
 import type { QueuedMessage } from '../../queue/views/browse.ts';
 import { readBlocks } from './message-blocks.ts';
 
@@ -16,11 +16,16 @@ const ONE = { countMax: 1, bytesMax: Number.POSITIVE_INFINITY };
 const ADVISED_LIMIT = 20;
 const LIMIT = 'delivery-limit';
 
-/** A job that has failed very often, and is still in its queue. */
+/** A job that was in this number of graceful shutdowns in a row is reported. */
+const SHUTDOWNS_MIN = 20;
+
+/** A job that has failed very often, or was in many graceful shutdowns, and is still in its queue. */
 export interface RepeatedJob {
   readonly vhost: string;
   readonly queue: string;
   readonly failures: number;
+  /** Undefined: the job is reported for its failures. */
+  readonly shutdowns: number | undefined;
   /** The message id, or else the correlation id. */
   readonly id: string | undefined;
   readonly reason: string | undefined;
@@ -41,7 +46,7 @@ export interface LedQueue {
 export const stillQueued = (
   { browser }: ShardMachine,
   id: QueueId,
-  failures: readonly RecentFailure[],
+  failures: readonly Pick<RecentFailure, 'priority' | 'position' | 'end'>[],
 ): QueuedMessage[] =>
   failures
     .filter(({ end }) => end === 'requeued')
@@ -53,10 +58,20 @@ export function mostFailures(machine: ShardMachine, queue: QueueId): number {
   return Math.max(0, ...failed.filter(({ restsUntilMs }) => restsUntilMs === undefined).map(({ returns }) => returns));
 }
 
+/** The job that graceful shutdowns return again and again. Its handler may fail too late for these to count as crashes. */
+export function loopingJobOf({ interrupted }: Readonly<RecentAttempts>, nowMs: number) {
+  const isLooping = interrupted && interrupted.count >= SHUTDOWNS_MIN && nowMs - interrupted.atMs < INTERRUPTION_GAP_MS;
+  return isLooping ? ({ ...interrupted, end: 'requeued' } as const) : undefined;
+}
+
 export async function repeatedJobIn(node: ClusterNode, queue: LedQueue): Promise<RepeatedJob | undefined> {
   const { leader, id, whole, attempts } = queue;
-  const [job] = stillQueued(leader.machine, id, attempts.repeated === undefined ? [] : [attempts.repeated]);
-  if (job === undefined || job.returns < REPEATED_MIN) return undefined;
+  const failed = stillQueued(leader.machine, id, attempts.repeated === undefined ? [] : [attempts.repeated]).find(
+    ({ returns }) => returns >= REPEATED_MIN,
+  );
+  const looping = failed === undefined ? loopingJobOf(attempts, leader.timeMs) : undefined;
+  const job = looping === undefined ? failed : stillQueued(leader.machine, id, [looping])[0];
+  if (job === undefined) return undefined;
   const [block] = await readBlocks(leader.bodies, [job.body], 0, 0);
   const { settings } = node.replicas.metadata.machine;
   const { policy, additive = [] } = settings.policies.ofQueue(whole);
@@ -65,6 +80,7 @@ export async function repeatedJobIn(node: ClusterNode, queue: LedQueue): Promise
     vhost: whole.vhost,
     queue: whole.name,
     failures: job.returns,
+    shutdowns: looping?.count,
     id: block && trackedIdOf(decodeMessageBlock(block).properties),
     reason: job.failure?.reason,
     hasDeadLetterExchange: settings.of(whole).deadLetter !== undefined,
@@ -73,8 +89,22 @@ export async function repeatedJobIn(node: ClusterNode, queue: LedQueue): Promise
 }
 
 export function repeatedJobProblem(job: RepeatedJob): Problem {
-  const { vhost, queue, failures, id, reason, hasDeadLetterExchange, priority } = job;
+  const { vhost, queue, failures, shutdowns, id, reason, hasDeadLetterExchange, priority } = job;
   const details = `; ${id === undefined ? 'it has no id' : `its id is ${id}`}${reason ? `; last reason: ${reason}` : ''}`;
+  const warning = {
+    level: 'warning',
+    failure: { text: details, vhost, queues: [queue] },
+    about: { kind: 'queue', vhost, name: queue },
+    kind: 'repeated-job',
+  } as const;
+  if (shutdowns !== undefined) {
+    return {
+      ...warning,
+      text: `a job in queue ${queue} was returned by ${formatCount(shutdowns)} graceful shutdowns in a row`,
+      next: 'find out why the consumers end; a handler that fails must catch the error and reject its job',
+      command: commandIn(vhost, 'queues explain', queue),
+    };
+  }
   const target = `${queue}.failed`;
   // Without a dead-letter exchange, the limit would drop the job.
   const route = hasDeadLetterExchange ? {} : { 'dead-letter-exchange': '', 'dead-letter-routing-key': target };
@@ -82,12 +112,9 @@ export function repeatedJobProblem(job: RepeatedJob): Problem {
   const pattern = `^${queue.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&')}$`;
   const command = `policies set --apply-to queues --additive${priority === 0 ? '' : ` --priority ${priority}`}`;
   return {
-    level: 'warning',
+    ...warning,
     text: `a job in queue ${queue} has failed ${formatCount(failures)} times`,
-    failure: { text: details, vhost, queues: [queue] },
     next: `${hasDeadLetterExchange ? '' : `declare the queue ${target}, and `}set a delivery limit, so that such jobs are dead-lettered`,
     command: commandIn(vhost, command, `limit-${queue}`, pattern, policy),
-    about: { kind: 'queue', vhost, name: queue },
-    kind: 'repeated-job',
   };
 }

@@ -193,8 +193,6 @@ export const HASH_MARKS_KEPT = 8;
 export const SUSPECT_CRASHES = 2;
 /** Replaces the number of crashes while a consumer has a suspect for its last attempt. */
 export const LAST_ATTEMPT = 3;
-/** A graceful shutdown counts as a crash for the messages that the consumer has received within this time. */
-export const RECENT_DELIVERY_MS = 3_000;
 
 /** The maximum number of different releases for which the messages of a queue wait. A message that needs another one is refused. */
 export const NEEDED_RELEASES_MAX = 255;

@@ -13,6 +13,18 @@ export interface RecentFailure {
   readonly end: 'requeued' | 'acknowledged' | 'gone';
 }
 
+/** A job that consumers return again and again without a failure, as they do in a graceful shutdown. */
+export interface InterruptedJob {
+  readonly priority: number;
+  readonly position: number;
+  /** The shard time of its last return. */
+  readonly atMs: number;
+  /** The number of returns in a row, each within `INTERRUPTION_GAP_MS` of the last. */
+  readonly count: number;
+}
+
+export const INTERRUPTION_GAP_MS = 3_600_000;
+
 /**
  * How the last deliveries of a queue have ended, for `warren status`. This is not part of the replicated state: it is neither stored nor
  * hashed, no rule reads it, and it starts again when a replica is restored or the queue moves.
@@ -25,4 +37,6 @@ export class RecentAttempts {
   jobs: readonly RecentFailure[] = [];
   /** The last failure of a job that had failed `REPEATED_MIN` times. */
   repeated: RecentFailure | undefined = undefined;
+  /** One job stands for all, until its series ends or it leaves the queue. */
+  interrupted: InterruptedJob | undefined = undefined;
 }

@@ -20,7 +20,7 @@ export const FAILURE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'orderly-end-fails-all',
-    breaks: 'a consumer that ends in an orderly manner fails all of its recent messages, not only a suspect',
+    breaks: 'a consumer that ends in an orderly manner fails all of its messages, not only a suspect',
     file: 'src/queue/rules/failing/isolation.ts',
     find: 'storage.isSuspect(i) || !maySuspect(consumer, storage, i)',
     replace: 'true',

@@ -5,6 +5,7 @@ import type { QueueRecord } from '../../records/topology-records.ts';
 import { mayReadAhead, type ParkedDeliveries } from '../credit/read-ahead.ts';
 import type { SocketCredit } from '../credit/socket-credit.ts';
 import { queueKind, type TakenTraffic, type Traffic } from '../listing/traffic.ts';
+import { ConsumerLife } from './consumer-life.ts';
 import type { IsolatedDelivery } from './isolated-delivery.ts';
 import { Settlements } from './settlements.ts';
 
@@ -34,7 +35,7 @@ export interface ClientOutput {
 export interface ConsumerOptions extends ClientOutput {
   readonly request: ConsumeRequest;
   readonly gateway: Pick<ClusterGateway, 'changed' | 'settings' | 'version'>;
-  readonly monotonicMs: () => number;
+  readonly life: ConsumerLife;
   readonly isCountShown: boolean;
   /** The name of the worker for shards, with its release. */
   readonly worker: string | undefined;
@@ -70,7 +71,7 @@ export function consumerOptions(
     observers,
     justDelivered,
     isolated,
-    monotonicMs: node.monotonicMs,
+    life: new ConsumerLife(node.monotonicMs),
     isCountShown: settings.showsCount(queue),
     worker: name || undefined,
     // The returned messages of internal sessions did not fail.

@@ -14,7 +14,6 @@ import type { ConsumerOptions } from './consumer-options.ts';
 import { DeliveryAges } from './delivery-ages.ts';
 import type { DeliveryNumbers } from './delivery-numbers.ts';
 import { barSuspects } from './isolated-delivery.ts';
-import { RecentDeliveries } from './recent-deliveries.ts';
 
 /** The client's consumer, to which the consumers of all partitions belong. */
 export interface PartitionListener {
@@ -53,7 +52,6 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
   /** The ages of unsettled deliveries. */
   readonly #ages = new DeliveryAges();
   readonly #refused = new RefusedNumbers();
-  readonly #recent: RecentDeliveries;
   /** The number of the suspect that the client holds; 0: there is none. */
   #suspect = 0;
 
@@ -69,7 +67,6 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     this.home = home;
     this.#options = options;
     this.#client = client;
-    this.#recent = new RecentDeliveries(options.monotonicMs);
     this.credit = new PartitionCredit(this, socket, options.parked);
   }
 
@@ -145,12 +142,12 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
 
   /** Called when the credit permits the client to have the delivery. */
   sendToClient({ number, deliveryCount: count, offset, arrivedMs, content, more }: HomeDelivery): void {
-    const { request, isCountShown, taken, justDelivered, observers, listener } = this.#options;
+    const { request, isCountShown, taken, justDelivered, observers, listener, life } = this.#options;
     if (request.autoAck) taken.deliveredAutoAck++;
     else taken.delivered++;
     const redelivered = isRedeliveredIn(count);
     if (redelivered) taken.redelivered++;
-    if (!request.autoAck) this.#recent.add(number);
+    life.received(count);
     justDelivered.add(this);
     const sent = {
       consumer: request.consumer,
@@ -222,10 +219,8 @@ export class PartitionConsumer implements ConsumerReceiver, CreditedConsumer {
     if (first <= this.#suspect && this.#suspect <= last) this.#suspect = 0;
   }
 
-  /** A worker that keeps jobs until they are due needs room for others. So with a prefetch of 1, it has worked on its job, however long. */
   #settleAtShutdown(first: number, last: number): void {
-    if (this.#client.prefetch === 1) this.home.settle(this.id, Settlement.ended, [first, last]);
-    else for (const [how, range] of this.#recent.split(first, last)) this.home.settle(this.id, how, range);
+    this.home.settle(this.id, this.#options.life.atShutdown(this.#client.prefetch), [first, last]);
   }
 
   // ---- Messages that the client does not get ----

@@ -4,13 +4,7 @@ import { EVERY_RELEASE, releaseIn, withRelease } from '../../../message/worker-r
 import { type CommandOf, writeCommand } from '../../../queue/commands/command-table.ts';
 import { Settlement } from '../../../queue/commands/commands.ts';
 import { NO_OFFSET } from '../../../queue/commands/effects.ts';
-import {
-  failuresIn,
-  isIsolatedIn,
-  isProbeIn,
-  isRedeliveredIn,
-  RECENT_DELIVERY_MS,
-} from '../../../queue/commands/limits.ts';
+import { failuresIn, isIsolatedIn, isProbeIn, isRedeliveredIn } from '../../../queue/commands/limits.ts';
 import { type SettleTerms, WORKER_BYTES_MAX } from '../../../queue/commands/settle-terms.ts';
 import { isStream } from '../../arguments/queue-type.ts';
 import type { ClusterGateway, ConsumerReceiver, Decision, Home } from '../../gateway/gateway.ts';
@@ -21,6 +15,7 @@ import { PERMIT_TRIES } from '../credit/partition-credit.ts';
 import type { SessionQueues } from '../declaring/session-queues.ts';
 import { type GotRow, longest } from '../listing/client-listing.ts';
 import type { Holder } from '../publishing/session-publisher.ts';
+import { ConsumerLife } from './consumer-life.ts';
 import { DeliveryAges } from './delivery-ages.ts';
 import { barSuspects, type IsolatedDelivery } from './isolated-delivery.ts';
 import { Settlements } from './settlements.ts';
@@ -63,8 +58,6 @@ interface HeldMessage extends Pick<Getter, 'home' | 'consumer'> {
   readonly queue: QueueId;
   readonly handle: ConsumerHandle;
   readonly number: number;
-  /** The monotonic time at which the client got it. */
-  readonly gotMs: number;
 }
 
 /** The messages that a session gets without a consumer. Each queue has one pseudo consumer. */
@@ -72,7 +65,8 @@ export class SessionGetters {
   readonly #gateway: GetterGateway;
   readonly #worker: string;
   readonly #isolated: IsolatedDelivery;
-  readonly #monotonicMs: () => number;
+  /** The whole session counts as one consumer. */
+  readonly #life: ConsumerLife;
   readonly #byQueue = new Map<QueueRecord, Getter>();
   /** Pseudo consumers without a use. The one that was unused longest comes first. */
   readonly #idle = new Set<Getter>();
@@ -81,7 +75,7 @@ export class SessionGetters {
   #isClosed = false;
 
   constructor(gateway: GetterGateway, worker: string, isolated: IsolatedDelivery, monotonicMs: () => number) {
-    this.#monotonicMs = monotonicMs;
+    this.#life = new ConsumerLife(monotonicMs);
     this.#gateway = gateway;
     this.#worker = worker;
     this.#isolated = isolated;
@@ -223,15 +217,8 @@ export class SessionGetters {
     // The message is sent with this answer.
     if (request.autoAck) home.settle(consumer, Settlement.taken, [held, held]);
     else {
-      this.#got.set(number, {
-        getter,
-        queue: queue.id,
-        handle: request.consumer,
-        home,
-        consumer,
-        number: held,
-        gotMs: this.#monotonicMs(),
-      });
+      this.#life.received(deliveryCount);
+      this.#got.set(number, { getter, queue: queue.id, handle: request.consumer, home, consumer, number: held });
       getter.uses++;
       getter.held++;
     }
@@ -315,9 +302,8 @@ export class SessionGetters {
     const getters = [...this.#byQueue.values()];
     const ended = new Settlements(this.#worker).atEnd(end);
     if (ended !== undefined) {
-      const recentMs = this.#monotonicMs() - RECENT_DELIVERY_MS;
-      for (const { home, consumer, number, gotMs } of this.#got.values())
-        home.settle(consumer, gotMs > recentMs ? ended : Settlement.spared, [number, number]);
+      const how = ended === Settlement.ended ? this.#life.atShutdown() : ended;
+      for (const { home, consumer, number } of this.#got.values()) home.settle(consumer, how, [number, number]);
     }
     this.#byQueue.clear();
     this.#got.clear();

@@ -1,3 +1,4 @@
+import { reached } from '../../../lib/reached.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { LAST_ATTEMPT, SUSPECT_BYTES_MAX, SUSPECT_CRASHES } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
@@ -16,8 +17,8 @@ import type { ShardState } from '../../state/shard-state.ts';
  *    share a crash. Other messages are delivered as usual, and no clock ends the isolation.
  * 3. During the last attempt of a suspect, its consumer gets no further message, which might be poison. Consumers with the same name get no
  *    suspect, because they might belong to the same process.
- * 4. A graceful shutdown counts as a crash for recent deliveries, and with a prefetch of 1, but is a failure only of a suspect. The client's
- *    node knows these deliveries (`broker/session/consuming/partition-consumer.ts`), and settles them as `ended`.
+ * 4. A graceful shutdown can count as a crash, but is a failure only of a suspect. The client's node decides that
+ *    (`broker/session/consuming/consumer-life.ts`), and settles the messages as `ended`.
  */
 
 /** An exclusive consumer gets all messages in order, and there are no other consumers to protect. */
@@ -28,7 +29,7 @@ export const maySuspect = ({ isExclusive }: QueueConsumer, { lengths }: ChunkSto
 export const isLastAttempt = ({ config: { deliveryLimit } }: QueueState, storage: ChunkStorage, i: number): boolean =>
   deliveryLimit !== undefined && storage.countedFailuresAt(i) >= deliveryLimit;
 
-/** How a graceful shutdown counts for a recent delivery. Clients end in this way when they are restarted, and also when a handler has failed. */
+/** The effect on a message of a graceful shutdown that counts as a crash. */
 export function shutdownOf(consumer: QueueConsumer, storage: ChunkStorage, i: number): Settlement {
   if (storage.hasProgressed(i)) return Settlement.spared;
   return storage.isSuspect(i) || !maySuspect(consumer, storage, i) ? Settlement.lost : Settlement.ended;
@@ -83,6 +84,7 @@ export function suspectDelivered(taker: QueueConsumer, storage: ChunkStorage, i:
     storage.setCrashes(i, SUSPECT_CRASHES - 1);
     return;
   }
+  reached('shard.suspect-delivered');
   if (isLastAttempt(taker.queue!, storage, i)) storage.setCrashes(i, LAST_ATTEMPT);
   hold(taker, storage, i);
 }

@@ -3,7 +3,7 @@ import { isShovelTag } from '../../../message/shovel-tags.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { REPEATED_MIN } from '../../commands/limits.ts';
 import { WAS_DEFERRED } from '../../pages/chunk-storage.ts';
-import { RecentAttempts, type RecentFailure } from '../../state/recent-attempts.ts';
+import { INTERRUPTION_GAP_MS, RecentAttempts, type RecentFailure } from '../../state/recent-attempts.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { hasFailed } from '../failing/retry-pause.ts';
 import type { Fate } from './fate.ts';
@@ -19,6 +19,7 @@ export function recordAttempt({ timeMs }: ShardState, fate: Fate): void {
   queue.attempts ??= new RecentAttempts();
   const { attempts } = queue;
   if (outcome === Settlement.settle || outcome === Settlement.taken) attempts.succeededMs = timeMs;
+  recordInterruption(attempts, fate, timeMs);
   if (!isFailure(fate)) return;
 
   const storage = chunk.storage!;
@@ -32,6 +33,18 @@ export function recordAttempt({ timeMs }: ShardState, fate: Fate): void {
   // The retry that a framework has published is a deferred message, and no further job.
   if (end === 'acknowledged' && storage.deferrals?.[i] === WAS_DEFERRED) return;
   attempts.jobs = [...attempts.jobs.filter(job => job.position !== position), failure].slice(-SEVERAL);
+}
+
+function recordInterruption(attempts: RecentAttempts, { kind, chunk, i, outcome }: Fate, timeMs: number): void {
+  const known = attempts.interrupted;
+  const isInterrupted = kind === 'requeued' && (outcome === Settlement.spared || outcome === Settlement.ended);
+  if (known === undefined && !isInterrupted) return;
+  const position = chunk.positionAt(i);
+  const isCurrent = known !== undefined && timeMs - known.atMs < INTERRUPTION_GAP_MS;
+  if (isCurrent && known.position !== position) return;
+  if (isInterrupted)
+    attempts.interrupted = { priority: chunk.priority, position, atMs: timeMs, count: isCurrent ? known.count + 1 : 1 };
+  else if (kind !== 'requeued' || !isCurrent) attempts.interrupted = undefined;
 }
 
 function isFailure({ outcome, failure, chunk, i }: Fate): boolean {

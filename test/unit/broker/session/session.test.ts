@@ -290,16 +290,13 @@ describe('the end of a client that holds messages', () => {
     ['consumes', consume],
     ['has cancelled its consumer', cancel],
     ['gets', get],
-  ])(
-    'counts nothing against messages that it has kept for 3 seconds, if it ends in an orderly manner and %s',
-    async (_, take) => {
-      const keep = async (client: Client): Promise<void> => {
-        await take(client);
-        clock.advance(3_000);
-      };
-      expect(await endings('orderly', keep)).toEqual([3, 3, 3, 3, 3]);
-    },
-  );
+  ])('counts nothing against its messages after 3 seconds, if it ends in an orderly manner and %s', async (_, take) => {
+    const keep = async (client: Client): Promise<void> => {
+      await take(client);
+      clock.advance(3_000);
+    };
+    expect(await endings('orderly', keep)).toEqual([3, 3, 3, 3, 3]);
+  });
 
   it.each([false, true])(
     'fails a message that it has had for long with a prefetch of 1 (cancels: %s)',

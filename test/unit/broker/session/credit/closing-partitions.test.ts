@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import type { ConsumerReceiver, Home, OnOutcome } from '../../../../../src/broker/gateway/gateway.ts';
 import { NO_EVENTS } from '../../../../../src/broker/port/no-events.ts';
 import type { QueueRecord } from '../../../../../src/broker/records/topology-records.ts';
+import { ConsumerLife } from '../../../../../src/broker/session/consuming/consumer-life.ts';
 import { DeliveryNumbers } from '../../../../../src/broker/session/consuming/delivery-numbers.ts';
 import { IsolatedDelivery } from '../../../../../src/broker/session/consuming/isolated-delivery.ts';
 import { PartitionConsumer } from '../../../../../src/broker/session/consuming/partition-consumer.ts';
@@ -78,7 +79,7 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       observers: [],
       justDelivered: new Set<PartitionConsumer>(),
       isolated: new IsolatedDelivery(),
-      monotonicMs: () => 0,
+      life: new ConsumerLife(() => 0),
       isCountShown: true,
       worker,
       settlements: new Settlements(worker),
