@@ -8,7 +8,7 @@ import type { ShardMachine } from '../../src/queue/shard-machine.ts';
 import type { Page } from '../../src/raft/checkpoint.ts';
 import { checkInvariants } from '../harness/queue/invariants.ts';
 import { type Action, nodeOf, Slots, type Step, writeOf } from '../harness/queue/shard-actions.ts';
-import { stepArb } from '../harness/queue/shard-arbitraries.ts';
+import { crashesArb, stepArb } from '../harness/queue/shard-arbitraries.ts';
 import {
   consume,
   declare,
@@ -31,7 +31,12 @@ const sharesArb: fc.Arbitrary<StepShares | undefined> = fc
   .constantFrom(undefined, 1, 3, 10)
   .map(share => share && { ...STEP_SHARES, settlements: share, drops: share, deliveries: share, letters: share + 2 });
 const historyOf = (step: fc.Arbitrary<Step>) => fc.array(step, { minLength: 1, maxLength: 30, size: 'max' });
-const historyArb = fc.oneof(historyOf(stepArb), historyOf(stepArb.map(withIds)), historyOf(stepArb.map(withGroups)));
+const historyArb = fc.oneof(
+  historyOf(stepArb),
+  historyOf(stepArb.map(withIds)),
+  historyOf(stepArb.map(withGroups)),
+  crashesArb,
+);
 
 describe('a shard under any history of commands', () => {
   it('does what a naive model does, and conserves messages after every command', () => {

@@ -109,6 +109,7 @@ export type Action =
       attempt: FailedAttempt | undefined;
     }
   | { do: 'cancel' | 'release'; consumer: number }
+  | { do: 'bar'; consumer: number; isBarred: boolean }
   | {
       do: 'get';
       slot: number;
@@ -335,6 +336,9 @@ export function writeOf(action: Action, slots: Slots, bodyNumber: number): Write
     }
     case 'cancel':
       return out => writeCommand(out, { kind: 'cancel', consumer: consumerOf(action) });
+    case 'bar':
+      return out =>
+        writeCommand(out, { kind: 'bar-suspects', consumer: consumerOf(action), isBarred: action.isBarred });
     case 'release':
       return out => writeCommand(out, { kind: 'close', consumer: consumerOf(action) });
     case 'get':

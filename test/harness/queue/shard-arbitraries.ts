@@ -208,6 +208,8 @@ const declareArb = fc.record({
   sharedLimit: fc.constantFrom(undefined, undefined, undefined, 'bank'),
 });
 
+const barArb = fc.record({ do: fc.constant('bar' as const), consumer, isBarred: fc.boolean() });
+
 export const actionArb: fc.Arbitrary<Action> = fc.oneof(
   {
     weight: 3,
@@ -291,6 +293,7 @@ export const actionArb: fc.Arbitrary<Action> = fc.oneof(
     }),
   },
   { weight: 1, arbitrary: fc.record({ do: fc.constantFrom('cancel' as const, 'release' as const), consumer }) },
+  { weight: 1, arbitrary: barArb },
   {
     weight: 3,
     arbitrary: fc.record({
@@ -457,3 +460,42 @@ export const stepArb: fc.Arbitrary<Step> = fc.oneof(
   },
   { weight: 1, arbitrary: fc.record({ do: fc.constant('restore' as const) }) },
 );
+
+/** One queue whose workers crash often, so that it has suspects. Other histories seldom lose a message twice. */
+export const crashesArb: fc.Arbitrary<Step[]> = (() => {
+  const entry = (...actions: Action[]): Step => ({
+    do: 'entry',
+    batches: [{ node: 0, hasSeen: true, topology: 0, actions }],
+  });
+  const lasting = { slot: 0, autoDelete: false, singleActive: false, expiresMs: undefined, stream: undefined };
+  const settings = fc
+    .tuple(declareArb, fc.constantFrom(1, 2, 4, 4, undefined), fc.nat({ max: 3 }))
+    .map(([drawn, deliveryLimit, more]) => ({
+      ...drawn,
+      ...lasting,
+      ...(more < 3 && { messageTtlMs: undefined, length: undefined, sharedLimit: undefined }),
+      deliveryLimit,
+    }));
+  const job = fc
+    .record({ group, needs })
+    .map((drawn): Action => ({ do: 'enqueue', slots: [0], bytes: 1, ...PLAIN, ...drawn }));
+  const restart = fc.record({ consumer, worker, prefetch: creditFields.prefetch }).map((drawn): Action[] => {
+    const plain = { exclusive: false, priority: 0, through: 1_000, bytesThrough: 100_000, offset: undefined };
+    return [
+      { do: 'release', consumer: drawn.consumer },
+      { do: 'consume', slot: 0, ...plain, ...drawn },
+    ];
+  });
+  const step = fc.oneof(
+    { weight: 8, arbitrary: restart.map(actions => entry(...actions)) },
+    { weight: 3, arbitrary: barArb.map(action => entry(action)) },
+    { weight: 2, arbitrary: job.map(action => entry(action)) },
+    { weight: 4, arbitrary: actionArb.map(action => entry('slot' in action ? { ...action, slot: 0 } : action)) },
+    { weight: 2, arbitrary: fc.constant<Step>({ do: 'restore' }) },
+    { weight: 1, arbitrary: fc.constant<Step>({ do: 'wait', ms: 5_000 }) },
+    { weight: 1, arbitrary: settings.map((changed): Step => ({ do: 'configure', settings: changed })) },
+  );
+  return fc
+    .tuple(settings, fc.array(job, { minLength: 2, maxLength: 6 }), fc.array(step, { maxLength: 40, size: 'max' }))
+    .map(([declared, jobs, steps]) => [entry(declared, ...jobs), ...steps]);
+})();

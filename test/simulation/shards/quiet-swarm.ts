@@ -59,6 +59,7 @@ export const QUIET_SWARM: Complete<Swarm> = {
     answerMs: { min: 0.5, max: 5 },
     returns: undefined,
     outages: undefined,
+    poisonLimit: undefined,
     discards: undefined,
     progress: undefined,
     forgets: undefined,

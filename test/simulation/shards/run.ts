@@ -38,6 +38,7 @@ function withLatest(number: number, run: Run): Run {
     ...(number % 7 === 5 && number % 4 === 2 && { newTurns: true, policyMs: { min: 20, max: 600 } }),
     // With a higher prefetch, consumers hold messages from before an outage that succeed soon after it.
     ...(number % 7 === 6 && { outages: outagesOf(number), prefetchMax: [1, 1, 5][number % 3]! }),
+    ...(number % 13 < 2 && { poisonLimit: [1, 2, 4][number % 3]! }),
     ...(number % 5 === 3 && {
       rests: { later: 0.2, laterMsMax: [50, 800][number % 2]!, pauseMs: [5, 60, 300][number % 3]!, pauseEveryMs: 700 },
     }),

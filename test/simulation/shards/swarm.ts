@@ -185,6 +185,8 @@ export interface WorkloadSwarm {
   /** Changes of settings also concern these turns. */
   readonly newTurns?: boolean | undefined;
   readonly outages?: OutageSwarm | undefined;
+  /** The delivery limit of all queues, whose consumers crash at poison messages, and are barred from suspects now and then. */
+  readonly poisonLimit?: number | undefined;
 }
 
 /** One draw decides which faults exist in a run and how often; what is not drawn does not happen ("swarm testing"). */

@@ -1,4 +1,5 @@
 import type { ConsumerId } from '../../../lib/ids.ts';
+import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import type { CommandOf, Credit } from '../../commands/command-table.ts';
 import { DeliveryList } from '../../commands/effects.ts';
@@ -158,6 +159,7 @@ export function withdraw(
 export function barSuspects(state: ShardState, session: ClientSession, command: CommandOf<'bar-suspects'>): void {
   const consumer = session.consumer(command.consumer);
   if (consumer?.queue === undefined) return;
+  if (consumer.queue.messages.suspects > 0) reached('shard.barred-while-suspects-wait');
   consumer.isBarred = command.isBarred;
   offer(state, consumer);
 }

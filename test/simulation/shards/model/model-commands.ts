@@ -88,6 +88,13 @@ export class ModelCommands {
           this.#queues.returns.settle(consumer, Settlement.unseen, first, given, NO_TERMS);
         return undefined;
       }
+      case 'bar-suspects': {
+        const consumer = consumerOf(session, command.consumer);
+        if (consumer?.queue === undefined) return undefined;
+        consumer.isBarred = command.isBarred;
+        this.#queues.offer(consumer);
+        return undefined;
+      }
       case 'credit':
       case 'drain':
       case 'grant': {

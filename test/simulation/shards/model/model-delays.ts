@@ -38,7 +38,9 @@ export function waits(queue: ModelQueue, message: ModelMessage, timeMs: number):
 /** A worker holds one suspect at a time, and none while a worker with its name has one for its last attempt. */
 export function suspectsFor({ suspects, consumers, config }: ModelQueue, worker: ModelConsumer): ModelMessage[] {
   const isBusy =
-    worker.suspect !== undefined || consumers.some(other => other.isAlone && other.worker === worker.worker);
+    worker.suspect !== undefined ||
+    worker.isBarred ||
+    consumers.some(other => other.isAlone && other.worker === worker.worker);
   if (isBusy && worker.state !== 'taker' && config.deliveryLimit !== undefined) return [];
   return suspects.filter(one => suits(worker, one)).sort((a, b) => a.place - b.place);
 }

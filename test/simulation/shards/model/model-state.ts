@@ -189,6 +189,8 @@ export interface ModelConsumer {
   suspect?: ModelMessage | undefined;
   /** Whether its suspect has its last attempt, so it gets nothing else. */
   isAlone: boolean;
+  /** Whether its node has said that its connection holds a suspect. */
+  isBarred?: boolean;
   /** It is being closed: as good as gone for every command. */
   isLeaving: boolean;
   /** Undefined once the queue is deleted. */

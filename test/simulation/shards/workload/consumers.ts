@@ -1,5 +1,5 @@
 import type { Random } from '../../../../src/lib/random.ts';
-import { OLDEST_VERSION } from '../../../../src/lib/versions.ts';
+import { OLDEST_VERSION, VERSIONS } from '../../../../src/lib/versions.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { SimNode } from '../sim-node.ts';
 import { drawReturn } from './delayed-messages.ts';
@@ -13,6 +13,10 @@ const RECONNECT_MS_MAX = 500;
 const CALM_ANSWER_MS_MAX = 5;
 const EXCLUSIVE_RATE = 0.03;
 const PRIORITIES = [-3, 0, 0, 2];
+/** One in this many messages is poison, in runs that have any. */
+const POISON = 7;
+const BARRED_RATE = 0.5;
+const BARRED_MS_MAX = 800;
 
 /** The requested ends of all consumers, by delivery. */
 interface Asked {
@@ -151,6 +155,19 @@ class Consumer {
       delivered: (subscription, number) => this.#delivered(subscription, number),
       cancelled: subscription => this.#lost(subscription),
     });
+    const mayBar = this.#hasPoison(record) && this.#workload.cluster.version >= VERSIONS.v0_6_0;
+    if (mayBar && this.#random.next() < BARRED_RATE) this.#barForSomeTime(this.#subscription);
+  }
+
+  #hasPoison({ config }: Subscription['record']): boolean {
+    return !this.#isCalm && this.#workload.swarm.poisonLimit !== undefined && config.deliveryLimit !== undefined;
+  }
+
+  #barForSomeTime(subscription: Subscription): void {
+    subscription.setBarred(true);
+    this.#workload.cluster.world.after(this.#random.next() * BARRED_MS_MAX, () => {
+      if (this.#subscription === subscription) subscription.connection.node.enter(() => subscription.setBarred(false));
+    });
   }
 
   /** The shard does not have this consumer. */
@@ -200,6 +217,12 @@ class Consumer {
   #answer(subscription: Subscription, number: number): void {
     const isMine = this.#subscription === subscription || this.#cancelled.includes(subscription);
     if (!isMine || !subscription.held.has(number)) return;
+    if (this.#hasPoison(subscription.record) && subscription.held.get(number)! % POISON === 0) {
+      this.#workload.cluster.world.after(0, () => {
+        if (this.#subscriptions().includes(subscription)) this.disconnect({ settling: false });
+      });
+      return;
+    }
     const { multiples = 0 } = this.#workload.swarm;
     const isMultiple = this.#random.next() < multiples;
     const numbers = isMultiple ? [...subscription.held.keys()].filter(one => one <= number) : [number];

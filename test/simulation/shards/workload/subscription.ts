@@ -3,7 +3,7 @@ import type { ShardClient } from '../../../../src/cluster/shard/shard-client.ts'
 import type { ConsumerId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import type { MessageFields, NoteKind } from '../../../../src/message/message-block.ts';
-import type { Credit } from '../../../../src/queue/commands/command-table.ts';
+import { type Credit, writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { writeSettle } from '../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { isHistory } from '../../../../src/queue/commands/histories.ts';
@@ -213,6 +213,11 @@ export class Subscription implements ConsumerReceiver {
   readOn(): void {
     this.#isReading = true;
     this.#grant(this.#wanted());
+  }
+
+  /** Stops or resumes suspects, as a node does while another consumer of the connection holds one. */
+  setBarred(isBarred: boolean): void {
+    this.#client.request(out => writeCommand(out, { kind: 'bar-suspects', consumer: this.id, isBarred }), undefined);
   }
 
   /** Gets nothing more and keeps what it holds. */

@@ -110,6 +110,7 @@ export class Workload {
       ...(deduplication && { deduplication, track: this.swarm.progress === undefined ? TRACK : TRACK_WITH_RESULTS }),
       ...groups,
       ...(this.swarm.histories === true && { history: historyOf(place) }),
+      ...(this.swarm.poisonLimit !== undefined && { deliveryLimit: this.swarm.poisonLimit }),
       ...circuitOf(this.swarm.outages, place, singleActive),
     };
     return { ...plain, singleActive, ...expiry, ...deadLetters, ...retriesOf(this.swarm.rests), ...asked };

@@ -81,6 +81,16 @@ it('gives each consumer one suspect, and other messages as usual, for any time',
   expect(driver.bodies(driver.run(ALICE, settle(Settlement.settle, 3, 1, 1)))).toEqual(['c']);
 });
 
+it('gives a barred consumer other messages but no suspect, also after a checkpoint', () => {
+  const driver = isolating('a');
+  const bar = (isBarred: boolean) => (out: ByteWriter) =>
+    writeCommand(out, { kind: 'bar-suspects', consumer: consumerId(3), isBarred });
+  expect(driver.bodies(driver.run(ALICE, consume(3), bar(true), enqueue('b')))).toEqual(['b']);
+  driver.restore();
+  expect(driver.bodies(driver.run(ALICE, enqueue('c')))).toEqual(['c']);
+  expect(driver.bodies(driver.run(ALICE, bar(false)))).toEqual(['a']);
+});
+
 it('gives a worker that polls a suspect first, and then other messages', () => {
   const driver = isolating('a', 'b');
   const next = (): string => {
