@@ -12,9 +12,15 @@ const REGRESSIONS = [
 it.each([...Array.from({ length: 25 }, (_, i) => i + 1), ...REGRESSIONS])(
   'the promises about jobs hold with seed %d',
   async seed => {
-    expect(await runJobs(seed)).toMatchObject({ violation: undefined });
+    expect(await runJobs(seed, false)).toMatchObject({ violation: undefined });
   },
 );
+
+it.each([1008, 1028])('they hold while queues move and lose their leaders, with seed %d', async seed => {
+  const { violation, moves } = await runJobs(seed, true);
+  expect(violation).toBeUndefined();
+  expect(moves).toBeGreaterThan(0);
+});
 
 /** The good jobs that release 0.5.0 gives up. In the other scenarios, it gives up none. */
 const GIVEN_UP_BY_0_5_0: Readonly<Record<string, number>> = {

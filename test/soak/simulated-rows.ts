@@ -56,7 +56,7 @@ export const SIMULATED: readonly Row[] = [
   {
     name: 'simulate-jobs',
     shows:
-      'customers, workers, bad jobs, outages and deploys on the queue that the manual recommends: good jobs are done, and bad ones are dead-lettered',
+      'customers, workers, bad jobs, outages, deploys, failovers and moves on the queue that the manual recommends: good jobs are done, and bad ones are dead-lettered',
     paths: `src/queue/*/circuit* src/queue/rules/failing src/queue/*/*canar*
       src/queue/state/canary* src/queue/*/isolation.ts src/queue/*/retry-pause.ts
       src/queue/*/failures.ts src/queue/rules src/queue/state`,

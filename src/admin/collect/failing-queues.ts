@@ -1,5 +1,6 @@
 import { positionInQueue } from '../../broker/operators/partition-positions.ts';
 import { commandIn, type FoundProblem, messagesText } from '../../broker/operators/problem.ts';
+import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { withPartition } from '../../queue/commands/partition-numbers.ts';
 import { UNUSED } from '../../queue/rules/managing/queue-counts.ts';
@@ -39,12 +40,15 @@ export function failingQueuesOf(node: ClusterNode, max: number): LedFailing[] {
 /** The maximum number of messages that a problem names. */
 const NAMED_MAX = 20;
 
-/** Returns the queues led by this node in which failed messages hold up their groups behind an open circuit. */
+/** Returns the queues led by this node in which failed messages hold up their groups, or the new shard, behind an open circuit. */
 export function blockedGroupsOf(node: ClusterNode, max: number) {
   const { topology, settings } = node.replicas.metadata.machine;
   const found = node.rates.failingQueues().flatMap(id => {
     const record = topology.queueById(id);
-    const positions = (record && node.leaderOf(record.home)?.machine.blockingPositions(id)) ?? [];
+    const blockingIn = (place?: QueueRecord) =>
+      (place && node.leaderOf(place.home)?.machine.blockingPositions(id)) ?? [];
+    const left = blockingIn(record?.previous);
+    const positions = left.length > 0 ? left : blockingIn(record);
     // Only queues of early releases have a circuit breaker in further partitions.
     if (record === undefined || record.partOf !== undefined || positions.length === 0) return [];
     const named = positions
@@ -53,7 +57,7 @@ export function blockedGroupsOf(node: ClusterNode, max: number) {
     const { vhost, name: queue } = record;
     const { exchange, routingKey } = settings.of(record).deadLetter ?? {};
     const target = exchange === '' ? routingKey : undefined;
-    return [{ vhost, queue, count: positions.length, positions: named, target }];
+    return [{ vhost, queue, count: positions.length, positions: named, target, hasMoved: left.length > 0 }];
   });
   return found.slice(0, max);
 }
@@ -64,11 +68,12 @@ export function blockedGroupProblem({
   count,
   positions,
   target,
+  hasMoved,
 }: ReturnType<typeof blockedGroupsOf>[number]): FoundProblem {
   const chosen = positions.map(position => `--position ${position}`).join(' ');
   return {
     level: 'warning',
-    text: `in queue ${queue}, a barrier or a group waits behind the open circuit for ${messagesText(count)} that failed, at position ${positions.join(', ')}${count > positions.length ? ', ...' : ''}`,
+    text: `in queue ${queue}, ${hasMoved ? 'each message since its move' : 'a barrier or a group'} waits behind the open circuit for ${messagesText(count)} that failed, at position ${positions.join(', ')}${count > positions.length ? ', ...' : ''}`,
     next: `in an outage, wait; if they are invalid, ${target === undefined ? `declare the queue ${queue}.failed, and ` : ''}give them up`,
     command: commandIn(vhost, `messages move ${chosen}`, queue, target ?? `${queue}.failed`),
     about: { kind: 'queue', vhost, name: queue, part: 'messages' },

@@ -189,6 +189,7 @@ export class QueueRateSampler {
       for (const queue of [...machine.queueIds()]) {
         // The queue's new shard knows the numbers of both partitions. Its nodes may still need the history.
         if (machine.isSealed(queue)) {
+          if (machine.queueCounts(queue)?.circuitOpenSinceMs !== undefined) failing.push(queue);
           const track = this.#tracks.get(queue);
           if (track !== undefined) track.round = this.#round;
           continue;
@@ -219,7 +220,7 @@ export class QueueRateSampler {
     }
     this.#longQueues = long.sort((a, b) => b[1] - a[1]).map(([queue]) => queue);
     this.#pausedQueues = paused;
-    this.#failingQueues = failing;
+    this.#failingQueues = [...new Set(failing)];
     this.#isChecking = false;
   }
 

@@ -6,11 +6,12 @@ import type { QueueState } from '../state/queue-state.ts';
 const SEARCH_MAX = 65_536;
 
 /**
- * The positions of the failed messages that hold up a barrier, or the next message of an ordered group, while the circuit is open. If they are
- * invalid, only an operator or the success of another message ends that. Empty while a probe could still try a new message.
+ * The positions of the failed messages that hold up a barrier, or the next message of an ordered group, while the circuit is open. In the old
+ * shard of a moved queue, each of them holds up the new shard. If they are invalid, only an operator or the success of another message ends
+ * that. Empty while a probe could still try a new message.
  */
-export function blockingPositions({ circuit, messages, config }: QueueState): number[] {
-  if (circuit?.isOpen !== true || messages.behind === messages.reserved) return [];
+export function blockingPositions({ circuit, messages, config, isSealed }: QueueState): number[] {
+  if (circuit?.isOpen !== true || (messages.behind === messages.reserved && !isSealed)) return [];
   const failed = new Map<number, number[]>();
   const heldUp = new Set<number>();
   let searched = 0;
@@ -22,11 +23,11 @@ export function blockingPositions({ circuit, messages, config }: QueueState): nu
     for (let i = 0; i < chunk.slots; i++) {
       const [state, messageGroup] = [storage.states[i], storage.messageGroupOf(i)];
       if (state === ReferenceState.ready && storage.counts[i] === 0) return [];
-      if (state === ReferenceState.gone || messageGroup === 0 || heldUp.has(messageGroup)) continue;
+      if (state === ReferenceState.gone || (messageGroup === 0 && !isSealed) || heldUp.has(messageGroup)) continue;
       const isInOrder = config.groupConcurrency === undefined || storage.barriers?.[i] === 1;
       if (state === ReferenceState.behind && isInOrder) heldUp.add(messageGroup);
       else if (storage.counts[i]! > 0) getOrCreate(failed, messageGroup, () => []).push(chunk.positionAt(i));
     }
   }
-  return [...heldUp].flatMap(messageGroup => failed.get(messageGroup) ?? []);
+  return [...(isSealed ? failed.keys() : heldUp)].flatMap(messageGroup => failed.get(messageGroup) ?? []);
 }

@@ -39,6 +39,10 @@ export interface QueueView {
   readonly hasFreeWorker: boolean;
   readonly isOpen: boolean;
   readonly hasHalfOpen: boolean;
+  /** The queue has moved, and has jobs in its old shard. */
+  readonly isDivided: boolean;
+  /** A failover or a move is in progress. */
+  readonly isDisturbed: boolean;
 }
 
 /** poison-messages.md: a job "becomes a suspect at its second crash, or at a crash that leaves it one attempt". A shutdown may count as one. */
@@ -53,6 +57,8 @@ const mayHaveLastAttempt = ({ interruptions, failures }: Job): boolean =>
 /** What has happened to the circuit of a queue. */
 interface CircuitPast {
   isOpen: boolean;
+  /** Since when the queue has jobs in its old shard. */
+  dividedSince?: number | undefined;
   /** A second ago, it was open or had half-open workers. */
   wasExcusing: boolean;
   /** Since when a good job waits at it although the service works. */
@@ -198,19 +204,28 @@ export class Promises {
   }
 
   /** Called each second. */
-  check(queue: string, { hasFreeWorker, isOpen, hasHalfOpen }: QueueView, isOutage: boolean): void {
+  check(
+    queue: string,
+    { hasFreeWorker, isOpen, hasHalfOpen, isDivided, isDisturbed }: QueueView,
+    isOutage: boolean,
+  ): void {
     const living = this.#of(queue).filter(({ state }) => state !== 'ended');
     const circuit = this.#circuits.get(queue)!;
     // circuit-breaker.md: the failures of probes "do not count", and earlier ones may be forgiven.
     if (isOpen || hasHalfOpen || circuit.wasExcusing) for (const job of living) job.counted = 0;
+    circuit.dividedSince = isDivided ? (circuit.dividedSince ?? this.now) : undefined;
     circuit.wasExcusing = isOpen || hasHalfOpen;
-    const mayDeliver = hasFreeWorker && !this.#isLimitUsed();
+    // The delay of a retry begins when a leader has the failure.
+    if (isDisturbed) for (const job of living) if (job.failures.length > 0) job.due++;
+    const mayDeliver = hasFreeWorker && !isDisturbed && !this.#isLimitUsed();
     this.#checkOpening(queue, isOpen, living);
     this.#checkCircuit(queue, isOpen && !isOutage && mayDeliver, living);
     // While a worker is free, no job waits for a job of another customer, and no retry is late.
     const mayRun = mayDeliver && !isOpen && !hasHalfOpen;
     for (const job of living) {
-      const isNeglected = mayRun && job.state === 'waiting' && job.due <= this.now && !this.#isHeldBack(job, living);
+      const isDue = mayRun && job.state === 'waiting' && job.due <= this.now;
+      const isNeglected =
+        isDue && !this.#isHeldBack(job, living) && !(isDivided && this.#waitsForOldShard(job, living));
       job.neglectedSince = isNeglected ? (job.neglectedSince ?? this.now) : undefined;
       if (isNeglected && this.now - job.neglectedSince! > SLACK) this.#broken(job, 'waits while a worker is free');
     }
@@ -227,6 +242,17 @@ export class Promises {
     const own = living.filter(({ customer }) => customer === job.customer);
     if (concurrency === 1) return own[0] !== job;
     return own.filter(other => other.state === 'held' || maySuspect(other)).length >= concurrency;
+  }
+
+  /** reference/queues.md: a group waits for its jobs in the old shard, and with a circuit breaker, "new messages then wait until all older ones are done". */
+  #waitsForOldShard(job: Job, living: readonly Job[]): boolean {
+    const { concurrency, recipes } = this.#scenario;
+    return living.some(
+      other =>
+        other.number < job.number &&
+        ((concurrency !== undefined && other.customer === job.customer) ||
+          (recipes.includes('bank') && (other.state === 'held' || other.due <= this.now))),
+    );
   }
 
   /** circuit-breaker.md: one job alone does not open the circuit. */
@@ -266,6 +292,8 @@ export class Promises {
   }
 
   #mayBeProbe(job: Job): boolean {
+    // circuit-breaker.md: invalid jobs hold up "the new jobs of a queue that has moved".
+    if (job.second >= (this.#circuits.get(job.queue)!.dividedSince ?? Number.POSITIVE_INFINITY) - 1) return false;
     const isFirst = (): boolean =>
       this.#of(job.queue).find(one => one.customer === job.customer && one.state !== 'ended') === job;
     return this.#scenario.concurrency !== 1 || isFirst();
@@ -273,7 +301,7 @@ export class Promises {
 
   /** circuit-breaker.md: invalid jobs "keep the circuit open until a probe finds a good job". */
   #isStuck(queue: string): boolean {
-    if (!this.#circuits.get(queue)!.isOpen || this.#scenario.concurrency !== 1) return false;
+    if (!this.#circuits.get(queue)!.isOpen) return false;
     const good = this.#of(queue).filter(({ kind, state }) => kind === 'good' && state !== 'ended');
     return good.length > 0 && !good.some(job => this.#mayBeProbe(job));
   }

@@ -3,9 +3,9 @@ import type { BrokerConnection, BrokerSession, ClientEnd, Delivery } from '../..
 import { assert } from '../../../src/lib/assert.ts';
 import { utf8Decode } from '../../../src/lib/bytes.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
-import { gateway, service } from '../../harness/broker/session-client.ts';
 import type { Job, Promises } from './promises.ts';
 import type { Scenario } from './scenario.ts';
+import type { Stage } from './stages.ts';
 
 const HANDLE = 1;
 const nothing = (): void => {};
@@ -22,7 +22,16 @@ export interface Worker {
   isAsking: boolean;
 }
 
-export async function connect(clientName: string): Promise<BrokerConnection> {
+/** The numbers of the queue in each shard that has it. A queue that has moved can be in two. */
+export function countsOf(stage: Stage, queue: string) {
+  const { id } = stage.gateway.topology.queue('/', queue)!;
+  return stage.machines().flatMap(machine => machine.queueCounts(id) ?? []);
+}
+
+export const isOpen = (stage: Stage, queue: string): boolean =>
+  countsOf(stage, queue).some(({ circuitOpenSinceMs }) => circuitOpenSinceMs !== undefined);
+
+export async function connect({ gateway, service }: Stage, clientName: string): Promise<BrokerConnection> {
   const identity = new StoredIdentity('guest', gateway.access);
   const request = { identity, vhost: '/', protocol: 'test', peerAddress: '', clientName };
   const connected = await service.connect(request, {
@@ -53,10 +62,12 @@ export class WorkerProcess {
   /** It fails all jobs. */
   isBroken = false;
   #connection: BrokerConnection | undefined;
+  readonly #stage: Stage;
   readonly #scenario: Scenario;
   readonly #promises: Promises;
 
-  constructor(scenario: Scenario, promises: Promises) {
+  constructor(stage: Stage, scenario: Scenario, promises: Promises) {
+    this.#stage = stage;
     this.#scenario = scenario;
     this.#promises = promises;
   }
@@ -67,7 +78,7 @@ export class WorkerProcess {
 
   async start(release: number): Promise<void> {
     const { queues, consumers, prefetch } = this.#scenario;
-    const connection = await connect(`shop@1.${release}`);
+    const connection = await connect(this.#stage, `shop@1.${release}`);
     this.#connection = connection;
     for (let i = 0; i < consumers * queues.length; i++) {
       const session = openSession(connection, delivery => this.#take(worker, delivery));
@@ -86,8 +97,7 @@ export class WorkerProcess {
 
   #take(worker: Worker, delivery: Delivery): void {
     if (!this.workers.includes(worker)) return;
-    const { circuitOpenSinceMs } = gateway.machine('shard').queueCounts(gateway.topology.queue('/', worker.queue)!.id)!;
-    const job = this.#promises.delivered(jobNumberOf(delivery), circuitOpenSinceMs !== undefined);
+    const job = this.#promises.delivered(jobNumberOf(delivery), isOpen(this.#stage, worker.queue));
     worker.held.push({ job, number: delivery.number });
   }
 

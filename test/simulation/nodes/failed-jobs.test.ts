@@ -44,6 +44,26 @@ it('reports suspects while they wait', async () => {
   expect(await problemsOf(scene, /isolates/)).toEqual([]);
 });
 
+it('reports a job that ends each worker cleanly, and too late for that to count', async () => {
+  const scene = await Scene.begin();
+  const reports = () => problemsOf(scene, /graceful shutdowns/);
+  await scene.queue('q', LIMIT);
+  await scene.publish('q', 2);
+  for (let ends = 0; ends < 20; ends++) {
+    const worker = await scene.worker('q', 'keep');
+    await scene.shell.world.run(4_000);
+    if (ends === 19) expect(await reports()).toEqual([]);
+    await worker.answer('the shutdown', worker.connection.close('orderly'));
+  }
+  await scene.shell.world.run(2 * SAMPLED_MS);
+  expect(await reports()).toMatchObject([
+    { text: 'a job in queue q was returned by 20 graceful shutdowns in a row', command: 'warren queues explain q' },
+  ]);
+  await scene.worker('q');
+  await scene.shell.world.run(2 * SAMPLED_MS);
+  expect(await reports()).toEqual([]);
+});
+
 it('names the jobs that hold up a group behind an open circuit, and the command that gives them up', async () => {
   const scene = await Scene.begin();
   const deadLetters = { 'x-dead-letter-exchange': text(''), 'x-dead-letter-routing-key': text('failed') };
@@ -57,6 +77,18 @@ it('names the jobs that hold up a group behind an open circuit, and the command 
       text: expect.stringContaining('for 1 message that failed, at position 1'),
       command: 'warren messages move --position 1 q failed',
     },
+  ]);
+});
+
+it('names the jobs that hold up a moved queue behind the open circuit of its old shard', async () => {
+  const scene = await Scene.begin();
+  await scene.queue('q', BREAKER);
+  await scene.publish('q', 2);
+  await scene.worker('q', 'return');
+  await scene.move('q');
+  await scene.shell.world.run(2 * SAMPLED_MS);
+  expect(await problemsOf(scene, /each message since its move waits/)).toMatchObject([
+    { command: 'warren messages move --position 0 --position 1 q q.failed' },
   ]);
 });
 
