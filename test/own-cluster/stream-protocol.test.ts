@@ -201,6 +201,7 @@ describe('names', () => {
     expect(await client.query(Key.queryOffset, 'offsets', 'r')).toEqual({ code: Code.ok, value: 41 });
     expect(await other.query(Key.queryOffset, 'offsets', 'r')).toEqual({ code: Code.ok, value: 41 });
     expect(await other.create('offsets')).toBe(Code.streamAlreadyExists);
+    expect(await other.create('offsets', { 'max-length-bytes': '1000000' })).toBe(Code.preconditionFailed);
     expect([await other.code(Key.delete, string('offsets')), await other.create('offsets')]).toEqual([1, 1]);
     await eventually('a metadata update', () => client.gone.length > 0);
     await send(client, numbered('late'));

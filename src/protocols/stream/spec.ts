@@ -70,8 +70,6 @@ const CODES: { readonly [Name in BrokerError['code']]?: Code } = {
   'no-queue': Code.streamDoesNotExist,
   'no-exchange': Code.streamDoesNotExist,
   'too-large': Code.frameTooLarge,
-  inequivalent: Code.streamAlreadyExists,
-  locked: Code.streamAlreadyExists,
   'not-implemented': Code.streamNotAvailable,
   unavailable: Code.streamNotAvailable,
 };

@@ -49,9 +49,10 @@ export async function createStream(
   const table = argumentsOf(settings);
   if (!isValidName(name) || table === undefined) return Code.preconditionFailed;
   const found = session.stream(name, 'configure');
-  if (found.ok) return Code.streamAlreadyExists;
-  if (found.error.code !== 'no-queue') return codeOf(found.error);
-  return codeFor(await session.declareQueue({ name, ...DURABLE, exclusive: false, arguments: table }));
+  if (!found.ok && found.error.code !== 'no-queue') return codeOf(found.error);
+  // The declaration also compares the settings of an existing stream.
+  const declared = await session.declareQueue({ name, ...DURABLE, exclusive: false, arguments: table });
+  return declared.ok && found.ok ? Code.streamAlreadyExists : codeFor(declared);
 }
 
 export async function deleteStream(session: BrokerSession, name: string): Promise<Code> {
