@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { installPackages, missingPackages } from '../clients/programs.ts';
 import { ratesOf, WORKER_PROGRAMS, withQueue } from '../clients/worker-programs.ts';
-import { atLeast, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { atLeast, fact, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 
 /**
@@ -56,10 +56,10 @@ await runAcceptance('workers with the defaults of their libraries', async () => 
     return rates.flatMap(({ client, kind, worked }) => {
       const most = rates.find(one => one.client === MEASURE && one.kind === kind)!.worked;
       const what = `${client}, ${kind}: jobs done`;
-      const rate = note(what, `${worked}/s`);
+      const rate = fact(what, worked > 0, `${worked}/s`);
       return client === MEASURE
         ? [rate]
-        : [rate, atLeast(`${what}, of those with noDelay`, worked / most, SHARE_LEAST)];
+        : [rate, speed(atLeast(`${what}, of those with noDelay`, worked / most, SHARE_LEAST))];
     });
   } finally {
     await cluster.stop();
