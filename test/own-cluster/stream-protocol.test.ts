@@ -318,7 +318,7 @@ describe('a connection', () => {
   });
 
   it.each([
-    ['too large', u32(2_000_000), Code.frameTooLarge],
+    ['too large', u32(20_000_000), Code.frameTooLarge],
     ['unknown', frame(99, []), Code.unknownFrame],
     ['too short', frame(Key.publish, [u8(0), u32(2 ** 31 - 1)]), Code.unknownFrame],
   ])('ends with a Close frame after a frame that is %s', async (_, bytes, code) => {

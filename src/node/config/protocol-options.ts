@@ -74,7 +74,7 @@ export const PROTOCOL_OPTIONS: readonly Option[] = [
     'host for clients with TLS; empty: streamAdvertisedHost, or the name of the machine',
   ),
   advertisedPort('streamAdvertisedTlsPort', 'port for clients with TLS'),
-  bytes('streamFrameBytesMax', 1024 * 1024, 8_192, 128 * 1024 * 1024, 'maximum size of a frame of the stream protocol'),
+  bytes('streamFrameBytesMax', 1024 * 1024, 8_192, 128 * 1024 * 1024, 'frame size that stream clients are offered'),
   integer(
     'streamHeartbeatSeconds',
     60,

@@ -18,7 +18,7 @@ import { StreamSession } from './session.ts';
 import { Code, type Fault, Key } from './spec.ts';
 
 export interface StreamLimits {
-  /** The size of a frame after the login. Clients can ask for less. */
+  /** The size of a frame that the server proposes. Clients can ask for less. */
   readonly frameBytesMax: number;
   /** The interval of heartbeats that the server proposes; 0: none. */
   readonly heartbeatSeconds: number;
@@ -40,6 +40,8 @@ const HEARTBEAT_SECONDS_MAX = 86_400;
 const PROPERTY_LENGTH_MAX = 255;
 /** The size of the responses that wait for a client before its connection is open. */
 const LOGIN_OUTPUT_BYTES_MAX = 64 * 1024;
+/** Frames of this size are always accepted, because RabbitMQ does not enforce the negotiated size, and clients such as rstream ignore it. */
+const ACCEPTED_FRAME_BYTES = 16 * 1024 * 1024;
 const OUT_OF_ORDER: Fault = { code: Code.unknownFrame, text: 'unexpected frame' };
 
 /** The connection of one client: its login, its heartbeats and its end. It handles the frames in their order. */
@@ -214,7 +216,7 @@ export class StreamConnection extends ClientShell<Request, Fault> implements Con
       fail: fault => this.fail(fault),
     });
     this.cancelDeadline();
-    this.parser.frameBytesMax = frameBytesMax;
+    this.parser.frameBytesMax = Math.max(frameBytesMax, ACCEPTED_FRAME_BYTES);
     this.#beat(heartbeatSeconds * 1_000);
     const own = { advertised_host: advertised.host, advertised_port: String(advertised.port) };
     this.#writer.answer(request, { code: Code.ok, fields: out => out.map(own) });

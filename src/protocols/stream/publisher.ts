@@ -16,6 +16,8 @@ import { Code, codeOf, Key } from './spec.ts';
 
 /** The number of ids in one frame. Such a frame fits the smallest size that clients ask for in practice. */
 const IDS_MAX = 400;
+/** A frame with more entries is copied, and waits for flow control between them. */
+const AT_ONCE_MAX = 20_000;
 
 export interface PublisherDependencies {
   readonly connection: BrokerConnection;
@@ -78,14 +80,14 @@ export class Publisher implements SessionListener {
   /** Returns a promise if it has to wait. The entries need to be valid only during the call. */
   publish(entries: readonly Entry[]): Promise<void> | undefined {
     this.#counts.published += entries.length;
-    if (entries.some(({ batch }) => batch !== undefined)) {
-      return this.#publishBatches(entries.map(entry => ({ ...entry, bytes: entry.bytes.slice() })));
+    if (entries.length > AT_ONCE_MAX || entries.some(({ batch }) => batch !== undefined)) {
+      return this.#publishInSteps(entries.map(entry => ({ ...entry, bytes: entry.bytes.slice() })));
     }
     for (const entry of entries) this.#publishEntry(entry, [entry.bytes]);
     return undefined;
   }
 
-  async #publishBatches(entries: readonly Entry[]): Promise<void> {
+  async #publishInSteps(entries: readonly Entry[]): Promise<void> {
     for (const entry of entries) {
       const messages = entry.batch === undefined ? [entry.bytes] : await unpack(entry.bytes, entry.batch);
       await this.#deps.whenPublishing();

@@ -20,6 +20,8 @@ export interface Batch {
   readonly unpackedBytes: number;
 }
 
+/** The length of an array, such as the entries of a Publish frame. A frame with a longer one is malformed. */
+const COUNT_MAX = 250_000;
 const BATCH_FLAG = 0x80;
 const SAFE_MAX = BigInt(Number.MAX_SAFE_INTEGER);
 
@@ -44,15 +46,15 @@ class FrameReader extends AmqpReader {
     return this.#input.subarray(start, this.position);
   }
 
-  /** Returns a copy. */
-  bytes(): Uint8Array {
-    const length = this.u32();
-    return this.octets(length === 0xffff_ffff ? 0 : length);
+  count(): number {
+    const count = Math.max(0, this.u32() | 0);
+    if (count > COUNT_MAX) this.fail();
+    return count;
   }
 
   list<Item>(read: () => Item): Item[] {
     const items: Item[] = [];
-    for (let left = this.u32() | 0; left > 0 && !this.failed; left--) items.push(read());
+    for (let left = this.count(); left > 0 && !this.failed; left--) items.push(read());
     return items;
   }
 
@@ -95,7 +97,7 @@ class FrameReader extends AmqpReader {
 const READERS = {
   peerProperties: from => ({ id: from.u32(), properties: from.map() }),
   saslHandshake: from => ({ id: from.u32() }),
-  saslAuthenticate: from => ({ id: from.u32(), mechanism: from.string(), response: from.bytes() }),
+  saslAuthenticate: from => ({ id: from.u32(), mechanism: from.string(), response: from.octets(from.count()) }),
   tune: from => ({ frameBytesMax: from.u32(), heartbeatSeconds: from.u32() }),
   open: from => ({ id: from.u32(), vhost: from.string() }),
   close: from => ({ id: from.u32() }),

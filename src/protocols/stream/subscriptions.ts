@@ -154,13 +154,11 @@ export class Subscriptions {
 
   credit({ subscription: id, credit }: RequestOf<'credit'>): void {
     const subscription = this.#byId.get(id);
-    if (subscription !== undefined) subscription.addCredit(credit);
-    else {
-      this.#deps.writer.send(Key.credit | RESPONSE, out => {
-        out.u16(Code.subscriptionIdDoesNotExist);
-        out.u8(id);
-      });
-    }
+    if (subscription !== undefined) return void subscription.addCredit(credit);
+    this.#deps.writer.send(Key.credit | RESPONSE, out => {
+      out.u16(Code.subscriptionIdDoesNotExist);
+      out.u8(id);
+    });
   }
 
   deliver(delivery: Delivery): void {
