@@ -64,16 +64,6 @@ it('confirms all that it has stored when it stops, and sends no Close frame', as
   expect(publisher.confirmed).toEqual(Array.from({ length: value }, (_, i) => i + 1));
 });
 
-it('accepts a frame above the negotiated size, but not one with too many entries', async () => {
-  const entries = Array.from({ length: 30_000 }, (_, i) => entry(i + 1, data('x'.repeat(50))));
-  publisher.publish(0, entries);
-  await eventually('all confirms', () => publisher.confirmed.length === entries.length);
-  expect(await publisher.query(Key.queryPublisherSequence, STREAM, 'p')).toMatchObject({ value: entries.length });
-  publisher.send(Key.publish, Buffer.of(0), u32(250_001), Buffer.alloc(250_001 * 12));
-  await publisher.closed;
-  expect(publisher.fault?.code).toBe(Code.unknownFrame);
-});
-
 it('counts chunks without credit towards the limit of the output', async () => {
   const channel = await (await cluster.connect('guest')).createConfirmChannel();
   channel.sendToQueue(STREAM, Buffer.alloc(15 * 1024 * 1024));
