@@ -293,7 +293,6 @@ export const actionArb: fc.Arbitrary<Action> = fc.oneof(
     }),
   },
   { weight: 1, arbitrary: fc.record({ do: fc.constantFrom('cancel' as const, 'release' as const), consumer }) },
-  { weight: 1, arbitrary: barArb },
   {
     weight: 3,
     arbitrary: fc.record({

@@ -19,6 +19,14 @@ export const FAILURE_MUTANTS: readonly Mutant[] = [
     runsMax: 100,
   },
   {
+    name: 'suspect-stops-other-jobs',
+    breaks: 'other jobs wait while a queue has suspects',
+    file: 'src/queue/rules/delivering/checkout.ts',
+    find: 'if (!consumer || isPaused) return true;',
+    replace: 'if (!consumer || isPaused || queue.messages.suspects > 0) return true;',
+    runsMax: 300,
+  },
+  {
     name: 'orderly-end-fails-all',
     breaks: 'a consumer that ends in an orderly manner fails all of its messages, not only a suspect',
     file: 'src/queue/rules/failing/isolation.ts',

@@ -14,14 +14,6 @@ export const JOB_MUTANTS: readonly Mutant[] = [
     runsMax,
   },
   {
-    name: 'suspect-stops-other-jobs',
-    breaks: 'other jobs wait while a queue has suspects',
-    file: 'src/queue/rules/delivering/checkout.ts',
-    find: 'if (!consumer || isPaused) return true;',
-    replace: 'if (!consumer || isPaused || queue.messages.suspects > 0) return true;',
-    runsMax,
-  },
-  {
     name: 'drop-head-keeps-backlog',
     breaks: 'a full queue drops new jobs, and keeps those that wait for their group',
     file: 'src/queue/rules/arriving/length-limit.ts',

@@ -160,6 +160,7 @@ export function barSuspects(state: ShardState, session: ClientSession, command: 
   const consumer = session.consumer(command.consumer);
   if (consumer?.queue === undefined) return;
   if (consumer.queue.messages.suspects > 0) reached('shard.barred-while-suspects-wait');
+  state.tracker.touch(consumer.queue);
   consumer.isBarred = command.isBarred;
   offer(state, consumer);
 }

@@ -15,7 +15,7 @@ const EXCLUSIVE_RATE = 0.03;
 const PRIORITIES = [-3, 0, 0, 2];
 /** One in this many messages is poison, in runs that have any. */
 const POISON = 7;
-const BARRED_RATE = 0.5;
+const BARRED_RATE = 0.3;
 const BARRED_MS_MAX = 800;
 
 /** The requested ends of all consumers, by delivery. */
@@ -155,15 +155,17 @@ class Consumer {
       delivered: (subscription, number) => this.#delivered(subscription, number),
       cancelled: subscription => this.#lost(subscription),
     });
-    const mayBar = this.#hasPoison(record) && this.#workload.cluster.version >= VERSIONS.v0_6_0;
-    if (mayBar && this.#random.next() < BARRED_RATE) this.#barForSomeTime(this.#subscription);
+    this.#maybeBar(this.#subscription);
   }
 
   #hasPoison({ config }: Subscription['record']): boolean {
     return !this.#isCalm && this.#workload.swarm.poisonLimit !== undefined && config.deliveryLimit !== undefined;
   }
 
-  #barForSomeTime(subscription: Subscription): void {
+  #maybeBar(subscription: Subscription): void {
+    const { swarm, cluster } = this.#workload;
+    if (swarm.poisonLimit === undefined || cluster.version < VERSIONS.v0_6_0 || this.#random.next() >= BARRED_RATE)
+      return;
     subscription.setBarred(true);
     this.#workload.cluster.world.after(this.#random.next() * BARRED_MS_MAX, () => {
       if (this.#subscription === subscription) subscription.connection.node.enter(() => subscription.setBarred(false));
@@ -180,6 +182,7 @@ class Consumer {
 
   #delivered(subscription: Subscription, number: number): void {
     const { forgets, progress, leaves } = this.#workload.swarm;
+    if (subscription.held.size === 1 && this.#subscription === subscription) this.#maybeBar(subscription);
     if (!this.#isCalm && progress !== undefined && this.#random.next() < progress)
       this.#saveLater(subscription, number);
     if (!this.#isCalm && forgets !== undefined && this.#random.next() < forgets) {

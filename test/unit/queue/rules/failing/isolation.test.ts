@@ -12,9 +12,13 @@ import {
   BOB,
   consume,
   declare,
+  dump,
   enqueue,
+  expectEqualPages,
   get,
   outcomes,
+  PageStore,
+  pagesOf,
   QUEUE,
   ShardDriver,
   settle,
@@ -88,7 +92,13 @@ it('gives a barred consumer other messages but no suspect, also after a checkpoi
   expect(driver.bodies(driver.run(ALICE, consume(3), bar(true), enqueue('b')))).toEqual(['b']);
   driver.restore();
   expect(driver.bodies(driver.run(ALICE, enqueue('c')))).toEqual(['c']);
+  const before = dump(driver.machine, driver.index);
+  const cut = driver.machine.cut('all', { term: 1, index: driver.index });
   expect(driver.bodies(driver.run(ALICE, bar(false)))).toEqual(['a']);
+  // A checkpoint that is being written has the state at its cut.
+  const store = new PageStore();
+  store.write(pagesOf(cut));
+  expectEqualPages(store.sorted(), before);
 });
 
 it('gives a worker that polls a suspect first, and then other messages', () => {
