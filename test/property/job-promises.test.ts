@@ -16,7 +16,7 @@ it.each([...Array.from({ length: 25 }, (_, i) => i + 1), ...REGRESSIONS])(
   },
 );
 
-it.each([1008, 1028])('they hold while queues move and lose their leaders, with seed %d', async seed => {
+it.each([1028, 146200640])('they hold while queues move and lose their leaders, with seed %d', async seed => {
   const { violation, moves } = await runJobs(seed, true);
   expect(violation).toBeUndefined();
   expect(moves).toBeGreaterThan(0);

@@ -20,6 +20,8 @@ export interface Job extends Arrival {
   deliveries: number;
   /** Why its attempts have failed. A number stands for the poison job that crashed the process. */
   readonly failures: ('invalid' | 'outage' | 'worker' | number)[];
+  /** The failures that its last delivery has named. retries.md: they include a crash while the job was on its way. */
+  failuresTold?: number;
   /** Failures while the circuit was closed, and stayed so. */
   counted: number;
   /** The second of its last failure. */
@@ -100,8 +102,9 @@ export class Promises {
     return this.jobs.at(-1)!;
   }
 
-  delivered(number: number, isProbe: boolean): Job {
+  delivered(number: number, isProbe: boolean, failuresTold: number): Job {
     const job = this.jobs[number]!;
+    job.failuresTold = failuresTold;
     if (job.state !== 'waiting') this.#broken(job, `is delivered while it is ${job.state}`);
     if (this.#isEarly(job)) this.#broken(job, 'is delivered before its time');
     if (this.#isLimitUsed()) this.#broken(job, 'is delivered above the shared limit');
@@ -113,7 +116,8 @@ export class Promises {
     job.state = isAcknowledged ? 'ended' : 'waiting';
     const circuit = this.#circuits.get(job.queue)!;
     if (cause === undefined) return;
-    job.due = this.now + RETRY_DELAYS[Math.min(job.failures.length, RETRY_DELAYS.length - 1)]!;
+    const earlier = Math.max(job.failures.length, job.failuresTold ?? 0);
+    job.due = this.now + RETRY_DELAYS[Math.min(earlier, RETRY_DELAYS.length - 1)]!;
     this.#failed(job, cause);
     if (job.isProbe) this.#probeFailed(job, circuit);
     if (isAcknowledged && cause === 'outage') this.#checkAcknowledged(job);

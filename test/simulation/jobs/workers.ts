@@ -97,7 +97,11 @@ export class WorkerProcess {
 
   #take(worker: Worker, delivery: Delivery): void {
     if (!this.workers.includes(worker)) return;
-    const job = this.#promises.delivered(jobNumberOf(delivery), isOpen(this.#stage, worker.queue));
+    const job = this.#promises.delivered(
+      jobNumberOf(delivery),
+      isOpen(this.#stage, worker.queue),
+      delivery.deliveryCount,
+    );
     worker.held.push({ job, number: delivery.number });
   }
 
