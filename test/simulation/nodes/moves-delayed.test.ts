@@ -106,3 +106,23 @@ it('a group waits in its new partition from the first moment on', async () => {
   for (const received of [...client.received]) client.settle(received);
   await cluster.world.until('the second ones have come', () => client.received.length === 80);
 });
+
+it('a queue is reported if the messages of too many groups fail after its move, until they are due', async () => {
+  const { cluster, publish, relocate, policy, shut } = await started(GROUPED);
+  const { world } = cluster;
+  await policy({ 'delayed-retry-min': 20_000 });
+  await publish('old', HELD_GROUPS_MAX + 1);
+  expect(await relocate()).toMatchObject({ ok: true });
+  await publish('new', 1);
+  await world.run(2_000);
+  expect(shut()).toEqual([]);
+  const client = await cluster.client('node-1');
+  client.onDelivery = received => client.settle(received, 'return');
+  await client.consume('q', 1, { window: 0 });
+  await world.until('it is reported', () => shut().length > 0, 15_000);
+  expect(shut()).toEqual([{ vhost: '/', queue: 'q' }]);
+  expect(client.bodies).not.toContain('new0');
+  client.onDelivery = received => client.settle(received);
+  await world.until('the report has ended', () => shut().length === 0);
+  await world.until('it is delivered', () => client.bodies.includes('new0'));
+});
