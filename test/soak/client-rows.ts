@@ -174,7 +174,7 @@ export const CLIENTS: readonly Row[] = [
     shows:
       'tests with real clients run again with three [partitions](../use/queues.md#partitions) in each queue; `test/harness/three-parts.ts` lists those that expect something else of such a queue',
     paths: `src/broker/topology/*partition* src/broker/session src/broker/gateway src/admin src/protocols
-      src/protocols/amqp10 src/protocols/stomp`,
+      src/protocols/amqp10 src/protocols/stomp test/harness/three-parts.ts test/shared-cluster`,
     short: [project('parts')],
   },
   {

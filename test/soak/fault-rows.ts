@@ -96,14 +96,15 @@ export const FAULTS: readonly Row[] = [
     name: 'lost-disk',
     shows: 'disks are lost under load, one after the other or two at once',
     paths: `src/cluster/recovery/sole-survivor.ts src/cluster/recovery src/cluster/membership
-      src/node/store/recover.ts src/cli/commands/cluster/recover.ts`,
+      src/node/store/recover.ts src/cli/commands/cluster/recover.ts src/cli/commands/status.ts
+      src/protocols/grpc/released/status-call.ts src/admin/collect/cluster-status.ts`,
     short: [tests('serial', 'lost-disk')],
   },
   {
     name: 'lost-shard',
     shows: 'the shards that two lost disks of five have hit are recovered, and no queue loses a message',
     paths: `src/cluster/recovery/lost-shards.ts src/cluster/recovery src/cli/commands/cluster/recover-shard.ts
-      src/broker/operators/shard-recovery.ts`,
+      src/broker/operators/shard-recovery.ts src/cli/commands/status.ts`,
     short: [tests('serial', 'lost-shard')],
   },
   {
@@ -164,7 +165,7 @@ export const FAULTS: readonly Row[] = [
     shows: 'nodes open the data and the backups of earlier commits',
     paths: `src/lib/versions.ts src/storage src/queue/pages src/queue/commands src/cluster/metadata/metadata-pages.ts
       src/cluster/metadata/*-codec.ts src/broker/records src/cli/commands/restore.ts src/cli/lib/backup-file.ts
-      test/fixtures/data-directories`,
+      src/admin/messages/stored-messages.ts test/fixtures/data-directories`,
     short: [only('a backup', tests('serial', 'stored-data'))],
     full: [tests('serial', 'stored-data')],
   },
@@ -255,7 +256,7 @@ export const FAULTS: readonly Row[] = [
     shows:
       'three nodes and a standby run a shop with an outbox, Celery, a webhook, schedules and backups, through an upgrade from the previous release and a stall, a kill or a restart in each minute: every order is accounted for, `warren status` ends clean, and memory and disk grow only by retention',
     needs: 'root postgresql python3-celery',
-    paths: 'src integrations/celery/src',
+    paths: 'src integrations/celery/src package-lock.json',
     short: [program('night --seed $SEED --minutes 2')],
     full: [program('night --seed $SEED')],
   },
