@@ -1,5 +1,6 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
+import { emptySelection } from './test/harness/empty-selection.ts';
 import { firstErrors } from './test/harness/first-errors.ts';
 
 /** They start other programs, and build the whole installation. */
@@ -50,7 +51,7 @@ export default defineConfig({
     execArgv: ['--import', new URL('scripts/typescript.mjs', import.meta.url).href],
     pool: 'forks',
     maxWorkers: availableParallelism(),
-    reporters: ['default', firstErrors],
+    reporters: ['default', firstErrors, emptySelection],
     slowTestThreshold: 60_000,
     // Each failed test can have waited for two minutes.
     bail: 10,
