@@ -4,16 +4,20 @@ import { join, relative } from 'node:path';
 import { expect, it } from 'vitest';
 import { Checkout, filesIn } from '../../soak/checkout.ts';
 import { readLedger } from '../../soak/ledger.ts';
-import { stepsOf, wordsOf } from '../../soak/row.ts';
+import { type Step, stepsOf, wordsOf } from '../../soak/row.ts';
 import { ROWS } from '../../soak/table.ts';
 
 const root = join(import.meta.dirname, '../../..');
 const { files } = new Checkout(root);
 const names = ROWS.map(({ name }) => name);
-const fullSteps = ROWS.flatMap(row => stepsOf(row, 'full')).filter(({ words }) => words === undefined);
+const isWhole = ({ words }: Step): boolean => words === undefined;
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
-it('each test file runs in `npm test`, in `.ci/run` or in the full form of a row, in each of its projects', () => {
+it('each test file runs whole in `.ci/run` or in `.ci/before-release`, in each of its projects', () => {
+  const inFull = wordsOf(/soak -- --full ([\w\s\\-]+)/.exec(read('.ci/before-release'))![1]!.replaceAll('\\', ''));
+  expect(inFull.filter(name => !names.includes(name))).toEqual([]);
+  const steps = ROWS.flatMap(row => stepsOf(row, inFull.includes(row.name) ? 'full' : 'short')).filter(isWhole);
+
   const words = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--json'];
   const listed: { file: string; projectName: string }[] = JSON.parse(
     execFileSync(process.execPath, words, { cwd: root, encoding: 'utf8' }),
@@ -22,16 +26,16 @@ it('each test file runs in `npm test`, in `.ci/run` or in the full form of a row
   const inProjects = new Set(runs.map(({ file }) => file));
   expect(filesIn('*.test.ts', files).filter(file => !inProjects.has(file))).toEqual([]);
 
-  const ofRows = fullSteps.flatMap(({ project }) => project ?? []);
+  const ofRows = steps.flatMap(({ project }) => project ?? []);
   expect(ofRows.filter(name => !runs.some(({ project }) => project === name))).toEqual([]);
   const ofCi = [...read('scripts/run-tests.ts').matchAll(/--project ([\w-]+)/g)].map(match => match[1]!);
   const projects = [...ofCi, ...ofRows];
-  const inRows = new Set(fullSteps.flatMap(step => step.files).flatMap(path => filesIn(path, files)));
+  const inRows = new Set(steps.flatMap(step => step.files).flatMap(path => filesIn(path, files)));
   expect(runs.filter(({ file, project }) => !projects.includes(project) && !inRows.has(file))).toEqual([]);
 });
 
 it('each program of test/standalone runs in the full form of a row', () => {
-  const inRows = fullSteps.flatMap(step => step.files);
+  const inRows = ROWS.flatMap(row => stepsOf(row, 'full')).flatMap(step => step.files);
   expect(filesIn('test/standalone', files).filter(file => !inRows.includes(file))).toEqual([]);
 });
 
