@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Checkout } from '../test/soak/checkout.ts';
 import { type Choice, choose } from '../test/soak/choice.ts';
-import { readLedger, record } from '../test/soak/ledger.ts';
+import { failedSeed, type Line, readLedger, record } from '../test/soak/ledger.ts';
 import { provide } from '../test/soak/needs.ts';
 import { type Form, type Row, stepsOf } from '../test/soak/row.ts';
 import { runCommand } from '../test/soak/run-command.ts';
@@ -20,7 +20,7 @@ import { ROWS } from '../test/soak/table.ts';
  *   npm run soak -- --due                 lists the rows that are due, and fails if there is one
  *   npm run soak -- --list                lists all rows in the order of `choose`
  *
- * `--full` runs the full forms.
+ * `--full` runs the full forms; a pass of a short form does not count then.
  */
 const { values, positionals: names } = parseArgs({
   options: {
@@ -42,10 +42,13 @@ const root = join(import.meta.dirname, '..');
 const logs = join(root, 'node_modules/.cache/soak');
 const form: Form = values.full ? 'full' : 'short';
 const interrupt = new AbortController();
-const failures: string[] = [];
+const failures = new Set<string>();
 const skipped = new Map<string, readonly string[]>();
 
-const chosen = (): Choice[] => choose(ROWS, readLedger(root), new Checkout(root));
+const chosen = (): Choice[] => choose(ROWS, readLedger(root), new Checkout(root), form);
+
+const commandOf = ({ row, form, seed }: Line): string =>
+  `npm run soak -- ${row}${form === 'full' ? ' --full' : ''}${seed === '-' ? '' : ` --seed ${seed}`}`;
 
 function refuse(reason: string): never {
   console.error(reason);
@@ -69,9 +72,12 @@ async function run(row: Row): Promise<void> {
   const command = stepsOf(row, form)
     .map(step => step.command)
     .join(' && ');
-  const seed = command.includes('$SEED') ? (values.seed ?? String(randomInt(SEED_MAX))) : undefined;
-  const repeat = `npm run soak -- ${row.name}${values.full ? ' --full' : ''}${seed === undefined ? '' : ` --seed ${seed}`}`;
+  const seed = command.includes('$SEED')
+    ? (values.seed ?? failedSeed(readLedger(root).get(row.name), form) ?? String(randomInt(SEED_MAX)))
+    : undefined;
   const checkout = new Checkout(root);
+  // The checkout can change during a soak, and the ledger must name the commit that has run.
+  execFileSync(process.execPath, ['scripts/build-if-changed.mjs'], { cwd: root, stdio: 'inherit' });
   const commit = `${checkout.head}${checkout.distance(row, checkout.uncommitted) === undefined ? '' : '+'}`;
   const log = join(logs, `${row.name}${seed === undefined ? '' : `-${seed}`}.log`);
   const output = openSync(log, 'w');
@@ -90,12 +96,14 @@ async function run(row: Row): Promise<void> {
   const seconds = Math.round((performance.now() - startMs) / 1_000);
   const result = hasPassed ? 'passed' : 'failed';
   const ended = `${new Date().toISOString().slice(0, -'.000Z'.length)}Z`;
-  record(root, { row: row.name, commit, form, seed: seed ?? '-', seconds, result, ended });
-  console.log(`${result} in ${seconds} s`);
+  const line: Line = { row: row.name, commit, form, seed: seed ?? '-', seconds, result, ended };
+  const kept = record(root, line);
+  console.log(`${result} in ${seconds} s${kept === line ? '' : `; the ledger keeps its failure on ${kept.commit}`}`);
+  if (kept.result === 'failed') failures.add(commandOf(kept));
   if (hasPassed) return;
-  failures.push(repeat);
+  failures.add(commandOf(line));
   const end = readFileSync(log, 'utf8').trimEnd().split('\n').slice(-FAILURE_LINES);
-  console.log(`${end.join('\n')}\nThe whole output is in ${log}. Repeat it with: ${repeat}\n`);
+  console.log(`${end.join('\n')}\nThe whole output is in ${log}. Repeat it with: ${commandOf(line)}\n`);
 }
 
 const unknown = names.filter(name => !ROWS.some(row => row.name === name));
@@ -112,7 +120,6 @@ if (values.due || values.list) {
   if (listed.length === 0) console.log('No row is due.');
   process.exitCode = values.due && listed.length > 0 ? 1 : 0;
 } else {
-  execFileSync(process.execPath, ['scripts/build-if-changed.mjs'], { cwd: root, stdio: 'inherit' });
   mkdirSync(logs, { recursive: true });
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interrupt.abort());
   for (const row of rowsToRun()) {
@@ -125,5 +132,5 @@ if (values.due || values.list) {
   for (const repeat of failures) console.log(`FAILED: ${repeat}`);
   // A soak for a given time runs the rows that this machine can run.
   const isIncomplete = interrupt.signal.aborted || (skipped.size > 0 && values.minutes === undefined);
-  process.exitCode = failures.length > 0 || isIncomplete ? 1 : 0;
+  process.exitCode = failures.size > 0 || isIncomplete ? 1 : 0;
 }

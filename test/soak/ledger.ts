@@ -2,7 +2,7 @@ import { readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Form } from './row.ts';
 
-/** The last run of a row. */
+/** The last run of a row, or its failure that no later run has repeated. */
 export interface Line {
   readonly row: string;
   /** It ends with `+` if files that concern the row had uncommitted changes. */
@@ -32,11 +32,27 @@ export function readLedger(root: string): Ledger {
   return new Map(lines.map(line => [line.row, line]));
 }
 
-/** Replaces the line of the row. The file is read again first, because another soak may have written it. */
-export function record(root: string, line: Line): void {
-  const lines = [...new Map(readLedger(root)).set(line.row, line).values()].sort((a, b) => (a.row < b.row ? -1 : 1));
+/** The seed with which a run of this form repeats the failure in the line, if there is one. */
+export const failedSeed = (line: Line | undefined, form: Form): string | undefined =>
+  line?.result === 'failed' && line.seed !== '-' && covers(form, line.form) ? line.seed : undefined;
+
+export const covers = (form: Form, other: Form): boolean => form === 'full' || other === 'short';
+
+const repeats = (run: Line, earlier: Line): boolean =>
+  covers(run.form, earlier.form) && (run.seed === earlier.seed || run.seed === '-' || earlier.seed === '-');
+
+/**
+ * Replaces the line of the row, and returns the line that the row has then. A failure stays until a run repeats it: another seed or a
+ * shorter form does not show that the fault is repaired. The file is read again first, because another soak may have written it.
+ */
+export function record(root: string, line: Line): Line {
+  const ledger = new Map(readLedger(root));
+  const earlier = ledger.get(line.row);
+  if (earlier?.result === 'failed' && !repeats(line, earlier)) return earlier;
+  const lines = [...ledger.set(line.row, line).values()].sort((a, b) => (a.row < b.row ? -1 : 1));
   const cells = [COLUMNS, ...lines.map(one => COLUMNS.map(column => one[column]))];
   const draft = join(root, `${LEDGER}.${process.pid}`);
   writeFileSync(draft, cells.map(one => `${one.join('\t')}\n`).join(''));
   renameSync(draft, join(root, LEDGER));
+  return line;
 }

@@ -1,12 +1,12 @@
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Checkout } from '../../soak/checkout.ts';
 import { choose } from '../../soak/choice.ts';
-import { LEDGER, type Line, readLedger, record } from '../../soak/ledger.ts';
-import { program, type Row } from '../../soak/row.ts';
+import { failedSeed, LEDGER, type Line, readLedger, record } from '../../soak/ledger.ts';
+import { type Form, program, type Row } from '../../soak/row.ts';
 
 const ROWS: readonly Row[] = Object.entries({ wide: 'src', narrow: 'src/*/vote.ts', manual: 'docs' }).map(
   ([name, paths]) => ({ name, shows: '', paths, short: [program(name)] }),
@@ -30,8 +30,10 @@ function ran(row: string, day: number, rest: Partial<Line> = {}): void {
   record(root, { row, commit: head, form: 'short', seed: '7', seconds: 1, result: 'passed', ended, ...rest });
 }
 
-const order = (): string[] =>
-  choose(ROWS, readLedger(root), new Checkout(root)).map(({ row, isDue }) => `${row.name}${isDue ? ' is due' : ''}`);
+const order = (form: Form = 'short'): string[] =>
+  choose(ROWS, readLedger(root), new Checkout(root), form).map(
+    ({ row, isDue }) => `${row.name}${isDue ? ' is due' : ''}`,
+  );
 
 beforeEach(() => {
   root = mkdtempSync(join(tmpdir(), 'warren-soak-'));
@@ -76,4 +78,29 @@ it.each<[string, (head: string) => Partial<Line>]>([
 ])('a row that %s is due', (_, rest) => {
   ran('narrow', 4, rest(new Checkout(root).head));
   expect(order()).toEqual(['narrow is due', 'manual', 'wide']);
+});
+
+it('a renamed file concerns the rows of its old name and of its new one', () => {
+  renameSync(join(root, 'src/raft/vote.ts'), join(root, 'docs/vote.ts'));
+  commit();
+  expect(order().toSorted()).toEqual(['manual is due', 'narrow is due', 'wide is due']);
+});
+
+it('a full form is due after a pass of the short one', () => {
+  ran('wide', 4, { form: 'full' });
+  expect(order('full')).toEqual(['manual is due', 'narrow is due', 'wide']);
+  expect(order()).toEqual(['manual', 'narrow', 'wide']);
+});
+
+it.each<[string, Partial<Line>]>([
+  ['another seed', { form: 'full', seed: '8' }],
+  ['the short form', { form: 'short' }],
+])('a failure stays after a pass with %s', (_, other) => {
+  ran('narrow', 4, { form: 'full', result: 'failed' });
+  ran('narrow', 5, other);
+  expect(order()).toEqual(['narrow is due', 'manual', 'wide']);
+  const line = readLedger(root).get('narrow');
+  expect([failedSeed(line, 'full'), failedSeed(line, 'short')]).toEqual(['7', undefined]);
+  ran('narrow', 6, { form: 'full' });
+  expect(order()).toEqual(['manual', 'wide', 'narrow']);
 });
