@@ -116,8 +116,8 @@ if (names.length > 0 && (values.minutes !== undefined || values.due || values.li
 if (values.due || values.list) {
   const listed = chosen().filter(({ isDue }) => isDue || values.list);
   const width = Math.max(...ROWS.map(({ name }) => name.length));
-  for (const { row, reason } of listed) console.log(`${row.name.padEnd(width)}  ${reason}`);
-  if (listed.length === 0) console.log('No row is due.');
+  const lines = listed.map(({ row, reason }) => `${row.name.padEnd(width)}  ${reason}`);
+  console.log(lines.length === 0 ? 'No row is due.' : lines.join('\n'));
   process.exitCode = values.due && listed.length > 0 ? 1 : 0;
 } else {
   mkdirSync(logs, { recursive: true });
