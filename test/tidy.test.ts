@@ -214,7 +214,7 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
   'src/protocols/stream': ['node:crypto', 'node:zlib'],
   'src/protocols/websocket': ['node:http', 'node:net', 'node:stream', 'node:buffer', 'ws'],
   'src/protocols/mqtt': ['node:net', 'node:stream', 'node:crypto'],
-  'src/protocols/http': ['node:', 'fastify'],
+  'src/protocols/http': ['node:'],
   'src/protocols/monitor': ['node:net', 'node:http', 'node:stream'],
   'src/service-definitions': ['node:net', 'node:tls', 'node:fs/promises', 'node:crypto', 'croner'],
   'src/services': [

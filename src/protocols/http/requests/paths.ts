@@ -1,7 +1,7 @@
 /** Matches paths that a proxy has encoded twice, such as `/api/queues/%252F`. */
 const ENCODED_TWICE = /^\/api\/[a-z-]+\/%252f(\/|$)/i;
 /** Some clients send the address of the node before the path, as to a proxy. */
-const ADDRESS = /^https?:\/\/[^/?#]+(?=\/)/i;
+const ADDRESS = /^https?:\/\/[^/?#]+\/?/i;
 
 /**
  * Restores the path that the client sent. Some proxies decode `%2F`, the name of the default vhost, or encode it twice: `/api/queues///q`
@@ -9,7 +9,7 @@ const ADDRESS = /^https?:\/\/[^/?#]+(?=\/)/i;
  * empty name, as from an unset variable of a script.
  */
 export function meantUrl(method: string, given: string): string {
-  const url = given.replace(ADDRESS, '');
+  const url = given.replace(ADDRESS, '/');
   const end = url.indexOf('?');
   const path = end === -1 ? url : url.slice(0, end);
   const query = end === -1 ? '' : url.slice(end);
