@@ -41,6 +41,7 @@ import {
 } from './listing/client-listing.ts';
 import { Silence } from './listing/silence.ts';
 import { queueKind, Traffic } from './listing/traffic.ts';
+import { PublishStatistics } from './listing/publish-statistics.ts';
 import { SessionPublisher } from './publishing/session-publisher.ts';
 
 export interface SessionOptions extends SessionTopologyOptions {
@@ -80,7 +81,8 @@ export class Session extends SessionTopology implements BrokerSession, ListedSes
     super(options, deps);
     this.#options = options;
     this.#deps = deps;
-    this.#publisher = new SessionPublisher(options, { ...deps, traffic: this.traffic });
+    const statistics = new PublishStatistics(options, deps.gateway, this.traffic);
+    this.#publisher = new SessionPublisher(options, { ...deps, traffic: this.traffic, statistics });
     this.#consumers = new SessionConsumers({ ...options, ...deps, queues: this.queues, traffic: this.traffic });
     this.#getters = new SessionGetters(deps.gateway, options.worker, deps.isolated, options.node.monotonicMs);
   }

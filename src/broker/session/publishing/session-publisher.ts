@@ -19,11 +19,9 @@ import type { ClusterGateway, Decision, Home, PublishOrigin } from '../../gatewa
 import { oneResult } from '../../gateway/split-publish.ts';
 import type { Publish, PublishEnd, PublishResult, SessionListener } from '../../port/broker.ts';
 import { type BrokerError, NOT_SERVING } from '../../port/broker-error.ts';
-import { checkNameLength, DEFAULT_EXCHANGE } from '../../port/names.ts';
+import { checkNameLength } from '../../port/names.ts';
 import { NO_PROPERTIES } from '../../port/reused-publish.ts';
 import type { Route } from '../../routing/router.ts';
-import { dropsRetries, isCeleryBroadcast, isCeleryTask } from '../../topology/celery.ts';
-import { LostMessages } from '../../topology/lost-messages.ts';
 import type { Traffic } from '../listing/traffic.ts';
 import { MessageGroupOrder } from './message-group-order.ts';
 import { type ControlHeaders, forDelay, forQueues, PublishFields } from './publish-fields.ts';
@@ -35,10 +33,19 @@ export interface SessionPublisherOptions {
   readonly wallMs: () => number;
 }
 
+/** Watches the publishes for operators. It changes neither a message nor its answer. */
+export interface PublishListener {
+  /** Called for each message that is not refused, with the number of its queues. */
+  routed(publish: Publish, queues: number): void;
+  /** Called before a message is handed to its homes. */
+  sending(publish: Publish, message: MessageFields, plan: RoutePlan): void;
+}
+
 export interface SessionPublisherDependencies {
   readonly gateway: ClusterGateway;
   readonly listener: Pick<SessionListener, 'confirmed' | 'rejected' | 'queuesGone' | 'settlementsWanted'>;
   readonly traffic: Traffic;
+  readonly statistics: PublishListener;
   /** Called when the stream of a home has reached its limit, so that the connection must wait (R30). */
   readonly backlog: (home: Home) => void;
 }
@@ -57,9 +64,6 @@ export interface Holder {
   readonly consumer: ConsumerId;
   readonly number: number;
 }
-
-/** The prefix of the broker's own exchanges, whose messages are for whoever wants them. */
-const OWN_EXCHANGES = 'amq.rabbitmq.';
 
 /** A message for deleted queues counts as unroutable, which is confirmed. After the end of its incarnation, a node finds no queue at all. */
 function publishEnd(outcome: Decision | undefined, gateway: Pick<ClusterGateway, 'isEnded'>): PublishEnd {
@@ -114,7 +118,7 @@ export class SessionPublisher implements PublishOrigin {
       return this.#inOrder(publish, asked.messageGroups, plan, ended);
 
     this.lastRoute = route;
-    this.#count(publish, route.length);
+    this.#deps.statistics.routed(publish, route.length);
     if (plan === undefined || plan.targets.length === 0) return this.#withoutTargets(route);
     this.#sendToHomes(publish, this.#fields.of(publish, asked, plan), asked, plan, ended);
     return 'routed';
@@ -147,7 +151,7 @@ export class SessionPublisher implements PublishOrigin {
   #sendToHomes(publish: Publish, message: MessageFields, asked: ControlHeaders, plan: RoutePlan, ended: Ended): void {
     // The acknowledgement of an earlier message with the same id must reach the queue first.
     if (message.ids !== undefined) this.#deps.listener.settlementsWanted?.();
-    if (plan.dropsRetries && !message.isMoved) this.#noteRetryDroppers(publish, plan);
+    this.#deps.statistics.sending(publish, message, plan);
     const targets = plan.partitions?.of(message) ?? plan.targets;
     const origin = oneResult(this.#originOf(publish, ended, plan.route), targets.length);
     const { sequence } = publish;
@@ -161,44 +165,6 @@ export class SessionPublisher implements PublishOrigin {
       home.publish(queues, own, origin, sequence);
       if (home.isFull) this.#deps.backlog(home);
     }
-  }
-
-  /** Counts a message that enters this number of queues, for operators. */
-  #count({ exchange, routingKey, into, sequence, gone }: Publish, queues: number): void {
-    const { traffic, gateway } = this.#deps;
-    traffic.published++;
-    if (sequence > 0) traffic.toConfirm++;
-    traffic.routed += queues;
-    const source = into === undefined ? gateway.topology.exchange(this.#options.vhost, exchange) : undefined;
-    if (source !== undefined) {
-      source.traffic.published++;
-      source.traffic.routed += queues;
-    }
-    if (queues > 0) return;
-    if (sequence > 0) traffic.confirmed++;
-    const fate = gone === undefined ? 'dropped' : 'returned';
-    traffic[fate]++;
-    if (source === undefined) return;
-    source.traffic[fate]++;
-    // A reply to a client that has gone is no loss.
-    const isReply = exchange === DEFAULT_EXCHANGE && routingKey.startsWith('amq.');
-    if (fate === 'returned' || isReply || exchange.startsWith(OWN_EXCHANGES) || isCeleryBroadcast(exchange)) return;
-    traffic.lost++;
-    source.lost ??= new LostMessages();
-    source.lost.add(routingKey, this.#options.wallMs());
-  }
-
-  /** For a Celery task, remembers the queues for `warren status`, and forgets those that were deleted. */
-  #noteRetryDroppers(publish: Publish, plan: RoutePlan): void {
-    if (!isCeleryTask(publish.headers())) return;
-    const { topology, settings } = this.#deps.gateway;
-    const source = topology.exchange(this.#options.vhost, publish.exchange);
-    if (source === undefined) return;
-    plan.dropsRetries = false;
-    const added = plan.route.filter(queue => dropsRetries(settings.of(queue)) && !source.retryDroppers?.has(queue.id));
-    if (added.length === 0) return;
-    const kept = [...(source.retryDroppers ?? [])].filter(id => !topology.isRemoved(id));
-    source.retryDroppers = new Set([...kept, ...added.map(({ id }) => id)]);
   }
 
   #inOrder(publish: Publish, groups: readonly MessageGroup[], plan: RoutePlan, ended: Ended): PublishResult {

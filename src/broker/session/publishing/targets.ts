@@ -46,7 +46,7 @@ export class RoutePlan {
   readonly mayBeFull: boolean;
   /** Whether a queue keeps the last message with each id. */
   readonly keepsLast: boolean;
-  /** Whether a queue would drop the retries of Celery's tasks. The publisher clears it when it has noted such a task. */
+  /** Whether a queue would drop the retries of Celery's tasks. `PublishStatistics` clears it when it has seen such a task. */
   dropsRetries: boolean;
 
   /** `turn` and `firstOfMany`: see `PartitionTargets`. */

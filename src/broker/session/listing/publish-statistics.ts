@@ -1,0 +1,63 @@
+/** Counts the publishes of a session for operators, and finds those that `warren status` reports. No confirm depends on this file. */
+
+import type { MessageFields } from '../../../message/message-block.ts';
+import type { ClusterGateway } from '../../gateway/gateway.ts';
+import type { Publish } from '../../port/broker.ts';
+import { DEFAULT_EXCHANGE } from '../../port/names.ts';
+import { dropsRetries, isCeleryBroadcast, isCeleryTask } from '../../topology/celery.ts';
+import { LostMessages } from '../../topology/lost-messages.ts';
+import type { PublishListener, SessionPublisherOptions } from '../publishing/session-publisher.ts';
+import type { RoutePlan } from '../publishing/targets.ts';
+import type { Traffic } from './traffic.ts';
+
+/** The prefix of the broker's own exchanges, whose messages need no receiver. */
+const OWN_EXCHANGES = 'amq.rabbitmq.';
+
+export class PublishStatistics implements PublishListener {
+  readonly #options: SessionPublisherOptions;
+  readonly #gateway: ClusterGateway;
+  readonly #traffic: Traffic;
+
+  constructor(options: SessionPublisherOptions, gateway: ClusterGateway, traffic: Traffic) {
+    this.#options = options;
+    this.#gateway = gateway;
+    this.#traffic = traffic;
+  }
+
+  routed({ exchange, routingKey, into, sequence, gone }: Publish, queues: number): void {
+    const traffic = this.#traffic;
+    traffic.published++;
+    if (sequence > 0) traffic.toConfirm++;
+    traffic.routed += queues;
+    const source = into === undefined ? this.#gateway.topology.exchange(this.#options.vhost, exchange) : undefined;
+    if (source !== undefined) {
+      source.traffic.published++;
+      source.traffic.routed += queues;
+    }
+    if (queues > 0) return;
+    if (sequence > 0) traffic.confirmed++;
+    const fate = gone === undefined ? 'dropped' : 'returned';
+    traffic[fate]++;
+    if (source === undefined) return;
+    source.traffic[fate]++;
+    // A reply to a client that has gone is no loss.
+    const isReply = exchange === DEFAULT_EXCHANGE && routingKey.startsWith('amq.');
+    if (fate === 'returned' || isReply || exchange.startsWith(OWN_EXCHANGES) || isCeleryBroadcast(exchange)) return;
+    traffic.lost++;
+    source.lost ??= new LostMessages();
+    source.lost.add(routingKey, this.#options.wallMs());
+  }
+
+  /** For a Celery task, remembers the queues that would drop its retries, and forgets those that were deleted. */
+  sending(publish: Publish, message: MessageFields, plan: RoutePlan): void {
+    if (!plan.dropsRetries || message.isMoved || !isCeleryTask(publish.headers())) return;
+    const { topology, settings } = this.#gateway;
+    const source = topology.exchange(this.#options.vhost, publish.exchange);
+    if (source === undefined) return;
+    plan.dropsRetries = false;
+    const added = plan.route.filter(queue => dropsRetries(settings.of(queue)) && !source.retryDroppers?.has(queue.id));
+    if (added.length === 0) return;
+    const kept = [...(source.retryDroppers ?? [])].filter(id => !topology.isRemoved(id));
+    source.retryDroppers = new Set([...kept, ...added.map(({ id }) => id)]);
+  }
+}
