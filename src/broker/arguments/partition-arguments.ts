@@ -27,8 +27,8 @@ export const whyNoPartitions = (all: FieldTable): string | undefined =>
   [...OF_WHOLE_QUEUES].find(([name]) => isEnabled(all, name))?.[1];
 
 /**
- * Whether a new queue with these arguments gets one partition, however many it asks for. The declaration is not refused, because programs of 40a97abc
- * make it. Their queues keep their partitions, in which each circuit breaker only sees the failures of its own partition.
+ * Whether a new queue with these arguments gets one partition, however many it asks for. The declaration is not refused, because programs for
+ * builds before 0.3.0 make it. Their queues keep their partitions, in which each circuit breaker only sees the failures of its own partition.
  */
 export const getsOnePartition = (all: FieldTable): boolean => isEnabled(all, BREAKER);
 

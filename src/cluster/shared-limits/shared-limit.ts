@@ -15,11 +15,21 @@ const SECOND_MS = 1_000;
 /** The maximum number of permits in a command, which one log entry can use. */
 const PERMITS_MAX = 10_000;
 
+/**
+ * A queue of the limit. `given`, `used` and `left` are the numbers that its shard has told last (see `Permits`):
+ *
+ *     sent >= given
+ *     sent - given = permits whose arrival the shard has not told yet
+ *     unused = (sent - given) + left
+ */
 interface Member {
   use: LimitUse;
   /** All permits that the queue has got in its present shard, or soon will. */
   sent: number;
-  /** Permits that came back since the last command. The next one brings them, too, so that a backlog without calls passes quickly. */
+  /**
+   * The growth of `use.returned` since the last command, under a rate limit. The next command brings these permits, too, so that a backlog
+   * without calls passes quickly.
+   */
   returned: number;
 }
 
@@ -38,7 +48,9 @@ export class SharedLimit {
   /** The deliveries of the last second by the time at which they were told: then, they had certainly happened. */
   readonly #told = new Map<number, number>();
   #values: SharedLimitValues | undefined;
+  /** The sum of `use.running` of all members. */
   #running = 0;
+  /** The sum of `unusedPermits` of all members. */
   #open = 0;
 
   /** Undefined: there is no such limit. */

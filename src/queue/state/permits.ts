@@ -11,7 +11,15 @@ const HAS_SINCE = 0x80;
 const HAS_ALL_KEPT = 0x40;
 const HAS_RETURNED = 0x20;
 
-/** The permits of a queue with a shared limit. The rules are in `rules/delivering/permits.ts`. */
+/**
+ * The permits of a queue with a shared limit. The rules are in `rules/delivering/permits.ts`.
+ *
+ * Each permit that has arrived is used, left or dropped. The dropped ones are not stored:
+ *
+ *     given = used + left + dropped
+ *
+ * `given`, `used`, `returned` and `dropped` are totals that only grow while `since` stays. A returned permit still counts in `used`.
+ */
 export class Permits {
   /** The log entry with which the queue came to its limit or to this shard, and the totals began. 0: with its declaration. */
   since = 0;

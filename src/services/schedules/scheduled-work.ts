@@ -38,7 +38,17 @@ const RUNS_TOGETHER = 500;
 const PAUSE_MS = 1_000;
 const SECOND_MS = 1_000;
 
-/** Publishes each run of one schedule once. */
+/**
+ * Publishes each run of one schedule once. A run is decided when it was published, refused or skipped. The times depend on each other:
+ *
+ *     #begunMs >= schedule.beginMs, unless the clock was set back
+ *     nextMs = the first due time after #begunMs
+ *     #undecided: due times <= #begunMs
+ *     lastMs <= #begunMs: the latest due time that has left #undecided, or that was past at the start
+ *     doneMs = min(nextMs, ...#undecided) - 1
+ *
+ * The stored progress is an earlier value of `doneMs`. Another node continues after it, so it repeats at most the runs since then.
+ */
 export class ScheduledWork {
   readonly schedule: ActiveSchedule;
   readonly #deps: ScheduledWorkDependencies;
