@@ -59,10 +59,13 @@ export const number: Field<number> = described({ type: 'number' }, (value, name)
   throw wrong(value, name, 'a number');
 });
 
+/** Tools send these for a value that is not set, so a refusal does not offer them. */
+const UNSET: readonly string[] = ['undefined', ''];
+
 export const oneOf = <Choice extends string>(...choices: readonly Choice[]): Field<Choice> =>
   described({ type: 'string', enum: choices }, (value, name) => {
     const found = choices.find(choice => choice === value);
-    if (found === undefined) throw wrong(value, name, choices.join(' or '));
+    if (found === undefined) throw wrong(value, name, choices.filter(choice => !UNSET.includes(choice)).join(' or '));
     return found;
   });
 
