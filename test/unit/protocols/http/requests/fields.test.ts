@@ -46,13 +46,16 @@ describe('a value of a body', () => {
     ['a part of a number', whole(0), 1.5, 'it must be a whole number, at least 0'],
     ['too much', whole(0, 255), 256, 'it must be a whole number from 0 to 255'],
     ['another choice', oneOf('a', 'b'), 'c', 'it must be a or b'],
-    ['another choice where it may be unset', oneOf('a', 'b', 'undefined', ''), 'c', /^it must be a or b$/],
     ['a text for a list', texts, 'a', 'it must be a list of strings'],
     ['a list of numbers', texts, [1], 'it must be a list of strings'],
     ['a list for an object', object, [1], 'it must be an object'],
     ['a text for a table', table, 'x', 'arguments must be an object'],
   ])('is refused: %s', (_name, field, value, reason) => {
     expect(() => read(field, value)).toThrow(reason);
+  });
+
+  it('is not offered the values that mean "not set"', () => {
+    expect(() => read(oneOf('a', 'b', 'undefined', ''), 'c')).toThrow(/must be a or b$/);
   });
 });
 
