@@ -39,9 +39,9 @@ import {
   QUEUES_NAMED_MAX,
   type Taker,
 } from './listing/client-listing.ts';
-import { PublishStatistics } from './listing/publish-statistics.ts';
 import { Silence } from './listing/silence.ts';
 import { queueKind, Traffic } from './listing/traffic.ts';
+import { PublishStatistics } from './publishing/publish-statistics.ts';
 import { SessionPublisher } from './publishing/session-publisher.ts';
 
 export interface SessionOptions extends SessionTopologyOptions {

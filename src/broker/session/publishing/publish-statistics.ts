@@ -6,9 +6,9 @@ import type { Publish } from '../../port/broker.ts';
 import { DEFAULT_EXCHANGE } from '../../port/names.ts';
 import { dropsRetries, isCeleryBroadcast, isCeleryTask } from '../../topology/celery.ts';
 import { LostMessages } from '../../topology/lost-messages.ts';
-import type { PublishListener, SessionPublisherOptions } from '../publishing/session-publisher.ts';
-import type { RoutePlan } from '../publishing/targets.ts';
-import type { Traffic } from './traffic.ts';
+import type { Traffic } from '../listing/traffic.ts';
+import type { PublishListener, SessionPublisherOptions } from './session-publisher.ts';
+import type { RoutePlan } from './targets.ts';
 
 /** The prefix of the broker's own exchanges, whose messages need no receiver. */
 const OWN_EXCHANGES = 'amq.rabbitmq.';
