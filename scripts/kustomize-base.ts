@@ -25,11 +25,13 @@ export function objectsOf(template: string, ...values: readonly string[]): Docum
 const textOf = (objects: readonly Document[]): string =>
   objects.map(object => object.toString({ lineWidth: 0, directives: false }).trimEnd()).join('\n---\n');
 
-/** Kustomize sets the namespace and the tag of the image. */
+/** Kustomize sets the namespace and the tag of the image, and has no check that needs the checksum of the pod. */
 function baseFile(template: string): string {
   const objects = objectsOf(template);
   for (const object of objects) object.deleteIn(['metadata', 'namespace']);
-  const text = textOf(objects).replace(/image: warren:.*/g, 'image: warren');
+  const text = textOf(objects)
+    .replace(/image: warren:.*/g, 'image: warren')
+    .replace(/^.*POD_TEMPLATE.*\n/m, '');
   return `# Generated from ${CHART} by npm run manifests.\n${text}\n`;
 }
 

@@ -1,4 +1,4 @@
-# What somebody should hear of. docs/operate/monitoring.md says what to do for each. Scrape every node, with the job name `warren`.
+# Alerts for operators. docs/operate/monitoring.md says what to do for each. Scrape every node, with the job name `warren`.
 groups:
   - name: warren
     rules:
@@ -12,7 +12,7 @@ groups:
 
       - alert: WarrenNoMajority
         # A standby has no vote. One that is down has no metrics, so its last answer counts.
-        expr: avg by (job) (up{job="warren"} unless on (job, instance) last_over_time(warren_standby{job="warren"}[7d]) == 1) <= 0.5
+        expr: avg by (namespace, job) (up{job="warren"} unless on (job, instance) last_over_time(warren_standby{job="warren"}[7d]) == 1) <= 0.5
         for: 30s
         labels: { severity: critical }
         annotations:
@@ -28,7 +28,7 @@ groups:
           description: "It cannot reach the other nodes (a network partition), or they refuse it. Its log and /readyz say what it waits for."
 
       - alert: WarrenGroupWithoutLeader
-        expr: sum by (job, group) (warren_raft_leader{job="warren"}) == 0
+        expr: sum by (namespace, job, group) (warren_raft_leader{job="warren"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -36,7 +36,7 @@ groups:
           description: "Its queues are unavailable until a majority of its replicas is up and connected."
 
       - alert: WarrenZoneNeeded
-        expr: count by (job, zone) (max by (job, zone, group) (warren_shard_stops_with_zone{job="warren"})) > 0
+        expr: count by (namespace, job, zone) (max by (namespace, job, zone, group) (warren_shard_stops_with_zone{job="warren"})) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -46,7 +46,7 @@ groups:
             {{ .Labels.group }}{{ end }} have a majority of their replicas there.
 
       - alert: WarrenStandbyBehind
-        expr: max by (job, standby) (warren_standby_behind_seconds{job="warren"}) > 30
+        expr: max by (namespace, job, standby) (warren_standby_behind_seconds{job="warren"}) > 30
         for: 1m
         labels: { severity: warning }
         annotations:
@@ -55,8 +55,8 @@ groups:
 
       - alert: WarrenReplicaBehind
         expr: >-
-          max by (job, group) (rabbitmq_raft_log_commit_index{job="warren"})
-          - on (job, group) group_right () rabbitmq_raft_log_last_written_index{job="warren"} > 10000
+          max by (namespace, job, group) (rabbitmq_raft_log_commit_index{job="warren"})
+          - on (namespace, job, group) group_right () rabbitmq_raft_log_last_written_index{job="warren"} > 10000
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -108,8 +108,8 @@ groups:
 
       - alert: WarrenMessagesPileUp
         expr: >-
-          sum by (job) (rabbitmq_queue_messages_ready{job="warren"}) > 100000
-          and sum by (job) (deriv(rabbitmq_queue_messages_ready{job="warren"}[30m])) > 0
+          sum by (namespace, job) (rabbitmq_queue_messages_ready{job="warren"}) > 100000
+          and sum by (namespace, job) (deriv(rabbitmq_queue_messages_ready{job="warren"}[30m])) > 0
         for: 30m
         labels: { severity: warning }
         annotations:
@@ -117,7 +117,7 @@ groups:
           description: "Consumers are missing or too slow."
 
       - alert: WarrenWorkStalled
-        expr: max by (job) (warren_stalled_work{job="warren"}) > 0
+        expr: max by (namespace, job) (warren_stalled_work{job="warren"}) > 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -125,7 +125,7 @@ groups:
           description: "warren status names each queue, shovel, link, schedule or bulk operation."
 
       - alert: WarrenNeedsAttention
-        expr: max by (job) (sum by (job, instance) (warren_concerns{job="warren",level=~"error|warning"})) > 0
+        expr: max by (namespace, job) (sum by (namespace, job, instance) (warren_concerns{job="warren",level=~"error|warning"})) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
@@ -142,14 +142,14 @@ groups:
 
       - alert: WarrenJobsLost
         expr: >-
-          sum by (instance) (increase(rabbitmq_global_messages_dead_lettered_delivery_limit_total{job="warren",dead_letter_strategy="disabled"}[10m])) > 0
+          sum by (namespace, job, instance) (increase(rabbitmq_global_messages_dead_lettered_delivery_limit_total{job="warren",dead_letter_strategy="disabled"}[10m])) > 0
         labels: { severity: warning }
         annotations:
           summary: "Poison messages exceeded the delivery limit and are lost: their queue has no dead-letter exchange"
           description: "warren status reports the queue. A policy with dead-letter-exchange keeps messages that fail later."
 
       - alert: WarrenJobsFailed
-        expr: max by (job) (warren_failed_jobs{job="warren"}) > 0
+        expr: max by (namespace, job) (warren_failed_jobs{job="warren"}) > 0
         labels: { severity: info }
         annotations:
           summary: "{{ $value }} jobs are dead-lettered"

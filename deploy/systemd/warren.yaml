@@ -1,4 +1,5 @@
 # /etc/warren/warren.yaml: one node, for clients of this machine. `warren help configuration` lists all settings.
+# The unit can write only to /var/lib/warren; for another place, see "Another data directory" in docs/operate/install.md.
 dataDir: /var/lib/warren/data
 
 # Three nodes, for clients of other machines, too. nodeName and listen.host differ; the rest is the same on all machines.

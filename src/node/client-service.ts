@@ -88,7 +88,10 @@ export function createClientService(config: Config, deps: ClientServiceDependenc
       limitReached: deps.limitReached,
       randomBytes: () => randomBytes(16),
       isLoopback,
-      sources: [new SecretLogin(secret, clock), ...config.authOrder.map(name => sources[name]())],
+      sources: [
+        new SecretLogin([secret, config.secondSecret], clock),
+        ...config.authOrder.map(name => sources[name]()),
+      ],
       loginRefused: (connection, reason) => logger.warn({ connection }, `login refused: ${reason}`),
       displaceElsewhere: client => namedClients.displaceElsewhere(client),
       tellRequest: request => void cluster.calls.all(EVENT_REQUEST, request, cluster.peers.nodes()),

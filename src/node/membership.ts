@@ -20,6 +20,7 @@ import type { Clock } from '../lib/clock.ts';
 import { inTurn } from '../lib/loop-turn.ts';
 import type { Random } from '../lib/random.ts';
 import { DiskSpillFile } from '../storage/files/spill-file.ts';
+import { accessProblems } from './access-problems.ts';
 import { clusterOptions } from './cluster-options.ts';
 import type { Config } from './config/config.ts';
 import { LoopLoad } from './health/loop-load.ts';
@@ -54,7 +55,7 @@ export interface MembershipDependencies {
 export function createMembership(
   config: Config,
   formation: Formation,
-  { pulse, store, newestEntryMs, tracing }: NodeResources,
+  { identity, pulse, store, newestEntryMs, tracing }: NodeResources,
   deps: MembershipDependencies,
 ): Membership {
   const { clock, listener, logger, memory, random, service } = deps;
@@ -64,6 +65,7 @@ export function createMembership(
     store,
     newestEntryMs,
     memory,
+    problems: () => accessProblems(config, identity),
     loop,
     clock: pulse,
     random,

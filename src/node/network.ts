@@ -84,6 +84,7 @@ export class NodeNetwork {
         listenHosts: addresses.cluster,
         listenPort: config.listen.clusterPort,
         secret: config.secret,
+        secondSecret: config.secondSecret,
         bounds: transportBounds,
       },
       {

@@ -25,13 +25,14 @@ import type { LocalLevel } from '../services/pump/work.ts';
 import { newScheduleController, type ScheduleController } from '../services/schedules/schedule-controller.ts';
 import { newShovelController, type ShovelController } from '../services/shovel-controller.ts';
 import { newTaskController, type TaskController } from '../services/task-controller.ts';
+import { accessProblems } from './access-problems.ts';
 import { createClientService } from './client-service.ts';
 import { addressList, isListed } from './config/address-list.ts';
 import type { ClientPorts } from './config/client-ports.ts';
 import type { Config } from './config/config.ts';
 import { TIMING } from './config/limits.ts';
 import { ChangedDefinitions } from './definitions/changed-definitions.ts';
-import { type DefinitionsFile, readDefinitionsFile } from './definitions/definitions-file.ts';
+import { type DefinitionsFile, givenDefinitions } from './definitions/definitions-file.ts';
 import { FirstDefinitions } from './definitions/first-definitions.ts';
 import { firstAccessWarnings } from './first-access.ts';
 import { AlarmLog, alarmText } from './health/alarms.ts';
@@ -175,7 +176,7 @@ export class RunningNode {
       totals: () => this.#totals.now(),
       trends: () => this.#totals.trends(),
       tracing: () => resources.tracing?.facts(),
-      definitionsProblems: () => this.#changedDefinitions.problems(),
+      problems: () => [...accessProblems(config, identity), ...this.#changedDefinitions.problems()],
     });
     const kept = {
       broker: this.#broker,
@@ -228,7 +229,7 @@ export class RunningNode {
   static async start(config: Config, deps: NodeDependencies): Promise<NodeStartResult> {
     const opened = await openResources(config, deps);
     if (!opened.ok) return opened;
-    const definitions = config.definitionsFile === '' ? undefined : readDefinitionsFile(config.definitionsFile);
+    const definitions = givenDefinitions(config);
     if (definitions?.ok === false && opened.resources.formation === undefined) return definitions;
     const node = new RunningNode(config, opened.resources, definitions, deps);
     const listening = await node.#network.listen();
@@ -458,6 +459,7 @@ export class RunningNode {
       shovels: () => this.#shovels.works().map(({ row }) => row),
       journalBytes: () => store.journalBytes,
       loopDelay: () => loopDelay.take(),
+      podTemplate: this.#config.pod.template,
     };
   }
 

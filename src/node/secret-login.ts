@@ -38,11 +38,12 @@ const OPERATOR: Identity = {
  * RabbitMQ.
  */
 export class SecretLogin implements IdentitySource {
-  readonly #secret: string;
+  readonly #secrets: readonly string[];
   readonly #clock: Pick<Clock, 'wallMs'>;
 
-  constructor(secret: string, clock: Pick<Clock, 'wallMs'>) {
-    this.#secret = secret;
+  /** Empty secrets are left out. */
+  constructor(secrets: readonly string[], clock: Pick<Clock, 'wallMs'>) {
+    this.#secrets = secrets.filter(secret => secret !== '');
     this.#clock = clock;
   }
 
@@ -54,7 +55,7 @@ export class SecretLogin implements IdentitySource {
 
   #check(timeMs: string, given: string): Result<Identity> {
     const refused = (text: string) => failed({ code: 'login-refused', text } as const);
-    if (!timingSafeEqual(Buffer.from(given), Buffer.from(proofOf(this.#secret, timeMs)))) {
+    if (!this.#secrets.some(secret => timingSafeEqual(Buffer.from(given), Buffer.from(proofOf(secret, timeMs))))) {
       return refused('the shared secret differs');
     }
     const isNow = Math.abs(this.#clock.wallMs() - Number(timeMs)) < LIFE_MS;

@@ -4,9 +4,9 @@ import { dirname, resolve } from 'node:path';
 import type { Logger } from '../lib/logger.ts';
 import { PORT_NAMES, socketsOf } from './config/client-ports.ts';
 import type { Config } from './config/config.ts';
-import { readDefinitionsFile } from './definitions/definitions-file.ts';
+import { givenDefinitions } from './definitions/definitions-file.ts';
 import { type ListenAddresses, listenAddresses } from './listeners/listen-addresses.ts';
-import { readStoredFormation } from './store/stored-formation.ts';
+import { readStoredFormation, unusableDirectory } from './store/stored-formation.ts';
 import { readTlsFiles, understandTls } from './tls/files.ts';
 import { checkedHost } from './tls/peer-check.ts';
 import { readAuthorities } from './tls/pem.ts';
@@ -19,7 +19,7 @@ export type StartCheck =
 export async function checkStart(config: Config, logger: Logger): Promise<StartCheck> {
   const stored = readStoredFormation(config);
   if (!stored.ok) return stored;
-  const definitions = config.definitionsFile === '' ? undefined : readDefinitionsFile(config.definitionsFile);
+  const definitions = givenDefinitions(config);
   const definitionsFault = definitions?.ok === false ? definitions.error : undefined;
   // Without a secret, the node cannot belong to an existing cluster.
   const isFounder = stored.formation === undefined && config.secret === '';
@@ -46,7 +46,7 @@ function directoryFault(dataDir: string): string | undefined {
     accessSync(path, constants.W_OK | constants.X_OK);
     return undefined;
   } catch (error) {
-    return `the data directory ${dataDir} cannot be used: ${(error as Error).message}`;
+    return unusableDirectory(dataDir, error as Error);
   }
 }
 

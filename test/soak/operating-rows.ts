@@ -31,6 +31,13 @@ export const OPERATING: readonly Row[] = [
     full: [program('kubernetes --install')],
   },
   {
+    name: 'secret-change',
+    shows:
+      "three nodes and a standby change their secret under load, and the chart's check before an upgrade refuses what running nodes reject",
+    paths: 'deploy/helm/warren/files src/replication/transport/handshake.ts src/node/secret-login.ts src/node/tls',
+    short: [tests('serial', 'secret-change upgrade-check')],
+  },
+  {
     name: 'rabbitmq-conf',
     shows:
       'a node of Warren and one of RabbitMQ 4.2 with the same `rabbitmq.conf` have the same ports, addresses and logins, or Warren names the line that it cannot follow',
@@ -79,9 +86,11 @@ export const OPERATING: readonly Row[] = [
   },
   {
     name: 'prometheus',
-    shows: 'Prometheus scrapes three nodes: the dashboard has data, and an alert fires when one node is killed',
-    needs: 'prometheus',
-    paths: 'deploy/prometheus deploy/grafana src/protocols/monitor src/admin/rows/queue-numbers.ts src/node/health',
-    short: [program('prometheus')],
+    shows:
+      "Prometheus scrapes three nodes with the chart's labels: the dashboard has data, each alert has its namespace, and one fires when a node is killed",
+    needs: 'prometheus micromamba',
+    paths: `deploy/prometheus deploy/grafana deploy/helm/warren/templates/monitoring.yaml src/protocols/monitor
+      src/admin/rows/queue-numbers.ts src/node/health`,
+    short: [program('prometheus --install')],
   },
 ];

@@ -5,9 +5,11 @@ import { parse, stringify } from 'yaml';
 import { ThrowAwayAuthority } from '../../src/cli/server/throw-away-authority.ts';
 import { SystemClock } from '../../src/lib/clock.ts';
 import { VERSION } from '../../src/node/config/version.ts';
+import { SECRET_HOLDER, secretPassword } from '../../src/node/secret-login.ts';
 import { samplesIn } from '../harness/documents/samples.ts';
 import * as cluster from '../harness/kubernetes/real-cluster.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { PREVIOUS_RELEASE as RELEASE } from '../harness/nodes/builds.ts';
 import { eventually, nowMs } from '../harness/waiting.ts';
 
 /**
@@ -16,7 +18,7 @@ import { eventually, nowMs } from '../harness/waiting.ts';
  *   npm run long -- kubernetes [--install] [--running] [PART ...]
  *
  * `--install` fetches Kubernetes, Helm and buildah first. `--running` uses the cluster and the images of `test/harness/kubernetes/kube.sh up`,
- * and leaves it running. The parts are `install`, `operate`, `secure`, `released`, `standby` and `kustomize`.
+ * and leaves it running. The parts are `install`, `operate`, `secure`, `rotate`, `released`, `standby` and `kustomize`.
  */
 const { values, positionals } = parseArgs({
   options: { install: { type: 'boolean', default: false }, running: { type: 'boolean', default: false } },
@@ -24,7 +26,6 @@ const { values, positionals } = parseArgs({
 });
 const { apply, kube, podsOf, ready, sh, until, WORK } = cluster;
 const REPOSITORY = 'registry.example.com/warren';
-const RELEASE = '0d7a8f7f';
 const HELM_UPGRADE = 'helm upgrade warren deploy/helm/warren --namespace warren --reset-then-reuse-values';
 const MANUAL = 'docs/operate/kubernetes.md';
 const samples = samplesIn('sh', 'yaml');
@@ -266,21 +267,26 @@ async function withTwoReady(name: string, act: () => Promise<void>): Promise<voi
   check(`${name}: at most one pod is unready at a time`, Math.min(...counts) === 2);
 }
 
+const anHourAgo = (): number => new SystemClock().wallMs() - 3_600_000;
+const newAuthority = (name: string): ThrowAwayAuthority => new ThrowAwayAuthority(name, anHourAgo(), 365);
+
+function writeCertificate(authority: ThrowAwayAuthority, pods: readonly number[], days = 30): void {
+  const hosts = ['broker.example.com', ...pods.map(n => `warren-${n}.warren-nodes`)];
+  const { certificate, key } = authority.issue({ subject: { CN: 'broker' }, hosts, fromMs: anHourAgo(), days });
+  const files = { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': authority.certificate };
+  for (const [name, text] of Object.entries(files)) writeFileSync(join(WORK, name), text);
+}
+
+/** A change of a pod makes the kubelet update its files at once. */
+const renew = (): Promise<string> =>
+  sh(`${printed('Renew the certificate')}
+    kubectl -n warren annotate pods -l app.kubernetes.io/name=warren --overwrite renewed=$RANDOM`);
+
 /** The checklist of security.md. Neither certificate has the name of the service. */
 async function secure(): Promise<void> {
   const line = (ending = ''): string => printed(`In Kubernetes${ending}`, 'docs/operate/security.md');
-  const fromMs = new SystemClock().wallMs() - 3_600_000;
-  const authority = new ThrowAwayAuthority('company', fromMs, 30);
-  const issue = (...pods: readonly number[]): void => {
-    const hosts = ['broker.example.com', ...pods.map(n => `warren-${n}.warren-nodes`)];
-    const { certificate, key } = authority.issue({ subject: { CN: 'broker' }, hosts, fromMs, days: 30 });
-    const files = { 'tls.crt': certificate, 'tls.key': key, 'ca.crt': authority.certificate };
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(WORK, name), text);
-  };
-  // A change of a pod makes the kubelet update its files at once.
-  const renew = (): Promise<string> =>
-    sh(`${line(' 2').split('\n')[0]} --dry-run=client -o yaml | kubectl replace -f -
-      kubectl -n warren annotate pod warren-0 --overwrite renewed=$RANDOM`);
+  const authority = newAuthority('company');
+  const issue = (...pods: readonly number[]): void => writeCertificate(authority, pods);
 
   const [installation] = printed('Install with Helm').split('\n');
   await sh(`${installation} --set backup.enabled=true --wait --timeout 10m`);
@@ -330,6 +336,88 @@ async function secure(): Promise<void> {
   await backUp();
   await restore();
   await load.end('security.md, up to the restore');
+  await clearAway();
+}
+
+/** The changes of an ordinary year: a policy, the administrator's password, the secret and the certificate. Then a pod needs a repair. */
+async function rotate(): Promise<void> {
+  const PODS = [0, 1, 2];
+  const createTls = (name: string): string =>
+    `kubectl -n warren create secret generic ${name} --from-file tls.crt --from-file tls.key --from-file ca.crt`;
+  const stored = (key: string, secret = 'warren'): Promise<string> =>
+    sh(`kubectl -n warren get secret ${secret} -o jsonpath='{.data.${key}}' | base64 -d`);
+  const curl = (pod: number, words: string): Promise<string> =>
+    sh(`kubectl -n warren exec warren-${pod} -c warren -- curl -sS ${words}`);
+  /** Returns the status of a login at each pod. */
+  const answers = async (login: () => string): Promise<string> => {
+    const ask = (pod: number) => curl(pod, `-o /dev/null -w '%{http_code}' -u '${login()}' localhost:15672/api/whoami`);
+    return (await Promise.all(PODS.map(ask))).join();
+  };
+  const holder = (secret: string) => () => `${SECRET_HOLDER}:${secretPassword(secret, new SystemClock().wallMs())}`;
+  const [ADMITTED, REFUSED] = ['200,200,200', '401,401,401'];
+
+  const authority = newAuthority('company');
+  writeCertificate(authority, PODS);
+  writeFileSync(join(WORK, 'topology.yaml'), printed('Definitions in Git'));
+  const [installation] = printed('Install with Helm').split('\n');
+  await sh(`kubectl create namespace warren\n${createTls('company')}
+    kubectl -n warren create secret generic shop-login --from-literal=password=of-the-shop
+    ${installation} --values topology.yaml --set backup.enabled=true,tls.enabled=true,tls.existingSecret=company,tls.nodes=required`);
+  await whole();
+  const load = await new Load().start('shop:of-the-shop');
+  const step = (name: string, code: string): Promise<void> => load.during(name, () => sh(code).then(() => whole()));
+
+  await withTwoReady('a year of changes', async () => {
+    edit('topology.yaml', text => text.replace('delivery-limit: 20', 'delivery-limit: 777'));
+    await step('a policy', printed('Definitions in Git 2'));
+    check('the changed policy is in force', (await warren('policies list')).includes('777'));
+
+    const oldPassword = await stored('password');
+    await step("the administrator's password", printed('Change a password'));
+    const newPassword = await stored('password');
+    check('the new password logs in', (await answers(() => `admin:${newPassword}`)) === ADMITTED);
+    check('the old password is refused', (await answers(() => `admin:${oldPassword}`)) === REFUSED);
+
+    const oldSecret = await stored('secret');
+    await sh('kubectl -n warren create secret generic other --from-literal=secret="$(openssl rand -hex 32)"');
+    const sudden = await refusalOf(`${HELM_UPGRADE} --set existingSecret=other`);
+    check('another secret in one step is refused', sudden.includes('it refuses this secret'));
+    await step('a second secret', printed('Change the secret'));
+    check('the status warns of it', (await warren('status')).match(/accepts a second secret/g)?.length === 3);
+    await step('the new secret alone', printed('Change the secret 2'));
+    check('the new secret logs in', (await answers(holder(await stored('secret', 'warren-2')))) === ADMITTED);
+    check('the old secret is refused', (await answers(holder(oldSecret))) === REFUSED);
+
+    writeCertificate(newAuthority('other'), PODS);
+    const foreign = await refusalOf(`${createTls('foreign')}\n${HELM_UPGRADE} --set tls.existingSecret=foreign`);
+    check('another authority in one step is refused', foreign.includes('To change the authority'));
+    await load.during('the certificate', async () => {
+      writeCertificate(authority, PODS, 90);
+      await renew();
+      const laterSeconds = anHourAgo() / 1_000 + 89 * 86_400;
+      for (const pod of PODS) {
+        await until(`warren-${pod} to use the new certificate`, async () => {
+          const metrics = await curl(pod, 'localhost:15692/metrics');
+          return Number(/^warren_certificate_expiry_timestamp_seconds (.*)/m.exec(metrics)?.[1]) > laterSeconds;
+        });
+      }
+    });
+    check('the status has no word of secrets or certificates', !/secret|certificate/.test(await warren('status')));
+    await load.during('the next backup', async () =>
+      check('the backup uses TLS', !(await backUp()).includes('not encrypted')),
+    );
+  });
+
+  await load.during('a repair of warren-0', async () => {
+    await sh(`kubectl -n warren set image pod/warren-0 warren=${REPOSITORY}:missing
+      kubectl -n warren wait --for condition=Ready=false pod/warren-0 --timeout 5m`);
+    check('an upgrade that restarts no pod passes', (await refusalOf(HELM_UPGRADE)) === '');
+    const early = await refusalOf(`${HELM_UPGRADE} --set resources.limits.memory=4Gi`);
+    check('a restart ahead of an unready pod is refused', early.includes('kubectl delete pod warren-0'));
+    await sh(printed('Upgrade 2'));
+    await whole();
+  });
+  await load.end('a year of changes');
   await clearAway();
 }
 
@@ -413,7 +501,15 @@ async function kustomize(): Promise<void> {
   await clearAway();
 }
 
-const PARTS: Readonly<Record<string, () => Promise<void>>> = { secure, released, operate, install, standby, kustomize };
+const PARTS: Readonly<Record<string, () => Promise<void>>> = {
+  secure,
+  rotate,
+  released,
+  operate,
+  install,
+  standby,
+  kustomize,
+};
 
 await runAcceptance(`${MANUAL} on a real Kubernetes`, async () => {
   if (values.install) cluster.installTools();

@@ -1,12 +1,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { join } from 'node:path';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { parse } from 'yaml';
 import { CHART, generatedManifests, objectsOf } from '../../scripts/kustomize-base.ts';
 import { parseConfig } from '../../src/node/config/config.ts';
 import { withApiServer } from '../harness/kubernetes/api-server.ts';
+import { useChartTools } from '../harness/kubernetes/chart-tools.ts';
 import { environmentOf, nodeContainer, type StatefulSetSpec } from '../harness/kubernetes/pod-template.ts';
 import { danglingReferences } from '../harness/kubernetes/references.ts';
 import { manifestsIn, render, renderWith } from '../harness/kubernetes/render.ts';
@@ -23,14 +24,17 @@ import { type Criterion, fact, runAcceptance } from '../harness/load/acceptance.
  */
 const { values } = parseArgs({ options: { install: { type: 'boolean', default: false } } });
 const ROOT = join(import.meta.dirname, '../..');
-const TOOLS = join(ROOT, 'node_modules/.cache/kubernetes');
-const PACKAGES = ['kubernetes-helm', 'etcd', 'kubernetes-server=1.34', 'kubernetes-client=1.34', 'shellcheck'];
 const SCRIPTS = 'test/harness/kubernetes';
 /** The API server has no schemas for these. */
 const OTHER_KINDS = /^(cert-manager\.io|monitoring\.coreos\.com)\//;
 
 /** Helm reads YAML 1.1, in which `off` without quotes is this value. */
 const OFF = false;
+
+const FURTHER_CONTAINER = {
+  resources: { limits: { cpu: 1 } },
+  securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: ['ALL'] } },
+};
 
 const VALUES: Readonly<Record<string, object>> = {
   defaults: {},
@@ -43,7 +47,9 @@ const VALUES: Readonly<Record<string, object>> = {
       listen: { mqttPort: 'off', stompPort: OFF },
       'listen.stompWebPort': OFF,
     },
-    definitions: { queues: [{ name: 'jobs', vhost: '/', durable: true }] },
+    definitions: { queues: [{ name: 'jobs', vhost: '/', durable: true }], users: [{ name: 'admin', tags: [] }] },
+    passwords: { admin: {} },
+    secondSecret: 'own',
     importChangedDefinitions: true,
     networkPolicy: { enabled: false },
     image: { tag: 20_260_101, pullPolicy: 'Always', pullSecrets: ['registry'] },
@@ -75,7 +81,12 @@ const VALUES: Readonly<Record<string, object>> = {
       { name: 'bank', mountPath: '/etc/bank' },
       { name: 'keys', mountPath: '/etc/keys' },
     ],
-    backup: { enabled: true, className: 'cheap' },
+    resources: { limits: { cpu: 2 } },
+    env: [{ name: 'WARREN_TLS_AUTHORITY_FILE', value: '/etc/bank/ca.crt' }],
+    extraContainers: [{ name: 'logs', image: 'logs', ...FURTHER_CONTAINER }],
+    extraInitContainers: [{ name: 'keys', image: 'keys', ...FURTHER_CONTAINER }],
+    serviceAccount: { annotations: { 'example.com/role': 'broker' } },
+    backup: { enabled: true, className: 'cheap', suspend: true },
     podMonitor: { enabled: true, labels: { release: 'prometheus' } },
     prometheusRule: { enabled: true },
   },
@@ -234,6 +245,50 @@ function* sources(): Generator<Criterion> {
   yield fact('each cluster has its own right to read zones', ['warren', 'second'].every(hasOwnRight));
 }
 
+function* ordinaryValues(): Generator<Criterion> {
+  const has = (given: object, kind: string, ...parts: readonly string[]): boolean => {
+    const text = JSON.stringify(chartWith(given).find(one => one.kind === kind));
+    return parts.every(part => text.includes(part));
+  };
+  const production = VALUES.production!;
+  yield fact('sidecars and init containers', has(production, 'StatefulSet', '"image":"logs"', '"image":"keys"'));
+  yield fact('annotations of the service account', has(production, 'ServiceAccount', 'example.com/role'));
+  yield fact('backups can be suspended', has(production, 'CronJob', '"suspend":true'));
+  yield fact('Argo CD keeps the backups', has(production, 'PersistentVolumeClaim', 'Prune=false'));
+  const limits = JSON.stringify(chartWith(production)).match(/"limits":\{[^}]*\}/g)!;
+  yield without('all containers have the limit for CPU', ...limits.filter(one => !one.includes('"cpu"')));
+
+  const config = { listen: { amqpPort: OFF, mqttWebPort: 'off' }, 'listen.stompPort': OFF };
+  const env = [{ name: 'WARREN_LISTEN_MQTT_PORT', value: 'off' }];
+  const service = JSON.stringify(chartWith({ config, env }).find(({ kind }) => kind === 'Service'));
+  const ports = Array.from(service.matchAll(/"targetPort":"([^"]+)/g), ([, name]) => name).join();
+  yield fact('the service has no port that is off', ports === 'grpc,stomp-web,management', ports);
+
+  const variablesOf = (given: object): Record<string, string> => {
+    const { spec } = chartWith(given).find(({ kind }) => kind === 'StatefulSet') as unknown as {
+      spec: StatefulSetSpec;
+    };
+    const secrets = { 'shop-warren': { secret: '', user: '', password: '' } };
+    return environmentOf(nodeContainer(spec), { name: 'pod', machine: 'm1', labels: {}, secrets });
+  };
+  const zoneWith = (...pairs: readonly (readonly [string, string])[]): string | undefined =>
+    variablesOf({ env: pairs.map(([name, value]) => ({ name, value })) }).WARREN_ZONE;
+  const zones = [zoneWith(['SITE', 'eu'], ['ZONE', '$(SITE)']), zoneWith(['WARREN_ZONE', 'eu$(WARREN_ZONE)'])];
+  yield fact('a replaced variable keeps its references', zones.join() === 'eu/m1,eu/m1', zones.join());
+  const machines = [false, true].map(allowOneMachine => variablesOf({ scheduling: { allowOneMachine } }).POD_MACHINE);
+  yield fact('a value silences the warning of a shared machine', machines.join() === 'm1,');
+
+  const templateOf = (given: object): string => variablesOf(given).POD_TEMPLATE!;
+  const usual = templateOf({});
+  const restarts = (given: object): boolean => templateOf(given) !== usual;
+  yield fact(
+    'the hook knows the checksum of the pods, which changes only if they restart',
+    has({}, 'Job', usual) &&
+      [{ config: { connectionsMax: 9 } }, { resources: { limits: { memory: '4Gi' } } }].every(restarts) &&
+      ![{ replicas: 5 }, { allowUnreadyPods: true }, { backup: { enabled: true } }].some(restarts),
+  );
+}
+
 function* installations(): Generator<Criterion> {
   const level = (mode: string): string => `pod-security.kubernetes.io/${mode}=restricted`;
   execFileSync('kubectl', ['create', 'namespace', 'warren']);
@@ -299,14 +354,6 @@ function* upgrades(): Generator<Criterion> {
 }
 
 await runAcceptance('The chart and the overlays', async () => {
-  if (values.install && !existsSync(join(TOOLS, 'bin/helm'))) {
-    const words = ['create', '--yes', '--quiet', '--prefix', TOOLS, '--channel', 'conda-forge', ...PACKAGES];
-    execFileSync('micromamba', words, { stdio: ['ignore', 2, 2] });
-  }
-  process.env.PATH = [join(TOOLS, 'bin'), process.env.PATH].join(delimiter);
-  const missing = ['helm', 'etcd', 'kube-apiserver', 'kubectl', 'shellcheck'].filter(
-    name => spawnSync(name, ['--help']).error,
-  );
-  if (missing.length > 0) throw new Error(`${missing.join(', ')} cannot be found: --install fetches them`);
-  return [...sources(), ...(await withApiServer(async () => [...installations(), ...upgrades()]))];
+  useChartTools(['helm', 'etcd', 'kube-apiserver', 'kubectl', 'shellcheck'], values);
+  return [...sources(), ...ordinaryValues(), ...(await withApiServer(async () => [...installations(), ...upgrades()]))];
 });

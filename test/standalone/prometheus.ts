@@ -1,9 +1,13 @@
 import { execFileSync, spawn } from 'node:child_process';
-import { copyFileSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
 import { parse, stringify } from 'yaml';
+import { CHART } from '../../scripts/kustomize-base.ts';
+import { useChartTools } from '../harness/kubernetes/chart-tools.ts';
+import { manifestsIn } from '../harness/kubernetes/render.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { freePort } from '../harness/nodes/free-port.ts';
 import { own } from '../harness/nodes/owned-processes.ts';
@@ -11,11 +15,14 @@ import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually, nowMs } from '../harness/waiting.ts';
 
 /**
- * Debian's Prometheus with the configuration of deploy/prometheus scrapes three nodes: every panel of the dashboard
+ * Debian's Prometheus with the labels and the rules of the Helm chart scrapes three nodes: every panel of the dashboard
  * finds data, no alarm goes off while all is well, and one does when a node is killed.
  *
- *   npm run long -- prometheus
+ *   npm run long -- prometheus [--install]
+ *
+ * `--install` fetches Helm from conda-forge first, with `micromamba`.
  */
+const { values } = parseArgs({ options: { install: { type: 'boolean', default: false } } });
 const root = join(import.meta.dirname, '../..');
 const METRICS_PORT = 15_692;
 
@@ -23,26 +30,86 @@ interface Dashboard {
   readonly panels: readonly { readonly title: string; readonly targets?: readonly { readonly expr: string }[] }[];
 }
 
+/** The labels that the chart's PodMonitor and the operator give to the pods of the release `warren` in the namespace `team`. */
+const LABELS = { namespace: 'team', job: 'team/warren' };
+
+/** Series with which each alert fires. */
+const BROKEN: Readonly<Record<string, string>> = {
+  up: '0',
+  warren_up: '0',
+  'warren_raft_leader{group="1"}': '0',
+  'warren_shard_stops_with_zone{zone="east",group="1"}': '1',
+  'warren_standby_behind_seconds{standby="madrid"}': '60',
+  'rabbitmq_raft_log_commit_index{group="1"}': '50000',
+  'rabbitmq_raft_log_last_written_index{group="1"}': '1',
+  rabbitmq_alarms_free_disk_space_watermark: '1',
+  rabbitmq_disk_space_available_bytes: '1',
+  rabbitmq_disk_space_available_limit_bytes: '9',
+  rabbitmq_alarms_memory_used_watermark: '1',
+  rabbitmq_process_open_tcp_sockets: '9',
+  rabbitmq_process_max_tcp_sockets: '9',
+  warren_event_loop_delay_seconds: '1',
+  rabbitmq_queue_messages_ready: '200000+1',
+  warren_stalled_work: '1',
+  'warren_concerns{level="warning"}': '1',
+  'warren_unroutable_messages_total{protocol="amqp091"}': '0+1',
+  'rabbitmq_global_messages_dead_lettered_delivery_limit_total{dead_letter_strategy="disabled"}': '0+1',
+  warren_failed_jobs: '1',
+};
+
 await runAcceptance('Prometheus', async () => {
-  const rules = join(root, 'deploy/prometheus/warren-rules.yml');
-  for (const what of [
-    ['check', 'rules', rules],
-    ['test', 'rules', join(root, 'test/fixtures/prometheus/warren-rules.test.yml')],
-  ])
-    progress(execFileSync('promtool', what, { encoding: 'utf8' }).trim());
+  useChartTools(['helm'], values);
+  const plain = join(root, 'deploy/prometheus/warren-rules.yml');
   const directory = mkdtempSync(join(tmpdir(), 'warren-prometheus-'));
-  const cluster = await DevCluster.start();
   try {
-    return await watch(cluster, directory, rules);
+    const rules = join(directory, 'warren-rules.yml');
+    writeFileSync(rules, rulesOfChart('backup.enabled=true,backup.alertAfterHours=1'));
+    for (const what of [
+      ['check', 'rules', plain, rules],
+      ['check', 'config', join(root, 'deploy/prometheus/prometheus.yml')],
+      ['test', 'rules', join(root, 'test/fixtures/prometheus/warren-rules.test.yml')],
+      ['test', 'rules', labelTest(directory, plain, { ...LABELS, job: 'warren' }), labelTest(directory, rules, LABELS)],
+    ])
+      progress(execFileSync('promtool', what, { encoding: 'utf8' }).trim());
+    writeFileSync(rules, rulesOfChart('backup.enabled=false'));
+    const cluster = await DevCluster.start();
+    return await watch(cluster, directory).finally(() => cluster.stop());
   } finally {
-    await cluster.stop();
     rmSync(directory, { recursive: true, force: true });
   }
 });
 
-async function watch(cluster: DevCluster, directory: string, rules: string): Promise<Criterion[]> {
+function rulesOfChart(setting: string): string {
+  const words = ['template', 'warren', join(root, CHART), '--namespace', LABELS.namespace];
+  const set = `podMonitor.enabled=true,prometheusRule.enabled=true,${setting}`;
+  const objects = manifestsIn(execFileSync('helm', [...words, '--set', set], { encoding: 'utf8' }));
+  const specOf = (wanted: string) => (objects.find(({ kind }) => kind === wanted) as unknown as { spec: object }).spec;
+  if (!JSON.stringify(specOf('PodMonitor')).includes(`"${LABELS.job}"`)) throw new Error('the chart sets another job');
+  return stringify(specOf('PrometheusRule'));
+}
+
+/** Writes a test for promtool: each alert of the file fires, and has the labels by which it is routed. Returns its path. */
+function labelTest(directory: string, rules: string, { namespace, job }: typeof LABELS): string {
+  const labels = `namespace="${namespace}",job="${job}"`;
+  const input = Object.entries(BROKEN).map(([series, value]) => {
+    const [name, own = ''] = series.split(/[{}]/);
+    return { series: `${name}{${labels},instance="warren-0",${own}}`, values: `${value}x200` };
+  });
+  const alerts = new Set(readFileSync(rules, 'utf8').match(/(?<=alert: )\w+/g));
+  const check = {
+    expr: 'group by (alertname, namespace, job) (ALERTS{alertstate="firing"})',
+    eval_time: '2h',
+    exp_samples: Array.from(alerts, alert => ({ labels: `{alertname="${alert}",${labels}}`, value: 1 })),
+  };
+  const path = join(directory, `${job.replace('/', '-')}.test.yml`);
+  const test = { interval: '1m', input_series: input, promql_expr_test: [check] };
+  writeFileSync(path, stringify({ rule_files: [rules], evaluation_interval: '1m', tests: [test] }));
+  return path;
+}
+
+async function watch(cluster: DevCluster, directory: string): Promise<Criterion[]> {
   const targets = cluster.nodes.map((_, i) => `127.0.0.1:${METRICS_PORT + 100 * i + cluster.portOffset}`);
-  const prometheus = await startPrometheus(directory, rules, targets);
+  const prometheus = await startPrometheus(directory, targets);
   const client = await connect(cluster.url(cluster.nodes[0]!.name));
   client.on('error', () => {});
   const channel = await client.createConfirmChannel();
@@ -56,7 +123,10 @@ async function watch(cluster: DevCluster, directory: string, rules: string): Pro
   // A rate needs two scrapes.
   await eventually('data for every panel', async () => {
     for (const asked of empty) {
-      const expression = asked.expr.replaceAll('$__rate_interval', '1m').replaceAll('$instance', '.*');
+      const expression = asked.expr
+        .replaceAll('$__rate_interval', '1m')
+        .replaceAll('$instance', '.*')
+        .replaceAll('$job', LABELS.job);
       if ((await prometheus.query(expression)).length > 0) empty.delete(asked);
     }
     return empty.size === 0;
@@ -71,7 +141,7 @@ async function watch(cluster: DevCluster, directory: string, rules: string): Pro
     'an alarm',
     async () => {
       const alarms = await prometheus.firing();
-      return alarms.length > 0 && alarms;
+      return alarms.some(alarm => alarm.endsWith('warren-2')) && alarms;
     },
     { timeoutMs: 180_000 },
   );
@@ -80,15 +150,18 @@ async function watch(cluster: DevCluster, directory: string, rules: string): Pro
     none('of these without data', empty.size),
     none('alarms while all is well', early.length),
     note('s from kill -9 of a node to the alarm', (nowMs() - killedMs) / 1_000),
-    fact('it names the node', fired.join() === `WarrenNodeDown ${targets[2]}`, fired.join(', ')),
+    fact('it names the node and the namespace', fired.includes('WarrenNodeDown team warren-2'), fired.join(', ')),
+    none('other alarms', fired.filter(alarm => !alarm.startsWith('WarrenNodeDown team ')).length),
   ];
 }
 
-async function startPrometheus(directory: string, rules: string, targets: readonly string[]) {
+async function startPrometheus(directory: string, targets: readonly string[]) {
   const config = parse(readFileSync(join(root, 'deploy/prometheus/prometheus.yml'), 'utf8'));
   config.global = { scrape_interval: '2s', evaluation_interval: '2s' };
-  config.scrape_configs[0].static_configs[0].targets = targets;
-  copyFileSync(rules, join(directory, 'warren-rules.yml'));
+  config.scrape_configs[0].static_configs = targets.map((target, i) => ({
+    targets: [target],
+    labels: { ...LABELS, instance: `warren-${i}` },
+  }));
   writeFileSync(join(directory, 'prometheus.yml'), stringify(config));
   const address = `127.0.0.1:${await freePort()}`;
   const options = [`--config.file=${directory}/prometheus.yml`, `--storage.tsdb.path=${directory}/data`];
@@ -116,7 +189,7 @@ async function startPrometheus(directory: string, rules: string, targets: readon
       const { alerts } = await ask<Found>('alerts');
       return alerts
         .filter(({ state }) => state === 'firing')
-        .map(({ labels }) => `${labels.alertname} ${labels.instance}`);
+        .map(({ labels }) => `${labels.alertname} ${labels.namespace} ${labels.instance}`);
     },
   };
 }

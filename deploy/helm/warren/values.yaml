@@ -29,21 +29,36 @@ storage:
 # A secret with the keys `secret` (at least 16 characters), `user` and `password`.
 # Default: the first pod creates one with random contents.
 existingSecret: ""
+# A secret whose key `secret` the nodes accept, too. To change the secret, name the new one here, and in a second upgrade move it to existingSecret.
+secondSecret: ""
 
 # Settings of each node, as `warren help configuration` lists them. A change restarts the nodes one after the other.
 # The secret, the first user, the name and zone of a node, and `tls` below take precedence.
 # Do not change port numbers: the services and probes use the default ones, and the probes need the port for metrics.
 config: {}
-# Further environment variables of each node, as in the specification of a container.
+# Further environment variables of each node, as in the specification of a container. They replace variables of the chart.
 env: []
 # Further volumes of each node and their mounts, as in the specification of a pod: for example, the authority of an LDAP or OAuth 2 server.
 extraVolumes: []
 extraVolumeMounts: []
+# Sidecars and init containers of each node, as in the specification of a pod.
+# A sidecar that the node needs until its end is an init container with `restartPolicy: Always`.
+extraContainers: []
+extraInitContainers: []
+
+serviceAccount:
+  annotations: {}
+
+# Skips one check before an upgrade: that no ready pod restarts while a pod with a lower number is not ready.
+allowUnreadyPods: false
 
 # Definitions that a new cluster imports, in RabbitMQ's format: as values, or with --set-file definitions=FILE.
 definitions: {}
 # Changed definitions restart the nodes one after the other, and the changed entries are imported. Nothing is deleted.
 importChangedDefinitions: false
+# Passwords from secrets for users in `definitions`, such as { shop: { name: shop-login, key: password } }.
+# Defaults: the name of the cluster's secret, and the key `password`.
+passwords: {}
 
 # RabbitMQ's stream protocol on port 5552, and with `tls` on 5551. For clients outside the cluster, set config.streamAdvertisedHost.
 stream:
@@ -52,7 +67,7 @@ stream:
 # TLS ports in addition to the plain ones, and TLS between nodes.
 tls:
   enabled: false
-  # A secret with the keys tls.crt, tls.key and ca.crt. Default: cert-manager creates and renews the certificates.
+  # A secret with the keys tls.crt, tls.key and ca.crt; the last is optional if `nodes` is off. Default: cert-manager creates and renews the certificates.
   # For TLS between nodes, the certificate must be for servers and clients, and contain the name of each pod, such as warren-0.warren-nodes.
   # Otherwise set `nodes` to off.
   existingSecret: ""
@@ -74,6 +89,8 @@ nodeServices:
 scheduling:
   # "preferred": pods share a machine only if no other has room. "required": a pod waits for a machine of its own.
   ownMachine: preferred
+  # Silences the warning of `warren status` that all pods share one machine.
+  allowOneMachine: false
   # Before Kubernetes 1.35: pods ask for the zone of their machine. This grants them the right to `get nodes`.
   readZones: false
   nodeSelector: {}
@@ -101,6 +118,8 @@ networkPolicy:
 # A backup every night. The volume keeps one for each day of the week.
 backup:
   enabled: false
+  # Starts no backups, and keeps the volume and the CronJob.
+  suspend: false
   schedule: "30 2 * * *"
   # With prometheusRule: the age of the last successful backup at which an alert fires.
   alertAfterHours: 26

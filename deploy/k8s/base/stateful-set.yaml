@@ -90,6 +90,7 @@ spec:
               valueFrom:
                 fieldRef: { fieldPath: spec.nodeName }
             - { name: WARREN_ZONE, value: $(ZONE)/$(MACHINE) }
+            - { name: POD_MACHINE, value: $(MACHINE) }
             # Pods that are not in `peers` join the cluster with this address.
             - name: WARREN_LISTEN_CLUSTER_ADDRESS
               value: $(WARREN_NODE_NAME).warren-nodes:25672

@@ -142,6 +142,17 @@ function* ofZones({ nodes, zoneLosses }: Facts): Generator<Problem> {
   }
 }
 
+/** A machine with only some of the nodes is a zone whose loss is reported. */
+function* ofSharedMachine({ nodes }: Facts): Generator<Problem> {
+  const machine = nodes[0]?.facts?.machine;
+  if (machine === undefined || nodes.length === 1 || nodes.some(({ facts }) => facts?.machine !== machine)) return;
+  yield {
+    level: 'warning',
+    text: `all ${nodes.length} nodes run on machine ${machine}, so its loss would stop the cluster`,
+    next: 'make room on other machines, and delete one pod after the other; or set the Helm value scheduling.allowOneMachine',
+  };
+}
+
 function* ofStandbys({ standbys, awaitedMessages }: Facts): Generator<Problem> {
   for (const standby of standbys) {
     const { name, behindMs, upToMs, sinceMs, delayMs, momentTrouble, alarm } = standby;
@@ -383,17 +394,14 @@ function ofQueuesAndClients({ problems, hasFailed, failedJobs = [] }: Facts): Pr
   });
 }
 
-function* ofConfigurations({ nodes }: Facts): Generator<Problem> {
+function* ofConfigurations({ nodes, standbys }: Facts): Generator<Problem> {
   for (const { name, facts } of nodes) {
-    for (const { text, next } of facts?.configurationProblems ?? []) {
-      yield {
-        level: 'warning',
-        text: `node ${name} ${text}`,
-        next,
-        kind: CONFIGURATION,
-        about: { kind: 'node', name },
-      };
-    }
+    for (const { level = 'warning', text, next } of facts?.configurationProblems ?? [])
+      yield { level, text: `node ${name} ${text}`, next, kind: CONFIGURATION, about: { kind: 'node', name } };
+  }
+  for (const { name, problems = [] } of standbys) {
+    for (const { level = 'warning', text, next } of problems)
+      yield { level, text: `standby ${name} ${text}`, next, kind: CONFIGURATION };
   }
 }
 
@@ -468,6 +476,7 @@ const PROBLEMS: readonly ((facts: Facts) => Iterable<Problem>)[] = [
   ofLostMajority,
   ofNodes,
   ofZones,
+  ofSharedMachine,
   ofStandbys,
   ofLostShards,
   ofShards,

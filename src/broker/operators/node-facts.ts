@@ -61,8 +61,10 @@ export interface Trends {
   readonly memoryPerHour: number | undefined;
 }
 
-/** Something that a node was given, and does not use. */
+/** A problem with the settings or files of a node. */
 export interface ConfigurationProblem {
+  /** Undefined for a warning. */
+  readonly level?: 'error' | 'warning';
   /** Continues the name of the node. */
   readonly text: string;
   readonly next: string;
@@ -93,9 +95,11 @@ export interface NodeFacts {
   readonly clients: ClientCounts;
   /** The name of the machine up to the first dot. */
   readonly hostName: string;
+  /** The machine of a pod in Kubernetes, unless all pods may share one. */
+  readonly machine?: string | undefined;
   readonly dataDir: string;
   readonly listeners: readonly ListenerFacts[];
-  /** The expiry of the certificate, in milliseconds since 1970. Missing without one. */
+  /** The expiry of the certificate or of one of its issuers, in milliseconds since 1970. Missing without one. */
   readonly certificateEndMs?: number | undefined;
   readonly loginAttempts: LoginCounts;
   readonly totals: NodeTotals;

@@ -1,3 +1,5 @@
+import type { ConfigurationProblem } from './node-facts.ts';
+
 /** A standby in another site, for operators. */
 export interface StandbyRow {
   readonly name: string;
@@ -25,6 +27,8 @@ export interface StandbyRow {
   readonly hasLostPast?: boolean | undefined;
   /** The resource that it is short of. */
   readonly alarm?: 'disk' | 'memory' | undefined;
+  /** Problems with its certificate and its secrets. */
+  readonly problems?: readonly ConfigurationProblem[] | undefined;
 }
 
 /** The request for a switchover. */

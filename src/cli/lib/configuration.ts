@@ -20,6 +20,7 @@ import { givenKeys, isRecord } from '../../node/config/given-keys.ts';
 import { withoutOverridden } from '../../node/config/given-values.ts';
 import { ignoredVariables } from '../../node/config/ignored-variables.ts';
 import { configOfInstance, INSTANCES_MAX } from '../../node/config/instance.ts';
+import { withoutAbsentAuthority } from '../../node/config/pod-variables.ts';
 import { type ConvertedConf, convertRabbitmqConf, keyOf } from '../../node/config/rabbitmq-conf.ts';
 import { lineAndColumnAfter, readTextFile, WrongInput } from '../../node/config/text-input.ts';
 import { parseZone, ZONE_OPTION } from '../../node/config/zone-option.ts';
@@ -76,8 +77,11 @@ export function configWarnings(
   if (keepMs > 0 && keepMs < DAY_MS) {
     warnings.push(`"audit.keep" is ${keepMs / MINUTE_MS} minutes; months are written with a capital M, such as 6M`);
   }
-  if (/[\r\n]$|^(["']).*\1$/s.test(config.secret)) {
-    warnings.push('"secret" has a line break at its end or quotes around it; all nodes need the same secret with them');
+  for (const name of ['secret', 'secondSecret'] as const) {
+    if (!/[\r\n]$|^(["']).*\1$/s.test(config[name])) continue;
+    warnings.push(
+      `"${name}" has a line break at its end or quotes around it; all nodes need the same secret with them`,
+    );
   }
   return warnings;
 }
@@ -125,7 +129,8 @@ interface ReadFiles {
  * Reads the file of the command line, those in `RABBITMQ_CONFIG_FILE` and `RABBITMQ_CONFIG_FILES`, and those that are mounted where
  * RabbitMQ's image finds them. Warren's own settings have the highest priority, and mounted files the lowest.
  */
-function readFiles(path: string | undefined, environment: Environment, only?: readonly string[]): ReadFiles {
+function readFiles(path: string | undefined, given: Environment, only?: readonly string[]): ReadFiles {
+  const environment = withoutAbsentAuthority(given);
   try {
     const own = readDocument(path);
     if (!own.ok) throw new WrongInput(own.error);

@@ -25,6 +25,7 @@ export interface RecoveryPointFollowerDependencies {
   readonly replicas: () => Replicas;
   readonly store: Pick<NodeStore, 'recoveryPoints' | 'isShortOfRoom'>;
   readonly shortages: () => Shortages;
+  readonly problems?: (() => StandbyState['problems']) | undefined;
   readonly calls: Pick<NodeCalls, 'answer'>;
   readonly clock: Pick<Clock, 'after'>;
   readonly logger: Pick<Logger, 'warn'>;
@@ -77,12 +78,12 @@ export class RecoveryPointFollower implements FollowedGroups {
   }
 
   state(): StandbyState {
-    const { replicas, shortages } = this.#deps;
+    const { replicas, shortages, problems } = this.#deps;
     const positions = [replicas().metadata, ...replicas().shards()].map(
       ({ driver: { group, raft } }) => [group, Math.min(raft.commit, raft.durable)] as const,
     );
     const alarm = (['disk', 'memory'] as const).find(resource => shortages()[resource]);
-    const state = { behindMs: this.#behindMs, positions, alarm };
+    const state = { behindMs: this.#behindMs, positions, alarm, problems: problems?.() };
     const last = this.#kept.at(-1);
     if (last?.ends.every(end => this.#canReturnTo(end)) !== true) return state;
     const sinceMs = this.#usablePoints()[0]!.atMs;

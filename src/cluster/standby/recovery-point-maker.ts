@@ -1,3 +1,4 @@
+import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
@@ -61,6 +62,8 @@ export interface StandbyState {
   /** The last committed entry of each group on its disk. */
   readonly positions?: readonly (readonly [GroupId, LogIndex])[];
   readonly alarm?: keyof Shortages | undefined;
+  /** Missing in 0.5.0. */
+  readonly problems?: readonly ConfigurationProblem[] | undefined;
 }
 
 /** What the leader of group 0 knows about the standbys. */

@@ -24,7 +24,9 @@ import {
   oddInteger,
   secret,
   text,
+  texts,
 } from './option-kinds.ts';
+import { type PodFacts, podFacts } from './pod-variables.ts';
 import { buildProtocols, PROTOCOL_OPTIONS, type ProtocolConfig } from './protocol-options.ts';
 import { buildTls, checkTls, TLS_OPTIONS, type TlsConfig } from './tls-options.ts';
 import { buildTracing, checkTracing, TRACING_OPTIONS, type TracingConfig } from './tracing-options.ts';
@@ -52,6 +54,9 @@ export interface Config extends ProtocolConfig {
   readonly peers: readonly Peer[];
   /** The secret that all nodes of a cluster share. It may be empty only on a single node. */
   readonly secret: string;
+  /** A further secret that this node accepts while the secret changes. Empty for none. */
+  readonly secondSecret: string;
+  readonly pod: PodFacts;
   readonly listen: PortSettings & {
     readonly host: string;
     /** Addresses for AMQP clients. Empty for those of `host`. */
@@ -113,6 +118,8 @@ export interface Config extends ProtocolConfig {
   readonly definitionsFile: string;
   /** Whether a node of an existing cluster imports the entries of that file that have changed since its last start. */
   readonly importChangedDefinitions: boolean;
+  /** The names of the variables with the passwords of users in that file, by user. */
+  readonly passwordVariables: Readonly<Record<string, string>>;
   /** Users that may only log in from the machine itself. */
   readonly loopbackUsers: readonly string[];
   /** A consumer that does not acknowledge a message within this time loses its channel. 0 for no limit. */
@@ -172,6 +179,7 @@ export const OPTIONS: readonly Option[] = [
     'a directory without ~, which only shells replace',
   ),
   { ...secret('secret', 'secret shared by all nodes of the cluster'), isCompared: true },
+  { ...secret('secondSecret', 'further secret that this node accepts while you change the secret'), isCompared: true },
   text(
     'listen.host',
     '127.0.0.1',
@@ -287,6 +295,10 @@ export const OPTIONS: readonly Option[] = [
     false,
     'whether a node imports, at its start, the entries of definitionsFile that have changed; true if rabbitmq.conf names the file',
   ),
+  texts(
+    'passwordVariables',
+    'environment variables with the passwords of users in definitionsFile, by user: shop: SHOP_PASSWORD',
+  ),
   text(
     'rabbitmqDirectory',
     '',
@@ -374,7 +386,8 @@ export function parseConfig(document: unknown, environment: Environment, only?: 
   if (typeof peers === 'string') return fail(peers);
   const settings = [...givenSettings(OPTIONS, values), ...peersSetting(peers, variable && PEERS_VARIABLE)];
   const set = new Set(Array.from(values).flatMap(([path, { origin }]) => (origin === 'default' ? [] : path)));
-  const config = build(new Map(Array.from(values, ([path, { value }]) => [path, value])), set, peers);
+  const built = build(new Map(Array.from(values, ([path, { value }]) => [path, value])), set, peers);
+  const config = { ...built, pod: podFacts(environment) };
   if (only !== undefined) return { ok: true, config: { ...config, settings } };
   const pushProxy = proxyOf(values.get('push.proxy')!.value as string, environment);
   return typeof pushProxy === 'string' ? fail(pushProxy) : checkRelations({ ...config, pushProxy, settings });
@@ -385,7 +398,7 @@ function build(
   values: ReadonlyMap<string, OptionValue>,
   given: ReadonlySet<string>,
   peers: readonly Peer[],
-): Omit<Config, 'settings'> {
+): Omit<Config, 'settings' | 'pod'> {
   const string = (path: string): string => values.get(path) as string;
   const number = (path: string): number => values.get(path) as number;
   const list = (path: string): readonly string[] => splitNames(string(path));
@@ -396,6 +409,7 @@ function build(
     rabbitmqVolume: string('rabbitmqVolume'),
     peers,
     secret: string('secret'),
+    secondSecret: string('secondSecret'),
     listen: {
       host: string('listen.host'),
       amqpHosts: list('listen.amqpHosts'),
@@ -433,6 +447,7 @@ function build(
     audit: buildAudit(values, given.has('audit.keep')),
     definitionsFile: string('definitionsFile'),
     importChangedDefinitions: values.get('importChangedDefinitions') as boolean,
+    passwordVariables: values.get('passwordVariables') as Readonly<Record<string, string>>,
     loopbackUsers: list('loopbackUsers'),
     consumerTimeoutMs: number('consumerTimeoutMs'),
     diskFreeBytesMin: number('diskFreeBytesMin'),
@@ -462,6 +477,9 @@ function checkRelations(config: Config): ConfigResult {
   }
   if (config.peers.length > 1 && config.secret.length < SECRET_LENGTH_MIN) {
     return { ok: false, error: '"secret" must have at least 16 characters when there are peers; all nodes share it' };
+  }
+  if (config.secondSecret !== '' && config.secondSecret.length < SECRET_LENGTH_MIN) {
+    return { ok: false, error: '"secondSecret" must have at least 16 characters' };
   }
   const { defaultUser, defaultPassword, defaultPasswordFile } = config;
   if (defaultPassword !== '' && defaultPasswordFile !== '') {

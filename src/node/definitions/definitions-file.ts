@@ -6,6 +6,8 @@ import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { isObject } from '../../broker/records/json-arguments.ts';
 import { assert } from '../../lib/assert.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
+import type { Config } from '../config/config.ts';
+import { type Environment, withoutLineBreak } from '../config/environment.ts';
 import { parseJsonInput } from '../config/json-input.ts';
 import { readTextFile } from '../config/text-input.ts';
 
@@ -25,14 +27,25 @@ export type DefinitionsFile =
   | { readonly ok: true; readonly entries: readonly FileEntry[]; readonly isEmptyDirectory: boolean }
   | { readonly ok: false; readonly error: string };
 
+export type DefinitionsSettings = Pick<Config, 'definitionsFile' | 'passwordVariables'>;
+
 const NEVER_REPLACED: readonly Definition['kind'][] = ['exchange', 'queue', 'binding'];
 
 const hashOf = (text: string): string => createHash('sha256').update(text).digest('base64url').slice(0, 22);
 
 export const hashOfJson = (value: unknown): string => hashOf(longJsonText(withSortedFields(value)));
 
+/** Undefined without a file. The Helm chart names none while its definitions are empty, and their first entries are a change like others. */
+export function givenDefinitions(config: Config): DefinitionsFile | undefined {
+  if (config.definitionsFile !== '') return readDefinitionsFile(config);
+  return config.pod.template === undefined ? undefined : { ok: true, entries: [], isEmptyDirectory: false };
+}
+
 /** Reads the file, or all files of the directory in the order of their names. */
-export function readDefinitionsFile(path: string): DefinitionsFile {
+export function readDefinitionsFile(
+  { definitionsFile: path, passwordVariables }: DefinitionsSettings,
+  environment: Environment = process.env,
+): DefinitionsFile {
   const refused = (why: string): DefinitionsFile => ({ ok: false, error: `"definitionsFile" ${why}` });
   let files: readonly string[];
   try {
@@ -48,6 +61,17 @@ export function readDefinitionsFile(path: string): DefinitionsFile {
     const parsed = parseDefinitions(input.value, { vhost: undefined });
     if (!parsed.ok) return refused(`${file}: ${parsed.problems.join('; ')}`);
     read.push(input.value as Document);
+  }
+  const users = read.flatMap(({ users: listed }) => (listed ?? []) as Record<string, unknown>[]);
+  for (const [name, variable] of Object.entries(passwordVariables)) {
+    const entries = users.filter(user => user.name === name);
+    if (entries.length === 0) return refused(`${path} has no user '${name}', whom "passwordVariables" names`);
+    const password = withoutLineBreak(environment[variable] ?? '');
+    if (password === '') return refused(`${path} needs the password of user '${name}' in the variable ${variable}`);
+    for (const entry of entries) {
+      delete entry.password_hash;
+      entry.password = password;
+    }
   }
   return { ok: true, entries: entriesOf(read), isEmptyDirectory: files.length === 0 };
 }

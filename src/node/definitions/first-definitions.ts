@@ -6,7 +6,7 @@ import { AWAITED_DEFINITIONS } from '../../broker/policies/parameter-records.ts'
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { Config } from '../config/config.ts';
-import { type FileEntry, readDefinitionsFile } from './definitions-file.ts';
+import { type DefinitionsSettings, type FileEntry, readDefinitionsFile } from './definitions-file.ts';
 import { importEntries, isImported } from './entry-import.ts';
 
 export interface FirstDefinitionsDependencies {
@@ -18,15 +18,17 @@ export interface FirstDefinitionsDependencies {
   readonly management: () => Management | undefined;
 }
 
+type Settings = DefinitionsSettings & Pick<Config, 'defaultPassword'>;
+
 const CLAIM = 'reader-of-first-definitions';
 
 /** Imports the first definitions of a new cluster, once and on one node. */
 export class FirstDefinitions {
-  readonly #config: Pick<Config, 'definitionsFile' | 'defaultPassword'>;
+  readonly #config: Settings;
   readonly #deps: FirstDefinitionsDependencies;
   #isReading = false;
 
-  constructor(config: Pick<Config, 'definitionsFile' | 'defaultPassword'>, deps: FirstDefinitionsDependencies) {
+  constructor(config: Settings, deps: FirstDefinitionsDependencies) {
     this.#config = config;
     this.#deps = deps;
   }
@@ -51,7 +53,7 @@ export class FirstDefinitions {
     if (holder === undefined) return;
     try {
       if (!this.areAwaited) return;
-      const read = readDefinitionsFile(this.#config.definitionsFile);
+      const read = readDefinitionsFile(this.#config);
       if (read.ok) await this.#take(read.entries);
       else logger.error({}, read.error);
     } finally {

@@ -32,7 +32,7 @@ export interface OwnFactsDependencies {
   readonly logins: () => LoginFacts;
   readonly loginAttempts: () => LoginCounts;
   readonly tracing: () => TracingFacts | undefined;
-  readonly definitionsProblems: () => readonly ConfigurationProblem[];
+  readonly problems: () => readonly ConfigurationProblem[];
 }
 
 function diskFreeBytes(dataDir: string): number {
@@ -79,6 +79,7 @@ export class OwnFacts {
       reachedLimit: this.#deps.reachedLimit(),
       clients: this.#deps.clients(),
       hostName: hostname().split('.', 1)[0]!,
+      machine: this.#config.pod.machine,
       dataDir,
       listeners: this.#deps.listeners(),
       certificateEndMs: this.#deps.certificateEndMs(),
@@ -88,7 +89,7 @@ export class OwnFacts {
       trends: this.#deps.trends(),
       logins: this.#deps.logins(),
       unfollowed: this.#config.unfollowed,
-      configurationProblems: [this.#config.volumeProblem ?? [], this.#deps.definitionsProblems()].flat(),
+      configurationProblems: [this.#config.volumeProblem ?? [], this.#deps.problems()].flat(),
     };
   }
 

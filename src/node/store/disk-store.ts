@@ -11,6 +11,7 @@ import type { Location } from '../../storage/journal/group-log.ts';
 import type { JournalDriver } from '../../storage/journal/journal-driver.ts';
 import { JOURNAL_DEFAULTS } from '../../storage/journal/journal-work.ts';
 import { GroupStore, READ_ERROR_ADVICE } from './group-store.ts';
+import { unusableDirectory } from './stored-formation.ts';
 
 /**
  * Opens a data directory: first the key-value store, then the journal, whose recovery says what each group still has.
@@ -90,10 +91,7 @@ export class DiskStore extends GroupStore {
       directory = DataDirectory.open(options.directory, options.id);
       room = new DiskRoom({ directory: directory.path, freeBytesMin, checkMs: ROOM_CHECK_MS }, clock);
     } catch (error) {
-      return {
-        ok: false,
-        error: `the data directory ${options.directory} cannot be used: ${(error as Error).message}`,
-      };
+      return { ok: false, error: unusableDirectory(options.directory, error as Error) };
     }
     let level: LevelStore;
     try {

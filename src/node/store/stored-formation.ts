@@ -22,6 +22,17 @@ export type StoredFormation =
 /** Without a `nodeName`, the directory may be that of any node. */
 export type DirectoryUser = Pick<Config, 'dataDir'> & Partial<Pick<Config, 'nodeName' | 'standby' | 'peers'>>;
 
+/** systemd sets the variable for a unit with `StateDirectory`. Warren's unit makes all other directories read-only, or hides them. */
+function unitAdvice(): string {
+  const { STATE_DIRECTORY: own } = process.env;
+  return own === undefined
+    ? ''
+    : `; outside ${own}, the systemd unit needs ReadWritePaths: see docs/operate/install.md`;
+}
+
+export const unusableDirectory = (dataDir: string, { message }: Error): string =>
+  `the data directory ${dataDir} cannot be used: ${message}${unitAdvice()}`;
+
 /**
  * Reads the cluster of the data directory without changes. Opening the journal or the key-value store would change them, even if they
  * belong to a later release or another node. `asCopy`: the data will not meet its cluster again, so it may be superseded.
@@ -35,7 +46,7 @@ export function readStoredFormation(config: DirectoryUser, { asCopy = false } = 
   try {
     stored = DataDirectory.read(config.dataDir);
   } catch (error) {
-    return refused(`cannot be read: ${(error as Error).message}`);
+    return refused(`cannot be read: ${(error as Error).message}${unitAdvice()}`);
   }
   if (stored.superseded !== undefined && !asCopy) return refused(`must not be used again: ${stored.superseded}`);
   if (stored.formation === undefined && config.standby && config.peers?.every(({ name }) => name === config.nodeName))

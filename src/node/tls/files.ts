@@ -20,6 +20,8 @@ export interface TlsMaterial {
   readonly context: SecureContext;
   readonly certificate: X509Certificate;
   readonly authorities: readonly X509Certificate[];
+  /** The certificate that expires first, among this node's and those of its issuers. */
+  readonly firstToEnd: X509Certificate;
 }
 
 /** Reads the files. Returns an error text if one cannot be read. */
@@ -73,10 +75,23 @@ function parseTls(files: TlsFiles, { certificate, key, authority }: TlsContents)
     ...(files.ciphers?.length && { ciphers: files.ciphers.join(':') }),
   };
   try {
-    return { options, context: createSecureContext(options), certificate: own.certificate, authorities };
+    const firstToEnd = firstToEndOf(own.certificate, [...certificatesIn(Buffer.from(own.cert)), ...authorities]);
+    return { options, context: createSecureContext(options), certificate: own.certificate, authorities, firstToEnd };
   } catch (error) {
     return `the TLS files cannot be used: ${(error as Error).message}`;
   }
+}
+
+export const endMsOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
+
+/** An issuer may be there in several versions, of which the one that lasts longest counts. */
+function firstToEndOf(certificate: X509Certificate, all: readonly X509Certificate[]): X509Certificate {
+  const others = all.filter(other => !other.publicKey.equals(certificate.publicKey));
+  const [issuer] = others
+    .filter(other => certificate.checkIssued(other) && certificate.verify(other.publicKey))
+    .map(other => firstToEndOf(other, others))
+    .sort((a, b) => endMsOf(b) - endMsOf(a));
+  return issuer !== undefined && endMsOf(issuer) < endMsOf(certificate) ? issuer : certificate;
 }
 
 const authoritiesIn = (authority: Buffer | undefined): readonly X509Certificate[] | undefined =>

@@ -1,14 +1,22 @@
 import { X509Certificate } from 'node:crypto';
 import type { DetailedPeerCertificate, SecureContext, SecureContextOptions } from 'node:tls';
+import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts';
+import { timeText } from '../../broker/operators/problem.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import type { TlsFiles } from '../config/tls-options.ts';
-import { isSame, readTlsFiles, type TlsContents, type TlsMaterial, understandTls } from './files.ts';
+import { endMsOf, isSame, readTlsFiles, type TlsContents, type TlsMaterial, understandTls } from './files.ts';
 
 /** The interval at which the files are checked, because certificates are renewed while the node runs. */
 const CHECK_MS = 10_000;
 /** The remaining share of a certificate's lifetime that causes a warning. */
 const LATE_SHARE = 0.1;
+/** The maximum time by which the warning precedes the end. */
+const LATE_MS_MAX = 30 * 24 * 3_600_000;
+/** The number of checks with the same error after which it is reported. While several files are being replaced, they do not match. */
+const LASTING_CHECKS = 2;
+
+type Lateness = 'in time' | 'soon' | 'over';
 
 export interface TlsIdentityDeps {
   readonly clock: Pick<Clock, 'every' | 'wallMs'>;
@@ -25,7 +33,7 @@ export class TlsIdentity {
   readonly #stopChecking: () => void;
   #contents: TlsContents;
   #material: TlsMaterial;
-  #lateness: 'in time' | 'soon' | 'over' = 'in time';
+  #logged: Lateness = 'in time';
   /** The error of the last check, and the number of consecutive checks with it. */
   #fault = { text: '', count: 0 };
 
@@ -55,9 +63,28 @@ export class TlsIdentity {
     return this.#material.context;
   }
 
-  /** The time at which the certificate expires, in milliseconds since 1970. */
+  /** The time at which the certificate or one of its issuers expires, in milliseconds since 1970. */
   get certificateEndMs(): number {
-    return Date.parse(this.#material.certificate.validTo);
+    return endMsOf(this.#material.firstToEnd);
+  }
+
+  problems(): ConfigurationProblem[] {
+    const problems: ConfigurationProblem[] = [];
+    if (this.#fault.count >= LASTING_CHECKS) {
+      problems.push({
+        level: 'error',
+        text: `keeps its previous TLS certificate, and would not start again with the present files: ${this.#fault.text}`,
+        next: 'correct the files before a node restarts; the node reads them every ten seconds',
+      });
+    }
+    const lateness = this.#lateness();
+    if (lateness === 'in time') return problems;
+    const { certificate, firstToEnd } = this.#material;
+    const which = firstToEnd === certificate ? 'that' : `whose issuer "${subjectOf(firstToEnd)}"`;
+    const end = `${lateness === 'soon' ? 'expires' : 'has expired'} at ${timeText(this.certificateEndMs)}`;
+    const level = lateness === 'soon' ? 'warning' : 'error';
+    const next = `renew ${this.#files.certificateFile}, because clients and nodes refuse an expired certificate; no restart is needed`;
+    return [...problems, { level, text: `has a TLS certificate ${which} ${end}`, next }];
   }
 
   /** Whether certificates of clients can be checked. */
@@ -96,46 +123,49 @@ export class TlsIdentity {
     this.#warnIfLate();
     const contents = await readTlsFiles(this.#files);
     if (typeof contents === 'string') return this.#refuse(contents);
-    this.#fault = isSame(contents, this.#contents) ? { text: '', count: 0 } : this.#fault;
-    if (isSame(contents, this.#contents)) return;
-    const material = await understandTls(this.#files, contents, this.#deps.peersHost);
+    const isKnown = isSame(contents, this.#contents);
+    const material = isKnown ? this.#material : await understandTls(this.#files, contents, this.#deps.peersHost);
     if (typeof material === 'string') return this.#refuse(material);
+    this.#fault = { text: '', count: 0 };
+    if (isKnown) return;
     this.#contents = contents;
     this.#material = material;
-    this.#lateness = 'in time';
+    this.#logged = 'in time';
     this.#introduce();
     for (const changed of this.#changed) changed();
   }
 
-  /** While several files are being replaced, they do not match for a moment. Only a repeated error is therefore logged. */
   #refuse(text: string): void {
     this.#fault = { text, count: this.#fault.text === text ? this.#fault.count + 1 : 1 };
-    if (this.#fault.count === 2) this.#deps.logger.warn({}, `${text}; the previous certificate stays in use`);
+    if (this.#fault.count === LASTING_CHECKS)
+      this.#deps.logger.warn({}, `${text}; the previous certificate stays in use`);
   }
 
   #introduce(): void {
-    const { subject, subjectAltName, validTo } = this.#material.certificate;
-    // `subject` is undefined for a certificate without one, although its type is a string.
-    const fields = { subject: (subject ?? '').replaceAll('\n', ', '), hosts: subjectAltName, validTo };
+    const { certificate } = this.#material;
+    const fields = { subject: subjectOf(certificate), hosts: certificate.subjectAltName, validTo: certificate.validTo };
     this.#deps.logger.info(fields, 'TLS certificate in use');
     this.#warnIfLate();
   }
 
+  #lateness(): Lateness {
+    const { firstToEnd } = this.#material;
+    const leftMs = this.certificateEndMs - this.#deps.clock.wallMs();
+    const lifeMs = this.certificateEndMs - Date.parse(firstToEnd.validFrom);
+    return leftMs <= 0 ? 'over' : leftMs > Math.min(lifeMs * LATE_SHARE, LATE_MS_MAX) ? 'in time' : 'soon';
+  }
+
   #warnIfLate(): void {
-    const { clock, logger } = this.#deps;
-    const { validFrom, validTo } = this.#material.certificate;
-    const endMs = Date.parse(validTo);
-    const leftMs = endMs - clock.wallMs();
-    if (leftMs > (endMs - Date.parse(validFrom)) * LATE_SHARE) return;
-    const lateness = leftMs > 0 ? 'soon' : 'over';
-    if (lateness === this.#lateness) return;
-    this.#lateness = lateness;
-    const { certificateFile } = this.#files;
-    if (lateness === 'soon') logger.warn({ certificateFile, validTo }, 'the TLS certificate expires soon: renew it');
-    else
-      logger.error(
-        { certificateFile, validTo },
-        'the TLS certificate has expired, and clients and nodes refuse it: renew it',
-      );
+    const lateness = this.#lateness();
+    if (lateness === this.#logged) return;
+    this.#logged = lateness;
+    const { logger } = this.#deps;
+    const fields = { certificateFile: this.#files.certificateFile, validTo: this.#material.firstToEnd.validTo };
+    if (lateness === 'soon') logger.warn(fields, 'the TLS certificate expires soon: renew it');
+    if (lateness === 'over')
+      logger.error(fields, 'the TLS certificate has expired, and clients and nodes refuse it: renew it');
   }
 }
+
+// `subject` is undefined for a certificate without one, although its type is a string.
+const subjectOf = ({ subject }: X509Certificate): string => (subject ?? '').replaceAll('\n', ', ');

@@ -121,6 +121,18 @@ export function nodeMetrics(sources: MonitorSources, queues: number): string {
           one('warren_spans_lost_total', 'Spans that the collector has not accepted in time', facts.tracing.lost),
           one('warren_spans_omitted_total', 'Spans left out because of limits', facts.tracing.omitted),
         ]),
+    facts.certificateEndMs === undefined
+      ? ''
+      : one(
+          'warren_certificate_expiry_timestamp_seconds',
+          'Time at which the TLS certificate in use or one of its issuers expires',
+          facts.certificateEndMs / 1_000,
+        ),
+    sources.podTemplate === undefined
+      ? ''
+      : new Family('warren_pod_info', 'Checksum of the template of the pod')
+          .add(1, { template: sources.podTemplate })
+          .take(),
     one('warren_resident_memory_bytes', 'Resident memory of the process', facts.residentBytes ?? 0),
     one('warren_journal_bytes', 'Size of the journal', sources.journalBytes()),
     one(

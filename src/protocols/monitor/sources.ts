@@ -51,4 +51,6 @@ export interface MonitorSources {
   readonly journalBytes: () => number;
   /** The 99th percentile since the previous call, in seconds. */
   readonly loopDelay: () => number;
+  /** The checksum of the pod's template, if the Helm chart has started the node. */
+  readonly podTemplate?: string | undefined;
 }

@@ -34,6 +34,7 @@ export interface GrpcTransportOptions {
   readonly listenPort: number;
   /** The shared secret of the cluster's nodes. Without it, every process that reaches the port is accepted. */
   readonly secret: string;
+  readonly secondSecret?: string;
   readonly bounds: LaneBounds;
 }
 
@@ -191,6 +192,7 @@ export class GrpcTransport implements Transport {
   #handshakeOptions(): HandshakeOptions {
     return {
       secret: this.#options.secret,
+      secondSecret: this.#options.secondSecret,
       identity: this.#listener.identity(),
       decide: peer => this.#decide(peer),
     };

@@ -1,6 +1,12 @@
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import { create, fromBinary, toBinary } from '@bufbuild/protobuf';
-import { type HandshakeMessage, HandshakeMessageSchema, type Hello, HelloSchema } from '../../gen/node_pb.ts';
+import {
+  type Challenge,
+  type HandshakeMessage,
+  HandshakeMessageSchema,
+  type Hello,
+  HelloSchema,
+} from '../../gen/node_pb.ts';
 import { assert } from '../../lib/assert.ts';
 import { attempt } from '../../lib/attempt.ts';
 import { incarnation, nodeId } from '../../lib/ids.ts';
@@ -13,9 +19,12 @@ export const PROTOCOL_MAX = 1;
 
 const NONCE_BYTES = 32;
 type Step = HandshakeMessage['step'];
+type Role = 'caller' | 'called';
 
 export interface HandshakeOptions {
   readonly secret: string;
+  /** Two nodes link if they have one secret in common. Empty or undefined for none. */
+  readonly secondSecret?: string | undefined;
   readonly identity: NodeIdentity;
   readonly decide: (peer: NodeIdentity) => LinkDecision;
 }
@@ -38,7 +47,7 @@ export interface HandshakeProgress {
 
 /**
  * The calling side. Challenge and response cover both hellos: the secret is never sent, and each side must prove that it has the
- * secret before it learns the other's decision.
+ * secret before it learns the other's decision. The called node proves each of its secrets, and the caller answers with a common one.
  *
  *     caller                               called
  *       hello(nonce)              ->
@@ -75,7 +84,7 @@ export class CallerHandshake {
       return fromPeer(this.#expectedName, step.value.reason, isFinal);
     }
     if (step?.case === 'challenge' && this.#agreed === undefined) {
-      return this.#onChallenge(step.value.hello, step.value.proof);
+      return this.#onChallenge(step.value);
     }
     if (step?.case === 'verdict' && this.#agreed !== undefined) {
       return {
@@ -86,8 +95,8 @@ export class CallerHandshake {
     return refuse(this.#expectedName, NOT_UNDERSTOOD);
   }
 
-  #onChallenge(helloBytes: Uint8Array, proof: Uint8Array): HandshakeProgress {
-    const { secret, identity } = this.#options;
+  #onChallenge({ hello: helloBytes, proof, secondProof }: Challenge): HandshakeProgress {
+    const { identity } = this.#options;
     const hello = decodeHello(helloBytes);
     if (hello === undefined) return refuse(this.#expectedName, NOT_UNDERSTOOD);
     this.calledName = hello.nodeName;
@@ -100,7 +109,8 @@ export class CallerHandshake {
       );
     }
     const transcript = transcriptOf(this.#ownHello, helloBytes);
-    if (!isEqual(prove(secret, 'called', transcript), proof)) return refuse(hello.nodeName, SECRET_DIFFERS);
+    const secret = provedSecret(this.#options, 'called', transcript, [proof, secondProof]);
+    if (secret === undefined) return refuse(hello.nodeName, SECRET_DIFFERS);
     const peer = toIdentity(hello);
     const decision = decideOn(peer, this.#options);
     if (!decision.accept) return refuse(hello.nodeName, decision.reason, decision.isFinal);
@@ -136,7 +146,7 @@ export class CalledHandshake {
   }
 
   #onHello(helloBytes: Uint8Array): HandshakeProgress {
-    const { secret, identity } = this.#options;
+    const { secret, secondSecret, identity } = this.#options;
     const hello = decodeHello(helloBytes);
     if (hello === undefined) return refuse(undefined, NOT_UNDERSTOOD);
     this.#hello = hello;
@@ -151,6 +161,7 @@ export class CalledHandshake {
           $typeName: 'warren.node.v1.Challenge',
           hello: ownHello,
           proof: prove(secret, 'called', this.#transcript),
+          secondProof: secondSecret ? prove(secondSecret, 'called', this.#transcript) : new Uint8Array(0),
         },
       }),
       outcome: undefined,
@@ -158,11 +169,12 @@ export class CalledHandshake {
   }
 
   #onProof(proof: Uint8Array): HandshakeProgress {
-    const { secret, identity } = this.#options;
+    const { identity } = this.#options;
     const hello = this.#hello;
     const transcript = this.#transcript;
     assert(hello !== undefined && transcript !== undefined, 'proof before hello');
-    if (!isEqual(prove(secret, 'caller', transcript), proof)) return refuse(hello.nodeName, SECRET_DIFFERS);
+    const secret = provedSecret(this.#options, 'caller', transcript, [proof]);
+    if (secret === undefined) return refuse(hello.nodeName, SECRET_DIFFERS);
     const peer = toIdentity(hello);
     const decision = decideOn(peer, this.#options);
     if (!decision.accept) return refuse(hello.nodeName, decision.reason, decision.isFinal);
@@ -293,7 +305,18 @@ function transcriptOf(callerHello: Uint8Array, calledHello: Uint8Array): Uint8Ar
   return Buffer.concat([lengths, callerHello, calledHello]);
 }
 
-function prove(secret: string, role: 'caller' | 'called', transcript: Uint8Array): Uint8Array {
+/** Returns the first secret of this node for which the other node has sent a proof. */
+function provedSecret(
+  { secret, secondSecret }: HandshakeOptions,
+  role: Role,
+  transcript: Uint8Array,
+  proofs: readonly Uint8Array[],
+): string | undefined {
+  const secrets = secondSecret ? [secret, secondSecret] : [secret];
+  return secrets.find(own => proofs.some(proof => isEqual(prove(own, role, transcript), proof)));
+}
+
+function prove(secret: string, role: Role, transcript: Uint8Array): Uint8Array {
   return createHmac('sha256', secret).update(`warren ${role}\0`).update(transcript).digest();
 }
 

@@ -47,6 +47,11 @@ describe('a failover while the environment overrides the file', () => {
     expect((await run(SECRET, `${EARLIER} --old-site-is-cut-off`)).error).toContain('for a copy, add --as-copy');
   });
 
+  it('refuses such a copy if the environment gives it a second secret', async () => {
+    vi.stubEnv('WARREN_SECOND_SECRET', 'the-secret-of-the-primary');
+    expect((await run(SECRET, `${EARLIER} --old-site-is-cut-off`)).error).toContain('WARREN_SECOND_SECRET overrides');
+  });
+
   it.each([
     [SECRET, 'failover --old-site-is-cut-off'],
     [SECRET, EARLIER],

@@ -1,9 +1,27 @@
-// Ends with 1 if the nodes would not start with the new values, or if a member of the cluster would lose its pod.
+// Ends with 1 if the new values would stop a node or the cluster. A running node that does not answer is no reason to refuse.
 import { spawnSync } from 'node:child_process';
-import { readdirSync, statSync } from 'node:fs';
+import { createHmac, randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { get as getPlain } from 'node:http';
+import { connect as connectHttp2 } from 'node:http2';
+import { connect } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import { connect as connectTls, createSecureContext } from 'node:tls';
 
-const { name, replicas, checkedPods, monitors, variables, mounts } = JSON.parse(process.env.UPGRADE);
+const { name, replicas, checkedPods, pods, template, allowsUnreadyPods, createsSecret, variables, mounts } = JSON.parse(
+  process.env.UPGRADE,
+);
 const TIMEOUT_MS = 10_000;
+/** The ports at which a node tells its settings. */
+const CLIENT_PORTS = [
+  { port: 7671, isTls: true, ask: askByGrpc },
+  { port: 15_671, isTls: true, ask: askByHttp },
+  { port: 7672, isTls: false, ask: askByGrpc },
+  { port: 15_672, isTls: false, ask: askByHttp },
+];
+const UNKNOWN_AUTHORITY = /^(UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED|DEPTH_ZERO|CERT_SIGNATURE_FAILURE)/;
+const REJECTED = { isRejected: true };
 
 function refuse(reason) {
   console.error(reason);
@@ -11,52 +29,199 @@ function refuse(reason) {
   process.exit(1);
 }
 
-// The upgrade itself may create these secrets and files.
-const unset = variables.filter(variable => process.env[variable] === undefined);
-const empty = mounts.filter(path => statSync(path).isDirectory() && readdirSync(path).length === 0);
-const placeholders = Object.fromEntries(unset.map(variable => [variable, 'does-not-exist-yet']));
+/** Returns a setting from the output of `warren server --check`, or from the answer of a node. */
+const setting = (text, path) =>
+  new RegExp(`^${path}(?:: (.*)$| +(.*?) {2,}\\S+ *$)`, 'm').exec(text)?.slice(1).join('');
 
-// The environment is that of the first pod.
-const [first] = checkedPods;
-const given = process.env.WARREN_LISTEN_CLUSTER_ADDRESS;
-for (const pod of checkedPods) {
-  const env = {
-    ...process.env,
-    ...placeholders,
-    WARREN_NODE_NAME: pod.name,
-    WARREN_LISTEN_CLUSTER_ADDRESS: given === first.address ? pod.address : given.replace(first.name, pod.name),
-    // An existing cluster starts whatever its definitions are.
-    WARREN_DEFINITIONS_FILE: '',
-  };
-  const words = ['server', '--check', '--config', '/etc/warren/warren.yaml'];
-  const { status, stdout, stderr } = spawnSync('warren', words, { env, encoding: 'utf8' });
-  if (/^listen\.metricsPort +off /m.test(stdout)) refuse('listen.metricsPort cannot be off: the probes use this port.');
-  if (status === 0) continue;
-  const awaited = [...unset, ...empty].find(missing => stderr.includes(missing));
-  if (awaited === undefined) refuse(`${pod.name} would not start with these values.\n${stderr}`);
-  console.log(`${awaited} does not exist yet, so not all settings were checked.`);
-  break;
+/** Returns the settings that the nodes would start with. Undefined if they need something that the upgrade itself may create. */
+function checkStart() {
+  const unset = variables.filter(variable => process.env[variable] === undefined);
+  const empty = mounts.filter(path => statSync(path).isDirectory() && readdirSync(path).length === 0);
+  const placeholders = Object.fromEntries(unset.map(variable => [variable, 'does-not-exist-yet']));
+  // The environment is that of the first pod.
+  const [first] = checkedPods;
+  const given = process.env.WARREN_LISTEN_CLUSTER_ADDRESS;
+  let settings;
+  for (const pod of checkedPods) {
+    const env = {
+      ...process.env,
+      ...placeholders,
+      WARREN_NODE_NAME: pod.name,
+      WARREN_LISTEN_CLUSTER_ADDRESS: given === first.address ? pod.address : given.replace(first.name, pod.name),
+      // An existing cluster starts whatever its definitions are.
+      WARREN_DEFINITIONS_FILE: '',
+    };
+    const words = ['server', '--check', '--config', '/etc/warren/warren.yaml'];
+    const { status, stdout, stderr } = spawnSync('warren', words, { env, encoding: 'utf8' });
+    if (setting(stdout, 'listen.metricsPort') === 'off')
+      refuse('listen.metricsPort cannot be off: the probes use this port.');
+    settings = stdout;
+    if (status === 0) continue;
+    const awaited = [...unset, ...empty].find(missing => stderr.includes(missing));
+    if (awaited === undefined) refuse(`${pod.name} would not start with these values.\n${stderr}`);
+    console.log(`${awaited} does not exist yet, so not all settings were checked.`);
+    return undefined;
+  }
+  return settings;
 }
 
-// The port for metrics works with the old and the new values alike, because it has neither TLS nor logins.
-async function membersAt({ name: own, url }) {
-  const get = path => fetch(`${url}${path}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
+/** Rejects unless the node is ready. The port for metrics works with old and new values alike, because it has neither TLS nor logins. */
+async function readNode({ name: own, host }, number) {
+  const get = path => fetch(`http://${host}:15692${path}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
   // A node is ready only while it has contact with a majority.
-  if (!(await get('/readyz')).ok) throw new Error('not ready');
+  const ready = await get('/readyz');
+  if (!ready.ok) throw new Error('not ready');
+  const aheadMs = Date.parse(ready.headers.get('date')) - Date.now();
   const metrics = await (await get('/metrics')).text();
   const peers = metrics.matchAll(/^erlang_vm_dist_node_state\{.*peer="rabbit@([^"]+)"/gm);
-  return [own, ...Array.from(peers, ([, peer]) => peer)];
+  const members = [own, ...Array.from(peers, ([, peer]) => peer)];
+  return {
+    name: own,
+    host,
+    number,
+    aheadMs,
+    members,
+    hasLinks: members.length > 1 || /^warren_standby_behind_seconds\{/m.test(metrics),
+    clusterName: /^rabbitmq_identity_info\{.*rabbitmq_cluster="([^"]+)"/m.exec(metrics)?.[1],
+    // Undefined in release 0.5.0.
+    template: /^warren_pod_info\{.*template="([^"]+)"/m.exec(metrics)?.[1],
+  };
 }
 
-const answers = (await Promise.allSettled(monitors.map(membersAt))).flatMap(({ value }) => (value ? [value] : []));
-if (answers.length === 0) console.log('No majority answers, so the members were not checked.');
-// One node may not know of a removal yet.
-const members = (answers[0] ?? []).filter(member => answers.every(others => others.includes(member)));
-const dropped = members.filter(member => member.startsWith(`${name}-`) && member.slice(name.length + 1) >= replicas);
-if (dropped.length > 0) {
+function checkMembers(nodes) {
+  // One node may not know of a removal yet.
+  const members = nodes[0].members.filter(member => nodes.every(node => node.members.includes(member)));
+  const dropped = members.filter(member => member.startsWith(`${name}-`) && member.slice(name.length + 1) >= replicas);
+  if (dropped.length === 0) return;
   refuse(
     `replicas cannot be ${replicas}, because queues may have replicas on ${dropped.sort().join(', ')}. ` +
       'First run `warren cluster remove NODE` for each of these nodes.',
   );
 }
+
+/** Kubernetes replaces the pod with the highest number first, also while one with a lower number is not ready. */
+function checkOrder(nodes) {
+  const first = nodes.findLast(node => node.number < replicas && node.template !== template);
+  const below = pods.slice(0, first?.number ?? 0).map(pod => pod.name);
+  const unready = below.filter(pod => nodes.every(node => node.name !== pod));
+  if (unready.length === 0) return;
+  refuse(
+    `These values would restart the ready pod ${first.name} while these pods are not ready: ${unready.join(', ')}. ` +
+      'That can stop the cluster, so wait until all pods are ready. If the values repair these pods, set allowUnreadyPods=true, ' +
+      `and right after the upgrade run \`kubectl delete pod ${unready.join(' ')}\` in the namespace of the release.`,
+  );
+}
+
+/** Calls `AdminService.CallApi`. Each field of the request is its tag, its length and its text. */
+async function askByGrpc(socket, authorization) {
+  const request = Buffer.from('\x0a\x03GET\x12\x10config/effective');
+  const session = connectHttp2('http://node', { createConnection: () => socket }).on('error', () => {});
+  const headers = { 'content-type': 'application/grpc', te: 'trailers', authorization };
+  const call = session.request({ ':method': 'POST', ':path': '/warren.v1.AdminService/CallApi', ...headers });
+  let status;
+  for (const event of ['response', 'trailers']) call.on(event, fields => (status = fields['grpc-status']));
+  const answer = await buffer(call.end(Buffer.concat([Buffer.from([0, 0, 0, 0, request.length]), request])));
+  return status === '16' ? REJECTED : status === '0' ? { settings: answer.toString() } : undefined;
+}
+
+async function askByHttp(socket, authorization) {
+  const request = getPlain({
+    createConnection: () => socket,
+    path: '/api/config/effective',
+    headers: { authorization },
+  });
+  const [answer] = await once(request, 'response');
+  const settings = (await buffer(answer)).toString();
+  return answer.statusCode === 401 ? REJECTED : answer.statusCode === 200 ? { settings } : undefined;
+}
+
+/**
+ * Logs in as the command `warren` does, which proves the secret without sending it. Returns the first answer of a port, and what TLS has
+ * shown until then. `tls` is undefined if the new values have no TLS between nodes.
+ */
+async function logIn({ host, aheadMs }, secret, tls) {
+  const shown = {};
+  const attempt = async ({ port, isTls, ask }, secureContext) => {
+    const ALPNProtocols = [ask === askByGrpc ? 'h2' : 'http/1.1'];
+    const options = { secureContext, ALPNProtocols, rejectUnauthorized: false, checkServerIdentity: () => undefined };
+    const socket = (isTls ? connectTls({ host, port, ...options }) : connect(port, host)).on('error', () => {});
+    socket.setTimeout(TIMEOUT_MS, () => socket.destroy(new Error('no answer')));
+    try {
+      await once(socket, isTls ? 'secureConnect' : 'connect');
+      if (isTls && tls !== undefined) shown.isUntrusted ||= UNKNOWN_AUTHORITY.test(socket.authorizationError);
+      if (tls?.isRequired && !socket.authorized) return undefined;
+      // The login has the time of the node, because a difference of the clocks would look like a wrong secret.
+      const timeMs = Date.now() + aheadMs;
+      const proof = createHmac('sha256', secret).update(`login of the command line\0${timeMs}`).digest('hex');
+      return await ask(socket, `Basic ${btoa(`rabbitmqctl:warren-secret.${timeMs}.${proof}`)}`);
+    } catch (error) {
+      return socket.authorized && error.message !== 'no answer' ? { isClosed: true } : undefined;
+    } finally {
+      socket.destroy();
+    }
+  };
+  for (const port of CLIENT_PORTS.filter(({ isTls }) => isTls || !tls?.isRequired)) {
+    let answer = await attempt(port, tls?.withCertificate);
+    if (answer?.isClosed && tls !== undefined) {
+      answer = await attempt(port, tls.withoutCertificate);
+      shown.isUntrusting ||= answer?.settings !== undefined;
+    }
+    if (answer !== undefined && !answer.isClosed) return { ...shown, ...answer };
+  }
+  return shown;
+}
+
+/** Returns what the new nodes would use on their links. Undefined without TLS, or if the files are not in the usual format. */
+function linkTls(settings) {
+  const mode = setting(settings, 'tls.nodes') ?? 'off';
+  if (mode === 'off') return undefined;
+  try {
+    const [cert, key, ca] = ['certificate', 'key', 'authority'].map(file =>
+      readFileSync(setting(settings, `tls.${file}File`)),
+    );
+    if (!ca.includes('-----BEGIN')) return undefined;
+    const withCertificate = createSecureContext({ cert, key, ca, passphrase: process.env.WARREN_TLS_KEY_PASSWORD });
+    return { withCertificate, withoutCertificate: createSecureContext({ ca }), isRequired: mode === 'required' };
+  } catch {
+    return undefined;
+  }
+}
+
+/** Checks that a node with the new settings could link with a running one. It uses the ports for clients, and never links itself. */
+async function checkLink(node, settings) {
+  const unlinked = (why, next) => refuse(`A restarted pod could not join ${node.name}, because ${why}. ${next}`);
+  const clusterName = setting(settings, 'clusterName');
+  if (clusterName !== undefined && clusterName !== (node.clusterName ?? clusterName))
+    unlinked(`its clusterName is ${node.clusterName}, not ${clusterName}`, 'Keep the name.');
+
+  const { WARREN_SECRET: secret = createsSecret ? randomUUID() : undefined, WARREN_SECOND_SECRET: second } =
+    process.env;
+  if (secret === undefined) return console.log('The secret does not exist yet, so it was not checked.');
+  const tls = linkTls(settings);
+  let answer = await logIn(node, secret, tls);
+  // Release 0.5.0 accepts only the first secret of another node.
+  if (answer.isRejected && second && node.template !== undefined) answer = await logIn(node, second, tls);
+  if (answer.isRejected)
+    unlinked('it refuses this secret', 'To change the secret, first set the value secondSecret: see kubernetes.md.');
+  if (answer.settings === undefined)
+    console.log(`${node.name} does not answer a login, so the secret was not checked.`);
+
+  const mode = setting(settings, 'tls.nodes') ?? (settings === '' ? undefined : 'off');
+  const running = answer.settings && (setting(answer.settings, 'tls.nodes') ?? 'off');
+  if ([mode, running].includes('off') && [mode, running].includes('required'))
+    unlinked(`it has tls.nodes ${running}, not ${mode}`, 'Set "offered" first.');
+  if ((answer.isUntrusted || answer.isUntrusting) && (tls.isRequired || (running && running !== 'off'))) {
+    const why = answer.isUntrusted
+      ? 'the new authority has not signed its certificate'
+      : 'it refuses the new certificate';
+    unlinked(why, 'To change the authority, first put the old and the new one into ca.crt.');
+  }
+}
+
+const settings = checkStart() ?? '';
+const nodes = (await Promise.allSettled(pods.map(readNode))).flatMap(({ value }) => value ?? []);
+if (nodes.length === 0) console.log('No majority answers, so the values were not checked against the running nodes.');
+else checkMembers(nodes);
+await Promise.all(nodes.filter(node => node.hasLinks).map(node => checkLink(node, settings)));
+if (!allowsUnreadyPods) checkOrder(nodes);
 process.exit(0);

@@ -35,28 +35,52 @@ labels:
 
 {{/* The ports for clients. A service mesh guesses the protocol from the name unless `appProtocol` is set. */}}
 {{- define "warren.clientPorts" -}}
-- { name: amqp, port: 5672, appProtocol: amqp }
-- { name: grpc, port: 7672, appProtocol: kubernetes.io/h2c }
-- { name: mqtt, port: 1883, appProtocol: tcp }
-- { name: mqtt-web, port: 15675, appProtocol: http }
-- { name: stomp, port: 61613, appProtocol: tcp }
-- { name: stomp-web, port: 15674, appProtocol: http }
-- { name: management, port: 15672, appProtocol: http }
+- { name: amqp, setting: amqp, port: 5672, appProtocol: amqp }
+- { name: grpc, setting: grpc, port: 7672, appProtocol: kubernetes.io/h2c }
+- { name: mqtt, setting: mqtt, port: 1883, appProtocol: tcp }
+- { name: mqtt-web, setting: mqttWeb, port: 15675, appProtocol: http }
+- { name: stomp, setting: stomp, port: 61613, appProtocol: tcp }
+- { name: stomp-web, setting: stompWeb, port: 15674, appProtocol: http }
+- { name: management, setting: management, port: 15672, appProtocol: http }
 {{- if .Values.tls.enabled }}
-- { name: amqps, port: 5671, appProtocol: tls }
-- { name: grpc-tls, port: 7671, appProtocol: tls }
-- { name: mqtts, port: 8883, appProtocol: tls }
-- { name: mqtt-web-tls, port: 15676, appProtocol: tls }
-- { name: stomp-tls, port: 61614, appProtocol: tls }
-- { name: stomp-web-tls, port: 15677, appProtocol: tls }
-- { name: management-tls, port: 15671, appProtocol: tls }
+- { name: amqps, setting: amqpTls, port: 5671, appProtocol: tls }
+- { name: grpc-tls, setting: grpcTls, port: 7671, appProtocol: tls }
+- { name: mqtts, setting: mqttTls, port: 8883, appProtocol: tls }
+- { name: mqtt-web-tls, setting: mqttWebTls, port: 15676, appProtocol: tls }
+- { name: stomp-tls, setting: stompTls, port: 61614, appProtocol: tls }
+- { name: stomp-web-tls, setting: stompWebTls, port: 15677, appProtocol: tls }
+- { name: management-tls, setting: managementTls, port: 15671, appProtocol: tls }
 {{- end }}
 {{- if (.Values.stream).enabled }}
-- { name: stream, port: 5552, appProtocol: tcp }
+- { name: stream, setting: stream, port: 5552, appProtocol: tcp }
 {{- if .Values.tls.enabled }}
-- { name: stream-tls, port: 5551, appProtocol: tls }
+- { name: stream-tls, setting: streamTls, port: 5551, appProtocol: tls }
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* The value of a port in the settings of the nodes, as far as the chart can see it. Arguments: the context, and a name such as `grpcTls`. */}}
+{{- define "warren.portSetting" -}}
+{{- $ := first . -}}
+{{- $setting := printf "%sPort" (last .) -}}
+{{- $config := include "warren.config" $ | fromYaml -}}
+{{- $port := get $config (printf "listen.%s" $setting) | default (dig "listen" $setting "" $config) -}}
+{{- range $.Values.env }}{{ if eq .name (printf "WARREN_LISTEN_%s" (snakecase $setting | upper)) }}{{ $port = .value | default "unknown" }}{{ end }}{{ end -}}
+{{- $addresses := get $config "listen.addresses" | default (dig "listen" "addresses" nil $config) -}}
+{{- if not (and (kindIs "map" $addresses) (hasKey $addresses (last .))) }}{{ $port }}{{ end -}}
+{{- end }}
+
+{{/* The ports for clients that are not off. A service needs at least one port. */}}
+{{- define "warren.openPorts" -}}
+{{- $all := include "warren.clientPorts" . | fromYamlArray -}}
+{{- $open := list -}}
+{{- range $all }}{{ if ne (include "warren.portSetting" (list $ .setting)) "off" }}{{ $open = append $open . }}{{ end }}{{ end -}}
+{{ $open | default $all | toYaml }}
+{{- end }}
+
+{{/* The variable with the password of a user in `passwords`. */}}
+{{- define "warren.passwordVariable" -}}
+PASSWORD_{{ sha256sum . | trunc 12 | upper }}
 {{- end }}
 
 {{/* The configuration file of the nodes. The first three pods form the cluster, and further ones join it. */}}
@@ -82,6 +106,11 @@ labels:
 {{- end -}}
 {{- if .Values.definitions }}{{ $_ := set $config "definitionsFile" "/etc/warren-definitions/definitions.json" }}{{ end -}}
 {{- if .Values.importChangedDefinitions }}{{ $_ := set $config "importChangedDefinitions" true }}{{ end -}}
+{{- with .Values.passwords -}}
+  {{- $variables := dict -}}
+  {{- range $user, $_ := . }}{{ $_ := set $variables $user (include "warren.passwordVariable" $user) }}{{ end -}}
+  {{- $_ := set $config "passwordVariables" $variables -}}
+{{- end -}}
 {{- /* A section whose lines are all comments is null, and must not replace the chart's own. */ -}}
 {{- range $key, $value := .Values.config -}}
   {{- if not (kindIs "invalid" $value) }}{{ $config = mergeOverwrite $config (dict $key $value | deepCopy) }}{{ end -}}
@@ -153,10 +182,44 @@ securityContext:
 {{- end }}
 {{- end }}
 
+{{/*
+Merges variables so that each name occurs once, as server-side apply demands. Arguments: those of the chart as text, and those that replace them.
+A reference such as $(ZONE) works only after its variable, so variables of the chart that refer to a replaced one come last.
+*/}}
+{{- define "warren.mergedEnv" -}}
+{{- $own := first . | fromYamlArray -}}
+{{- $given := list -}}
+{{- $names := list -}}
+{{- $values := dict -}}
+{{- range $own }}{{ $_ := set $values .name .value }}{{ end -}}
+{{- range $variable := last . | default list | deepCopy -}}
+  {{- /* A reference to its own name means the value that it replaces. */ -}}
+  {{- if and (get $values .name) (kindIs "string" .value) -}}
+    {{- $_ := set . "value" (replace (printf "$(%s)" .name) (get $values .name) .value) -}}
+  {{- end -}}
+  {{- $_ := set $values .name .value -}}
+  {{- range $given }}{{ if eq .name $variable.name }}{{ $given = without $given . }}{{ end }}{{ end -}}
+  {{- $given = append $given . -}}
+  {{- $names = append $names .name -}}
+{{- end -}}
+{{- $before := list -}}
+{{- $after := list -}}
+{{- range $variable := $own -}}
+  {{- $refers := false -}}
+  {{- range $names }}{{ $refers = or $refers (contains (printf "$(%s)" .) ($variable.value | default "")) }}{{ end -}}
+  {{- if has .name $names }}{{ else if $refers }}{{ $after = append $after . }}{{ else }}{{ $before = append $before . }}{{ end -}}
+{{- end -}}
+{{- /* The text has comments, which the base of kustomize keeps. */ -}}
+{{ empty $given | ternary (first .) (concat $before $given $after | toYaml) }}
+{{- end }}
+
 {{- define "warren.tlsEnv" -}}
 - { name: WARREN_TLS_CERTIFICATE_FILE, value: /etc/warren-tls/tls.crt }
 - { name: WARREN_TLS_KEY_FILE, value: /etc/warren-tls/tls.key }
 - { name: WARREN_TLS_AUTHORITY_FILE, value: /etc/warren-tls/ca.crt }
+{{- if and .Values.tls.existingSecret (eq (.Values.tls.nodes | default "off") "off") }}
+- { name: POD_OPTIONAL_AUTHORITY, value: /etc/warren-tls/ca.crt }
+{{- end }}
 - { name: WARREN_TLS_NODES, value: {{ .Values.tls.nodes | default "off" | quote }} }
 {{- end }}
 
@@ -170,6 +233,10 @@ securityContext:
 
 {{/* The variables of a node. */}}
 {{- define "warren.nodeEnv" -}}
+{{ include "warren.mergedEnv" (list (include "warren.ownNodeEnv" .) .Values.env) }}
+{{- end }}
+
+{{- define "warren.ownNodeEnv" -}}
 - name: WARREN_NODE_NAME
   valueFrom:
     fieldRef: { fieldPath: metadata.name }
@@ -181,6 +248,9 @@ securityContext:
   valueFrom:
     fieldRef: { fieldPath: spec.nodeName }
 - { name: WARREN_ZONE, value: $(ZONE)/$(MACHINE) }
+{{- if not .Values.scheduling.allowOneMachine }}
+- { name: POD_MACHINE, value: $(MACHINE) }
+{{- end }}
 {{- if .Values.scheduling.readZones }}
 - { name: WARREN_ZONE_FILE, value: /zone/zone }
 {{- end }}
@@ -192,11 +262,18 @@ securityContext:
   value: $(WARREN_NODE_NAME).{{ include "warren.name" . }}-nodes:25672
   {{- end }}
 {{ include "warren.login" . }}
+{{- with .Values.secondSecret }}
+- name: WARREN_SECOND_SECRET
+  valueFrom:
+    secretKeyRef: { name: {{ quote . }}, key: secret }
+{{- end }}
+{{- range $user, $source := .Values.passwords }}
+- name: {{ include "warren.passwordVariable" $user }}
+  valueFrom:
+    secretKeyRef: { name: {{ $source.name | default (include "warren.secret" $) | quote }}, key: {{ $source.key | default "password" | quote }} }
+{{- end }}
 {{- if .Values.tls.enabled }}
 {{ include "warren.tlsEnv" . }}
-{{- end }}
-{{- range .Values.env }}
-- {{ toJson . }}
 {{- end }}
 {{- end }}
 
@@ -219,24 +296,32 @@ annotations: {{ toJson . }}
 {{ include "warren.clientMetadata" (list (first .) (dict "sidecar.istio.io/inject" "false") $annotations) }}
 {{- end }}
 
+{{/* A quota on limits.cpu admits a pod only if each of its containers has such a limit. Arguments: the context, and the limit for memory. */}}
+{{- define "warren.limits" -}}
+limits: { {{ with dig "limits" "cpu" "" ((first .).Values.resources | default dict) }}cpu: {{ toJson . }}, {{ end }}memory: {{ last . }} }
+{{- end }}
+
 {{/* The fields of a container that is no node. */}}
 {{- define "warren.client" -}}
 {{ include "warren.container" . }}
 resources:
   requests: { cpu: 100m, memory: 256Mi }
-  limits: { {{ with dig "limits" "cpu" "" (.Values.resources | default dict) }}cpu: {{ toJson . }}, {{ end }}memory: 1Gi }
+  {{ include "warren.limits" (list . "1Gi") }}
 {{- end }}
 
 {{/* Not empty if the service leads to a port for gRPC with TLS. */}}
 {{- define "warren.clientTls" -}}
-{{- $config := include "warren.config" . | fromYaml -}}
-{{- $port := get $config "listen.grpcTlsPort" | default (dig "listen" "grpcTlsPort" "" $config) -}}
-{{- range .Values.env }}{{ if eq .name "WARREN_LISTEN_GRPC_TLS_PORT" }}{{ $port = .value }}{{ end }}{{ end -}}
-{{- if and .Values.tls.enabled (has (toString $port) (list "" "7671")) }}yes{{ end -}}
+{{- if and .Values.tls.enabled (has (include "warren.portSetting" (list . "grpcTls")) (list "" "7671")) }}yes{{ end -}}
 {{- end }}
 
 {{/* The variables with which the command `warren` reaches the cluster. With the certificate of the nodes, it uses the TLS port of this host. */}}
 {{- define "warren.clientEnv" -}}
+{{- $given := list -}}
+{{- range .Values.env }}{{ if and (hasPrefix "WARREN_TLS_" .name) (include "warren.clientTls" $) }}{{ $given = append $given . }}{{ end }}{{ end -}}
+{{ include "warren.mergedEnv" (list (include "warren.ownClientEnv" .) $given) }}
+{{- end }}
+
+{{- define "warren.ownClientEnv" -}}
 - { name: WARREN_ADDRESS, value: "{{ include "warren.name" . }}:7672" }
 {{ include "warren.login" . }}
 {{- if include "warren.clientTls" . }}
@@ -244,11 +329,6 @@ resources:
 {{- $config := include "warren.config" . | fromYaml }}
 {{- with get $config "tls.keyPassword" | default (dig "tls" "keyPassword" "" $config) }}
 - { name: WARREN_TLS_KEY_PASSWORD, value: {{ quote . }} }
-{{- end }}
-{{- range .Values.env }}
-{{- if hasPrefix "WARREN_TLS_" .name }}
-- {{ toJson . }}
-{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

@@ -3,7 +3,7 @@ apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   {{- include "warren.metadata" (list . "-backups") | nindent 2 }}
-  annotations: { helm.sh/resource-policy: keep }
+  annotations: { helm.sh/resource-policy: keep, argocd.argoproj.io/sync-options: Prune=false }
 spec:
   accessModes: [ReadWriteOnce]
   {{- with .Values.backup.className }}
@@ -18,6 +18,9 @@ metadata:
   {{- include "warren.metadata" (list . "-backup") | nindent 2 }}
 spec:
   schedule: {{ .Values.backup.schedule | quote }}
+  {{- if .Values.backup.suspend }}
+  suspend: true
+  {{- end }}
   concurrencyPolicy: Forbid
   jobTemplate:
     spec:

@@ -4,6 +4,16 @@
 {{- if eq $replicas 2 -}}
   {{- fail "replicas must be 1, or at least 3: two nodes have no majority when one of them fails" -}}
 {{- end -}}
+{{- if and .Values.passwords (not .Values.definitions) (not (.Values.config).definitionsFile) -}}
+  {{- fail "passwords needs definitions with these users" -}}
+{{- end -}}
+{{- if and .Values.definitions (kindIs "map" .Values.definitions) -}}
+  {{- $users := list -}}
+  {{- range .Values.definitions.users }}{{ $users = append $users .name }}{{ end -}}
+  {{- range $user, $_ := .Values.passwords -}}
+    {{- if not (has $user $users) }}{{ fail (printf "passwords names %s, who is not in definitions.users" $user) }}{{ end -}}
+  {{- end -}}
+{{- end -}}
 {{- if .Values.standby.enabled -}}
   {{- if not (and .Values.existingSecret .Values.standby.peers .Values.standby.address) -}}
     {{- fail "a standby needs existingSecret, standby.peers and standby.address" -}}

@@ -17,6 +17,8 @@ spec:
 {{- end }}
 {{- if .Values.prometheusRule.enabled }}
 {{- $replicas := include "warren.replicas" . }}
+{{- /* The Prometheus operator routes an alert to a team by its label `namespace`. */}}
+{{- $labels := printf "namespace: %q, job: %q" .Release.Namespace $job }}
 {{- $up := printf "(count(up{job=%q} == 1) or vector(0))" $job }}
 ---
 apiVersion: monitoring.coreos.com/v1
@@ -26,21 +28,21 @@ metadata:
 spec:
   groups:
     {{- $rules := .Files.Get "files/warren-rules.yml" | replace "job=\"warren\"" (printf "job=%q" $job) | replace "job='warren'" (printf "job='%s'" $job) }}
-    {{- (fromYaml $rules).groups | toYaml | nindent 4 }}
+    {{- (fromYaml ($rules | replace "labels: { severity:" (printf "labels: { %s, severity:" $labels))).groups | toYaml | nindent 4 }}
     # A pod that does not exist is no target, so the rules above do not miss it.
     - name: warren-pods
       rules:
         - alert: WarrenNodeDown
           expr: {{ printf "%s < %s" $up $replicas | quote }}
           for: 1m
-          labels: { severity: warning, job: {{ $job | quote }} }
+          labels: { severity: warning, {{ $labels }} }
           annotations:
             summary: "Fewer than {{ $replicas }} nodes answer"
         {{- if not .Values.standby.enabled }}
         - alert: WarrenNoMajority
           expr: {{ printf "%s * 2 <= %s" $up $replicas | quote }}
           for: 30s
-          labels: { severity: critical, job: {{ $job | quote }} }
+          labels: { severity: critical, {{ $labels }} }
           annotations:
             summary: "Half of the nodes or more do not answer"
         {{- end }}
@@ -53,7 +55,7 @@ spec:
         - alert: WarrenBackupMissing
           expr: {{ printf "time() - (max(kube_cronjob_status_last_successful_time%s) or max(kube_cronjob_created%s) or vector(0)) > %d * 3600" $backup $backup $hours | quote }}
           for: 15m
-          labels: { severity: warning, job: {{ $job | quote }} }
+          labels: { severity: warning, {{ $labels }} }
           annotations:
             summary: "No backup has succeeded for {{ $hours }} hours, or kube-state-metrics does not report the CronJob"
     {{- end }}

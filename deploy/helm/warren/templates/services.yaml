@@ -16,7 +16,7 @@ spec:
   {{- end }}
   selector: { {{ include "warren.selector" . }} }
   ports:
-    {{- range include "warren.clientPorts" . | fromYamlArray }}
+    {{- range include "warren.openPorts" . | fromYamlArray }}
     - { name: {{ .name }}, port: {{ .port }}, targetPort: {{ .name }}, appProtocol: {{ .appProtocol }} }
     {{- end }}
 ---

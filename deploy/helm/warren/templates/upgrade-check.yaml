@@ -34,11 +34,14 @@ It has the variables and files of the first pod. Those from secrets and config m
 {{- range and .Values.tls.enabled .Values.tls.existingSecret | empty | ternary 1 $replicas | until -}}
   {{- $checkedPods = append $checkedPods (dict "name" (printf "%s-%d" $name .) "address" (printf "%s-%d.%s-nodes:25672" $name . $name)) -}}
 {{- end -}}
-{{- $monitors := list -}}
-{{- range until 3 -}}
-  {{- $monitors = append $monitors (dict "name" (printf "%s-%d" $name .) "url" (printf "http://%s-%d.%s-nodes:15692" $name . $name)) -}}
+{{- $pods := list -}}
+{{- range max 3 $replicas | int | until -}}
+  {{- $pods = append $pods (dict "name" (printf "%s-%d" $name .) "host" (printf "%s-%d.%s-nodes" $name . $name)) -}}
 {{- end -}}
-{{- $upgrade := dict "name" $name "replicas" $replicas "checkedPods" $checkedPods "monitors" $monitors "variables" $variables "mounts" $paths -}}
+{{- $upgrade := dict "name" $name "replicas" $replicas "checkedPods" $checkedPods "pods" $pods "variables" $variables "mounts" $paths -}}
+{{- $_ := set $upgrade "template" (include "warren.podChecksum" .) -}}
+{{- $_ := set $upgrade "createsSecret" (not .Values.existingSecret) -}}
+{{- $_ := set $upgrade "allowsUnreadyPods" .Values.allowUnreadyPods -}}
 apiVersion: batch/v1
 kind: Job
 metadata:

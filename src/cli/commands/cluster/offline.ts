@@ -42,9 +42,14 @@ export function checkCopy(flags: Flags): void {
 export const COPY_IS_PAUSED =
   'It has no links to other nodes, and its schedules, shovels and federation upstreams are paused.';
 
-/** The node may be started by this shell, or with the variables of the service. */
-export const isSecretOverridden = (flags: Flags): boolean =>
-  [process.env, serviceVariables()].some(environment => isOverridden(flags, 'secret', environment));
+/** Returns the variable that gives the node a secret other than the one in its file. This shell or the service may start the node. */
+export function overridingSecret(flags: Flags): string | undefined {
+  const environments = [process.env, serviceVariables()];
+  if (environments.some(environment => isOverridden(flags, 'secret', environment))) return environmentName('secret');
+  const second = environmentName('secondSecret');
+  const isInFile = settingInFile(flags.get('config'), 'secret') !== undefined;
+  return isInFile && environments.some(environment => environment[second]) ? second : undefined;
+}
 
 /** Reads the settings, and continues as the owner of the data directory, so that the node can open the files that the command writes. */
 export function beginOffline(flags: Flags): { readonly config: Config; readonly logger: RootLogger } {

@@ -123,6 +123,23 @@ it('names the shards that the loss of a zone would stop, and nodes that are in n
   expect(textsOf({ nodes: [nodeIn(''), nodeIn('')] })).toEqual([]);
 });
 
+it('warns if all nodes share a machine, but not if they only share a zone', () => {
+  const on = (...machines: readonly (string | undefined)[]): string[] => {
+    const nodes = machines.map(machine => ({ name: 'n', up: true, zone: 'eu-1', facts: { machine, trends: {} } }));
+    return textsOf({ nodes: nodes as unknown as ClusterState['nodes'] });
+  };
+  expect(on('m1', 'm1', 'm1')).toEqual(['warning: all 3 nodes run on machine m1, so its loss would stop the cluster']);
+  expect([...on('m1', 'm2', 'm3'), ...on(undefined, undefined, undefined), ...on('m1')]).toEqual([]);
+});
+
+it('reports the certificate and the secrets of a standby', () => {
+  const problems = [{ level: 'error', text: 'has a TLS certificate that has expired', next: '' }];
+  const standbys = [{ name: 'madrid', isUp: true, upToMs: 1, behindMs: 0, problems }];
+  expect(textsOf({ standbys: standbys as unknown as ClusterState['standbys'] })).toEqual([
+    'error: standby madrid has a TLS certificate that has expired',
+  ]);
+});
+
 it('names who tries passwords, and an issuer that does not answer', () => {
   const logins = {
     refused: 12,

@@ -1,6 +1,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
-import { copyFileSync, readFileSync, writeFileSync } from 'node:fs';
+import { appendFileSync, copyFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { ThrowAwayAuthority } from '../../../../src/cli/server/throw-away-authority.ts';
 import { TlsIdentity } from '../../../../src/node/tls/identity.ts';
 import { readAuthorities } from '../../../../src/node/tls/pem.ts';
 import { Certificates, nowMs } from '../../../harness/nodes/certificates.ts';
@@ -78,19 +79,37 @@ it('keeps the former certificate if peers would refuse its renewal', async () =>
   await identity.check();
   expect(identity.context).toBe(context);
   expect(lines.at(-1)).toMatch(/not for localhost.*the previous certificate stays in use$/);
+  expect(identity.problems()).toMatchObject([{ level: 'error', text: expect.stringMatching(/not start.*localhost/) }]);
+  certificates.files('node');
+  await identity.check();
+  expect(identity.problems()).toEqual([]);
 });
 
 it('warns before the certificate ends, and when it has', async () => {
   const identity = (await read()) as TlsIdentity;
   expect(lines).toEqual(['TLS certificate in use']);
+  const levels: unknown[] = [];
   for (const days of [25, 27, 28, 30, 31]) {
     wallMs = nowMs() + days * DAY_MS;
     await identity.check();
+    levels.push(identity.problems()[0]?.level);
   }
+  expect(levels).toEqual([undefined, 'warning', 'warning', 'error', 'error']);
   expect(lines.slice(1)).toEqual([
     'the TLS certificate expires soon: renew it',
     'the TLS certificate has expired, and clients and nodes refuse it: renew it',
   ]);
+});
+
+it('reports the end of its own authority, but not that of another one in the file', async () => {
+  const files = certificates.files('long', { days: 3_000 });
+  appendFileSync(files.authorityFile, new ThrowAwayAuthority('test authority', nowMs() - 9 * DAY_MS, 1).certificate);
+  const identity = (await read(files)) as TlsIdentity;
+  wallMs = nowMs() + 330 * DAY_MS;
+  expect(identity.problems()).toEqual([]);
+  wallMs = nowMs() + 340 * DAY_MS;
+  expect(identity.problems()).toMatchObject([{ text: expect.stringContaining('issuer "CN=test authority" expires') }]);
+  expect(Math.round((identity.certificateEndMs - nowMs()) / DAY_MS)).toBe(364);
 });
 
 it('says which file does not serve', async () => {

@@ -1,0 +1,122 @@
+import { execFile } from 'node:child_process';
+import { appendFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { afterAll, afterEach, expect, it } from 'vitest';
+import { Certificates } from '../harness/nodes/certificates.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { PROGRAM } from '../harness/nodes/warren-cluster.ts';
+
+const SCRIPT = readFileSync(join(import.meta.dirname, '../../deploy/helm/warren/files/check-upgrade.mjs'), 'utf8');
+const [SECRET, OTHER_SECRET] = ['a secret of tests', 'another secret of tests'];
+const TLS_NAMES = ['amqp', 'grpc', 'mqtt', 'mqttWeb', 'stomp', 'stompWeb', 'management', 'metrics'];
+const TLS_PORTS = Object.fromEntries(TLS_NAMES.map(name => [`${name}TlsPort`, 0]));
+
+const folder = mkdtempSync(join(tmpdir(), 'warren-upgrade-check-'));
+symlinkSync(PROGRAM, join(folder, 'warren'));
+const [own, other] = [new Certificates(), new Certificates()];
+let cluster: RunningCluster;
+afterEach(() => cluster.stop());
+afterAll(() => {
+  for (const certificates of [own, other]) certificates.remove();
+  rmSync(folder, { recursive: true });
+});
+
+/** Runs the chart's check against the first node, which stands for the last of `podCount` pods. Returns the output if it refuses. */
+function refusalOf(settings: object, variables: object = {}, { podCount = 1, ...more } = {}): Promise<string> {
+  const file = join(folder, 'warren.yaml');
+  writeFileSync(file, JSON.stringify({ dataDir: join(folder, 'data'), ...settings }));
+  const { grpcTls = 1, managementTls = 1, grpc = 1, management = 1, metrics } = cluster.ports[0]!;
+  const ports = { 7671: grpcTls, '15_671': managementTls, 7672: grpc, '15_672': management, 15692: metrics };
+  const script = SCRIPT.replace('/etc/warren/warren.yaml', file).replace(
+    /\b(767[12]|15_67[12]|15692)\b/g,
+    port => `${ports[port as keyof typeof ports]}`,
+  );
+  // No node listens at the second address.
+  const pods = Array.from({ length: podCount }, (_, n) => ({
+    name: `warren-${n}`,
+    host: n === podCount - 1 ? '127.0.0.1' : '127.0.0.2',
+  }));
+  const checkedPods = [{ name: 'warren-0', address: 'localhost:1' }];
+  const upgrade = {
+    name: 'warren',
+    replicas: 3,
+    checkedPods,
+    pods,
+    template: 'new',
+    variables: [],
+    mounts: [],
+    ...more,
+  };
+  const env = {
+    PATH: [folder, process.env.PATH].join(delimiter),
+    UPGRADE: JSON.stringify(upgrade),
+    WARREN_LISTEN_CLUSTER_ADDRESS: 'localhost:1',
+    WARREN_SECRET: SECRET,
+    ...variables,
+  };
+  return new Promise(done => {
+    execFile(process.execPath, ['--input-type=module', '--eval', script], { env }, (error, output, errors) =>
+      done(error === null ? output : `refused: ${errors}`),
+    );
+  });
+}
+
+it('refuses a secret or a cluster name that the running nodes reject, and a restart ahead of an unready pod', async () => {
+  cluster = await RunningCluster.start(3);
+  expect(await refusalOf({})).toBe('');
+  expect(await refusalOf({}, { WARREN_SECOND_SECRET: OTHER_SECRET })).toBe('');
+  expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toMatch(/^refused: .*it refuses this secret/);
+  expect(await refusalOf({ clusterName: 'bank' })).toMatch(/^refused: .*its clusterName is warren, not bank/);
+  expect(await refusalOf({}, { WARREN_SECRET: undefined })).toMatch(/^The secret does not exist yet/);
+  const created = { podCount: 1, createsSecret: true };
+  expect(await refusalOf({}, { WARREN_SECRET: undefined }, created)).toMatch(/^refused: .*this secret/);
+  expect(await refusalOf({ tls: { ...own.tls, nodes: 'offered' } })).toBe('');
+
+  expect(await refusalOf({}, {}, { podCount: 3 })).toMatch(/^refused: .*kubectl delete pod warren-0 warren-1/);
+  const allowed = { podCount: 3, allowsUnreadyPods: true };
+  expect(await refusalOf({}, {}, allowed)).toBe('');
+  expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET }, allowed)).toMatch(/^refused: .*this secret/);
+
+  await cluster.restart(0, { secondSecret: OTHER_SECRET });
+  expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toBe('');
+}, 120_000);
+
+it('checks over the HTTP API without gRPC, and refuses nothing without an answer', async () => {
+  cluster = await RunningCluster.start(3, { listen: { grpcPort: 'off' } });
+  expect(await refusalOf({})).toBe('');
+  expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toMatch(/^refused: .*this secret/);
+  await cluster.stop();
+  cluster = await RunningCluster.start(3, { listen: { grpcPort: 'off', managementPort: 'off' } });
+  expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toMatch(/^warren-0 does not answer a login/);
+}, 120_000);
+
+it('lets a single node change its secret', async () => {
+  cluster = await RunningCluster.start(1, { secret: SECRET });
+  expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toBe('');
+}, 120_000);
+
+it('refuses an authority that one side does not trust, if the nodes use TLS with each other', async () => {
+  const bundled = (certificates: Certificates, more: Certificates) => {
+    const files = certificates.files('bundled');
+    appendFileSync(files.authorityFile, more.authority);
+    return files;
+  };
+  const listen = { ...TLS_PORTS, grpcPort: 'off', managementPort: 'off' };
+  const withTls = (files: object, nodes = 'required', variables = {}) =>
+    refusalOf({ tls: { ...files, nodes } }, variables);
+  cluster = await RunningCluster.start(3, { listen, tls: { ...own.tls, nodes: 'required' } });
+  expect(await withTls(own.files('renewed'))).toBe('');
+  expect(await withTls(bundled(own, other))).toBe('');
+  expect(await withTls(own.tls, 'required', { WARREN_SECRET: OTHER_SECRET })).toMatch(/^refused: .*this secret/);
+  for (const nodes of ['offered', 'required']) {
+    expect(await withTls(other.tls, nodes)).toMatch(/^refused: .*the new authority has not signed its certificate/);
+    expect(await withTls(bundled(other, own), nodes)).toMatch(/^refused: .*it refuses the new certificate/);
+  }
+  expect(await withTls(own.tls, 'off')).toMatch(/^refused: .*it has tls.nodes required, not off/);
+  await cluster.stop();
+
+  cluster = await RunningCluster.start(3, { listen, tls: own.tls });
+  for (const nodes of ['off', 'offered']) expect(await withTls(other.tls, nodes)).toBe('');
+  expect(await withTls(own.tls)).toMatch(/^refused: .*it has tls.nodes off, not required/);
+}, 120_000);
