@@ -21,7 +21,11 @@ it('changes the secret of three nodes and a standby under load, beginning with t
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
   const earlier = buildCommit(directory, PREVIOUS_RELEASE);
   const upgraded = new Set<string>();
-  const cluster = await ServerCluster.start({ nodesMax: 4, program: name => (upgraded.has(name) ? PROGRAM : earlier) });
+  const cluster = await ServerCluster.start({
+    nodesMax: 4,
+    configuration: ({ management }) => `  managementPort: ${management}`,
+    program: name => (upgraded.has(name) ? PROGRAM : earlier),
+  });
   onTestFinished(() => cluster.stop());
   const nodes = cluster.nodes.map(({ name }) => name);
   const load = await LoadedQueue.start(cluster, LOAD);

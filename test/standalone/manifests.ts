@@ -9,10 +9,12 @@ import { parseConfig } from '../../src/node/config/config.ts';
 import { withApiServer } from '../harness/kubernetes/api-server.ts';
 import { useChartTools } from '../harness/kubernetes/chart-tools.ts';
 import { environmentOf, nodeContainer, type StatefulSetSpec } from '../harness/kubernetes/pod-template.ts';
+import { extract } from '../harness/kubernetes/real-cluster.ts';
 import { danglingReferences } from '../harness/kubernetes/references.ts';
 import { manifestsIn, render, renderWith } from '../harness/kubernetes/render.ts';
 import type { Manifest } from '../harness/kubernetes/schemas.ts';
 import { type Criterion, fact, runAcceptance } from '../harness/load/acceptance.ts';
+import { PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 
 /**
  * The Helm chart and the overlays of `deploy/k8s`, against the API server of Kubernetes with the Pod Security level `restricted`. It builds
@@ -309,6 +311,28 @@ function* installations(): Generator<Criterion> {
   yield fact('Pod Security refuses a pod that may be root', refusalOf(asRoot).includes('PodSecurity'));
 }
 
+/** Helm 3 applies on the client, and so does Helm 4 for the releases that Helm 3 has installed. */
+function keepsReplacedVariable(): Criterion {
+  const released = mkdtempSync(join(tmpdir(), 'warren-chart-'));
+  try {
+    extract(PREVIOUS_RELEASE, released, CHART);
+    const options = '--namespace earlier --create-namespace --install --server-side=false --no-hooks --values -';
+    const given = JSON.stringify({ env: [{ name: 'WARREN_ZONE', value: 'own-zone' }] });
+    const faults = [join(released, CHART), CHART].map(chart =>
+      failureOf(`helm upgrade warren ${chart} ${options}`, given),
+    );
+    const path = 'jsonpath={.spec.template.spec.containers[0].env[?(@.name=="WARREN_ZONE")].value}';
+    const zones = `${execFileSync('kubectl', ['-n', 'earlier', 'get', 'statefulset', 'warren', '-o', path])}`;
+    return without(
+      'an upgrade of the chart keeps a replaced variable',
+      ...faults,
+      zones.endsWith('own-zone') ? '' : `"${zones}"`,
+    );
+  } finally {
+    rmSync(released, { recursive: true });
+  }
+}
+
 function* upgrades(): Generator<Criterion> {
   const release = `warren ${CHART} --namespace warren --set replicas=`;
   yield without('helm install', failureOf(`helm install ${release}5`));
@@ -330,6 +354,8 @@ function* upgrades(): Generator<Criterion> {
     'a namespace of digits',
     failureOf(`helm install warren ${CHART} --namespace 2024 --create-namespace --set scheduling.readZones=true`),
   );
+
+  yield keepsReplacedVariable();
 
   const application = mkdtempSync(join(tmpdir(), 'warren-chart-'));
   try {

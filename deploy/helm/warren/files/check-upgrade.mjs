@@ -121,6 +121,7 @@ async function askByGrpc(socket, authorization) {
   let status;
   for (const event of ['response', 'trailers']) call.on(event, fields => (status = fields['grpc-status']));
   const answer = await buffer(call.end(Buffer.concat([Buffer.from([0, 0, 0, 0, request.length]), request])));
+  if (status === undefined) throw new Error('closed');
   return status === '16' ? REJECTED : status === '0' ? { settings: answer.toString() } : undefined;
 }
 

@@ -183,7 +183,8 @@ securityContext:
 {{- end }}
 
 {{/*
-Merges variables so that each name occurs once, as server-side apply demands. Arguments: those of the chart as text, and those that replace them.
+Merges variables so that each name occurs once, as server-side apply demands.
+Arguments: those of the chart as text, the specification of the installed pod, and the variables that replace those of the chart.
 A reference such as $(ZONE) works only after its variable, so variables of the chart that refer to a replaced one come last.
 */}}
 {{- define "warren.mergedEnv" -}}
@@ -209,8 +210,16 @@ A reference such as $(ZONE) works only after its variable, so variables of the c
   {{- range $names }}{{ $refers = or $refers (contains (printf "$(%s)" .) ($variable.value | default "")) }}{{ end -}}
   {{- if has .name $names }}{{ else if $refers }}{{ $after = append $after . }}{{ else }}{{ $before = append $before . }}{{ end -}}
 {{- end -}}
-{{- /* The text has comments, which the base of kustomize keeps. */ -}}
-{{ empty $given | ternary (first .) (concat $before $given $after | toYaml) }}
+{{- $installed := list -}}
+{{- range dig "containers" (list dict) (index . 1) | first | dig "env" list }}{{ $installed = append $installed .name }}{{ end -}}
+{{- if empty $given -}}
+{{ first . }}
+{{- else if ne (len $installed) (len (uniq $installed)) -}}
+{{- /* The chart of 0.5.0 listed a replaced variable twice. A client-side apply that removes one entry removes both, so they stay. */ -}}
+{{ concat $own (last .) | toYaml }}
+{{- else -}}
+{{ concat $before $given $after | toYaml }}
+{{- end }}
 {{- end }}
 
 {{- define "warren.tlsEnv" -}}
@@ -233,7 +242,8 @@ A reference such as $(ZONE) works only after its variable, so variables of the c
 
 {{/* The variables of a node. */}}
 {{- define "warren.nodeEnv" -}}
-{{ include "warren.mergedEnv" (list (include "warren.ownNodeEnv" .) .Values.env) }}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "warren.name" .) | dig "spec" "template" "spec" dict -}}
+{{ include "warren.mergedEnv" (list (include "warren.ownNodeEnv" .) $installed .Values.env) }}
 {{- end }}
 
 {{- define "warren.ownNodeEnv" -}}
@@ -318,7 +328,9 @@ resources:
 {{- define "warren.clientEnv" -}}
 {{- $given := list -}}
 {{- range .Values.env }}{{ if and (hasPrefix "WARREN_TLS_" .name) (include "warren.clientTls" $) }}{{ $given = append $given . }}{{ end }}{{ end -}}
-{{ include "warren.mergedEnv" (list (include "warren.ownClientEnv" .) $given) }}
+{{- $job := dict -}}
+{{- if .Values.backup.enabled }}{{ $job = lookup "batch/v1" "CronJob" .Release.Namespace (printf "%s-backup" (include "warren.name" .)) }}{{ end -}}
+{{ include "warren.mergedEnv" (list (include "warren.ownClientEnv" .) (dig "spec" "jobTemplate" "spec" "template" "spec" dict $job) $given) }}
 {{- end }}
 
 {{- define "warren.ownClientEnv" -}}
