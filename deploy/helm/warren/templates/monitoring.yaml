@@ -28,7 +28,7 @@ metadata:
 spec:
   groups:
     {{- $rules := .Files.Get "files/warren-rules.yml" | replace "job=\"warren\"" (printf "job=%q" $job) | replace "job='warren'" (printf "job='%s'" $job) }}
-    {{- (fromYaml ($rules | replace "labels: { severity:" (printf "labels: { %s, severity:" $labels))).groups | toYaml | nindent 4 }}
+    {{- (fromYaml ($rules | replace "labels: { severity:" (printf "labels: { namespace: %q, severity:" .Release.Namespace))).groups | toYaml | nindent 4 }}
     # A pod that does not exist is no target, so the rules above do not miss it.
     - name: warren-pods
       rules:
