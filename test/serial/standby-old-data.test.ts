@@ -176,9 +176,11 @@ it('fails over with a copy of the directory of a crashed standby', async () => {
 
 it('names the queues that the directory of a node does not have, and recovers it as a copy', async () => {
   const cluster = await start({ nodes: 2, environment: { WARREN_REPLICAS_PER_SHARD: '1' } });
-  const channel = await channelOf(cluster);
+  const channels = await Promise.all(cluster.nodes.map(({ name }) => channelOf(cluster, name)));
   const queues = ['a', 'b', 'c', 'd', 'e', 'f'];
-  for (const queue of queues) {
+  for (const [i, queue] of queues.entries()) {
+    // A new queue prefers a shard of the node at which it is declared.
+    const channel = channels[i % channels.length]!;
     await channel.assertQueue(queue);
     await publish(channel, queue, queue);
   }
