@@ -108,7 +108,8 @@ function checkOrder(nodes) {
   refuse(
     `These values would restart the ready pod ${first.name} while these pods are not ready: ${unready.join(', ')}. ` +
       'That can stop the cluster, so wait until all pods are ready. If the values repair these pods, set allowUnreadyPods=true, ' +
-      `and right after the upgrade run \`kubectl delete pod ${unready.join(' ')}\` in the namespace of the release.`,
+      `and right after the upgrade run \`kubectl delete pod ${unready.join(' ')}\` in the namespace of the release. ` +
+      '`helm rollback` takes no values, so give it --no-hooks instead.',
   );
 }
 
