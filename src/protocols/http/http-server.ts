@@ -119,7 +119,9 @@ export class HttpServer {
   #withoutPrefix(url: string): string {
     const { pathPrefix } = this.#deps;
     if (pathPrefix === '' || !url.startsWith(`${pathPrefix}/`)) return url;
-    return url.startsWith('/api/') && ROUTES.find(url.split('?', 1)[0]!) ? url : url.slice(pathPrefix.length);
+    // A malformed path is refused later, where an error is answered.
+    const isEndpoint = url.startsWith('/api/') && attempt(() => ROUTES.find(url.split('?', 1)[0]!)) !== undefined;
+    return isEndpoint ? url : url.slice(pathPrefix.length);
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
