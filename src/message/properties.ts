@@ -1,6 +1,7 @@
 import { hasBlindKeys } from './blind-keys.ts';
 import type { FieldTable, FieldValue } from './field-table.ts';
 import { readTable, writeTable } from './field-table-wire.ts';
+import { jobIdOf } from './job-id.ts';
 import { AmqpReader, AmqpWriter, copyRun, readU32 } from './primitives.ts';
 import { decodeText } from './text.ts';
 
@@ -145,17 +146,17 @@ export function priorityOf(bytes: Uint8Array): number | undefined {
   return bytes[at]!;
 }
 
-/** The id by which clients ask for the state of a message: its message id, or else its correlation id, as in tasks of Celery. */
+/** The id by which clients ask for the state of a job: that in its message id, or else its correlation id, as in tasks of Celery. */
 export function trackedIdOf(bytes: Uint8Array): string | undefined {
   const id = messageIdOf(bytes);
-  if (id !== undefined && id !== '') return id;
+  if (id !== undefined && id !== '') return jobIdOf(id);
   const flags = (bytes[0]! << 8) | bytes[1]!;
   if ((flags & PropertyFlag.correlationId) === 0) return undefined;
   let at = headersStart(bytes, flags);
   if (flags & PropertyFlag.headers) at += 4 + readU32(bytes, at);
   if (flags & PropertyFlag.deliveryMode) at++;
   if (flags & PropertyFlag.priority) at++;
-  return decodeText(bytes, at + 1, at + 1 + bytes[at]!) || undefined;
+  return jobIdOf(decodeText(bytes, at + 1, at + 1 + bytes[at]!)) || undefined;
 }
 
 /** The message id in valid properties. */

@@ -37,6 +37,7 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
     'failed-attempts': ({ machine }, { queue, id }) => ({
       found: machine.browser.failedAttempts(queue, id),
       earlier: machine.browser.earlierRecords(queue, id),
+      offset: machine.browser.pastStatuses(queue).offsetOf(id),
     }),
     'changed-messages': (leader, request) => changedMessages(leader, request, deps.clock),
     'last-publish': ({ machine }, { publisher, after }) => {

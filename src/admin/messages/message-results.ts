@@ -1,16 +1,19 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
+import type { FailedAttemptView } from '../../broker/operators/message-status.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import { digestOf } from '../../lib/digest.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
-import type { MessageStates, StatesRequest } from './message-states.ts';
+import type { MessageStates, QueueStatus, StatesRequest } from './message-states.ts';
+
+type Dependencies = AskingDependencies & { readonly gateway: Pick<ClusterGateway, 'topology'> };
 
 /** Adds the results and the progress of messages to their states, and on request their failed attempts. */
 export async function withResults(
-  deps: AskingDependencies & { readonly gateway: Pick<ClusterGateway, 'topology'> },
-  { vhost, id, withAttempts = false }: StatesRequest,
+  deps: Dependencies,
+  { vhost, withAttempts: areWanted = false }: StatesRequest,
   { found, ...states }: MessageStates,
 ): Promise<Result<MessageStates>> {
-  const all: MessageStates['found'][number][] = [];
+  const all: QueueStatus[] = [];
   for (const status of found) {
     const queue = deps.gateway.topology.queue(vhost, status.queue);
     const { resultAt: offset, progress } = status;
@@ -18,16 +21,37 @@ export async function withResults(
     if (result && !result.ok) return result;
     const text = queue && progress && (await leaderAnswer(deps, 'message-progress', queue, progress));
     if (text?.ok === false) return text;
-    const attempts =
-      queue && withAttempts ? await leaderAnswer(deps, 'failed-attempts', queue, { id: digestOf(id) }) : undefined;
-    if (attempts?.ok === false) return attempts;
+    const whole = areWanted ? await withAttempts(deps, vhost, status) : undefined;
+    if (whole?.ok === false) return whole;
     all.push({
-      ...status,
+      ...(whole?.value ?? status),
       result: result ? result.value.found : undefined,
       progressText: text?.value.found,
-      failedAttempts: attempts?.value.found,
-      earlier: attempts?.value.earlier,
     });
   }
   return { ok: true, value: { found: all, ...states } };
+}
+
+/** Adds the failed attempts of a job to its state, and the other records about its id. */
+export async function withAttempts(
+  deps: Dependencies,
+  vhost: string,
+  status: QueueStatus,
+): Promise<Result<QueueStatus>> {
+  const queue = deps.gateway.topology.queue(vhost, status.queue);
+  if (queue === undefined) return { ok: true, value: status };
+  const own = await leaderAnswer(deps, 'failed-attempts', queue, { id: digestOf(status.id) });
+  if (!own.ok) return own;
+  const { found, earlier, offset } = own.value;
+  const failed: FailedAttemptView[] = [...found];
+  for (const one of status.retried ?? []) {
+    const before = await withAttempts(deps, vhost, one);
+    if (!before.ok) return before;
+    const { atMs, tookMs, worker, reason, failedAttempts = [] } = before.value;
+    const elsewhere = one.queue === status.queue ? undefined : one.queue;
+    for (const attempt of [...failedAttempts, { atMs, tookMs, worker, reason }]) {
+      failed.push({ ...attempt, queue: elsewhere });
+    }
+  }
+  return { ok: true, value: { ...status, failedAttempts: failed.sort((a, b) => a.atMs - b.atMs), earlier, offset } };
 }

@@ -2,11 +2,11 @@ import type { SessionAccess } from '../../broker/access/session-access.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { jobStates } from './followed-retries.ts';
 import type { AskingDependencies } from './leader-answer.ts';
 import { withResults } from './message-results.ts';
 import {
   type MessageStates,
-  messageStates,
   queuesFor,
   type StatesGateway,
   type StatesRequest,
@@ -49,7 +49,7 @@ export class StateReads {
   async #read(queues: readonly QueueRecord[], request: StatesRequest): Promise<Result<MessageStates>> {
     // The batch is closed first.
     await Promise.resolve();
-    const states = await messageStates(this.#deps.gateway, queues, request.id, false);
+    const states = await jobStates(this.#deps.gateway, queues, request.id, false);
     return states.ok ? withResults(this.#deps, request, states.value) : states;
   }
 }

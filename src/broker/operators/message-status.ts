@@ -13,6 +13,7 @@ import type { QueueRecord } from '../records/topology-records.ts';
 export {
   type EarlierRecords,
   type FailedAttemptView,
+  isRetried,
   MESSAGE_STATES,
   type MessageState,
   type MessageStatus,

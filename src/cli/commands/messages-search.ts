@@ -52,7 +52,7 @@ export const SEARCH_COMMANDS: readonly Command[] = [
       { name: 'vhost', value: ({ vhost }) => vhost, isDetail: true },
       { name: 'queue', value: ({ queue, delayed_by: exchange }) => queue ?? exchange },
       { name: 'position', value: ({ position }) => position },
-      { name: 'state', value: ({ in: place, state }) => (place === 'past' ? undefined : state) },
+      { name: 'state', value: ({ in: place, state, job }) => (place === 'past' ? job?.state : state) },
       ...CONTENT_COLUMNS.filter(({ name }) => !LEFT_OUT.includes(name)),
     ],
     order: 'asTheyCome',

@@ -30,6 +30,8 @@ export const END_TEXT_CHARS_MAX = 16 * 1024;
 export const ATTEMPTS_MAX = 100_000;
 /** The maximum number of failed attempts at one message that operators see: the last ones. */
 export const ATTEMPTS_SHOWN_MAX = 100;
+/** The maximum number of failed attempts that count for a job whose worker publishes its retries: the last ones. */
+export const RETRIES_COUNTED_MAX = 1_000;
 /** The maximum number of earlier messages with the same id whose ends operators see: the last ones. */
 export const EARLIER_ENDS_SHOWN_MAX = 20;
 /** The maximum number of messages in a queue that have the tracked id of a later one. Further ones are not cancelled by their id. */

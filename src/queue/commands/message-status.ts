@@ -12,6 +12,7 @@ import {
   text,
   type ValueOf,
 } from '../../lib/layout.ts';
+import { tellsOfRetry } from '../../message/job-id.ts';
 import { END_TEXT_CHARS_MAX, REMEMBERED_MAX } from './limits.ts';
 
 /**
@@ -51,6 +52,10 @@ export interface StatusDetails {
 }
 export const DETAILS = ['worker', 'reason', 'exchange', 'routingKey'] as const satisfies (keyof StatusDetails)[];
 
+/** Whether a message has ended because its worker has published a retry, which continues the job. */
+export const isRetried = ({ state, reason, exchange }: StatusDetails & { readonly state: MessageState }): boolean =>
+  state === 'rejected' && exchange === undefined && tellsOfRetry(reason);
+
 const detail = optional(text(END_TEXT_CHARS_MAX));
 const isEnd = (state: MessageState): boolean => MESSAGE_STATES.indexOf(state) >= MESSAGE_STATES.indexOf('done');
 
@@ -78,8 +83,10 @@ export const storedEnds = checked(
   ends => ends.slice(0, -1).reduce((sum, end) => sum + textLengthOf(end), 0) < END_TEXT_CHARS_MAX,
 );
 
-/** An attempt at a message that stayed in its queue. */
+/** A failed attempt after which the job went on. */
 export interface FailedAttemptView {
+  /** Undefined: the queue that has the job now. */
+  readonly queue?: string | undefined;
   /** Shard time of its end. */
   readonly atMs: number;
   readonly tookMs: number | undefined;
@@ -136,7 +143,7 @@ export function writeMessageStatus(out: ByteWriter, status: MessageStatus): void
   out.u8(MESSAGE_STATES.indexOf(status.state) | (status.isCancelled ? CANCELLED : 0) | (isTimed ? IS_TIMED : 0));
   if (isTimed) out.u32(status.tookMs);
   out.f64(status.atMs);
-  out.u16(status.attempts);
+  out.u16(Math.min(status.attempts, 0xffff));
   out.f64(status.knownSinceMs);
   const { resultAt, progress } = status;
   for (const place of [resultAt, progress?.position]) out.u48(place === undefined ? 0 : place + 1);

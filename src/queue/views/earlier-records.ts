@@ -3,23 +3,24 @@ import type { QueueId } from '../../lib/ids.ts';
 import { ATTEMPTS_MAX, ATTEMPTS_SHOWN_MAX, EARLIER_ENDS_SHOWN_MAX } from '../commands/limits.ts';
 import type { EarlierRecords } from '../commands/message-status.ts';
 import { NOT_FOUND } from '../pages/id-table.ts';
+import { attemptAt, publishedRetries } from '../rules/remembering/published-retries.ts';
 import { failedAttempts, isLiving, statusOf } from '../rules/remembering/tracking.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
 /** The records about an id that `statusOf` and `failedAttempts` leave out, such as those of a job before it was sent back. */
 export function earlierRecords(state: ShardState, queueId: QueueId, id: Digest): EarlierRecords {
-  const { config, tracking } = state.queues.get(queueId) ?? {};
+  const queue = state.queues.get(queueId);
+  const { config, tracking } = queue ?? {};
   const status = statusOf(state, queueId, id, false);
   if (status === undefined || config?.track === undefined || tracking === undefined) return { attempts: [], ends: [] };
   const hasEnded = !isLiving(status) && tracking.living.find(id) === NOT_FOUND;
+  const retries = publishedRetries(state, queue!, id, hasEnded);
+  const ownAttempts = retries ? retries.failed.length - retries.ends : failedAttempts(state, queueId, id).length;
   const ends = tracking.ends.places(id, state.timeMs, config.track);
   const attempts = tracking.attempts?.places(id, state.timeMs, { ...config.track, idsMax: ATTEMPTS_MAX }) ?? [];
   return {
-    attempts: part(attempts, failedAttempts(state, queueId, id).length, ATTEMPTS_SHOWN_MAX).map(({ page, slot }) => {
-      const { tookMs, worker, reason } = page.endAt(slot);
-      return { atMs: page.timeAt(slot), tookMs, worker, reason };
-    }),
-    ends: part(ends, hasEnded ? 1 : 0, EARLIER_ENDS_SHOWN_MAX).map(({ page, slot }) => {
+    attempts: part(attempts, ownAttempts, ATTEMPTS_SHOWN_MAX).map(attemptAt),
+    ends: part(ends, (hasEnded ? 1 : 0) + (retries?.ends ?? 0), EARLIER_ENDS_SHOWN_MAX).map(({ page, slot }) => {
       const { how, ...details } = page.endAt(slot);
       return { state: how, atMs: page.timeAt(slot), ...details };
     }),

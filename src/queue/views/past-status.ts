@@ -2,11 +2,11 @@ import type { Digest } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { PAST_ENDS_MAX } from '../commands/limits.ts';
-import type { MessageStatus } from '../commands/message-status.ts';
+import { isRetried, type MessageStatus } from '../commands/message-status.ts';
 import { type EndPage, REPLAYED } from '../pages/end-page.ts';
 import { NOT_FOUND } from '../pages/id-table.ts';
 import { arrivalMs, offsetOfCopy } from '../rules/remembering/history-copies.ts';
-import { earlierKey, isLiving, lastStatus, statusInQueue } from '../rules/remembering/tracking.ts';
+import { earlierKey, isLiving, lastStatus, statusInQueue, withRetries } from '../rules/remembering/tracking.ts';
 import type { QueueState } from '../state/queue-state.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
@@ -45,6 +45,23 @@ export class PastStatuses {
     this.#queue = state.queues.get(queue);
   }
 
+  /** The state of a published retry. Release 0.5.0 has tracked it under its `wholeId`, and later releases under that of its job. */
+  ofRetry(id: Digest, wholeId: Digest, offset: number): PastStatus | undefined {
+    const past = this.of(wholeId, offset);
+    if (past === undefined) return this.of(id, offset);
+    if (past.isRepeated || !hasNoSuccess(past.status)) return past;
+    const job = lastStatus(this.#state, this.#queue!.id, id)!;
+    return { ...past, isRepeated: isLiving(job) || (job.atMs > past.status.atMs && !isRetried(job)) };
+  }
+
+  /** The offset of the last message with this id. Undefined: none is known. */
+  offsetOf(id: Digest): number | undefined {
+    const queue = this.#queue;
+    if (queue?.history === undefined || queue.config.track === undefined) return undefined;
+    const { lastOffset } = this.#messagesWithId(queue, id);
+    return lastOffset < 0 ? undefined : lastOffset;
+  }
+
   /** Undefined: the queue does not know how this message has ended. */
   of(id: Digest, offset: number): PastStatus | undefined {
     const queue = this.#queue;
@@ -59,10 +76,16 @@ export class PastStatuses {
     const known = isReplayed ? replay : (own ?? byOffset.get(undefined));
     // The offsets of an earlier history of this queue also began at 0.
     if (known === undefined || endMs(known) < arrivalMs(messages, offset)) return undefined;
-    const status = known === last ? lastStatus(this.#state, queue.id, id)! : this.#earlierStatus(queue, known);
-    if (isLiving(status) || status.state === 'done' || status.state === 'delivered')
-      return { status, isRepeated: false };
-    const hasLater = lastOffset > offset && lastOffset < messages.tail && arrivalMs(messages, lastOffset) > status.atMs;
+    const status =
+      known === last
+        ? withRetries(this.#state, queue, id, lastStatus(this.#state, queue.id, id)!)
+        : this.#earlierStatus(queue, known);
+    if (!hasNoSuccess(status)) return { status, isRepeated: false };
+    if (isRetried(status)) return { status, isRepeated: true };
+    // A page of ends has limited room for reasons, so this may be a message whose retry has arrived during its attempt.
+    const mayBeRetried = status.state === 'rejected' && status.reason === undefined && status.exchange === undefined;
+    const sinceMs = mayBeRetried ? status.atMs - (status.tookMs ?? 0) - 1 : status.atMs;
+    const hasLater = lastOffset > offset && lastOffset < messages.tail && arrivalMs(messages, lastOffset) > sinceMs;
     return { status, isRepeated: hasLater || (replay !== undefined && endMs(replay) > endMs(known) && !isReplayed) };
   }
 
@@ -103,6 +126,9 @@ export class PastStatuses {
     return namesakes;
   }
 }
+
+const hasNoSuccess = (status: MessageStatus): boolean =>
+  !isLiving(status) && status.state !== 'done' && status.state !== 'delivered';
 
 const endMs = (known: Known): number => ('page' in known ? known.page.timeAt(known.slot) : Number.POSITIVE_INFINITY);
 

@@ -11,7 +11,8 @@ const TIMES: { readonly [State in QueueStatus['state']]?: string } = { running: 
 /** A longer summary of a result is cut. */
 const SUMMARY_LENGTH_MAX = 1_024;
 
-const attemptJson = ({ atMs, tookMs, worker, reason }: FailedAttemptView): JsonObject => ({
+const attemptJson = ({ queue, atMs, tookMs, worker, reason }: FailedAttemptView): JsonObject => ({
+  queue,
   at: Math.round(atMs),
   took_ms: tookMs,
   worker,

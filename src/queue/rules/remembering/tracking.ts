@@ -25,6 +25,7 @@ import { restoredByQueue } from '../arriving/deduplication.ts';
 import { lastFailure } from '../failing/failures.ts';
 import { noteDeadline } from '../next-deadline.ts';
 import { offsetOfCopy } from './history-copies.ts';
+import { attemptAt, GAVE_WAY, publishedRetries } from './published-retries.ts';
 import { resultPosition } from './result-positions.ts';
 
 /**
@@ -114,41 +115,48 @@ export function openAttempts({ id, tracking }: QueueState, pages?: readonly EndP
   return tracking!.attempts;
 }
 
-/** Records a failed attempt at a message that stays in its queue. Must be called before the message returns. */
+/**
+ * Records a failed attempt at a message that stays in its queue, or that has given way to a retry with the id `retried`. Must be called
+ * before the message returns or leaves.
+ */
 export function noteFailedAttempt(
   state: ShardState,
   queue: QueueState,
   { storage }: ReferenceChunk,
   slot: number,
   { worker, reason }: FailedAttempt,
+  retried?: Digest,
 ): void {
-  const id = storage!.idOf(slot, 'tracked');
+  const id = retried ?? storage!.idOf(slot, 'tracked');
   const { track } = queue.config;
   if (id === undefined || track === undefined || state.version < VERSIONS.runtimes) return;
   const limits = { ms: track.ms, idsMax: ATTEMPTS_MAX };
   openAttempts(queue)
     .add(state.tracker, id, state.timeMs, limits)
     .describe({
-      how: 'rejected',
-      attempts: 1,
+      how: retried === undefined ? 'rejected' : GAVE_WAY,
+      attempts: retried === undefined ? 1 : storage!.failuresAt(slot, 0) + 1,
       tookMs: runtimeOf(state, storage!.heldSinceMs(slot), 'rejected'),
       worker: worker || undefined,
       reason: reason || undefined,
     });
 }
 
-/** The failed attempts at the last message with this id that it has survived, the oldest first. */
+/** The failed attempts that the last job with this id has survived, the oldest first. */
 export function failedAttempts(state: ShardState, queueId: QueueId, id: Digest): FailedAttemptView[] {
-  const { config, tracking } = state.queues.get(queueId) ?? {};
+  const queue = state.queues.get(queueId);
   const status = statusOf(state, queueId, id, false);
-  if (status === undefined || config?.track === undefined || tracking?.attempts === undefined) return [];
+  if (queue === undefined || status === undefined) return [];
+  const retries = publishedRetries(state, queue, id, !isLiving(status));
+  if (retries !== undefined) return retries.failed.slice(-ATTEMPTS_SHOWN_MAX);
+  const { config, tracking } = queue;
+  if (config.track === undefined || tracking?.attempts === undefined) return [];
   // The last attempt is part of the state.
   const count = status.attempts - (status.state === 'running' || status.tookMs !== undefined ? 1 : 0);
   const found: FailedAttemptView[] = [];
   if (count <= 0) return found;
-  for (const { page, slot } of tracking.attempts.places(id, state.timeMs, { ...config.track, idsMax: ATTEMPTS_MAX })) {
-    const { tookMs, worker, reason } = page.endAt(slot);
-    found.push({ atMs: page.timeAt(slot), tookMs, worker, reason });
+  for (const place of tracking.attempts.places(id, state.timeMs, { ...config.track, idsMax: ATTEMPTS_MAX })) {
+    found.push(attemptAt(place));
     if (found.length === Math.min(count, ATTEMPTS_SHOWN_MAX)) break;
   }
   return found.reverse();
@@ -195,15 +203,27 @@ const nameOf = ({ worker, tag }: QueueConsumer): string => worker || tag;
 export function statusOf(state: ShardState, queueId: QueueId, id: Digest, isNamed = true): MessageStatus | undefined {
   const status = lastStatus(state, queueId, id, isNamed);
   const queue = state.queues.get(queueId);
-  if (status === undefined || isLiving(status) || !queue?.tracking?.earlier.size) return status;
+  if (status === undefined || queue?.tracking === undefined) return status;
+  if (isLiving(status) || queue.tracking.earlier.size === 0) return withRetries(state, queue, id, status);
   const isCancelled = (position: number): boolean => {
     const chunk = queue.messages.chunkOfHeld(position);
     return chunk.storage!.cancelled?.[chunk.slotOf(position)] === 1;
   };
   const position = queue.tracking.positionsOf(id).find(isCancelled);
   return position === undefined
-    ? status
+    ? withRetries(state, queue, id, status)
     : { ...statusInQueue(state, queue, position, isNamed), knownSinceMs: status.knownSinceMs };
+}
+
+/** Adds the attempts at earlier messages of a job to the state of its last one. */
+export function withRetries(state: ShardState, queue: QueueState, id: Digest, status: MessageStatus): MessageStatus {
+  const retries = status.state === 'unknown' ? undefined : publishedRetries(state, queue, id, !isLiving(status));
+  if (retries === undefined) return status;
+  const attempts = status.attempts + retries.attempts;
+  if (!isLiving(status)) return { ...status, attempts };
+  const { reason, worker } = retries.failed.at(-1)!;
+  const isHeld = status.state === 'running';
+  return { ...status, attempts, reason: status.reason ?? reason, worker: isHeld ? status.worker : worker };
 }
 
 /** Whether a message has not ended. */

@@ -1,3 +1,4 @@
+import type { Digest } from '../../../lib/digest.ts';
 import type { CommandOf } from '../../commands/command-table.ts';
 import type { Outcome } from '../../commands/outcomes.ts';
 import { ReferenceState } from '../../pages/chunk-storage.ts';
@@ -13,10 +14,12 @@ export function messageStatus(
   queue: QueueState,
   { id, isCancelled }: CommandOf<'message-status'>,
 ): Outcome {
-  for (const position of isCancelled ? (queue.tracking?.positionsOf(id) ?? []) : []) {
-    cancelMessage(state, queue, position);
-  }
+  if (isCancelled) cancelAll(state, queue, id);
   return { kind: 'status', status: statusOf(state, queue.id, id)! };
+}
+
+export function cancelAll(state: ShardState, queue: QueueState, id: Digest): void {
+  for (const position of queue.tracking?.positionsOf(id) ?? []) cancelMessage(state, queue, position);
 }
 
 /** A message that waits is removed. One that a consumer has is removed when the consumer returns it. */

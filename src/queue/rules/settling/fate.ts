@@ -1,4 +1,6 @@
+import type { Digest } from '../../../lib/digest.ts';
 import type { FailedAttempt } from '../../../message/failure-reason.ts';
+import { tellsOfRetry } from '../../../message/job-id.ts';
 import { isWebhookTag, SHARED_WEBHOOK_TAG } from '../../../message/shovel-tags.ts';
 import { isDone, Settlement } from '../../commands/commands.ts';
 import type { SettleTerms } from '../../commands/settle-terms.ts';
@@ -22,6 +24,8 @@ export interface Fate extends Attempt {
   readonly countsAs: Settlement;
   /** The worker and the reason, if the attempt has failed and they are known. */
   readonly failure: FailedAttempt | undefined;
+  /** The tracked id of the job, if its worker has published a retry to this queue, and acknowledges the failed message. */
+  readonly retried?: Digest | undefined;
 }
 
 /** Decides the fate of a message that the consumer settles in this way. Changes nothing. */
@@ -46,6 +50,7 @@ export function fateOf(
       kind: 'acknowledged',
       countsAs: asked,
       failure,
+      retried: tellsOfRetry(failure?.reason) ? chunk.storage!.earlierIdOf(i) : undefined,
     };
   }
   const queue = consumer.queue!;
@@ -103,8 +108,9 @@ export function learn(state: ShardState, fate: Fate, terms: SettleTerms): void {
 }
 
 /** Records the fate for clients that ask for the state of the message. `giveUp` records dead letters, whatever their cause. */
-export function track(state: ShardState, { kind, consumer, chunk, i, countsAs, failure }: Fate): void {
+export function track(state: ShardState, { kind, consumer, chunk, i, countsAs, failure, retried }: Fate): void {
   const queue = consumer.queue!;
+  if (retried !== undefined) noteFailedAttempt(state, queue, chunk, i, failure!, retried);
   if (kind === 'cancelled' || kind === 'replaced') noteDeparture(state, consumer, chunk, i, kind);
   else if (kind === 'requeued' && failure !== undefined) noteFailedAttempt(state, queue, chunk, i, failure);
   else if (kind === 'acknowledged' && failure !== undefined) noteEnd(state, queue, chunk, i, 'rejected', failure);

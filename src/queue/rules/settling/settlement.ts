@@ -21,6 +21,7 @@ import { countRemoved, giveUp } from '../leaving/give-up.ts';
 import { forgetConsumer } from '../managing/deletion.ts';
 import { noteDeadline } from '../next-deadline.ts';
 import { comeBackToMessageGroup } from '../waiting/message-group-turns.ts';
+import { cancelAll } from './cancellation.ts';
 import { type Fate, fateOf, learn } from './fate.ts';
 import { recordAttempt } from './record-attempt.ts';
 import { requeue } from './requeue.ts';
@@ -224,17 +225,20 @@ function concludeDelivery(
 
 function carryOut(state: ShardState, fate: Fate, pauseMs: number): void {
   recordAttempt(state, fate);
-  const { kind, consumer, chunk, i, countsAs, failure } = fate;
+  const { kind, consumer, chunk, i, countsAs, failure, retried } = fate;
   const queue = queueOf(consumer);
   const storage = storageOf(chunk);
   queue.messages.unackedBytes -= storage.sizeAt(i);
   if (countsAs === Settlement.unseen) consumer.bytesDelivered -= storage.lengths[i]! + noteBytes(storage.notes?.get(i));
   switch (kind) {
-    case 'acknowledged':
+    case 'acknowledged': {
+      const isRetryCancelled = retried !== undefined && storage.cancelled?.[i] === 1;
       state.counters.settled++;
       state.totalsOf(queue)[countsAs === Settlement.moved ? 'moved' : 'settled']++;
       remove(state, queue, chunk, i);
+      if (isRetryCancelled) cancelAll(state, queue, retried);
       break;
+    }
     case 'requeued':
       requeue(state, fate, pauseMs);
       if (queue.turns !== undefined) comeBackToMessageGroup(state, queue, chunk, i, true);

@@ -290,3 +290,52 @@ describe('cancelling', () => {
     checkInvariants(driver.machine);
   });
 });
+
+describe('a job whose worker publishes its retries', () => {
+  const RETRIED = 'retried after OSError';
+  const acknowledge =
+    (delivery: number, reason = RETRIED): Write =>
+    out =>
+      writeSettle(out, Settlement.settle, WORKER as never, [delivery, delivery], {
+        pauseMs: 0,
+        attempt: { worker: 'pay-2', reason },
+      });
+
+  it.each([
+    ['before', (delivery: number) => [send(1), acknowledge(delivery)]],
+    ['after', (delivery: number) => [acknowledge(delivery), send(1)]],
+  ])('has all attempts if each retry arrives %s the acknowledgement', (_, retry) => {
+    const driver = driverWith();
+    driver.run(ALICE, send(1), consume(WORKER));
+    for (const delivery of [1, 2]) driver.run(ALICE, ...retry(delivery));
+    driver.restore();
+    expect(stateOf(driver, 1)).toMatchObject({ state: 'running', attempts: 3, reason: RETRIED });
+    driver.run(ALICE, settle(Settlement.settle, WORKER, 3, 3));
+    expect(stateOf(driver, 1)).toMatchObject({ state: 'done', attempts: 3, reason: undefined });
+    expect(driver.machine.browser.failedAttempts(QUEUE, idOf(1))).toHaveLength(2);
+    expect(driver.machine.browser.earlierRecords(QUEUE, idOf(1))).toEqual({ attempts: [], ends: [] });
+  });
+
+  it('counts from 1 again after it was given up', () => {
+    const driver = driverWith();
+    driver.run(ALICE, send(1), consume(WORKER));
+    driver.run(ALICE, send(1), acknowledge(1));
+    driver.run(ALICE, settle(Settlement.discard, WORKER, 2, 2));
+    expect(stateOf(driver, 1)).toMatchObject({ state: 'rejected', attempts: 2 });
+    driver.run(ALICE, send(1));
+    expect(stateOf(driver, 1)).toMatchObject({ state: 'running', attempts: 1 });
+    expect(driver.machine.browser.earlierRecords(QUEUE, idOf(1)).attempts).toHaveLength(1);
+  });
+
+  it.each([
+    [RETRIED, 'cancelled'],
+    ['card declined', 'running'],
+  ])('that is cancelled while it runs, and fails with "%s", leaves the next message %s', (reason, state) => {
+    const driver = driverWith();
+    driver.run(ALICE, send(1), consume(WORKER, { prefetch: 1 }));
+    cancel(driver, 1);
+    driver.run(ALICE, send(1), acknowledge(1, reason));
+    expect(stateOf(driver, 1).state).toBe(state);
+    checkInvariants(driver.machine);
+  });
+});

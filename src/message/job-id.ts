@@ -1,0 +1,15 @@
+/**
+ * Some frameworks retry a job by publishing a new message. Its id is that of the job with `#retry-N`, so it is no duplicate, and queues
+ * track it under the id of the job. The worker then acknowledges the failed message with a reason that begins with `retried after `.
+ */
+
+const RETRY = /(?<=.)#retry-\d+$/s;
+
+/** The id of the job that a message with this id begins or continues. */
+export const jobIdOf = (messageId: string): string =>
+  messageId.includes('#') ? messageId.replace(RETRY, '') : messageId;
+
+export const retryIdOf = (jobId: string, retry: number): string => `${jobId}#retry-${retry}`;
+
+/** Whether the reason of a failure says that the worker has published a retry. */
+export const tellsOfRetry = (reason: string | undefined): boolean => reason?.startsWith('retried after ') === true;

@@ -1,0 +1,61 @@
+import type { Digest } from '../../../lib/digest.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
+import { ATTEMPTS_MAX, RETRIES_COUNTED_MAX } from '../../commands/limits.ts';
+import { type FailedAttemptView, isRetried, type MessageEnd } from '../../commands/message-status.ts';
+import type { EndPage } from '../../pages/end-page.ts';
+import type { QueueState } from '../../state/queue-state.ts';
+import type { ShardState } from '../../state/shard-state.ts';
+
+/**
+ * A job whose worker publishes its retries (`message/job-id.ts`) has several messages with one tracked id. If the retry is in the queue
+ * when the worker acknowledges the failed message, that message leaves a failed attempt. Otherwise it leaves an end. Both count as attempts
+ * of the job, back to the last other end of the id, such as the dead letter before a redrive.
+ */
+
+/** Marks the failed attempt with which a message has given way to its retry. The record has all attempts at that message. */
+export const GAVE_WAY: MessageEnd = 'replaced';
+
+export interface PublishedRetries {
+  /** The number of attempts at earlier messages of the job. */
+  readonly attempts: number;
+  /** The failed attempts at all messages of the job, the oldest first. */
+  readonly failed: readonly FailedAttemptView[];
+  /** The number of those that are stored as ends. */
+  readonly ends: number;
+}
+
+export function attemptAt({ page, slot }: { readonly page: EndPage; readonly slot: number }): FailedAttemptView {
+  const { tookMs, worker, reason } = page.endAt(slot);
+  return { atMs: page.timeAt(slot), tookMs, worker, reason };
+}
+
+/** `hasEnded`: the last end of the id is the state of the job. Undefined: the job has had only one message. */
+export function publishedRetries(
+  { version, timeMs }: ShardState,
+  { config: { track }, tracking }: QueueState,
+  id: Digest,
+  hasEnded: boolean,
+): PublishedRetries | undefined {
+  if (version < VERSIONS.v0_6_0 || track === undefined || tracking === undefined) return undefined;
+  const failed: FailedAttemptView[] = [];
+  let [attempts, sinceMs] = [0, Number.NEGATIVE_INFINITY];
+  const earlierEnds = tracking.ends.places(id, timeMs, track);
+  if (hasEnded) earlierEnds.next();
+  for (const place of earlierEnds) {
+    const end = place.page.endAt(place.slot);
+    if (!isRetried({ ...end, state: end.how }) || failed.length === RETRIES_COUNTED_MAX) {
+      sinceMs = place.page.timeAt(place.slot);
+      break;
+    }
+    attempts += end.attempts;
+    failed.push(attemptAt(place));
+  }
+  const ends = failed.length;
+  for (const place of tracking.attempts?.places(id, timeMs, { ...track, idsMax: ATTEMPTS_MAX }) ?? []) {
+    if (place.page.timeAt(place.slot) <= sinceMs || failed.length === RETRIES_COUNTED_MAX) break;
+    const attempt = place.page.endAt(place.slot);
+    if (attempt.how === GAVE_WAY) attempts += attempt.attempts;
+    failed.push(attemptAt(place));
+  }
+  return attempts === 0 ? undefined : { attempts, failed: failed.reverse().sort((a, b) => a.atMs - b.atMs), ends };
+}
