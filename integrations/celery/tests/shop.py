@@ -70,6 +70,14 @@ def make_app(settings):
             raise OSError("the bank is down")
         return self.request.retries
 
+    @task(bind=True, autoretry_for=(OSError,), default_retry_delay=0, max_retries=2)
+    def refused(self, file, failures):
+        """Fails this number of times, whatever its count of retries says."""
+        note(file, self.request.retries)
+        if len(lines(file)) <= failures:
+            raise OSError("the bank is down")
+        return "paid"
+
     @task(bind=True)
     def later(self):
         raise self.retry(queue=Queue("idle", no_declare=True), countdown=0)

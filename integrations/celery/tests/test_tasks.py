@@ -8,8 +8,8 @@ from contextlib import ExitStack
 from datetime import datetime, timedelta, timezone
 from pathlib import Path
 
-from celery import chord, group
-from celery.exceptions import ChordError, TaskRevokedError, TimeLimitExceeded, TimeoutError
+from celery import Celery, chord, group
+from celery.exceptions import ChordError, NotRegistered, TaskRevokedError, TimeLimitExceeded, TimeoutError
 from cluster import DEDUPLICATION, LIMIT_SECONDS, Vhost, administer, until, worker
 from kombu import Queue
 from shop import lines, make_app, note
@@ -112,6 +112,46 @@ class LateAcknowledgements(WithWorker, unittest.TestCase):
         self.vhost.redrive("failed", result.id)
         until("success", lambda: self.app.AsyncResult(result.id).state == "SUCCESS")
 
+    def test_a_task_that_succeeds_after_retries_is_done(self):
+        result = self.s("pay", self.file(), 2).delay()
+        self.assertEqual(self.end_of(result.id), ("done", None))
+        until("all attempts", lambda: [one["attempts"] for one in self.vhost.states(result.id)] == [3])
+
+    def test_each_redrive_starts_the_count_of_retries_again(self):
+        file = self.file()
+        result = self.s("refused", file, 7).delay()
+
+        def is_dead():
+            return any((one["queue"], one["state"]) == ("failed", "waiting") for one in self.vhost.states(result.id))
+
+        for attempts in 3, 6:
+            until("dead letter", lambda attempts=attempts: len(lines(file)) == attempts and is_dead())
+            self.vhost.redrive("failed", result.id)
+        until("success", lambda: self.app.AsyncResult(result.id).state == "SUCCESS")
+        self.assertEqual(lines(file), list("01201201"))
+
+    def test_a_probe_costs_no_retry_and_its_retry_is_no_probe(self):
+        file = self.file()
+        # The application itself removes the header.
+        result = Celery.send_task(self.app, "refused", [file, 10], headers={"x-probe": True})
+        self.assertEqual(self.end_of(result.id), ("failed", "raised OSError: the bank is down"))
+        self.assertEqual(lines(file), list("0012"))
+
+    def test_a_message_that_the_worker_cannot_run_is_dead_lettered_with_the_reason(self):
+        unknown = self.app.send_task("loyalty")
+        self.assertEqual(self.end_of(unknown.id), ("failed", "raised NotRegistered: unknown task 'loyalty'"))
+        with self.assertRaises(NotRegistered):
+            unknown.get(timeout=LIMIT_SECONDS)
+        pickled = self.s("add", 1, 1).apply_async(serializer="pickle")
+        self.assertRegex(self.end_of(pickled.id)[1], "^invalid task: ContentDisallowed")
+        with self.app.producer_or_acquire() as producer:
+            for name, body, reason in (
+                ("other", "{}", "^unknown message"),
+                ("broken", "{", "^invalid task: DecodeError"),
+            ):
+                producer.publish(body, "celery", content_type="application/json", headers={}, message_id=name)
+                self.assertRegex(self.end_of(name)[1], reason)
+
     def test_a_task_that_exceeds_its_time_limit_has_failed(self):
         result = self.s("hang").delay()
         with self.assertRaises(TimeLimitExceeded):
@@ -123,8 +163,8 @@ class LateAcknowledgements(WithWorker, unittest.TestCase):
     def test_a_retry_is_a_failure_and_waits_in_the_queue_without_holding_up_its_group(self):
         options = {"headers": {"customer": "acme"}}
         result = self.s("unlucky").apply_async(**options)
-        self.assertEqual(self.end_of(result.id), ("failed", "retried after OSError: the bank is down"))
-        self.assertEqual([one["state"] for one in self.vhost.states(f"{result.id}#retry-1")], ["delayed"])
+        [state] = until("retry", lambda: [one for one in self.vhost.states(result.id) if "reason" in one])
+        self.assertEqual((state["state"], state["reason"]), ("delayed", "retried after OSError: the bank is down"))
         self.assertEqual(result.state, "RETRY")
         reminder = self.s("now").apply_async(countdown=86400, **options)
         due = time.time() + 0.5
@@ -180,7 +220,7 @@ class LateAcknowledgements(WithWorker, unittest.TestCase):
         result = self.s("later").delay()
         until("retry", lambda: result.state == "RETRY")
         result.revoke()
-        self.assertEqual([one["state"] for one in self.vhost.states(f"{result.id}#retry-1")], ["cancelled"])
+        until("one state", lambda: [one["state"] for one in self.vhost.states(result.id)] == ["cancelled"])
 
     def test_a_revoked_replacement_leaves_its_queue(self):
         result = self.s("replaced", "idle").delay()

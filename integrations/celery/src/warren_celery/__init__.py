@@ -12,6 +12,7 @@ from .countdowns import defer_tasks
 from .ids import give_ids
 from .reasons import tell_reasons
 from .results import Results, ResultTooLarge
+from .retries import spare_retries
 from .revoking import cancel_revoked
 from .settings import apply_settings
 
@@ -38,6 +39,7 @@ def setup(app: Celery, *, results: bool = True) -> None:
     else:
         app.on_after_configure.connect(configure, weak=False)
     give_ids(app)
+    spare_retries(app)
     defer_tasks(app)
     tell_reasons(app)
     cancel_revoked(app)

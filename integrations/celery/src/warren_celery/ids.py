@@ -2,6 +2,7 @@
 
 Celery publishes several messages with the id of one task: one for each retry, and one for each `Task.replace`.
 Each of them gets another message id, and the same one again if it is published twice.
+Queues track a retry under the id without its suffix.
 """
 
 from __future__ import annotations
@@ -19,12 +20,6 @@ REPLACED = "warren_replaced"
 def message_id(task_id: str, retries: int = 0, replacements: int = 0) -> str:
     """The first attempt has the id of its task."""
     return task_id + (f"#replaced-{replacements}" if replacements else "") + (f"#retry-{retries}" if retries else "")
-
-
-def attempt_id(request: Any, later: int = 0) -> str:
-    """The message id of the running attempt, or of the retry that comes `later` attempts after it."""
-    task_id = str(request.id)
-    return message_id(task_id, (request.retries or 0) + later, _replaced(request).get(task_id, 0))
 
 
 def replacement_id(task_id: str, replaced: str) -> str:

@@ -3,13 +3,14 @@
 - A task that raises an error or exceeds its time limit is rejected with a reason, and so dead-lettered.
 - A task that is retried is acknowledged with a reason, which counts as a failure. The retry is another message.
 - A task that only coordinates others, or was revoked, is acknowledged as neutral.
+- A message that the worker cannot run, such as an unknown task, is rejected with a reason.
 """
 
 from __future__ import annotations
 
 from typing import Any
 
-from celery import Celery, signals
+from celery import Celery, bootsteps, signals
 from celery.exceptions import Ignore, Reject, Retry, TimeLimitExceeded
 from celery.utils.imports import symbol_by_name
 from celery.worker.request import Request
@@ -64,27 +65,61 @@ class TellingRequest(Request):
     def _tell_before(
         self, method: str, reason: str, properties: dict[str, str] | None = None, is_given_up: bool = False
     ) -> None:
-        """Changes a method of the message. Celery calls it in the thread of the connection, and handles its errors."""
-        message = self.message
-        # Other transports than AMQP have no numbers as tags.
-        if self.acknowledged or not isinstance(message.delivery_tag, int):
-            return
-        settle = getattr(message, method)
+        if not self.acknowledged:
+            _tell_before(self.message, method, reason, properties, is_given_up)
 
-        def tell_and_settle(**options: Any) -> None:
-            channel = message.channel
-            told = channel.prepare_message(reason[:REASON_LENGTH_MAX].encode(errors="replace"), properties=properties)
-            channel.basic_publish(told, "", f"amq.reason.{message.delivery_tag}")
-            if is_given_up:
-                message.reject(requeue=False)
-            else:
-                settle(**options)
 
-        setattr(message, method, tell_and_settle)
+class TellingRefusals(bootsteps.Step):
+    """Gives reasons for the messages that never become a request."""
+
+    def __init__(self, consumer: Any, **options: Any) -> None:
+        super().__init__(consumer, **options)
+        on_unknown_task, on_invalid_task = consumer.on_unknown_task, consumer.on_invalid_task
+        on_unknown_message, on_decode_error = consumer.on_unknown_message, consumer.on_decode_error
+
+        def unknown_task(body: Any, message: Any, error: KeyError) -> Any:
+            _tell_before(message, "reject", f"{RAISED}NotRegistered: unknown task {error}")
+            return on_unknown_task(body, message, error)
+
+        def invalid_task(body: Any, message: Any, error: Exception) -> Any:
+            _tell_before(message, "reject", f"invalid task: {_named(error)}")
+            return on_invalid_task(body, message, error)
+
+        def unknown_message(body: Any, message: Any) -> Any:
+            _tell_before(message, "reject", "unknown message: it is not a Celery task")
+            return on_unknown_message(body, message)
+
+        def decode_error(message: Any, error: Exception) -> Any:
+            _tell_before(message, "ack", f"invalid task: {_named(error)}", is_given_up=True)
+            return on_decode_error(message, error)
+
+        consumer.on_unknown_task, consumer.on_invalid_task = unknown_task, invalid_task
+        consumer.on_unknown_message, consumer.on_decode_error = unknown_message, decode_error
+
+
+def _tell_before(
+    message: Any, method: str, reason: str, properties: dict[str, str] | None = None, is_given_up: bool = False
+) -> None:
+    """Changes a method of the message. Celery calls it in the thread of the connection, and handles its errors."""
+    # Other transports than AMQP have no numbers as tags.
+    if not isinstance(message.delivery_tag, int):
+        return
+    settle = getattr(message, method)
+
+    def tell_and_settle(**options: Any) -> None:
+        channel = message.channel
+        told = channel.prepare_message(reason[:REASON_LENGTH_MAX].encode(errors="replace"), properties=properties)
+        channel.basic_publish(told, "", f"amq.reason.{message.delivery_tag}")
+        if is_given_up:
+            message.reject(requeue=False)
+        else:
+            settle(**options)
+
+    setattr(message, method, tell_and_settle)
 
 
 def tell_reasons(app: Celery) -> None:
-    """Adds `TellingRequest` to the request class of each task when a worker starts."""
+    """Adds `TellingRequest` to the request class of each task when a worker starts, and `TellingRefusals` to it."""
 
     def before_worker(sender: Any, **_: Any) -> None:
         for task in app.tasks.values() if sender.app is app else ():
@@ -93,6 +128,7 @@ def tell_reasons(app: Celery) -> None:
                 task.Request = TellingRequest if own is Request else type(own.__name__, (TellingRequest, own), {})
 
     signals.worker_init.connect(before_worker, weak=False)
+    app.steps["consumer"].add(TellingRefusals)
 
 
 def _named(error: object) -> str:

@@ -19,7 +19,7 @@ from kombu.utils.encoding import ensure_bytes
 from .api import Api, NoResults, Unavailable, WarrenError
 from .chords import unlock_options
 from .groups import current_members, read_together
-from .ids import attempt_id, replacement_id
+from .ids import replacement_id
 from .reasons import RAISED, RETRIED
 from .store import RESULT_BYTES_MAX, Store, Stored
 
@@ -101,9 +101,6 @@ class Results(BaseBackend):
     ) -> None:
         task_id = str(task_id)
         meta = {**self._get_result_meta(result, state, traceback, request), "task_id": task_id}
-        running = request or getattr(self.app.current_worker_task, "request", None)
-        if state not in states.READY_STATES and running is not None and str(running.id) == task_id:
-            meta["message_id"] = attempt_id(running, later=1 if state == states.RETRY else 0)
         try:
             # Workers report each revoked task, also one that has ended.
             if state == states.REVOKED and self._stored([task_id])[task_id]["status"] in states.READY_STATES:
@@ -153,7 +150,7 @@ class Results(BaseBackend):
         for task_id, meta in metas.items():
             if meta["status"] in states.READY_STATES:
                 continue
-            found = self._message_states(task_id, meta.get("message_id", task_id), cancel=True)
+            found = self._message_states(task_id, cancel=True)
             if any(one["state"] == "cancelled" for one in found):
                 self.mark_as_revoked(task_id, "revoked")
 
@@ -168,9 +165,10 @@ class Results(BaseBackend):
         found = self._with_store(lambda store: store.read(task_ids))
         return {task_id: self._meta(found.get(task_id)) for task_id in task_ids}
 
-    def _message_states(self, task_id: str, message_id: str, cancel: bool = False) -> list[dict[str, Any]]:
+    def _message_states(self, task_id: str, cancel: bool = False) -> list[dict[str, Any]]:
         """The states of a task's latest message. `Task.replace` stores no result that names the next one."""
         found: list[dict[str, Any]] = []
+        message_id = task_id
         while later := self._with_store(partial(Store.states, message_id=message_id, cancel=cancel)):
             found = later
             if not any(one["state"] == "done" for one in found):
@@ -182,8 +180,7 @@ class Results(BaseBackend):
         """Reports the end of a task whose message has left its queue without a result, so that waiting ends."""
         if meta["status"] in states.READY_STATES:
             return meta
-        message_id = meta.get("message_id", task_id)
-        found = self._message_states(task_id, message_id)
+        found = self._message_states(task_id)
         found = [one for one in found if not one["queue"].startswith(DELAY_QUEUES) and one["state"] != "moved"]
         lost = [one for one in found if one["state"] in FAILED + REVOKED]
         # A dead letter that only waits in another queue has failed.
@@ -191,7 +188,7 @@ class Results(BaseBackend):
             return meta
         # The worker may have stored a result meanwhile.
         meta = self._stored([task_id])[task_id]
-        if meta["status"] in states.READY_STATES or meta.get("message_id", task_id) != message_id:
+        if meta["status"] in states.READY_STATES:
             return meta
         end = min(lost, key=lambda one: one.get("at", 0))
         if end["state"] in REVOKED:

@@ -1,0 +1,60 @@
+"""Some attempts use none of a task's `max_retries`: probes of an open circuit, and those before a redrive or a replay.
+
+The header `retries` goes on counting all attempts, because it numbers the message ids, also in workers with an earlier
+release of this package. `request.retries` is that number minus the free attempts.
+"""
+
+from __future__ import annotations
+
+from hashlib import sha256
+from typing import Any
+
+from celery import Celery, signals
+
+# The header with the number of free attempts, and the mark of the redrives and replays that this number includes.
+FREE = "warren_free"
+PROBE = "x-probe"
+# The broker changes one of these headers whenever it starts a task again.
+RESTARTS = ("x-sent-back", "x-replayed-from")
+
+
+def spare_retries(app: Celery) -> None:
+    """Must be called after `give_ids`, so that ids have the number of all attempts."""
+    send_task = app.send_task
+
+    def send_counted(*args: Any, **options: Any) -> Any:
+        parent = app.current_worker_task
+        # A retry inherits the headers of its task.
+        headers = {key: value for key, value in (options.get("headers") or {}).items() if key not in (FREE, PROBE)}
+        if parent and options.get("retries") and options.get("task_id") == parent.request.id:
+            hidden, free = parent.request.get("warren_attempts") or (0, None)
+            options["retries"] += hidden
+            if free is not None:
+                headers[FREE] = free
+        return send_task(*args, **{**options, "headers": headers})
+
+    def before_task(task: Any, **_: Any) -> None:
+        if task.app is app:
+            _hide_free_attempts(task.request)
+
+    app.send_task = send_counted
+    signals.task_prerun.connect(before_task, weak=False)
+
+
+def _header(request: Any, name: str) -> Any:
+    """With version 1 of Celery's protocol, headers are not attributes of the request."""
+    return request.get(name) or (request.headers or {}).get(name)
+
+
+def _hide_free_attempts(request: Any) -> None:
+    retries = request.retries or 0
+    free, known = _header(request, FREE) or (0, "")
+    restarts = [_header(request, name) for name in RESTARTS]
+    mark = sha256(repr(restarts).encode()).hexdigest()[:16] if any(restarts) else ""
+    if mark and mark != known:
+        free = retries
+    if _header(request, PROBE):
+        free += 1
+    if free or mark:
+        hidden = min(free, retries)
+        request.update(retries=retries - hidden, warren_attempts=(hidden, [free, mark]))
