@@ -1,11 +1,10 @@
-import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { parseArgs, promisify } from 'node:util';
+import { parseArgs } from 'node:util';
 import { assert } from '../src/lib/assert.ts';
-import { HttpTestClient } from '../test/harness/clients/http-client.ts';
 import { DevCluster } from '../test/harness/nodes/warren-cluster.ts';
 import { signIn, startBrowser } from '../test/harness/page/browser.ts';
+import { failedOrder, startCelery } from '../test/harness/page/celery-order.ts';
 import { startShop } from './shop-traffic.ts';
 
 /**
@@ -25,32 +24,33 @@ const { values } = parseArgs({
 const seconds = Number(values.seconds);
 assert(seconds >= 0, '--seconds is a number');
 
-/** `last` selects a part of the page that loads late. */
+/** `open` returns the address of the page. `last` selects a part of it that loads late. */
 const PICTURES = [
-  { name: 'overview', hash: '/', last: 'td a' },
-  { name: 'topology', hash: '/topology', last: '.thing' },
-  { name: 'history', hash: '/queues/%2F/jobs?tab=history', last: '.messages .result', before: runCeleryTasks },
+  { name: 'overview', open: async () => '/', last: 'td a' },
+  { name: 'topology', open: async () => '/topology', last: '.thing' },
+  { name: 'history', open: runCeleryTasks, last: '.messages .result' },
+  { name: 'workflow', open: runOrder, last: 'body:has(.workflow) .timeline .is-plain' },
 ];
 const viewport = { width: 1_280, height: 800 };
 
-async function runCeleryTasks(): Promise<void> {
-  const { name, management } = cluster.nodes[0]!;
-  const queue = { durable: true, arguments: { 'x-track': '7D', 'x-history-max-age': '7D' } };
-  await new HttpTestClient(management).ask('PUT', '/api/queues/%2F/jobs', queue);
-  const words = [
-    '-B',
-    join(import.meta.dirname, 'celery-shop.py'),
-    cluster.url(name),
-    `http://guest:guest@127.0.0.1:${management}`,
-  ];
-  const env = { ...process.env, PYTHONPATH: join(import.meta.dirname, '../integrations/celery/src') };
-  await promisify(execFile)(process.env.PYTHON ?? '/usr/bin/python3', words, { env });
+async function runCeleryTasks(): Promise<string> {
+  const { ended } = await startCelery(cluster, 'celery-shop.py');
+  await ended;
+  return '/queues/%2F/jobs?tab=history';
+}
+
+async function runOrder(): Promise<string> {
+  const { lastId, stop } = await failedOrder(cluster);
+  // The worker rejects the task after it has stored the result.
+  await delay(1_000);
+  stop();
+  return `/search/%2F/${lastId}`;
 }
 
 const browser = await startBrowser();
 const cluster = await DevCluster.start();
+const stop = await startShop(cluster);
 try {
-  const stop = await startShop(cluster);
   await delay(seconds * 1_000);
   const page = await browser.newPage({ viewport, deviceScaleFactor: 1.5, colorScheme: 'light', timezoneId: 'UTC' });
   const address = `http://127.0.0.1:${cluster.nodes[0]!.management}/`;
@@ -59,17 +59,16 @@ try {
   await page.mouse.move(0, 0);
   // The number of problems in the menu.
   await page.locator('nav .count').waitFor();
-  for (const { name, hash, last, before } of PICTURES) {
-    await before?.();
-    await page.goto(`${address}#${hash}`);
+  for (const { name, open, last } of PICTURES) {
+    await page.goto(`${address}#${await open()}`);
     await page.locator(last).first().waitFor();
     await page.locator('.waiting').first().waitFor({ state: 'detached' });
     const path = join(values.out, `web-ui-${name}.png`);
     await page.screenshot({ path });
     console.log(path);
   }
-  await stop();
 } finally {
+  await stop();
   await browser.close();
   await cluster.stop();
 }

@@ -46,6 +46,7 @@ import { Messages } from './messages/messages.ts';
 import { SearchEverywhere } from './messages/search-everywhere.ts';
 import { StateReads } from './messages/state-reads.ts';
 import { StoredMessages } from './messages/stored-messages.ts';
+import { findWorkflow, type Workflow, type WorkflowRequest } from './messages/workflow-search.ts';
 import { FederationLinks } from './parameters/federation-links.ts';
 import { ParameterAdministration, type PolicyRow } from './parameters/parameter-administration.ts';
 import { PolicyPreviews } from './parameters/policy-preview.ts';
@@ -202,6 +203,10 @@ export class Management {
       kept: this.kept,
     });
     this.concerns = base?.concerns ?? new ProblemList({ ...deps, failed: this.failed }, () => this.state());
+  }
+
+  workflow(request: WorkflowRequest): Promise<Workflow> {
+    return findWorkflow(this.#deps, request);
   }
 
   #newAnswers(): CachedAnswers {

@@ -64,6 +64,29 @@ export function jobNameOf({ type, headers }: BasicProperties, body: Uint8Array):
   return undefined;
 }
 
+/** The task with which Celery polls a chord. */
+export const CHORD_POLL = 'celery.chord_unlock';
+
+export const isChordPoll = ({ headers }: BasicProperties): boolean => textOf(headers?.get('task')) === CHORD_POLL;
+
+export interface WorkflowPlace {
+  /** The id that the jobs of one workflow share. */
+  readonly workflow: string | undefined;
+  /** The job that has published this one. Only Celery names it. */
+  readonly parent: string | undefined;
+  /** The group or chord of a Celery task, or the one that it polls. */
+  readonly group: string | undefined;
+}
+
+export function workflowPlaceOf(properties: BasicProperties): WorkflowPlace {
+  const header = (name: string): string | undefined => textOf(properties.headers?.get(name)) || undefined;
+  return {
+    workflow: header('root_id') ?? (properties.correlationId || undefined),
+    parent: header('parent_id'),
+    group: isChordPoll(properties) ? /^[([]'([^']+)'/.exec(header('argsrepr') ?? '')?.[1] : header('group'),
+  };
+}
+
 const typeIn = (urn: string | undefined): string | undefined => /^urn:message:(.+)/.exec(urn ?? '')?.[1];
 
 /** Celery's `(263,)` and `{'currency': 'EUR'}` become `263, currency='EUR'`. A program may have put any text in their place. */

@@ -74,8 +74,11 @@ def charge(order):
 `,
 };
 
-/** The sample with the addresses of the nodes here. */
-const atHome = code => code.replaceAll(/10\.0\.0\.(\d):5672/g, (_, number) => new URL(urls[number - 1]).host);
+/** The sample with the addresses of the nodes here. That of Celery would retry for 20 minutes. */
+const atHome = code =>
+  code
+    .replaceAll(/10\.0\.0\.(\d):5672/g, (_, number) => new URL(urls[number - 1]).host)
+    .replace('max_retries=50', 'max_retries=3');
 
 const write = (path, code) => writeFileSync(join(folder, path), code);
 

@@ -71,7 +71,7 @@ export const OPERATING: readonly Row[] = [
   {
     name: 'web-ui',
     shows: 'the tests of the [web UI](../operate/web-ui.md) in a browser; `CHROMIUM` names another one',
-    needs: 'chromium',
+    needs: 'chromium python3-celery',
     paths: 'web src/protocols/http src/admin src/admin/diagnostics src/services/clearing src/node/tokens',
     short: [tests('page', 'overview actions')],
     full: [tests('page')],

@@ -11,7 +11,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { digestOf } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { decodeMessageBlock, type MessageView } from '../../message/message-block.ts';
-import { decodeProperties, trackedIdOf } from '../../message/properties.ts';
+import { decodeProperties, messageIdOf, trackedIdOf } from '../../message/properties.ts';
 import { AUDIT_STREAM } from '../../queue/commands/audit-stream-id.ts';
 import { isHistory, queueOfHistory, resultsId } from '../../queue/commands/histories.ts';
 import type { MessageState } from '../../queue/commands/message-status.ts';
@@ -43,7 +43,8 @@ export class MessageReader {
     { search, countMax, bytesMax, end = Number.POSITIVE_INFINITY, ...request }: Received<'found-messages'>,
   ): Promise<FoundPage | undefined> {
     const isWanted = messageMatcher(search);
-    const { doneBy } = search;
+    const { doneBy, inProperties } = search;
+    const needed = inProperties?.map(part => Buffer.from(part));
     const states = search.states ?? (search.notDone ? LOST : doneBy === undefined ? undefined : DONE);
     const readMax = needsBody(search) ? Math.max(bytesMax, SEARCHED_BODY_BYTES) : bytesMax;
     const rows: QueuedMessageRow[] = [];
@@ -59,6 +60,7 @@ export class MessageReader {
         if (row.position >= end) return { rows, free, held, looked, undecided, next: undefined };
         looked++;
         const message = decodeMessageBlock(row.block);
+        if (needed?.some(part => Buffer.prototype.includes.call(message.properties, part)) === false) continue;
         const past = states && pastOf(message, row.position);
         if (past?.isRepeated) continue;
         const known = past?.status;
@@ -248,7 +250,11 @@ function pastFinder(
   const statuses = browser.pastStatuses(queueOfHistory(history));
   return ({ properties }, offset) => {
     const id = trackedIdOf(properties);
-    return id ? statuses.of(digestOf(id), offset) : undefined;
+    if (id === undefined) return undefined;
+    const wholeId = messageIdOf(properties) || id;
+    return wholeId === id
+      ? statuses.of(digestOf(id), offset)
+      : statuses.ofRetry(digestOf(id), digestOf(wholeId), offset);
   };
 }
 

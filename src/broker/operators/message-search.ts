@@ -3,7 +3,8 @@ import { queueId } from '../../lib/ids.ts';
 import { normalizeReason } from '../../message/failure-reason.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { failureReasonIn, firstKeyOf, lastDeathMs, lastDeathReason, withoutDeaths } from '../../message/first-life.ts';
-import { jobNameOf } from '../../message/job-name.ts';
+import { jobIdOf } from '../../message/job-id.ts';
+import { isChordPoll, jobNameOf } from '../../message/job-name.ts';
 import type { MessageView } from '../../message/message-block.ts';
 import { type BasicProperties, decodeProperties } from '../../message/properties.ts';
 import type { MessageState } from '../../queue/commands/message-status.ts';
@@ -49,6 +50,10 @@ export interface MessageSearch {
    * Releases without this feature find fewer messages, but no others.
    */
   readonly match?: 'part' | undefined;
+  /** Messages other than Celery's polls of chords. */
+  readonly withoutPolls?: boolean | undefined;
+  /** The bytes of the properties contain one of these strings. It is fast, because it needs no decoding. Release 0.5.0 ignores it. */
+  readonly inProperties?: readonly string[] | undefined;
 }
 
 export interface SoughtMessage {
@@ -83,6 +88,8 @@ const CRITERIA = Object.keys({
   notDone: 0,
   states: 0,
   doneBy: 0,
+  withoutPolls: 0,
+  inProperties: 0,
 } satisfies Record<keyof MessageSearch, 0>) as (keyof MessageSearch)[];
 
 /** Whether there are criteria. Without any, all messages match. */
@@ -110,6 +117,7 @@ export function messageMatcher(search: MessageSearch): (message: SoughtMessage) 
     const { routingKey, properties, body, cameMs } = message;
     const { headers } = properties;
     if (!wanted.every(isMet => isMet(message))) return false;
+    if (search.withoutPolls && isChordPoll(properties)) return false;
     if (reason !== undefined && lastDeathReason(headers) !== reason) return false;
     if (hasFailed?.(headers) === false) return false;
     if (isLike?.(routingKey) === false && !isLike(firstKeyOf(headers) ?? routingKey)) return false;
@@ -134,8 +142,11 @@ type Condition = (message: SoughtMessage) => boolean;
 
 const hasValue = (name: string, value: string): Condition => {
   if (name !== '') return hasHeader(name, value === '' ? () => true : text => text === value);
-  return ({ properties: { headers, messageId, correlationId } }) =>
-    value === messageId || value === correlationId || isAmong(headers, text => text === value);
+  return ({ properties: { headers, messageId = '', correlationId } }) =>
+    value === messageId ||
+    value === jobIdOf(messageId) ||
+    value === correlationId ||
+    isAmong(headers, text => text === value);
 };
 
 const hasPart = (name: string, value: string): Condition => {

@@ -87,7 +87,7 @@ export function commandIn(vhost: string, command: string, ...names: readonly str
   return ['warren', command, ...[...options, ...end, ...names].map(shellQuote)].join(' ');
 }
 
-const shellQuote = (word: string): string =>
+export const shellQuote = (word: string): string =>
   /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 
 export const formatCount = (number: number): string => number.toLocaleString('en');

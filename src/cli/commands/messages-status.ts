@@ -5,7 +5,7 @@ import type { Given } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { timeCell } from '../lib/shown-messages.ts';
-import type { Column } from '../lib/table.ts';
+import type { Cell, Column } from '../lib/table.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
 interface State {
@@ -23,7 +23,7 @@ interface State {
   readonly progress_at?: number;
   readonly sent_to?: { readonly exchange: string; readonly routing_key?: string };
   readonly cancelled?: boolean;
-  readonly failed_attempts?: readonly Pick<State, 'at' | 'took_ms' | 'worker' | 'reason'>[];
+  readonly failed_attempts?: readonly Partial<Pick<State, 'queue' | 'at' | 'took_ms' | 'worker' | 'reason'>>[];
 }
 
 interface StatusAnswer {
@@ -60,7 +60,7 @@ const statesFor = (method: 'GET' | 'DELETE') =>
   };
 
 const failuresOf = ({ queue, failed_attempts: failed = [] }: State): State[] =>
-  failed.map((attempt, i) => ({ ...attempt, queue, state: 'failed', attempts: i + 1 }));
+  failed.map((attempt, i) => ({ queue, ...attempt, state: 'failed', attempts: i + 1 }));
 
 function unknownText(id: string, { tracked_since: sinceMs }: StatusAnswer): string {
   return sinceMs === undefined
@@ -89,6 +89,49 @@ const WATCH_COLUMNS = COLUMNS.filter(({ name }) => name !== 'sentTo' && name !==
   ({ isDetail: _, ...column }) => column,
 );
 
+interface Step extends Partial<State> {
+  readonly id: string;
+  readonly name?: string;
+  readonly arguments?: string;
+  readonly parent?: string;
+  readonly depth: number;
+  readonly redrive?: string;
+}
+
+/** Deeper steps are not indented further. */
+const DEPTH_MAX = 12;
+
+function jobCell({ id, name = id, depth }: Step): Cell {
+  const indent = depth === 0 ? '' : `${'  '.repeat(Math.min(depth, DEPTH_MAX) - 1)}└ `;
+  return { json: JSON.stringify(name), shown: indent + name };
+}
+
+/** Points at the steps that hold up the workflow. */
+function markOf({ state = 'done' }: Step): string {
+  if (state === 'done' || state === 'delivered') return '';
+  return ['waiting', 'delayed', 'running'].includes(state) ? '>' : '!';
+}
+
+const WORKFLOW_COLUMNS: readonly Column<Step>[] = [
+  { name: 'mark', value: markOf },
+  { name: 'job', value: jobCell },
+  { name: 'queue', value: ({ queue }) => queue },
+  { name: 'state', value: ({ state }) => state },
+  { name: 'attempts', value: ({ attempts }) => attempts },
+  { name: 'id', value: ({ id }) => id },
+  { name: 'reason', value: step => step.reason ?? step.failed_attempts?.at(-1)?.reason, isDetail: 'some' },
+  { name: 'arguments', value: step => step.arguments, isDetail: true },
+  { name: 'parent', value: ({ parent }) => parent, isDetail: true },
+];
+
+async function* workflow(client: AdminClient, { positionals: [id], flags }: Given): AsyncGenerator<ListedPage<Step>> {
+  const path = at`warren/messages/${vhostIn(flags)}/${id!}/workflow`;
+  const { jobs, gaps } = await client.api<{ readonly jobs: Step[]; readonly gaps: string[] }>('GET', path);
+  yield { rows: jobs, ...(jobs.length === 0 && { remark: `no queue that you can see has a job with the id '${id}'` }) };
+  const redrives = jobs.flatMap(step => (step.redrive ? `To send ${step.name ?? step.id} back: ${step.redrive}` : []));
+  for (const remark of [...gaps, ...redrives]) yield { rows: [], remark };
+}
+
 const FLAGS = [
   IN_VHOST,
   { name: 'queue', value: 'QUEUE', help: 'only in this queue (default: all queues with x-track)' },
@@ -109,6 +152,17 @@ export const STATUS_COMMANDS: readonly Command[] = [
     columns: COLUMNS,
     order: [],
     pages: statesFor('GET'),
+  }),
+  listCommand<Step>({
+    name: 'messages workflow',
+    positionals: [{ name: 'ID', count: 'one' }],
+    help: 'Show all jobs of the workflow that has this job, as a tree',
+    details:
+      "The jobs of a workflow share Celery's root_id, or a correlation id. Their queues need a history and x-track.\nThe mark ! is at jobs that have ended without success, and > at jobs that wait or run.",
+    flags: [IN_VHOST],
+    columns: WORKFLOW_COLUMNS,
+    order: [],
+    pages: workflow,
   }),
   listCommand<State>({
     name: 'messages watch',

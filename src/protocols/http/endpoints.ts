@@ -37,6 +37,7 @@ import { STREAM_CLIENTS } from './endpoints/stream-clients.ts';
 import { TASKS } from './endpoints/tasks.ts';
 import { USERS } from './endpoints/users.ts';
 import { VHOSTS } from './endpoints/vhosts.ts';
+import { WORKFLOWS } from './endpoints/workflows.ts';
 import { openApi } from './open-api.ts';
 import { action, type Endpoints, ok } from './requests/endpoint.ts';
 
@@ -48,6 +49,7 @@ export const ENDPOINTS: Endpoints = {
   ...BINDINGS,
   ...BROWSING,
   ...SEARCH,
+  ...WORKFLOWS,
   ...RESENDING,
   ...CLIENTS,
   ...STREAM_CLIENTS,

@@ -221,6 +221,7 @@ export const ROUTES: readonly Row[] = [
     'GET /warren/additive-policies/:vhost/:name',
     ['POST /warren/find/:vhost', { body: { text: 'of' } }],
     'GET /warren/findings/:vhost',
+    'GET /warren/messages/:vhost/:id/workflow',
     ['POST /warren/queue-use/:vhost', { body: { queues: ['invoices'] } }],
     'GET /warren/queues/:vhost/:queue/explanation',
     'GET /warren/queues/:vhost/:queue/releases',

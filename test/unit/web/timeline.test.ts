@@ -42,5 +42,34 @@ it('puts a return after the failure of the same second', () => {
 });
 
 it('does not call a rejected job dead-lettered if its queue has no dead-letter exchange', () => {
-  expect(titles({ state: 'failed', at: 1, attempts: 1 })).toEqual(['Attempt 1 failed', 'Discarded']);
+  expect(titles({ state: 'failed', at: 1, attempts: 1 })).toEqual(['Attempt 1 failed']);
+});
+
+it('shows one return and no replay, although published retries inherit the headers of both', () => {
+  const headers = { 'x-sent-back': [{ time: 3, user: 'ann', queue: 'jobs' }], 'x-replayed-from': { queue: 'jobs' } };
+  const past = (id: string, at: number, more = {}) =>
+    copy({ in: 'past', stored_at: at, properties: { message_id: id, ...more } });
+  const state = {
+    state: 'done',
+    at: 5_000,
+    attempts: 2,
+    failed_attempts: [{ at: 4_000 }],
+    earlier_attempts: [{ at: 1_000 }],
+    earlier_ends: [{ state: 'failed', at: 2_000, attempts: 1, sent_to: { exchange: 'dlx' } }],
+  };
+  const copies = [
+    past('pay', 500),
+    past('pay#retry-1', 990),
+    past('pay#retry-1', 3_500, { headers }),
+    past('pay#retry-2', 3_990, { headers }),
+  ];
+  expect(titles(state, ...copies)).toEqual([
+    'Published',
+    'Attempt 1 failed',
+    'Attempt 2 failed',
+    'Dead-lettered to exchange dlx',
+    'Sent back by ann',
+    'Attempt 1 failed',
+    'Done: attempt 2 succeeded',
+  ]);
 });

@@ -3,6 +3,7 @@ import { href } from '../lib/route.ts';
 import { Mark } from '../parts/small.tsx';
 import { progressText, RESULT_CHARS, resultText } from './queue/message.ts';
 import type { State } from './timeline/states.ts';
+import { Workflow } from './timeline/workflow.tsx';
 import { Timeline, useStates } from './timeline.tsx';
 
 function timeText({ at: endedMs, since, until, took_ms: tookMs }: State): string {
@@ -22,7 +23,10 @@ function detailText(state: State): string {
 /** The state and the timeline of the message with this id, in the queues of a virtual host that track their messages. Empty if no queue knows it. */
 export function MessageStates({ id, vhost }: { readonly id: string; readonly vhost: string }) {
   const { data } = useStates(vhost, id);
-  if (data === undefined || data.states.length === 0) return null;
+  if (data === undefined) return null;
+  // The id may be that of a workflow, or of a job that has not been published yet.
+  if (data.states.length === 0)
+    return data.tracked_since === undefined ? null : <Workflow key={id} vhost={vhost} id={id} />;
   const place = vhost === '/' ? '' : ` in ${vhost}`;
   return (
     <>
@@ -62,6 +66,7 @@ export function MessageStates({ id, vhost }: { readonly id: string; readonly vho
           </tbody>
         </table>
       </section>
+      <Workflow key={id} vhost={vhost} id={id} />
       <section aria-label={`Timeline${place}`}>
         <h2>Timeline</h2>
         <Timeline key={id} vhost={vhost} id={id} {...data} />

@@ -5,10 +5,11 @@ import { type Polled, usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { type Browsed, useFoundMessages } from './queue/found-messages.ts';
-import { idOf } from './queue/message.ts';
+import { idOf, jobIdOf } from './queue/message.ts';
 import { useSettingValues } from './queue/setting-values.ts';
 import { type Copy, eventsOf, type JobEvent } from './timeline/events.ts';
 import type { State, States } from './timeline/states.ts';
+import { Workflow } from './timeline/workflow.tsx';
 
 /** The maximum number of queues for which missing records are named. */
 const QUEUES_MAX = 3;
@@ -35,6 +36,7 @@ export function TimelinePage({ vhost, id }: JobProps) {
   return (
     <Page>
       <Heading title={title} />
+      <Workflow key={`${vhost} ${id}`} vhost={vhost} id={id} />
       <section class="panel" aria-label="Timeline">
         <h2>Timeline</h2>
         {data === undefined ? <Waiting error={error} /> : <Outdated error={error} />}
@@ -52,10 +54,10 @@ export function Timeline({ vhost, id, states, silent_queues: silent }: JobProps 
   // The search takes time, so it is repeated only when the job has left a queue or entered one.
   const stays = JSON.stringify(states.map(state => [state.queue, state.at, state.earlier_ends?.at(-1)?.at]));
   useEffect(() => {
-    void load(id);
+    void load(jobIdOf(id));
     return stop;
   }, [stays]);
-  const copies = found.messages?.filter(copy => idOf(copy) === id) ?? [];
+  const copies = found.messages?.filter(copy => idOf(copy) === jobIdOf(id)) ?? [];
   const events = eventsOf(states, copies);
   return (
     <div class="timeline">
@@ -73,7 +75,11 @@ export function Timeline({ vhost, id, states, silent_queues: silent }: JobProps 
           {found.isLooking
             ? 'Searching for the times at which it was published…'
             : 'Not all messages are searched yet.'}{' '}
-          <button type="button" class="quiet" onClick={found.isLooking ? stop : () => void load(id, found.next)}>
+          <button
+            type="button"
+            class="quiet"
+            onClick={found.isLooking ? stop : () => void load(jobIdOf(id), found.next)}
+          >
             {found.isLooking ? 'Stop searching' : 'Continue'}
           </button>
         </p>

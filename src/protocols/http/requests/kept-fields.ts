@@ -31,6 +31,7 @@ export const KEPT_FIELDS = {
   not_done: optional(flag),
   states: optional(states),
   done_by: optional(text),
+  without_polls: optional(flag),
 } as const;
 
 export const keptOrder = (body: FieldValues<typeof KEPT_FIELDS>): KeptOrder => ({
@@ -44,4 +45,5 @@ export const keptOrder = (body: FieldValues<typeof KEPT_FIELDS>): KeptOrder => (
   notDone: body.not_done || undefined,
   states: body.states,
   doneBy: body.done_by,
+  withoutPolls: body.without_polls || undefined,
 });

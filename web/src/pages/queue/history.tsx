@@ -9,7 +9,7 @@ import { Tick } from '../../parts/fields.tsx';
 import { Waiting } from '../../parts/small.tsx';
 import { type Browsed, useFoundMessages } from './found-messages.ts';
 import { FoundStatus, MoreButton } from './found-status.tsx';
-import { MessageRow } from './message-row.tsx';
+import { KeptHeadings, MessageRow } from './message-row.tsx';
 import { ReplayMessages } from './replay.tsx';
 import { SearchForm, StateField, TimeFields, useDraft } from './search.tsx';
 import { type Kept, keptOf, SOUGHT_IN_HISTORY } from './search-fields.ts';
@@ -71,6 +71,11 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
       <SearchForm draft={draft}>
         <TimeFields {...draft} />
         <StateField {...draft} />
+        <Tick
+          label="Chord polls"
+          isOn={draft.typed.polls === 'true'}
+          onChange={isOn => draft.submit({ polls: isOn ? 'true' : '' })}
+        />
       </SearchForm>
       <FoundStatus
         of={found}
@@ -91,6 +96,7 @@ export function History({ queue, mayReplay, onReplay }: HistoryProps) {
       )}
       {error !== undefined && <Waiting error={error} />}
       <div class="messages">
+        {messages !== undefined && messages.length > 0 && <KeptHeadings />}
         {messages?.map(message => (
           <div class="kept" key={message.position}>
             <Tick

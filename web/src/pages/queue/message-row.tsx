@@ -23,6 +23,7 @@ import {
   RESULT_CHARS,
   resultText,
   traceAddress,
+  wasRetried,
 } from './message.ts';
 import { type Original, Resend } from './resend.tsx';
 
@@ -45,9 +46,21 @@ interface MessageProps {
 /** `place` begins with `warren/queues/VHOST` or `warren/delays/VHOST`. */
 const vhostOfPlace = (place: string): string => decodeURIComponent(place.split('/')[2]!);
 
+/** The headings of the columns of `MessageRow`, for a list of past messages. */
+export const KeptHeadings = () => (
+  <div class="headings">
+    <span class="number">Offset</span>
+    <span class="way">Routing key</span>
+    <span class="content">Job or body</span>
+    <span class="id-heading">Id</span>
+    <span class="marks">State and arrival</span>
+    <span class="number">Size</span>
+  </div>
+);
+
 export function MessageRow({ place, message, isKept = false, mayEdit, onGone, children }: MessageProps) {
   const [isOpen, setOpen] = useState(false);
-  const { position, died, stored_at: storedAt, state, redelivered, exchange, routing_key: key } = message;
+  const { position, job, died, stored_at: storedAt, state, redelivered, exchange, routing_key: key } = message;
   const id = message.job_id ?? idOf(message);
   return (
     <details onToggle={event => setOpen(event.currentTarget.open)}>
@@ -73,8 +86,11 @@ export function MessageRow({ place, message, isKept = false, mayEdit, onGone, ch
           {id}
         </small>
         <span class="marks">
-          {message.job !== undefined && (
-            <Mark kind={message.job.state === 'failed' ? 'warning' : ''}>{jobText(message.job)}</Mark>
+          {job !== undefined && (
+            <Mark kind={job.state === 'failed' && !wasRetried(job) ? 'warning' : ''}>
+              {jobText(job)}
+              {wasRetried(job) && ', retried'}
+            </Mark>
           )}
           {state === 'resting' && <Mark>delayed</Mark>}
           {message.due_at !== undefined && <Mark>due in {roughly(message.due_at - now())}</Mark>}

@@ -37,9 +37,23 @@ export interface Message {
   readonly job?: Job;
 }
 
+/** The suffix of the id of a retry that a worker has published. */
+const RETRY = /(?<=.)#retry-\d+$/s;
+
+export const jobIdOf = (messageId: string): string => messageId.replace(RETRY, '');
+
+const messageIdOf = ({ properties }: Pick<Message, 'properties'>): string =>
+  (properties.message_id || properties.correlation_id || '') as string;
+
 /** The id by which queues track a message. */
-export const idOf = ({ properties }: Pick<Message, 'properties'>): string | undefined =>
-  ((properties.message_id || properties.correlation_id) as string | undefined) || undefined;
+export const idOf = (message: Pick<Message, 'properties'>): string | undefined =>
+  jobIdOf(messageIdOf(message)) || undefined;
+
+export const isRetry = (message: Pick<Message, 'properties'>): boolean => RETRY.test(messageIdOf(message));
+
+/** Whether a message has failed, and its worker has published a retry. */
+export const wasRetried = ({ state, reason }: Pick<Job, 'state' | 'reason'>): boolean =>
+  state === 'failed' && reason?.startsWith('retried after ') === true;
 
 interface Job {
   readonly state: string;

@@ -57,7 +57,7 @@ export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
     await startTask(path, { ...kept, ...order });
     onDone();
   };
-  const { offsets, since, until, states, ...search } = kept;
+  const { offsets, since, until, states, without_polls: _, ...search } = kept;
   const times = [since && `since ${dateTime(since)}`, until && `until ${dateTime(until)}`];
   const are = states && `state ${states.join(' or ')}`;
   const which = [searchText(search), are, ...times].filter(Boolean).join(', ');

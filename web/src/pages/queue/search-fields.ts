@@ -4,11 +4,11 @@ const CONTENT = ['header', 'value', 'text', 'key', 'exact'] as const;
 const TIMES = ['since', 'until'] as const;
 /** The fields of a group of failures: the reason from the consumers, and the queue in which the messages failed. */
 const GROUP = ['failure', 'failed_in'] as const;
-export type FieldName = (typeof CONTENT | typeof TIMES | typeof GROUP)[number] | 'reason' | 'state';
+export type FieldName = (typeof CONTENT | typeof TIMES | typeof GROUP)[number] | 'reason' | 'state' | 'polls';
 
 /** The fields for messages in a queue, and for those in a history. */
 export const SOUGHT_IN_QUEUE = [...CONTENT, 'reason', ...TIMES, ...GROUP] as const;
-export const SOUGHT_IN_HISTORY = [...CONTENT, ...TIMES, 'state'] as const;
+export const SOUGHT_IN_HISTORY = [...CONTENT, ...TIMES, 'state', 'polls'] as const;
 
 export type SearchFields = Readonly<Partial<Record<FieldName, string>>>;
 
@@ -50,10 +50,12 @@ export function searchOf(fields: SearchFields): Search | undefined {
 export interface Kept extends Omit<Search, 'reason'> {
   readonly offsets?: readonly number[];
   readonly states?: readonly string[];
+  readonly without_polls?: boolean;
 }
 
 export const keptOf = (fields: SearchFields): Kept => ({
   ...contentOf(fields),
   ...timesOf(fields),
   ...(fields.state && { states: [fields.state] }),
+  ...(!fields.polls && { without_polls: true }),
 });

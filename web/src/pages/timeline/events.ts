@@ -1,6 +1,7 @@
 import { dateTime, runtime } from '../../lib/format.ts';
 import {
   headersOf,
+  isRetry,
   type Message,
   progressText,
   REASONS,
@@ -56,7 +57,7 @@ const failure = (queue: string, number: number, attempt: Partial<Attempt>): JobE
   at: attempt.at,
   kind: 'bad',
   title: `Attempt ${number} failed${after(attempt.took_ms)}`,
-  queue,
+  queue: attempt.queue ?? queue,
   worker: attempt.worker,
   text: attempt.reason,
 });
@@ -99,10 +100,8 @@ function eventsOfStatus(queue: string, number: number, status: Status): JobEvent
         },
       ];
     }
-    case 'failed': {
-      const dropped: JobEvent = { at, kind: 'bad', title: 'Discarded', queue, text: 'no dead-letter exchange' };
-      return [failure(queue, number, status), deadLetter[0] ?? dropped];
-    }
+    case 'failed':
+      return [failure(queue, number, status), ...deadLetter];
     default: {
       const kind = state === 'delivered' ? 'good' : state === 'moved' ? 'plain' : 'warning';
       return [
@@ -113,7 +112,7 @@ function eventsOfStatus(queue: string, number: number, status: Status): JobEvent
   }
 }
 
-/** Each message with the id counts its attempts from 1. The queue may have forgotten the first ones. */
+/** Each start of the job counts its attempts from 1. The queue may have forgotten the first ones. */
 function eventsOfQueue(state: State): JobEvent[] {
   const { queue, earlier_ends: ends = [], earlier_attempts: earlier = [], failed_attempts: failed = [] } = state;
   let left = [...earlier, ...failed];
@@ -129,7 +128,12 @@ function eventsOfQueue(state: State): JobEvent[] {
   });
 }
 
-const keyOf = ({ time, user, queue }: SentBack): string => JSON.stringify([time, user, queue]);
+/** The returns of a message, the latest first. The keys tell apart returns within one second. */
+const returnsOf = (copy: Copy): { readonly sent: SentBack; readonly key: string }[] =>
+  sentBacksOf(copy).map((sent, i, all) => {
+    const inSameSecond = all.slice(i).filter(({ time }) => time === sent.time).length;
+    return { sent, key: JSON.stringify([sent.time, sent.user, inSameSecond]) };
+  });
 
 const sentBack = ({ user, queue }: SentBack, at: number | undefined): JobEvent => ({
   at,
@@ -139,9 +143,8 @@ const sentBack = ({ user, queue }: SentBack, at: number | undefined): JobEvent =
 });
 
 /** How the message came to its queue, unless it is a dead letter or was sent back. */
-function published(copy: Copy): JobEvent {
+function published(copy: Copy, title: string): JobEvent {
   const { exchange, routing_key: key, queue, stored_at: at } = copy;
-  const title = 'x-replayed-from' in headersOf(copy) ? 'Replayed' : 'Published';
   const text = exchange === '' ? undefined : `to exchange ${exchange} with the key ${key}`;
   return { at, kind: 'plain', title, queue, text };
 }
@@ -182,23 +185,34 @@ function eventsOfCopies(copies: readonly Copy[], states: readonly State[], track
   const events: JobEvent[] = [];
   const told = new Set<string>();
   for (const copy of arrivals) {
-    const [sent] = sentBacksOf(copy);
-    const state = isPast(copy) ? undefined : stateIn(copy.queue);
     if (copy.died !== undefined) {
       if (stateIn(copy.died.queue) === undefined) events.push(deadLettered(copy));
-    } else if (sent === undefined || (told.has(keyOf(sent)) && 'x-replayed-from' in headersOf(copy))) {
-      events.push({
-        ...published(copy),
-        order: Math.min(copy.stored_at ?? 0, state ? firstAttemptAt(state) : Infinity),
-      });
-    } else if (isPast(copy)) {
-      told.add(keyOf(sent));
-      events.push({ ...sentBack(sent, copy.stored_at), queue: copy.queue });
+      continue;
     }
+    // Retries and replays inherit the headers of earlier returns and replays, so only the first message with such a header tells of one.
+    const [last] = returnsOf(copy);
+    if (last !== undefined && !told.has(last.key)) {
+      if (!isPast(copy)) continue;
+      told.add(last.key);
+      events.push({ ...sentBack(last.sent, copy.stored_at), queue: copy.queue });
+      continue;
+    }
+    const from = headersOf(copy)['x-replayed-from'] as { readonly queue?: string } | undefined;
+    // A replay to the same queue has no copy in its history.
+    const isInherited = told.has(JSON.stringify(from)) || (isPast(copy) && from?.queue === copy.queue);
+    const isReplay = from !== undefined && !(isRetry(copy) && isInherited);
+    told.add(JSON.stringify(from));
+    // The failed attempt stands for its retry.
+    if (isRetry(copy) && !isReplay && states.length > 0) continue;
+    const state = isPast(copy) ? undefined : stateIn(copy.queue);
+    events.push({
+      ...published(copy, isReplay ? 'Replayed' : isRetry(copy) ? 'Published as a retry' : 'Published'),
+      order: Math.min(copy.stored_at ?? 0, state ? firstAttemptAt(state) : Infinity),
+    });
   }
-  for (const sent of copies.flatMap(sentBacksOf)) {
-    if (told.has(keyOf(sent)) || sent.time === undefined) continue;
-    told.add(keyOf(sent));
+  for (const { sent, key } of copies.flatMap(returnsOf)) {
+    if (told.has(key) || sent.time === undefined) continue;
+    told.add(key);
     // The header has whole seconds, and the failure may have been in the same one.
     const at = sent.time * SECOND_MS;
     const death = tracked.find(

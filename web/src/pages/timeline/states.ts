@@ -1,7 +1,9 @@
 import type { JobResult } from '../queue/message.ts';
 
-/** A failed attempt after which the message stayed in its queue. */
+/** A failed attempt after which the job went on. */
 export interface Attempt {
+  /** Set if the job has gone on in another queue. */
+  readonly queue?: string;
   /** The time of its end. */
   readonly at: number;
   readonly took_ms?: number;
@@ -36,6 +38,8 @@ export interface State extends Status {
 
 export interface States {
   readonly states: readonly State[];
+  /** Undefined: no queue tracks its messages. */
+  readonly tracked_since?: number;
   /** Queues without a leader, which may know the id, too. */
   readonly silent_queues?: readonly string[];
 }

@@ -1,0 +1,47 @@
+import type { Step } from '../../../admin/messages/workflow-steps.ts';
+import { commandIn, shellQuote } from '../../../broker/operators/problem.ts';
+import type { QueueRecord } from '../../../broker/records/topology-records.ts';
+import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import type { JsonObject } from '../requests/json.ts';
+import { vhostOf } from '../requests/vhost-scope.ts';
+import { stateJson } from '../rows/message-state.ts';
+import { refusalToSee } from './browsing.ts';
+
+/** The command that sends a failed step back, if the name of its dead-letter queue is known. */
+function redriveOf(vhost: string, { id, named, status }: Step): string | undefined {
+  const queue = status?.exchange === '' ? status.routingKey : undefined;
+  if (queue === undefined) return undefined;
+  // The tasks that a Celery task has published have its id in other headers.
+  const where = shellQuote(`${named?.id === id ? 'id' : ''}=${id}`);
+  return commandIn(vhost, `messages redrive --where ${where}`, queue);
+}
+
+function stepJson(vhost: string, step: Step): JsonObject {
+  const { id, queue, parent, depth, named, status } = step;
+  return {
+    id,
+    name: named?.name,
+    arguments: named?.arguments,
+    parent,
+    depth,
+    ...(status && stateJson({ ...status, earlier: undefined })),
+    queue,
+    redrive: redriveOf(vhost, step),
+  };
+}
+
+const workflow = action('management', async (call: Call) => {
+  const { management, caller, path } = call;
+  const vhost = vhostOf(call);
+  const access = management.accessOf(caller.identity, vhost);
+  const maySee = (queue: QueueRecord): boolean => refusalToSee(caller, access, 'queue', queue) === undefined;
+  const { id, steps, isComplete, gaps } = await management.workflow({ vhost, id: path.id!, maySee });
+  return ok({ workflow: id, jobs: steps.map(step => stepJson(vhost, step)), complete: isComplete, gaps });
+});
+
+export const WORKFLOWS: Endpoints = {
+  '/warren/messages/:vhost/:id/workflow': {
+    about: 'All jobs of the [workflow](use/workflows.md) that has this job, as a tree',
+    GET: workflow,
+  },
+};

@@ -1,0 +1,133 @@
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { RETRIED, RetryingWorker } from '../harness/clients/retrying-worker.ts';
+import { runWarren } from '../harness/nodes/run-warren.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { eventually } from '../harness/waiting.ts';
+
+interface Workflow {
+  readonly jobs: readonly { readonly id: string; readonly depth: number; readonly state?: string }[];
+  readonly complete: boolean;
+  readonly gaps: readonly string[];
+}
+
+const RECORDED = { 'x-track': '1h', 'x-history-max-age': '1h' };
+
+let cluster: RunningCluster;
+let worker: RetryingWorker;
+let http: HttpTestClient;
+
+const pathOf = (id: string): string => `/api/warren/messages/%2F/${encodeURIComponent(id)}`;
+const statesOf = async (id: string, query = '', method = 'GET'): Promise<unknown> =>
+  ((await http.ask(method, pathOf(id) + query)).json as { states: unknown }).states;
+const workflowOf = (id: string, client = http): Promise<Workflow> => client.get(`${pathOf(id)}/workflow`);
+const treeOf = async (id: string, client = http): Promise<string[]> =>
+  (await workflowOf(id, client)).jobs.map(job => `${'-'.repeat(job.depth)}${job.id} ${job.state}`);
+
+const publishTask = (queue: string, id: string, root: string, parent?: string): Promise<void> =>
+  worker.publish(queue, id, { headers: { id, task: `shop.${id}`, root_id: root, parent_id: parent } });
+
+/** More messages than the search reads around an attempt. */
+async function publishOthers(count: number): Promise<void> {
+  for (let i = 0; i < count; i++) worker.channel.sendToQueue('busy', Buffer.alloc(0));
+  await worker.channel.waitForConfirms();
+  await worker.channel.purgeQueue('busy');
+}
+
+beforeAll(async () => {
+  cluster = await RunningCluster.shared();
+  http = new HttpTestClient(cluster.ports[1]!.management!);
+  worker = new RetryingWorker(await (await cluster.connect('guest', { name: 'pay-2' })).createConfirmChannel());
+  await worker.channel.assertQueue('failed', { arguments: { 'x-track': '1h' } });
+  for (const queue of ['jobs', 'slow', 'busy']) {
+    const deadLetter = { deadLetterExchange: '', deadLetterRoutingKey: 'failed' };
+    await worker.channel.assertQueue(queue, { ...deadLetter, arguments: RECORDED });
+  }
+});
+
+afterAll(() => cluster.stop());
+
+it('gives a job one state and all attempts, also if a retry goes to another queue', async () => {
+  await worker.publish('jobs', 'pay');
+  const waited = statesOf('pay', '?wait=30');
+  await worker.retry(await worker.take('jobs'));
+  await worker.retry(await worker.take('jobs'), 'slow');
+  await expect.poll(() => statesOf('pay')).toMatchObject([{ state: 'waiting', attempts: 2, reason: RETRIED }]);
+  await worker.finish(await worker.take('slow'));
+  expect(await waited).toMatchObject([{ queue: 'slow', state: 'done', attempts: 3 }]);
+  const failed = { queue: 'jobs', reason: RETRIED };
+  expect(await statesOf('pay#retry-1', '?attempts=true')).toMatchObject([{ failed_attempts: [failed, failed] }]);
+  const replay = await http.ask('POST', '/api/warren/queues/%2F/jobs/replay', { states: ['failed'], dry_run: true });
+  expect(replay.json).toEqual({ messages: 0 });
+  const found = await http.ask('POST', '/api/warren/find/%2F', { where: { '': 'pay' } });
+  expect((found.json as { messages: unknown[] }).messages).toHaveLength(3);
+});
+
+it('cancels the waiting retry of a job', async () => {
+  await worker.publish('jobs', 'cancelled');
+  await worker.retry(await worker.take('jobs'));
+  expect(await statesOf('cancelled', '', 'DELETE')).toMatchObject([{ state: 'cancelled' }]);
+  expect(await worker.channel.get('jobs')).toBe(false);
+});
+
+it('finds all jobs of a workflow from each of them, with many other messages between them', async () => {
+  await publishTask('busy', 'charge', 'charge');
+  const charge = await worker.take('busy');
+  await publishTask('jobs', 'pack', 'charge', 'charge');
+  await publishTask('slow', 'mail', 'charge', 'charge');
+  await worker.finish(charge);
+  await publishOthers(10_000);
+  const pack = await worker.take('jobs');
+  await publishTask('busy', 'ship', 'charge', 'pack');
+  await worker.finish(pack);
+  await worker.giveUp(await worker.take('slow'), 'mailbox is full');
+  await eventually('the dead letter', async () => (await worker.channel.checkQueue('failed')).messageCount === 1);
+  for (const id of ['charge', 'mail', 'ship']) {
+    expect(await treeOf(id)).toEqual(['charge done', '-pack done', '--ship waiting', '-mail failed']);
+  }
+  expect(await workflowOf('ship')).toMatchObject({ complete: true, gaps: [] });
+
+  const { out, error } = await runWarren(cluster, 'messages', 'workflow', 'ship');
+  expect(out).toMatch(/> +└ shop.ship +busy +waiting +0 +ship +-\n! +└ shop.mail +slow +failed +1 +mail +mailbox is full/);
+  const command = /To send shop.mail back: warren (.*)/.exec(error)![1]!;
+  await runWarren(cluster, ...command.split(' '));
+  await worker.finish(await worker.take('slow'));
+  await expect.poll(() => treeOf('charge')).toContain('-mail done');
+  await worker.channel.purgeQueue('busy');
+});
+
+it('joins the tasks of a chord that begins a workflow, although they have no common root', async () => {
+  const publishRoot = (id: string, headers: object) =>
+    worker.publish('busy', id, { headers: { id, root_id: id, ...headers } });
+  await publishRoot('poll', { task: 'celery.chord_unlock', argsrepr: "('all', {'task': 'shop.sum'})" });
+  for (const id of ['one', 'two']) await publishRoot(id, { task: 'shop.add', group: 'all' });
+  const poll = await worker.take('busy');
+  await publishTask('busy', 'sum', 'poll', 'poll');
+  await worker.finish(poll);
+  for (const id of ['one', 'sum']) expect(await treeOf(id)).toEqual(['one waiting', 'two waiting', 'sum waiting']);
+});
+
+it('joins jobs by their correlation id, and names the queues without a history', async () => {
+  await worker.channel.assertQueue('plain');
+  for (const [queue, step] of Object.entries({ jobs: 'charge', slow: 'ship', plain: 'mail' })) {
+    await worker.publish(queue, `17/${step}`, { correlationId: '17', type: step });
+  }
+  await worker.finish(await worker.take('jobs'));
+  for (const id of ['17/ship', '17']) expect(await treeOf(id)).toEqual(['17/charge done', '17/ship waiting']);
+  expect((await workflowOf('17/ship')).gaps).toContain('Jobs may be missing: no history in queue plain.');
+
+  await http.ask('PUT', '/api/users/clerk', { password: 'clerk', tags: 'management' });
+  await http.ask('PUT', '/api/permissions/%2F/clerk', { configure: '', write: '', read: '^jobs$' });
+  const clerk = new HttpTestClient(cluster.ports[1]!.management!, 'clerk:clerk');
+  expect(await treeOf('17/charge', clerk)).toEqual(['17/charge done']);
+  expect(JSON.stringify(await workflowOf('17/ship', clerk))).not.toMatch(/slow|plain|charge/);
+});
+
+it('shows jobs that name each other as their parents, and says when it stops at 1,000 jobs', async () => {
+  await publishTask('jobs', 'hen', 'farm', 'egg');
+  await publishTask('jobs', 'egg', 'farm', 'hen');
+  expect(await treeOf('egg')).toEqual(['hen waiting', '-egg waiting']);
+  await Promise.all(Array.from({ length: 1_000 }, (_, i) => publishTask('jobs', `chick-${i}`, 'farm', 'hen')));
+  const { complete, gaps } = await workflowOf('egg');
+  expect([complete, gaps[0]]).toEqual([false, expect.stringContaining('the search has stopped')]);
+});

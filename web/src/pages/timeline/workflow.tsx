@@ -1,0 +1,170 @@
+import { useEffect, useState } from 'preact/hooks';
+import { useAccess } from '../../lib/access.ts';
+import { api, at } from '../../lib/api.ts';
+import { count, plural } from '../../lib/format.ts';
+import { EVERY_MS, usePolled } from '../../lib/polled.ts';
+import { href } from '../../lib/route.ts';
+import { complain } from '../../parts/notices.tsx';
+import { ActionsTitle, Mark, Outdated } from '../../parts/small.tsx';
+import type { Browsed } from '../queue/found-messages.ts';
+import { idOf } from '../queue/message.ts';
+import { RedriveMessages } from '../queue/message-tasks.tsx';
+import { isFree } from '../queue/wanted.ts';
+import type { Copy } from './events.ts';
+import type { State } from './states.ts';
+
+const RESTING_MS = 30_000;
+const NOT_FOUND_MS = 600_000;
+/** Deeper steps are not indented further. */
+const DEPTH_MAX = 12;
+
+interface Step extends Partial<State> {
+  readonly id: string;
+  readonly queue: string;
+  readonly depth: number;
+  readonly name?: string;
+  readonly arguments?: string;
+}
+
+interface Found {
+  readonly workflow?: string;
+  readonly jobs: readonly Step[];
+  readonly complete: boolean;
+  readonly gaps: readonly string[];
+}
+
+/** Undefined: the state is unknown. */
+function kindOf({ state }: Step): 'done' | 'waits' | 'failed' | undefined {
+  if (state === undefined) return undefined;
+  if (state === 'done' || state === 'delivered') return 'done';
+  return ['waiting', 'delayed', 'running'].includes(state) ? 'waits' : 'failed';
+}
+
+const MARKS = { done: '', waits: 'warning', failed: 'bad' };
+
+function summaryOf({ jobs, complete }: Found): string {
+  const done = jobs.filter(step => kindOf(step) === 'done').length;
+  const isAll = done === jobs.length && complete;
+  return isAll ? `${plural(done, 'job')}, all done` : `${count(done)} of ${plural(jobs.length, 'job')} done`;
+}
+
+const isWorkflow = ({ workflow, jobs }: Found): boolean => workflow !== undefined || jobs.length > 1;
+
+/** Each request is a search, so it is repeated often only while a step is about to change. */
+function intervalFor(found: Found): number {
+  if (!isWorkflow(found)) return NOT_FOUND_MS;
+  return found.complete && found.jobs.some(step => (kindOf(step) ?? 'done') !== 'done') ? EVERY_MS : RESTING_MS;
+}
+
+/** All jobs of the workflow that has this job. Empty if the job belongs to none. */
+export function Workflow({ vhost, id }: { readonly vhost: string; readonly id: string }) {
+  const [everyMs, setEveryMs] = useState(EVERY_MS);
+  const { data, error, reload } = usePolled<Found>(at`warren/messages/${vhost}/${id}/workflow`, everyMs);
+  useEffect(() => {
+    if (data !== undefined) setEveryMs(intervalFor(data));
+  }, [data]);
+  if (data === undefined || !isWorkflow(data)) return null;
+  return (
+    <section class="panel workflow" aria-label="Workflow">
+      <h2>
+        Workflow <small>{summaryOf(data)}</small>
+      </h2>
+      <Outdated error={error} />
+      <table class="plain stacks">
+        <thead>
+          <tr>
+            <th>Job</th>
+            <th>Queue</th>
+            <th>State</th>
+            <th class="number">Attempts</th>
+            <th>Reason</th>
+            <th>Id</th>
+            <ActionsTitle />
+          </tr>
+        </thead>
+        <tbody>
+          {data.jobs.map(step => (
+            <StepRow
+              key={`${step.id} ${step.queue}`}
+              vhost={vhost}
+              step={step}
+              isOwn={step.id === id}
+              onSent={reload}
+            />
+          ))}
+        </tbody>
+      </table>
+      {data.gaps.map(gap => (
+        <p key={gap} class={data.complete ? 'note' : 'warning'}>
+          {gap}
+        </p>
+      ))}
+    </section>
+  );
+}
+
+interface StepProps {
+  readonly vhost: string;
+  readonly step: Step;
+  /** Whether the user has asked for this job. */
+  readonly isOwn: boolean;
+  readonly onSent: () => void;
+}
+
+function StepRow({ vhost, step, isOwn, onSent }: StepProps) {
+  const { id, name, arguments: given, queue, depth, state, attempts, reason } = step;
+  const kind = kindOf(step);
+  return (
+    <tr class={kind && `is-${kind}`} aria-current={isOwn}>
+      <td class={depth > 0 ? 'child' : ''} style={{ '--depth': Math.min(depth, DEPTH_MAX) }}>
+        <a href={href(['search', vhost, id])}>
+          <bdi>{name ?? id}</bdi>
+        </a>
+        {given !== undefined && <bdi class="arguments">({given})</bdi>}
+      </td>
+      <td>
+        <a href={href(['queues', vhost, queue])}>{queue}</a>
+      </td>
+      <td>{kind && <Mark kind={MARKS[kind]}>{state}</Mark>}</td>
+      <td data-title="Attempts" class="number">
+        {attempts !== undefined && count(attempts)}
+      </td>
+      <td>{reason ?? step.failed_attempts?.at(-1)?.reason}</td>
+      <td class="id">{id}</td>
+      <td>{step.sent_to !== undefined && <SendBack vhost={vhost} id={id} onSent={onSent} />}</td>
+    </tr>
+  );
+}
+
+/** Searches the queues for the dead letter of a job. */
+async function deadLetterOf(vhost: string, id: string): Promise<Copy> {
+  let after: Browsed['next'];
+  do {
+    const search = { where: { '': id }, after, truncate: 0 };
+    const page = await api<Browsed<Copy> & { readonly searching?: string }>('POST', at`warren/find/${vhost}`, search);
+    const found = page.messages.find(one => one.in !== 'past' && idOf(one) === id && one.died && isFree(one));
+    if (found?.queue !== undefined) return found;
+    after = page.searching === 'past' ? undefined : page.next;
+  } while (after !== undefined);
+  throw new Error('The dead letter is in no queue that you may read, or a consumer holds it.');
+}
+
+function SendBack({ vhost, id, onSent }: Pick<StepProps, 'vhost' | 'onSent'> & { readonly id: string }) {
+  const [letter, setLetter] = useState<Copy | undefined>();
+  if (!useAccess(vhost, 'amq.default').write) return null;
+  return (
+    <>
+      <button type="button" onClick={() => void deadLetterOf(vhost, id).then(setLetter, complain)}>
+        Send back…
+      </button>
+      {letter !== undefined && (
+        <RedriveMessages
+          queue={{ vhost, name: letter.queue! }}
+          wanted={{ chosen: [letter] }}
+          onClose={() => setLetter(undefined)}
+          onDone={onSent}
+        />
+      )}
+    </>
+  );
+}
