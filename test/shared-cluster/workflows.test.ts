@@ -54,7 +54,9 @@ it('gives a job one state and all attempts, also if a retry goes to another queu
   await worker.retry(await worker.take('jobs'), 'slow');
   await expect.poll(() => statesOf('pay')).toMatchObject([{ state: 'waiting', attempts: 2, reason: RETRIED }]);
   await worker.finish(await worker.take('slow'));
-  expect(await waited).toMatchObject([{ queue: 'slow', state: 'done', attempts: 3 }]);
+  expect(await waited).toMatchObject([{ queue: 'slow', state: 'done' }]);
+  // An answer leaves out a queue that has no leader at that moment.
+  await expect.poll(() => statesOf('pay')).toMatchObject([{ queue: 'slow', attempts: 3 }]);
   const failed = { queue: 'jobs', reason: RETRIED };
   expect(await statesOf('pay#retry-1', '?attempts=true')).toMatchObject([{ failed_attempts: [failed, failed] }]);
   const replay = await http.ask('POST', '/api/warren/queues/%2F/jobs/replay', { states: ['failed'], dry_run: true });
@@ -88,7 +90,9 @@ it('finds all jobs of a workflow from each of them, with many other messages bet
   expect(await workflowOf('ship')).toMatchObject({ complete: true, gaps: [] });
 
   const { out, error } = await runWarren(cluster, 'messages', 'workflow', 'ship');
-  expect(out).toMatch(/> +└ shop.ship +busy +waiting +0 +ship +-\n! +└ shop.mail +slow +failed +1 +mail +mailbox is full/);
+  expect(out).toMatch(
+    /> +└ shop.ship +busy +waiting +0 +ship +-\n! +└ shop.mail +slow +failed +1 +mail +mailbox is full/,
+  );
   const command = /To send shop.mail back: warren (.*)/.exec(error)![1]!;
   await runWarren(cluster, ...command.split(' '));
   await worker.finish(await worker.take('slow'));

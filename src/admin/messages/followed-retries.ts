@@ -12,6 +12,8 @@ import { hasEnded, type MessageStates, messageStates, type QueueStatus, type Sta
 
 /** The maximum number of retries of release 0.5.0 that are followed. Later ones are found by their own ids. */
 const FOLLOWED_MAX = 1_000;
+/** The times of shards differ, so a retry can seem to have ended this long before the attempt that has published it. */
+const SKEW_MS = 10_000;
 
 /** Returns the states of the job to which this id belongs. With `isCancelled`, the job is cancelled first. */
 export async function jobStates(
@@ -41,12 +43,12 @@ export async function jobStates(
 const endMs = (status: QueueStatus): number => (hasEnded(status) ? status.atMs : Number.MAX_VALUE);
 
 /** Keeps the latest state of each queue. Messages that were retried become attempts of the one that has continued the job. */
-function joined(all: readonly QueueStatus[]): QueueStatus[] {
+export function joined(all: readonly QueueStatus[]): QueueStatus[] {
   const inOrder = all.toSorted((a, b) => endMs(a) - endMs(b));
   const retried = inOrder.filter(isRetried);
   const latest = [...new Map(inOrder.filter(one => !isRetried(one)).map(one => [one.queue, one])).values()];
   const { atMs = 0, tookMs = 0 } = retried.at(-1) ?? {};
-  const later = latest.filter(one => one.state !== 'moved' && endMs(one) >= atMs - tookMs);
+  const later = latest.filter(one => one.state !== 'moved' && endMs(one) >= atMs - tookMs - SKEW_MS);
   // A dead letter has no attempts in its new queue.
   const next = later.find(({ attempts }) => attempts > 0) ?? later[0] ?? retried.pop();
   const last = retried.at(-1);
