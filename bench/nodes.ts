@@ -26,13 +26,13 @@ async function measure(
   isDivided = false,
 ): Promise<{ perSecond: number; us: number }> {
   const target = targetOf(cluster.nodes.map(({ name }) => cluster.url(name)));
-  if (typeof target === 'string') throw new Error(target);
+  if (!target.ok) throw new Error(target.error);
   const clients = cluster.nodes.length * QUEUES_PER_NODE;
   const used = (): number => cluster.nodes.reduce((sum, { pid }) => sum + processorSeconds(pid), 0);
   const before = used();
   let confirmed = 0;
   const result = await runLoad(
-    target,
+    target.value,
     {
       publishers: clients,
       consumers: clients,

@@ -72,8 +72,8 @@ async function startWarren(): Promise<WatchedPeer> {
     pids: nodes.map(({ pid }) => pid),
     target: (count = nodes.length) => {
       const target = targetOf(nodes.slice(0, count).map(({ name }) => cluster.url(name)));
-      if (typeof target === 'string') throw new Error(target);
-      return target;
+      if (!target.ok) throw new Error(target.error);
+      return target.value;
     },
     stop: () => cluster.stop(),
     events: () => [

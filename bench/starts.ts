@@ -25,10 +25,10 @@ const READY_MS = 300_000;
 
 async function fill(cluster: ServerCluster): Promise<void> {
   const target = targetOf(cluster.nodes.map(({ name }) => cluster.url(name)));
-  if (typeof target === 'string') throw new Error(target);
+  if (!target.ok) throw new Error(target.error);
   const queues = Array.from({ length: Number(values.queues) }, (_, i) => `jobs-${i}`);
-  for (const queue of queues) await target.declare(queue, { type: 'quorum', parts: 1 });
-  const publisher = await target.publisher(reason => {
+  for (const queue of queues) await target.value.declare(queue, { type: 'quorum', parts: 1 });
+  const publisher = await target.value.publisher(reason => {
     throw new Error(reason);
   });
   const body = Buffer.alloc(Number(values.bytes));
@@ -46,7 +46,7 @@ async function fill(cluster: ServerCluster): Promise<void> {
     };
     for (let i = 0; i < WINDOW; i++) send();
   });
-  await target.close();
+  await target.value.close();
 }
 
 async function restart(cluster: ServerCluster, names: readonly string[]): Promise<void> {

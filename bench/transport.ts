@@ -96,7 +96,7 @@ async function serve(): Promise<void> {
     }
   });
   const started = await node.transport.start();
-  process.send?.(started.ok ? started.port : started.text);
+  process.send?.(started.ok ? started.value.port : started.error.text);
 }
 
 interface Row {

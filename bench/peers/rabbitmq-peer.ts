@@ -88,8 +88,8 @@ const urlOf = (node: number): string => `amqp://guest:guest@127.0.0.1:${AMQP_POR
 
 function targetAt(nodes: readonly number[]) {
   const target = targetOf(nodes.map(urlOf));
-  if (typeof target === 'string') throw new Error(target);
-  return target;
+  if (!target.ok) throw new Error(target.error);
+  return target.value;
 }
 
 async function isServing(node: number): Promise<boolean> {

@@ -32,8 +32,8 @@ export async function startWarren({ name = 'Warren', program, isMoving = false }
     pids: cluster.nodes.map(({ pid }) => pid),
     target: () => {
       const target = targetOf(cluster.nodes.map(({ name }) => cluster.url(name)));
-      if (typeof target === 'string') throw new Error(target);
-      return target;
+      if (!target.ok) throw new Error(target.error);
+      return target.value;
     },
     stop: async () => {
       isOver = true;

@@ -32,11 +32,11 @@ export async function runCommand(given: readonly string[]): Promise<number> {
   const parsed = parseArguments(command, options);
   if (!parsed.ok) return complain(parsed.error);
   try {
-    return await command.run(parsed.given);
+    return await command.run(parsed.value);
   } catch (error) {
     if (error instanceof AdminError) {
       const { adviceOn } = await import('./lib/admin-client.ts');
-      return complain(adviceOn(error, command.name, parsed.given.flags));
+      return complain(adviceOn(error, command.name, parsed.value.flags));
     }
     if (error instanceof WrongInput || isSystemError(error)) return complain(error.message);
     throw error;

@@ -1,3 +1,4 @@
+import { failed, type Result, succeeded } from '../lib/result.ts';
 import { DELAY_MAX_MS, numberIn } from './delay-header.ts';
 import type { FieldTable } from './field-table.ts';
 import { encodedName, mayHaveHeader } from './header-scan.ts';
@@ -41,20 +42,21 @@ export function deliveryTimeIn(
 /** When a message is due by its own headers. */
 export type OwnTime = Pick<MessageFields, 'notBeforeMs' | 'isDeferred'>;
 export const AT_ONCE: OwnTime = { notBeforeMs: undefined, isDeferred: false };
+const NO_HEADER = succeeded(AT_ONCE);
 
-/** Reads the headers with the time. A string is the name of one that is invalid. */
-export function ownTimeIn(headers: FieldTable | undefined, nowMs = FOR_EVER): OwnTime | string {
+/** Reads the headers with the time. The error is the name of one that is invalid. */
+export function ownTimeIn(headers: FieldTable | undefined, nowMs = FOR_EVER): Result<OwnTime, string> {
   const isDeferred = headers?.has(DEFERRED_TIME) === true;
   const timeMs = deliveryTimeIn(headers, nowMs);
-  if (timeMs === undefined) return DELIVERY_TIME;
+  if (timeMs === undefined) return failed(DELIVERY_TIME);
   const deferredMs = isDeferred ? deliveryTimeIn(headers, nowMs, DEFERRED_TIME) : 0;
-  if (deferredMs === undefined) return DEFERRED_TIME;
-  return { notBeforeMs: Math.max(timeMs, deferredMs) || undefined, isDeferred };
+  if (deferredMs === undefined) return failed(DEFERRED_TIME);
+  return succeeded({ notBeforeMs: Math.max(timeMs, deferredMs) || undefined, isDeferred });
 }
 
 /** The same for valid properties. Called for each publish, so it decodes them only if they seem to have such a header. */
-export const ownTimeOf = (properties: Uint8Array, nowMs: () => number): OwnTime | string =>
-  mayHaveHeader(properties, NAME_START) ? ownTimeIn(decodeProperties(properties)?.headers, nowMs) : AT_ONCE;
+export const ownTimeOf = (properties: Uint8Array, nowMs: () => number): Result<OwnTime, string> =>
+  mayHaveHeader(properties, NAME_START) ? ownTimeIn(decodeProperties(properties)?.headers, nowMs) : NO_HEADER;
 
 /** For a message that cannot be refused: an invalid header has no effect. */
-export const validTime = (time: OwnTime | string): OwnTime => (typeof time === 'string' ? AT_ONCE : time);
+export const validTime = (time: Result<OwnTime, string>): OwnTime => (time.ok ? time.value : AT_ONCE);

@@ -4,6 +4,7 @@ import { type Formation, isCopy } from '../cluster/metadata/formation.ts';
 import { NodeLinks } from '../cluster/node-links.ts';
 import type { Clock } from '../lib/clock.ts';
 import type { Random } from '../lib/random.ts';
+import { failed, succeeded } from '../lib/result.ts';
 import { GrpcTransport } from '../replication/transport/grpc-transport.ts';
 import { LinkController } from '../replication/transport/link-controller.ts';
 import { linkControllerOptions, transportBounds } from './cluster-options.ts';
@@ -100,14 +101,14 @@ export class NodeNetwork {
   async listen(): Promise<OpenedPort> {
     if (this.#isCopy) {
       this.#logger.info({}, 'this node is a copy of a standby, and has no links to other nodes');
-      return { ok: true, port: 0 };
+      return succeeded(0);
     }
     const started = await this.#transport.start();
     if (!started.ok) {
-      const advice = remedy(started.text, 'listen.clusterPort');
-      return { ok: false, error: `the port for other nodes cannot be opened: ${started.text}${advice}` };
+      const advice = remedy(started.error.text, 'listen.clusterPort');
+      return failed(`the port for other nodes cannot be opened: ${started.error.text}${advice}`);
     }
-    const { port, takenAt } = started;
+    const { port, takenAt } = started.value;
     for (const address of takenAt) {
       const text = `port ${port} for other nodes is in use at ${address}: other nodes cannot reach this node at that address`;
       this.#logger.warn({}, text);
@@ -115,7 +116,7 @@ export class NodeNetwork {
     this.listeners = this.#hosts
       .filter(address => !takenAt.includes(address))
       .map(address => ({ protocol: 'clustering', address, port, isTls: this.#isTls }));
-    return { ok: true, port };
+    return succeeded(port);
   }
 
   /** Connects to the other nodes. */

@@ -14,6 +14,7 @@ import { encodeFormation, type Formation } from '../cluster/metadata/formation.t
 import type { NodeSession } from '../cluster/node-session/node-session.ts';
 import { type Clock, until } from '../lib/clock.ts';
 import { type Random, SeededRandom } from '../lib/random.ts';
+import { failed, type Result, succeeded } from '../lib/result.ts';
 import type { MonitorSources } from '../protocols/monitor/sources.ts';
 import type { LengthLimit } from '../queue/commands/queue-config.ts';
 import {
@@ -67,16 +68,6 @@ export interface NodeDependencies {
 }
 
 const ANSWER_CHECK_MS = 5;
-
-/** The result of a start: a running node, or an error text. */
-export type NodeStartResult =
-  | { readonly ok: true; readonly node: RunningNode }
-  | { readonly ok: false; readonly error: string };
-
-/** The result of `ready`: the ports of a node that serves clients, or an error text. */
-export type NodeReadyResult =
-  | { readonly ok: true; readonly ports: NodePorts }
-  | { readonly ok: false; readonly error: string };
 
 /** One node with all of its parts. Only this class connects them. */
 export class RunningNode {
@@ -226,30 +217,30 @@ export class RunningNode {
   }
 
   /** Resolves when the store and the port for other nodes are open. `ready` resolves when the node serves clients. */
-  static async start(config: Config, deps: NodeDependencies): Promise<NodeStartResult> {
+  static async start(config: Config, deps: NodeDependencies): Promise<Result<RunningNode, string>> {
     const opened = await openResources(config, deps);
     if (!opened.ok) return opened;
     const definitions = givenDefinitions(config);
-    if (definitions?.ok === false && opened.resources.formation === undefined) return definitions;
-    const node = new RunningNode(config, opened.resources, definitions, deps);
+    if (definitions?.ok === false && opened.value.formation === undefined) return definitions;
+    const node = new RunningNode(config, opened.value, definitions, deps);
     const listening = await node.#network.listen();
     if (!listening.ok) return listening;
-    node.#clusterPort = listening.port;
-    const { formation } = opened.resources;
+    node.#clusterPort = listening.value;
+    const { formation } = opened.value;
     const problem = formation && (await node.#join(formation));
-    if (problem !== undefined) return { ok: false, error: `${problem}; ${keepDirectory(config)}` };
+    if (problem !== undefined) return failed(`${problem}; ${keepDirectory(config)}`);
     node.#network.dial();
-    return { ok: true, node };
+    return succeeded(node);
   }
 
   /** Resolves when the node serves clients: it has a place in the cluster, and its listeners are open. */
-  async ready(): Promise<NodeReadyResult> {
+  async ready(): Promise<Result<NodePorts, string>> {
     const error = await this.#listeners.openForOperators();
-    if (error !== undefined) return { ok: false, error };
+    if (error !== undefined) return failed(error);
     if (!this.#isReady) await new Promise<void>(resolve => this.#readyWaiters.push(resolve));
     this.#listeners.setServing(this.#broker.service !== undefined);
     const opened = await this.#listeners.openForClients();
-    return opened.ok ? { ok: true, ports: { ...opened.ports, cluster: this.#clusterPort } } : opened;
+    return opened.ok ? succeeded({ ...opened.value, cluster: this.#clusterPort }) : opened;
   }
 
   #listenerFacts(): readonly ListenerFacts[] {
@@ -582,13 +573,13 @@ function ownBroker(
   clock: Clock,
 ): ReturnType<FederationControllerDependencies['here']> {
   const found = listeners.find(({ protocol, isTls }) => protocol === 'amqp' && !isTls);
-  if (found === undefined) return 'this node has no AMQP port without TLS';
+  if (found === undefined) return failed('this node has no AMQP port without TLS');
   const unlimited = { user: SECRET_HOLDER, password: secretPassword(secret, clock.wallMs()) };
   const host = ANY_ADDRESS[found.address] ?? found.address;
   // Linux connects to all of 127.0.0.0/8 from 127.0.0.1, and to its other addresses from the same address.
   const source = host.startsWith('127.') ? '127.0.0.1' : host;
   const needsProxyHeader = proxiedPorts.includes('amqp') && isListed(addressList(proxies)!, source);
-  return { host, port: found.port, needsProxyHeader, unlimited };
+  return succeeded({ host, port: found.port, needsProxyHeader, unlimited });
 }
 
 interface Counts {

@@ -3,6 +3,7 @@ import { lastEntries, newestMs } from '../cluster/recovery/last-entries.ts';
 import { finishPromotion } from '../cluster/standby/promotion.ts';
 import type { Clock } from '../lib/clock.ts';
 import { Pulse } from '../lib/pulse.ts';
+import { failed, type Result, succeeded } from '../lib/result.ts';
 import { pulseOptions } from './cluster-options.ts';
 import type { Config } from './config/config.ts';
 import type { Directory } from './directory/directory.ts';
@@ -41,26 +42,29 @@ export interface ResourceDependencies {
   readonly fatal: (sentence: string) => void;
 }
 
-export type OpenedResources =
-  | { readonly ok: true; readonly resources: NodeResources }
-  | { readonly ok: false; readonly error: string };
-
 /** Opens the resources of a node. First reads everything that may be invalid, without changes to the data directory. */
-export async function openResources(config: Config, deps: ResourceDependencies): Promise<OpenedResources> {
+export async function openResources(
+  config: Config,
+  deps: ResourceDependencies,
+): Promise<Result<NodeResources, string>> {
   const { clock, logger, fatal } = deps;
   const stored = readStoredFormation(config);
   if (!stored.ok) return stored;
   const hasTls = config.tls.certificateFile !== '';
   const identity = hasTls
     ? await TlsIdentity.read(config.tls, { clock, logger, peersHost: checkedHost(config) })
-    : undefined;
-  if (typeof identity === 'string') return { ok: false, error: identity };
-  const tokens = config.authOrder.includes('oauth2') ? await openTokens(config, { clock, logger }) : undefined;
-  if (typeof tokens === 'string') return { ok: false, error: tokens };
-  const directory = config.authOrder.includes('ldap') ? await openDirectory(config, { clock, logger }) : undefined;
-  if (typeof directory === 'string') return { ok: false, error: directory };
-  const tracing = config.tracing.endpoint === '' ? undefined : await openTracing(config, { clock, logger });
-  if (typeof tracing === 'string') return { ok: false, error: tracing };
+    : succeeded(undefined);
+  if (!identity.ok) return identity;
+  const tokens = config.authOrder.includes('oauth2')
+    ? await openTokens(config, { clock, logger })
+    : succeeded(undefined);
+  if (!tokens.ok) return tokens;
+  const directory = config.authOrder.includes('ldap')
+    ? await openDirectory(config, { clock, logger })
+    : succeeded(undefined);
+  if (!directory.ok) return directory;
+  const tracing = config.tracing.endpoint === '' ? succeeded(undefined) : await openTracing(config, { clock, logger });
+  if (!tracing.ok) return tracing;
   const pulse = new Pulse(pulseOptions, clock);
   const opened = await openStore(config, stored, {
     clock: pulse,
@@ -69,38 +73,40 @@ export async function openResources(config: Config, deps: ResourceDependencies):
   });
   if (!opened.ok) return opened;
   const addresses = await listenAddresses(config.listen, { logger });
-  if (typeof addresses === 'string') return { ok: false, error: addresses };
-  const { formation, store } = opened;
+  if (!addresses.ok) return addresses;
+  const { formation, store } = opened.value;
   const newestEntryMs = newestMs(await lastEntries(store));
-  return {
-    ok: true,
-    resources: { formation, identity, tokens, directory, tracing, pulse, store, newestEntryMs, addresses },
-  };
+  return succeeded({
+    formation,
+    identity: identity.value,
+    tokens: tokens.value,
+    directory: directory.value,
+    tracing: tracing.value,
+    pulse,
+    store,
+    newestEntryMs,
+    addresses: addresses.value,
+  });
 }
 
-type OpenedStore =
-  | { readonly ok: true; readonly store: DiskStore; readonly formation: Formation | undefined }
-  | { readonly ok: false; readonly error: string };
+type OpenedStore = Result<{ readonly store: DiskStore; readonly formation: Formation | undefined }, string>;
 
 /** Opens the data directory, and finishes the promotion that a standby has begun in it. */
 async function openStore(config: Config, stored: StoredFormation, deps: DiskStoreDependencies): Promise<OpenedStore> {
   if (!stored.ok) return stored;
   const { logger } = deps;
-  const { formation, directoryId } = stored;
+  const { formation, directoryId } = stored.value;
   const opened = await DiskStore.open(
     { directory: config.dataDir, id: directoryId, freeBytesMin: config.diskFreeBytesMin },
     deps,
   );
   if (!opened.ok) return opened;
   const mayBePromoted = formation?.isStandby === true || formation?.recoveries?.at(-1)?.by === config.nodeName;
-  const finished = mayBePromoted && (await finishPromotion(opened.store));
-  if (finished === false) return { ...opened, formation };
-  await opened.store.close();
-  if (finished !== true)
-    return {
-      ok: false,
-      error: `the standby cannot be promoted with the data directory ${config.dataDir}: ${finished}`,
-    };
+  const finished = mayBePromoted ? await finishPromotion(opened.value) : succeeded(false);
+  if (finished.ok && !finished.value) return succeeded({ store: opened.value, formation });
+  await opened.value.close();
+  if (!finished.ok)
+    return failed(`the standby cannot be promoted with the data directory ${config.dataDir}: ${finished.error}`);
   logger.info({}, 'this standby is now the primary');
   return openStore(config, readStoredFormation(config), deps);
 }
@@ -109,7 +115,7 @@ async function openStore(config: Config, stored: StoredFormation, deps: DiskStor
 async function openTokens(
   { oauth2 }: Config,
   { clock, logger }: Pick<ResourceDependencies, 'clock' | 'logger'>,
-): Promise<TokenSource | string> {
+): Promise<Result<TokenSource, string>> {
   const { TokenSource } = await import('./tokens/token-source.ts');
   return TokenSource.open(oauth2, { clock, logger: logger.child({ component: 'oauth2' }) });
 }
@@ -118,7 +124,7 @@ async function openTokens(
 async function openDirectory(
   { ldap }: Config,
   { clock, logger }: Pick<ResourceDependencies, 'clock' | 'logger'>,
-): Promise<Directory | string> {
+): Promise<Result<Directory, string>> {
   const { Directory } = await import('./directory/directory.ts');
   return Directory.open(ldap, { clock, logger: logger.child({ component: 'ldap' }) });
 }
@@ -126,7 +132,7 @@ async function openDirectory(
 async function openTracing(
   config: Config,
   { clock, logger }: Pick<ResourceDependencies, 'clock' | 'logger'>,
-): Promise<Tracing | string> {
+): Promise<Result<Tracing, string>> {
   const { Tracing } = await import('./tracing/tracing.ts');
   return Tracing.open(config, clock, logger.child({ component: 'tracing' }));
 }

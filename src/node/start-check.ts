@@ -2,6 +2,7 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { dirname, resolve } from 'node:path';
 import type { Logger } from '../lib/logger.ts';
+import { failed, type Result, succeeded } from '../lib/result.ts';
 import { PORT_NAMES, socketsOf } from './config/client-ports.ts';
 import type { Config } from './config/config.ts';
 import { givenDefinitions } from './definitions/definitions-file.ts';
@@ -12,9 +13,7 @@ import { checkedHost } from './tls/peer-check.ts';
 import { readAuthorities } from './tls/pem.ts';
 
 /** Whether a node would start with this configuration. The check changes nothing, and contacts no other machine. */
-export type StartCheck =
-  | { readonly ok: true; readonly warnings: readonly string[] }
-  | { readonly ok: false; readonly error: string };
+export type StartCheck = Result<readonly string[], string>;
 
 export async function checkStart(config: Config, logger: Logger): Promise<StartCheck> {
   const stored = readStoredFormation(config);
@@ -22,19 +21,19 @@ export async function checkStart(config: Config, logger: Logger): Promise<StartC
   const definitions = givenDefinitions(config);
   const definitionsFault = definitions?.ok === false ? definitions.error : undefined;
   // Without a secret, the node cannot belong to an existing cluster.
-  const isFounder = stored.formation === undefined && config.secret === '';
+  const isFounder = stored.value.formation === undefined && config.secret === '';
   const fault =
     (isFounder ? config.foundingFault : undefined) ??
     directoryFault(config.dataDir) ??
     (await tlsFault(config)) ??
     (await loginFault(config)) ??
     (await authorityFault('tracing.authorityFile', config.tracing.authorityFile)) ??
-    (stored.formation === undefined ? definitionsFault : undefined);
-  if (fault !== undefined) return { ok: false, error: fault };
+    (stored.value.formation === undefined ? definitionsFault : undefined);
+  if (fault !== undefined) return failed(fault);
   const addresses = await listenAddresses(config.listen, { logger });
-  if (typeof addresses === 'string') return { ok: false, error: addresses };
-  const checked = await checkPorts(config, addresses);
-  return checked.ok && definitionsFault ? { ok: true, warnings: [definitionsFault, ...checked.warnings] } : checked;
+  if (!addresses.ok) return addresses;
+  const checked = await checkPorts(config, addresses.value);
+  return checked.ok && definitionsFault ? succeeded([definitionsFault, ...checked.value]) : checked;
 }
 
 /** Returns an error if the directory cannot be used. The start creates it, so its parent must be writable. */
@@ -54,22 +53,22 @@ async function tlsFault(config: Config): Promise<string | undefined> {
   const { tls } = config;
   if (tls.certificateFile === '') return undefined;
   const contents = await readTlsFiles(tls);
-  const material = typeof contents === 'string' ? contents : await understandTls(tls, contents, checkedHost(config));
-  return typeof material === 'string' ? material : undefined;
+  const material = contents.ok ? await understandTls(tls, contents.value, checkedHost(config)) : contents;
+  return material.ok ? undefined : material.error;
 }
 
 async function loginFault({ authOrder, oauth2, ldap }: Config): Promise<string | undefined> {
   if (authOrder.includes('oauth2')) {
     const { readTokenFiles } = await import('./tokens/token-files.ts');
     const files = await readTokenFiles(oauth2);
-    if (typeof files === 'string') return files;
+    if (!files.ok) return files.error;
   }
   return authOrder.includes('ldap') ? authorityFault('ldap.authorityFile', ldap.authorityFile) : undefined;
 }
 
 async function authorityFault(option: string, path: string): Promise<string | undefined> {
-  const read = path === '' ? [] : await readAuthorities(option, path);
-  return 'fault' in read ? read.fault : undefined;
+  const read = path === '' ? succeeded([]) : await readAuthorities(option, path);
+  return read.ok ? undefined : read.error;
 }
 
 /** A port in use is only a warning, because the node with this configuration may be running. */
@@ -83,15 +82,14 @@ async function checkPorts({ listen, tls }: Config, { all, amqp, cluster }: Liste
   for (const { host, port } of places) {
     const code = port === 0 ? undefined : await listenFault(host, port);
     if (code === 'EADDRINUSE') used.set(host, (used.get(host) ?? new Set()).add(port));
-    else if (code !== undefined)
-      return { ok: false, error: `the node cannot listen on port ${port} of ${host}: ${code}` };
+    else if (code !== undefined) return failed(`the node cannot listen on port ${port} of ${host}: ${code}`);
   }
   const warnings = Array.from(used, ([host, ports]) => {
     const named =
       ports.size === 1 ? `port ${[...ports][0]} of ${host} is` : `ports ${[...ports].join(', ')} of ${host} are`;
     return `${named} in use, by this node or another program`;
   });
-  return { ok: true, warnings };
+  return succeeded(warnings);
 }
 
 function listenFault(host: string, port: number): Promise<string | undefined> {

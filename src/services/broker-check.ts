@@ -14,8 +14,8 @@ export async function checkBroker(
   const listener = { delivered: ignore, returned: ignore, decided: ignore, blocked: ignore, ended: ignore };
   const reach = reachAlone({ ...deps, name: 'Warren connection check' });
   const channel = await reach({ ...address, connectTimeoutMs }, listener);
-  if (typeof channel === 'string') return channel;
-  channel.close();
+  if (!channel.ok) return channel.error;
+  channel.value.close();
   return undefined;
 }
 

@@ -53,8 +53,7 @@ it('says which port is in use when it cannot listen', async () => {
   opened.push(transport);
   expect(await transport.start()).toEqual({
     ok: false,
-    code: 'port-in-use',
-    text: `port ${port} of 127.0.0.1 is in use by another process`,
+    error: { code: 'port-in-use', text: `port ${port} of 127.0.0.1 is in use by another process` },
   });
 });
 

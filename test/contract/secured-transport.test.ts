@@ -52,11 +52,11 @@ async function transportAt(
     nodes,
   } as const;
   const identity = await TlsIdentity.read(config, { clock, logger: { ...logger, warn() {} } });
-  if (typeof identity === 'string') throw new Error(identity);
-  opened.push(identity);
+  if (!identity.ok) throw new Error(identity.error);
+  opened.push(identity.value);
   return new GrpcTransport(
     { listenHosts: ['127.0.0.1'], listenPort: port, secret, bounds: BOUNDS },
-    { listener, clock, random: new SeededRandom(port), security: linkSecurity(identity, logger, config) },
+    { listener, clock, random: new SeededRandom(port), security: linkSecurity(identity.value, logger, config) },
   );
 }
 
@@ -151,7 +151,7 @@ it('lets a standby start whose peers open all links, at another address than its
     const tls = { ...certificates.tls, nodes: 'required' };
     const others = { peers: `b=${primary.address}`, secret: 'sixteen characters' };
     const parsed = parseConfig({ nodeName, standby: isStandby, listen, tls, ...others }, {});
-    return parsed.ok ? checkedHost(parsed.config) : parsed.error;
+    return parsed.ok ? checkedHost(parsed.value) : parsed.error;
   };
   expect([hostOf('c', true), hostOf('a', true), hostOf('c', false)]).toEqual([undefined, 'localhost', 'localhost']);
 });

@@ -5,6 +5,7 @@ import type { Database } from '../../src/services/outbox/database.ts';
 import { CHANGED, OutboxTable } from '../../src/services/outbox/outbox-table.ts';
 import type { ClaimedRow } from '../../src/services/outbox/row.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';
+import { valueOrError } from '../harness/results.ts';
 
 const PUBLISHER = 2 ** 48 - 5;
 const MARK = 7;
@@ -35,7 +36,7 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
   async function claim(number = 0, id = number + 1): Promise<ClaimedRow> {
     await shop.query(`INSERT INTO ${OUTBOX} (id, routing_key, body) VALUES (${id}, 'jobs', 'body ${id}')`);
     const wanted = await table.next(1, []);
-    const [row] = await table.step({ ...NOTHING, wanted, after: { publisher: PUBLISHER, number } });
+    const [row] = valueOrError(await table.step({ ...NOTHING, wanted, after: { publisher: PUBLISHER, number } }));
     expect(row).toMatchObject({ publisher: PUBLISHER, number: number + 1 });
     return row as ClaimedRow;
   }
@@ -51,7 +52,7 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
     expect(await claimed()).toEqual([later]);
     await table.step({ ...NOTHING, kept: [later] });
     expect(await claimed()).toEqual([{ ...later, mark: MARK }]);
-    expect(await table.step({ ...NOTHING, published: [later] })).toEqual([]);
+    expect(valueOrError(await table.step({ ...NOTHING, published: [later] }))).toEqual([]);
     expect(await claimed()).toEqual([]);
   });
 
@@ -70,12 +71,12 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
     const old = await claim();
     await shop.query(`UPDATE ${OUTBOX} SET ${change}`);
     expect(await table.body(old)).toBeUndefined();
-    expect(await table.step({ ...NOTHING, published: [old] })).toBe(CHANGED);
-    expect(await table.step({ ...NOTHING, kept: [old], aside: [[old, 'wrong']] })).toBe(CHANGED);
+    expect(valueOrError(await table.step({ ...NOTHING, published: [old] }))).toBe(CHANGED);
+    expect(valueOrError(await table.step({ ...NOTHING, kept: [old], aside: [[old, 'wrong']] }))).toBe(CHANGED);
     const [row] = await claimed();
     expect(row!.number).toBe(old.number);
     expect(row!.publisher).not.toBe(old.publisher);
-    expect(await table.step({ ...NOTHING, published: [row!] })).toEqual([]);
+    expect(valueOrError(await table.step({ ...NOTHING, published: [row!] }))).toEqual([]);
   });
 
   it('gives one publisher to rows whose destination is corrected alike', async () => {
@@ -98,7 +99,7 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
       publisher: { postgresql: '-281470401459621', mysql: '-281468164768490' }[kind],
     });
     await shop.query(`UPDATE ${OUTBOX} SET routing_key = 'other'`);
-    expect(await table.step({ ...NOTHING, published: [waiting] })).toBe(CHANGED);
+    expect(valueOrError(await table.step({ ...NOTHING, published: [waiting] }))).toBe(CHANGED);
   });
 
   it('passes over the rows of 10,000 groups and 10,000 destinations', async () => {
@@ -125,10 +126,10 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
     await table.useChecksums(MARK);
     const published: ClaimedRow[] = [];
     for (const number of [0, 1, 3, 4, 5, 6, 7, 8]) published.push(await claim(number));
-    expect(await table.step({ ...NOTHING, kept: published })).toEqual([]);
+    expect(valueOrError(await table.step({ ...NOTHING, kept: published }))).toEqual([]);
     const next = new OutboxTable(shop, `${kind === 'mysql' ? 'mysql' : 'public'}.${OUTBOX}`, 'token');
     await next.useChecksums(MARK + 1);
-    expect(await next.step({ ...NOTHING, published })).toEqual([]);
+    expect(valueOrError(await next.step({ ...NOTHING, published }))).toEqual([]);
   });
 
   it('ends the wait for a locked row, and for a locked table, in the database', { timeout: 60_000 }, async () => {

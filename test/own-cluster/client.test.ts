@@ -60,11 +60,11 @@ describe('a client of a cluster', () => {
 
   it.each(['amqp', 'grpc'] as const)('is measured by warren perf over %s', async protocol => {
     const target = targetOf(cluster.nodes.map(node => `${protocol}://guest:guest@127.0.0.1:${node[protocol]}`));
-    if (typeof target === 'string') throw new Error(target);
+    if (!target.ok) throw new Error(target.error);
     const workload = { publishers: 2, consumers: 2, queues: 2, type: 'quorum' as const, bytes: 100, perSecond: 500 };
     const reading = { prefetch: 100, ackEvery: 1 };
     const times = { warmUpMs: 0, measureMs: 1_000 };
-    const result = await runLoad(target, { ...workload, ...times, reading, window: 1_000 }, () => {});
+    const result = await runLoad(target.value, { ...workload, ...times, reading, window: 1_000 }, () => {});
     expect(result).toMatchObject({ lost: 0, doubled: 0, outOfOrder: 0, problem: undefined });
     // The plan holds whatever the broker does, as long as the window has room.
     expect(result.measured.published).toBeGreaterThan(400);

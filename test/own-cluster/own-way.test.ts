@@ -4,6 +4,7 @@ import { OwnNode } from '../../src/cli/rabbitmq/own-node.ts';
 import { parseConfig } from '../../src/node/config/config.ts';
 import { Certificates } from '../harness/nodes/certificates.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { valueOrError } from '../harness/results.ts';
 
 const SECRET = 'the secret of this test';
 const [company, clients] = [new Certificates(), new Certificates()];
@@ -85,7 +86,7 @@ it('lets rabbitmqctl use TLS if the other port is off', async () => {
   const listen = { managementPort: 'off', managementTlsPort: cluster.ports[0]!.managementTls };
   const read = parseConfig({ tls, listen, secret: SECRET }, {});
   if (!read.ok) throw new Error(read.error);
-  const node = OwnNode.of(read.config, {}) as OwnNode;
+  const node = valueOrError(OwnNode.of(read.value, {})) as OwnNode;
   await node.ask('PUT', '/vhosts/shop', { body: { description: 'ours' } });
   expect(await node.ask('GET', '/vhosts/shop')).toMatchObject({ description: 'ours' });
   await node.ask('DELETE', '/vhosts/shop');

@@ -8,6 +8,7 @@ import { reachAlone } from '../../src/services/ends/reach.ts';
 import type { PumpedMessage } from '../../src/services/pump/ends.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { valueOrError } from '../harness/results.ts';
 import { eventually } from '../harness/waiting.ts';
 
 let there: RunningCluster;
@@ -261,13 +262,13 @@ describe('a shovel', () => {
 
 /** A client that reads and writes properties as bytes. */
 async function openRaw(port: number, delivered: (message: PumpedMessage) => void): Promise<AmqpChannel> {
-  const address = parseAmqpAddress(`amqp://127.0.0.1:${port}`) as RemoteAddress;
+  const address = valueOrError(parseAmqpAddress(`amqp://127.0.0.1:${port}`)) as RemoteAddress;
   const nothing = (): void => {};
   const listener = { returned: nothing, decided: nothing, blocked: nothing, ended: nothing };
   const reach = reachAlone({ clock: new SystemClock(), name: 'raw', version: '1' });
   const channel = await reach(address, { ...listener, delivered: (_, message) => delivered(message) });
-  if (typeof channel === 'string') throw new Error(channel);
-  return channel;
+  if (!channel.ok) throw new Error(channel.error);
+  return channel.value;
 }
 
 it('a message with every property and each type of header arrives byte for byte', async () => {

@@ -44,14 +44,14 @@ it('finds what the engine of JavaScript finds', () => {
   fc.assert(
     fc.property(patternArb, fc.array(fc.stringMatching(/^[abc.1-]{0,8}$/), { maxLength: 8 }), (text, names) => {
       const pattern = Pattern.parse(text === '' ? '(?:)' : text);
-      if (!(pattern instanceof Pattern)) {
+      if (!pattern.ok) {
         // One pattern in some hundred thousand is longer than what is allowed.
-        fc.pre(!/more than \d+ steps/.test(pattern.problem));
-        throw new Error(`${text}: ${pattern.problem}`);
+        fc.pre(!/more than \d+ steps/.test(pattern.error));
+        throw new Error(`${text}: ${pattern.error}`);
       }
       const expected = answersOfJavaScript(text, names);
       fc.pre(expected !== undefined);
-      expect(names.map(name => pattern.matches(name))).toEqual(expected);
+      expect(names.map(name => pattern.value.matches(name))).toEqual(expected);
     }),
     { numRuns: runs(1_000) },
   );
@@ -64,8 +64,8 @@ it('takes any text: as a pattern, or with a reason why not', () => {
       fc.string(),
       (text, name) => {
         const pattern = Pattern.parse(text);
-        if (pattern instanceof Pattern) pattern.matches(name);
-        else expect(pattern.problem).not.toBe('');
+        if (pattern.ok) pattern.value.matches(name);
+        else expect(pattern.error).not.toBe('');
       },
     ),
     { numRuns: runs(2_000) },

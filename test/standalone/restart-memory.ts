@@ -30,12 +30,12 @@ await runAcceptance(`a restart with ${MESSAGES} waiting messages`, async () => {
     const cluster = await ServerCluster.start({ nodes: 1, environment: held.environment, readyTimeoutMs: READY_MS });
     try {
       const target = targetOf([cluster.url(cluster.nodes[0]!.name)]);
-      if (typeof target === 'string') throw new Error(target);
+      if (!target.ok) throw new Error(target.error);
       const { client, channel } = await open(cluster, 0);
       await channel.assertQueue(QUEUE, { arguments: { 'x-queue-type': type } });
       await client.close();
-      await fill(target);
-      await target.close();
+      await fill(target.value);
+      await target.value.close();
       criteria.push(...(await restart(cluster, held, type)));
     } finally {
       await cluster.stop();

@@ -197,6 +197,6 @@ const keyOf = ({ vhost, name }: Pick<Parameter, 'vhost' | 'name'>): string => JS
 function nextRunOf(schedule: Parameter, beginMs: number): NextRun | undefined {
   const parsed = scheduleOf(schedule);
   if (!parsed.ok) return undefined;
-  const { definition } = parsed;
+  const definition = parsed.value;
   return { times: definition.dueTimes(beginMs), skipsMissed: definition.missed === 'none', afterMs: 0, dueMs: 0 };
 }

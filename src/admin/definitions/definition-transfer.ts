@@ -94,7 +94,7 @@ export class DefinitionTransfer {
     for (const text of texts) {
       if (text.length > IMPORT_LENGTH_MAX || !WITH_POLICIES.test(text)) continue;
       const parsed = parseDefinitions(parseDocument(text), { vhost });
-      if (parsed.ok) found.push(...policiesIn(parsed.definitions));
+      if (parsed.ok) found.push(...policiesIn(parsed.value));
       await this.#deps.nextTurn();
     }
     return found;
@@ -113,8 +113,8 @@ export class DefinitionTransfer {
     const document = parseDocument(text);
     if (document === undefined) return invalid('the definitions are not valid JSON');
     const parsed = parseDefinitions(document, { vhost });
-    if (!parsed.ok) return invalid(parsed.problems.join('; '));
-    const results = await importer.import(parsed.definitions, isObject(document) && document[POLICIES_FOLLOW] === true);
+    if (!parsed.ok) return invalid(parsed.error.join('; '));
+    const results = await importer.import(parsed.value, isObject(document) && document[POLICIES_FOLLOW] === true);
     // If all entries exist, the import never waits, so other work must run here.
     await this.#deps.nextTurn();
     return { ok: true, value: results };

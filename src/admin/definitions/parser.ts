@@ -24,6 +24,7 @@ import { checkNameLength, DEFAULT_EXCHANGE, GENERATED_PREFIX, RESERVED_PREFIX } 
 import { InvalidArgument, isObject, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { checkNewExchange, checkNewQueue, offeredElsewhere } from '../../broker/topology/declarations.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { type Definition, type DefinitionOf, itemName, SECTIONS, type Section } from './definitions.ts';
@@ -67,16 +68,15 @@ const OF_VHOSTS: readonly Section[] = [
   'bindings',
 ];
 
-type ParsedDefinitions =
-  | { readonly ok: true; readonly definitions: readonly Definition[] }
-  | { readonly ok: false; readonly problems: readonly string[] };
-
 /**
  * Parses a definitions document of RabbitMQ 3.x or 4.x, or a part of one, in the order of `SECTIONS`. All errors are found before anything
  * is changed. Unsupported entries are part of the result.
  */
-export function parseDefinitions(document: unknown, options: ParseOptions): ParsedDefinitions {
-  if (!isObject(document)) return { ok: false, problems: ['a definitions document is a JSON object'] };
+export function parseDefinitions(
+  document: unknown,
+  options: ParseOptions,
+): Result<readonly Definition[], readonly string[]> {
+  if (!isObject(document)) return failed(['a definitions document is a JSON object']);
   const definitions: Definition[] = [];
   const problems: string[] = [];
   const version = document.rabbitmq_version ?? document.rabbit_version;
@@ -106,9 +106,9 @@ export function parseDefinitions(document: unknown, options: ParseOptions): Pars
       continue;
     definitions.push({ kind: 'unsupported', item: `section '${section}'`, why: 'Warren has no such section' });
   }
-  if (problems.length === 0) return { ok: true, definitions };
+  if (problems.length === 0) return succeeded(definitions);
   const more = problems.length - PROBLEMS_MAX;
-  return { ok: false, problems: more > 0 ? [...problems.slice(0, PROBLEMS_MAX), `and ${more} more`] : problems };
+  return failed(more > 0 ? [...problems.slice(0, PROBLEMS_MAX), `and ${more} more`] : problems);
 }
 
 interface Context {

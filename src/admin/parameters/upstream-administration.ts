@@ -14,7 +14,7 @@ export class UpstreamAdministration extends AgreedWork {
 
   override refusalOf({ vhost, name, value }: Parameter, { isAdministrator }: Setter): Result<never> | undefined {
     const parsed = parseUpstream(name, parseJson(value) ?? null, vhost!);
-    if (!parsed.ok) return invalid(`Validation failed\n\n${parsed.problems.join('\n')}`);
+    if (!parsed.ok) return invalid(`Validation failed\n\n${parsed.error.join('\n')}`);
     const isOpen = parsed.value.addresses.some(({ login }) => login === UNLIMITED);
     if (isAdministrator || !isOpen) return undefined;
     const text =

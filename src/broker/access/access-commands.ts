@@ -94,8 +94,8 @@ function checkFields(command: AccessCommand): BrokerError | undefined {
 
 function checkPattern(what: string, text: string): BrokerError | undefined {
   const pattern = Pattern.parse(text);
-  if (pattern instanceof Pattern) return undefined;
-  const fault = `${what} pattern '${text.slice(0, 100)}' is invalid: ${pattern.problem}`;
+  if (pattern.ok) return undefined;
+  const fault = `${what} pattern '${text.slice(0, 100)}' is invalid: ${pattern.error}`;
   return { code: 'invalid', text: fault, isRightElsewhere: true };
 }
 

@@ -116,7 +116,7 @@ export class AccessControl {
     if (this.#patterns.has(text)) return this.#patterns.get(text);
     if (this.#patterns.size >= PATTERNS_REMEMBERED_MAX) this.#patterns.clear();
     const parsed = Pattern.parse(text);
-    const pattern = parsed instanceof Pattern ? parsed : undefined;
+    const pattern = parsed.ok ? parsed.value : undefined;
     this.#patterns.set(text, pattern);
     return pattern;
   }

@@ -1,4 +1,5 @@
 import { unreachable } from '../../lib/assert.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 
 /**
  * The syntax of permission patterns: the part of PCRE, which RabbitMQ uses, that can be matched in linear time. Back references, recursion
@@ -62,15 +63,14 @@ const POSIX: Readonly<Record<string, UnitRanges>> = {
 const CONTROL: Readonly<Record<string, number>> = { t: 9, n: 10, r: 13, f: 12, e: 27, a: 7 };
 const NEW_LINE: UnitRanges = [10, 10];
 
-/** Returns the structure of the pattern, or the error. */
-export function parsePattern(pattern: string): PatternNode | { readonly problem: string } {
+export function parsePattern(pattern: string): Result<PatternNode, string> {
   if (pattern.length > PATTERN_LENGTH_MAX) {
-    return { problem: `it has ${pattern.length} characters; at most ${PATTERN_LENGTH_MAX}` };
+    return failed(`it has ${pattern.length} characters; at most ${PATTERN_LENGTH_MAX}`);
   }
   try {
-    return new Parser(pattern).parse();
+    return succeeded(new Parser(pattern).parse());
   } catch (error) {
-    if (error instanceof PatternProblem) return { problem: error.message };
+    if (error instanceof PatternProblem) return failed(error.message);
     throw error;
   }
 }

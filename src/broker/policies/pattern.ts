@@ -1,4 +1,5 @@
 import { unreachable } from '../../lib/assert.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import {
   type Assertion,
   PATTERN_STEPS_MAX,
@@ -41,14 +42,13 @@ export class Pattern {
     this.#matchesAll = matchesAll;
   }
 
-  /** Returns the pattern, or the error in it. */
-  static parse(text: string): Pattern | { readonly problem: string } {
-    if (text === '.*' || text === '^.*') return new Pattern([], true);
+  static parse(text: string): Result<Pattern, string> {
+    if (text === '.*' || text === '^.*') return succeeded(new Pattern([], true));
     const node = parsePattern(text === '' ? '^$' : text);
-    if ('problem' in node) return node;
+    if (!node.ok) return node;
     const compiler = new Compiler();
-    if (!compiler.compile(node)) return { problem: `it has more than ${PATTERN_STEPS_MAX} steps` };
-    return new Pattern(compiler.programs, false);
+    if (!compiler.compile(node.value)) return failed(`it has more than ${PATTERN_STEPS_MAX} steps`);
+    return succeeded(new Pattern(compiler.programs, false));
   }
 
   matches(name: string): boolean {

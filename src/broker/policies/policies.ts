@@ -14,7 +14,7 @@ import {
   QUEUE_SETTINGS,
 } from './parameter-records.ts';
 import type { ParametersView } from './parameters.ts';
-import { Pattern } from './pattern.ts';
+import type { Pattern } from './pattern.ts';
 import { type ApplyTo, checkPolicy, type Policy, parsePolicy, policyPattern } from './policy.ts';
 import { POLICY_KEYS } from './policy-keys.ts';
 import { withQueueSettings } from './queue-settings.ts';
@@ -173,7 +173,7 @@ const isChecked = ({ component, value }: Parameter): boolean =>
 /** Undefined for a pattern that only an earlier release accepted. Such a policy applies to nothing. */
 function compile(policy: Policy | undefined): Compiled | undefined {
   const matcher = policy && policyPattern(policy.pattern);
-  if (policy === undefined || !(matcher instanceof Pattern)) return undefined;
+  if (policy === undefined || !matcher?.ok) return undefined;
   const notOf = new Set(Object.keys(policy.definition).flatMap(key => POLICY_KEYS.get(key)?.notOf ?? []));
-  return { ...policy, matcher, notOf };
+  return { ...policy, matcher: matcher.value, notOf };
 }

@@ -59,8 +59,8 @@ export function checkPolicy(component: PolicyComponent, fields: JsonValue): Brok
     return invalid(`the pattern must be a string, not ${jsonText(pattern ?? null)}`);
   }
   const parsed = policyPattern(pattern);
-  if (!(parsed instanceof Pattern)) {
-    return unknownHere(`the pattern is not a valid regular expression: ${parsed.problem}`);
+  if (!parsed.ok) {
+    return unknownHere(`the pattern is not a valid regular expression: ${parsed.error}`);
   }
   if (applyToOf(fields) === undefined) {
     const known = APPLY_TO.map(word => `'${word}'`).join(', ');
@@ -106,8 +106,8 @@ function checkDefinition(component: PolicyComponent, definition: JsonValue | und
   }
   const upstreams = definition['federation-upstream-pattern'];
   const pattern = typeof upstreams === 'string' ? policyPattern(upstreams) : undefined;
-  if (pattern !== undefined && !(pattern instanceof Pattern)) {
-    return invalid(`federation-upstream-pattern is not a valid regular expression: ${pattern.problem}`);
+  if (pattern?.ok === false) {
+    return invalid(`federation-upstream-pattern is not a valid regular expression: ${pattern.error}`);
   }
   const unknown: string[] = [];
   for (const [key, value] of entries) {

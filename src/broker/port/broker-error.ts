@@ -1,4 +1,5 @@
 import { unreachable } from '../../lib/assert.ts';
+import type { Failure } from '../../lib/result.ts';
 
 /**
  * The errors of a request, without the numbers of any protocol. Adapters translate them: AMQP into reply codes and RabbitMQ's texts, gRPC
@@ -46,10 +47,7 @@ export type BrokerError =
   /** The operation needs a majority or a node that does not answer. It may or may not have happened. */
   | { readonly code: 'unavailable'; readonly text: string };
 
-export const failed = (error: BrokerError): { readonly ok: false; readonly error: BrokerError } => ({
-  ok: false,
-  error,
-});
+export const failed = (error: BrokerError): Failure<BrokerError> => ({ ok: false, error });
 
 export const invalid = (text: string) => failed({ code: 'invalid', text });
 

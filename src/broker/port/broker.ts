@@ -1,3 +1,4 @@
+import type { Result as AnyResult } from '../../lib/result.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import type { ProducerSequence, ResultOf, StoredAgain } from '../../message/message-block.ts';
 import type { BrokerError } from './broker-error.ts';
@@ -50,9 +51,8 @@ export interface ServerInfo {
   readonly version: string;
 }
 
-export type Result<Value> =
-  | { readonly ok: true; readonly value: Value }
-  | { readonly ok: false; readonly error: BrokerError };
+/** The `Result` of `lib`, with the broker's error as the default. */
+export type Result<Value, Reason = BrokerError> = AnyResult<Value, Reason>;
 
 export interface ConnectRequest {
   readonly identity: Identity;

@@ -24,7 +24,7 @@ export async function backUpDirectory(path: string, from: Parameters<typeof read
         messages: await saveAll(sourceOf(cluster), add, show),
       }));
       if (!done.ok) throw new WrongInput(done.error);
-      return done.result;
+      return done.value;
     }),
   );
   const { atMs } = cluster;

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { join, resolve as resolvePath } from 'node:path';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { wholeNumber } from '../lib/arguments.ts';
 import { type Command, complain } from '../lib/command.ts';
 import { DevCluster } from '../server/dev-cluster.ts';
@@ -26,25 +27,27 @@ export const DEV_COMMAND: Command = {
   ],
   run: async ({ flags }) => {
     const options = devOptions(flags);
-    return typeof options === 'string' ? complain(options) : new DevCluster(options).run();
+    return options.ok ? new DevCluster(options.value).run() : complain(options.error);
   },
 };
 
-function devOptions(flags: ReadonlyMap<string, string>): DevOptions | string {
+function devOptions(flags: ReadonlyMap<string, string>): Result<DevOptions, string> {
   const hasTls = flags.has('tls');
   const offsetMax = hasTls ? TLS_OFFSET_MAX : OFFSET_MAX;
   const offset = wholeNumber('port-offset', flags.get('port-offset') ?? '0', 0, offsetMax);
   const after = wholeNumber('restart-after', flags.get('restart-after') ?? '0', 0, 3_600_000);
   const nodes = wholeNumber('nodes', flags.get('nodes') ?? String(NODES_MAX), 1, NODES_MAX);
-  if (nodes === 2) return '--nodes must be 1 or 3: two nodes stop when one of them fails';
+  if (nodes === 2) return failed('--nodes must be 1 or 3: two nodes stop when one of them fails');
   const host = flags.get('host') ?? '127.0.0.1';
-  if (isIP(host) === 0) return `--host must be an IP address, not ${host}`;
+  if (isIP(host) === 0) return failed(`--host must be an IP address, not ${host}`);
   const dir = resolvePath(flags.get('dir') ?? '.warren');
   const stored = Array.from({ length: NODES_MAX }, (_, i) => existsSync(join(dir, nodeName(i)))).filter(Boolean).length;
   if (stored > 0 && stored !== nodes) {
-    return `${dir} holds the data of ${stored === 1 ? 'one node' : `${stored} nodes`}: use ${stored === 2 ? '' : `--nodes ${stored}, or `}another directory with --dir`;
+    return failed(
+      `${dir} holds the data of ${stored === 1 ? 'one node' : `${stored} nodes`}: use ${stored === 2 ? '' : `--nodes ${stored}, or `}another directory with --dir`,
+    );
   }
-  return {
+  return succeeded({
     nodes,
     host,
     offset,
@@ -53,5 +56,5 @@ function devOptions(flags: ReadonlyMap<string, string>): DevOptions | string {
     showsLog: flags.has('log'),
     hasTls,
     restartAfterMs: flags.has('restart') ? after : undefined,
-  };
+  });
 }

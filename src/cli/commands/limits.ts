@@ -1,4 +1,5 @@
 import { LIMIT_FIELDS } from '../../admin/access-changes.ts';
+import { WrongInput } from '../../node/config/text-input.ts';
 import type { Change } from '../../protocols/http/endpoints/command-line.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import type { Positional } from '../lib/arguments.ts';
@@ -34,16 +35,16 @@ async function* limitRows(client: AdminClient): AsyncGenerator<ListedPage<LimitR
   yield { rows: rows.filter(row => LIMITS.some(limit => row[limit] !== undefined)) };
 }
 
-/** Returns the change, or an error text for an invalid command line. Without words, it removes all limits. */
-function change([of, name, ...words]: readonly string[], isSet: boolean): Change | string {
-  if (of !== 'vhost' && of !== 'user') return `limits are those of a vhost or a user, not of a "${of}"`;
+/** Returns the change. Without words, it removes all limits. */
+function change([of, name, ...words]: readonly string[], isSet: boolean): Change {
+  if (of !== 'vhost' && of !== 'user') throw new WrongInput(`limits are those of a vhost or a user, not of a "${of}"`);
   const known = namesOf(of);
   const limits: { name: string; value: number }[] = [];
   for (const word of words.length === 0 ? known : words) {
     const [limit, value] = splitOnce(word, '=');
-    if (!known.includes(limit)) return `a ${of} has no limit "${limit}"; it has ${known.join(', ')}`;
+    if (!known.includes(limit)) throw new WrongInput(`a ${of} has no limit "${limit}"; it has ${known.join(', ')}`);
     const isRight = isSet ? /^\d{1,10}$/.test(value ?? '') && Number(value) < 2 ** 32 : value === undefined;
-    if (!isRight) return `"${word}" must have the form ${limit}${isSet ? '=NUMBER' : ''}`;
+    if (!isRight) throw new WrongInput(`"${word}" must have the form ${limit}${isSet ? '=NUMBER' : ''}`);
     limits.push({ name: limit, value: Number(value ?? -1) });
   }
   return { kind: 'limits', of, name: name!, limits };

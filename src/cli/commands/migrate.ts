@@ -1,4 +1,5 @@
 import { SystemClock } from '../../lib/clock.ts';
+import { succeeded } from '../../lib/result.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { FlagSpec, Given } from '../lib/arguments.ts';
@@ -38,8 +39,8 @@ async function wantedMove({ flags }: Given): Promise<WantedMove> {
   const password = user === undefined ? undefined : await readPassword(`Password of ${user} there: `);
   const whole = password === undefined ? uri : `${scheme}${user}:${encodeURIComponent(password)}${rest}`;
   const other = OtherBroker.at(whole, flags.get('management'));
-  if (typeof other === 'string') throw new AdminError(other);
-  return { other, to: flags.has('from') ? 'here' : 'there', vhost: other.vhost };
+  if (!other.ok) throw new AdminError(other.error);
+  return { other: other.value, to: flags.has('from') ? 'here' : 'there', vhost: other.value.vhost };
 }
 
 async function plan(given: Given): Promise<number> {
@@ -59,19 +60,19 @@ async function plan(given: Given): Promise<number> {
 /** Returns the current move, as stored in the cluster. Throws if its address now leads to another broker. */
 async function begunMove(client: AdminClient): Promise<Move> {
   const move = await readMove(client);
-  if (move === undefined)
+  if (!move.ok) throw new AdminError(move.error);
+  if (move.value === undefined)
     throw new AdminError('no migration is in progress; to begin one: warren migrate begin --from URI');
-  if (typeof move === 'string') throw new AdminError(move);
-  await recognise(client, move);
-  return move;
+  await recognise(client, move.value);
+  return move.value;
 }
 
 async function begin(given: Given): Promise<number> {
   const isNew = given.flags.has('from') || given.flags.has('to');
   const wanted = isNew ? await wantedMove(given) : undefined;
   return withAdmin(given.flags, async client => {
-    const begun = wanted === undefined ? await begunMove(client) : await readMove(client);
-    const before = typeof begun === 'object' ? begun : undefined;
+    const begun = wanted === undefined ? succeeded(await begunMove(client)) : await readMove(client);
+    const before = begun.ok ? begun.value : undefined;
     return beginMove(client, await recognised(client, wanted ?? before!, before), new SystemClock());
   });
 }

@@ -47,11 +47,11 @@ async function runPerf({ flags }: Given): Promise<number> {
   const workload = workloadOf(flags);
   const { targetOf } = await import('../perf/target.ts');
   const target = targetOf((flags.get('url') ?? DEFAULT_URL).split(','));
-  if (typeof target === 'string') return complain(target);
+  if (!target.ok) return complain(target.error);
   const { runLoad } = await import('../perf/load.ts');
   let second = 0;
   const live = process.stderr.isTTY && !flags.has('json');
-  const result = await runLoad(target, workload, last => {
+  const result = await runLoad(target.value, workload, last => {
     if (live) process.stderr.write(`${String(++second).padStart(4)} s  ${lineOf(last, 1)}\n`);
   }).catch(error => String((error as Error).message || (error as NodeJS.ErrnoException).code));
   if (typeof result === 'string') return complain(result);

@@ -69,8 +69,8 @@ async function set({ positionals: [name, times], flags }: Given): Promise<number
     ...(Object.keys(properties).length > 0 && { properties }),
   };
   const parsed = parseSchedule(value);
-  if (!parsed.ok) return complain(parsed.problems.join('; '));
-  const { exchange, key } = parsed.definition;
+  if (!parsed.ok) return complain(parsed.error.join('; '));
+  const { exchange, key } = parsed.value;
   return withAdmin(flags, async client => {
     const message = { exchange, routing_key: key, headers };
     const { queues } = await client.api<RouteTrace>('POST', at`warren/trace-route/${vhostIn(flags)}`, message);
@@ -82,7 +82,7 @@ async function set({ positionals: [name, times], flags }: Given): Promise<number
       return complain(`${where}; create the queue or the binding first`);
     }
     await client.api('PUT', at`parameters/schedule/${vhostIn(flags)}/${name!}`, { value });
-    print(nextRuns(parsed.definition));
+    print(nextRuns(parsed.value));
     return EXIT_OK;
   });
 }

@@ -33,8 +33,9 @@ export const TESTING_COMMAND: Command = {
     const failed = new Promise<string>(resolve => {
       fail = resolve;
     });
-    const broker = await TestBroker.start(fail);
-    if (typeof broker === 'string') return complain(broker);
+    const started = await TestBroker.start(fail);
+    if (!started.ok) return complain(started.error);
+    const broker = started.value;
     say(broker.addresses);
     const ended = (async () => {
       for await (const line of createInterface({ input: process.stdin })) {

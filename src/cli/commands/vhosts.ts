@@ -1,4 +1,5 @@
 import { splitNames } from '../../lib/typed-values.ts';
+import { WrongInput } from '../../node/config/text-input.ts';
 import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { FlagSpec } from '../lib/arguments.ts';
 import { changeCommand } from '../lib/change-command.ts';
@@ -47,10 +48,10 @@ export const VHOST_COMMANDS: readonly Command[] = [
     positionals: [{ name: 'NAME', count: 'one' }],
     flags: FLAGS,
     help: 'Change the description or tags of a virtual host',
-    change: ({ positionals: [name], flags }) =>
-      flags.has('description') || flags.has('tags')
-        ? put(name!, flags, false)
-        : 'warren vhosts set needs --description or --tags',
+    change: ({ positionals: [name], flags }) => {
+      if (flags.has('description') || flags.has('tags')) return put(name!, flags, false);
+      throw new WrongInput('warren vhosts set needs --description or --tags');
+    },
   }),
   protectCommand('protect', 'POST', 'Protect a virtual host from deletion'),
   protectCommand('unprotect', 'DELETE', 'Lift the protection of a virtual host from deletion'),

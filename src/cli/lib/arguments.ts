@@ -1,4 +1,5 @@
 import { isOneEditApart } from '../../lib/near-names.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { AdminError } from './admin-error.ts';
 
 /** Options of a command line: `--name value`, `--name=value`, `--switch`. */
@@ -34,15 +35,11 @@ export interface Given {
   readonly flags: ReadonlyMap<string, string>;
 }
 
-export type ParsedArguments =
-  | { readonly ok: true; readonly given: Given }
-  | { readonly ok: false; readonly error: string };
-
 /** Parses a command line, or returns an error text with the correct form. After `--` there are no options. */
-export function parseArguments(grammar: Grammar, given: readonly string[]): ParsedArguments {
+export function parseArguments(grammar: Grammar, given: readonly string[]): Result<Given, string> {
   const flags = new Map<string, string>();
   const positionals: string[] = [];
-  const wrong = (text: string): ParsedArguments => ({ ok: false, error: `warren ${grammar.name}${text}` });
+  const wrong = (text: string): Result<Given, string> => failed(`warren ${grammar.name}${text}`);
   let isOption = true;
   for (let i = 0; i < given.length; i++) {
     const text = given[i]!;
@@ -61,7 +58,7 @@ export function parseArguments(grammar: Grammar, given: readonly string[]): Pars
     }
   }
   const counted = checkPositionals(grammar.positionals ?? [], positionals);
-  return counted === undefined ? { ok: true, given: { positionals, flags } } : wrong(counted);
+  return counted === undefined ? succeeded({ positionals, flags }) : wrong(counted);
 }
 
 function checkPositionals(specs: readonly Positional[], given: readonly string[]): string | undefined {

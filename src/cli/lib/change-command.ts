@@ -7,8 +7,8 @@ import { WITHOUT_ASKING, warnOfPolicies } from './policy-warnings.ts';
 
 interface ChangeSpec extends Omit<Command, 'flags' | 'run'> {
   readonly flags?: readonly FlagSpec[];
-  /** Returns the change, or an error text for an invalid command line. */
-  readonly change: (given: Given) => Change | string;
+  /** Throws `WrongInput` for an invalid command line. */
+  readonly change: (given: Given) => Change;
 }
 
 /** Sends a change. Prints only warnings about parts without effect. */
@@ -23,7 +23,6 @@ export const changeCommand = ({ change, flags = [], ...spec }: ChangeSpec): Comm
   flags: [...flags, ...CONNECTION_FLAGS],
   run: async given => {
     const wanted = change(given);
-    if (typeof wanted === 'string') return complain(wanted);
     return withAdmin(given.flags, async client => {
       if (wanted.kind === 'parameter') {
         const { vhost, component = '', name = '', value } = wanted;

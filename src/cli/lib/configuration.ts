@@ -2,6 +2,7 @@ import { existsSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parse } from 'yaml';
+import { type Failure, failed, succeeded } from '../../lib/result.ts';
 import { type ConfText, filesLike, readConf } from '../../node/config/conf-files.ts';
 import { isConf, isErlang, WrongLine } from '../../node/config/conf-lines.ts';
 import {
@@ -26,8 +27,6 @@ import { lineAndColumnAfter, readTextFile, WrongInput } from '../../node/config/
 import { parseZone, ZONE_OPTION } from '../../node/config/zone-option.ts';
 import { usableBytes } from '../../node/health/process-memory.ts';
 import type { FlagSpec } from './arguments.ts';
-
-type Failed = Extract<ConfigResult, { readonly ok: false }>;
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
@@ -57,8 +56,8 @@ export function givenConfig(
   const read = readConfig(flags.get('config'), variables, only && [...only, 'rabbitmqVolume']);
   if (!read.ok || instance === undefined) return read;
   if (!/^\d{1,2}$/.test(instance) || Number(instance) < 1 || Number(instance) > INSTANCES_MAX)
-    return { ok: false, error: `--instance is ${instance}; it must be a whole number from 1 to ${INSTANCES_MAX}` };
-  return configOfInstance(read.config, Number(instance), hostname());
+    return failed(`--instance is ${instance}; it must be a whole number from 1 to ${INSTANCES_MAX}`);
+  return configOfInstance(read.value, Number(instance), hostname());
 }
 
 /** Returns warnings about valid settings that may have another meaning than intended. */
@@ -89,8 +88,8 @@ export function configWarnings(
 /** Returns the configuration of a node from its file, the environment, and the files that these name. */
 export function readConfig(path: string | undefined, environment: Environment, only?: readonly string[]): ConfigResult {
   const { result } = readFiles(path, environment, only);
-  const placed = result.ok ? withZone(withPlugins(result.config)) : result;
-  return placed.ok ? withPassword(placed.config) : placed;
+  const placed = result.ok ? withZone(withPlugins(result.value)) : result;
+  return placed.ok ? withPassword(placed.value) : placed;
 }
 
 /** Returns a setting without a dot as the YAML file has it, whatever the environment says. */
@@ -146,16 +145,16 @@ function readFiles(path: string | undefined, given: Environment, only?: readonly
         ? { result: parseConfig(own.value, environment, only), warnings: [] }
         : readTogether(own.value, files, environment, only);
     if (!result.ok) return { result, warnings: [] };
-    const config = withDataVolume(result.config);
+    const config = withDataVolume(result.value);
     const isEmpty = path !== undefined && files.length === 0 && (own.value ?? undefined) === undefined;
     const empty = `the configuration file ${path} has no settings; the data directory is ${config.dataDir}`;
     const unused = directory === '' ? [] : unusedMounts(directory, config);
     return {
-      result: { ok: true, config },
+      result: succeeded(config),
       warnings: [...warnings, ...mounted.warnings, ...unused, ...(isEmpty ? [empty] : [])],
     };
   } catch (error) {
-    if (error instanceof WrongInput) return { result: { ok: false, error: error.message }, warnings: [] };
+    if (error instanceof WrongInput) return { result: failed(error.message), warnings: [] };
     throw error;
   }
 }
@@ -174,10 +173,10 @@ function readTogether(
   only?: readonly string[],
 ): ReadFiles {
   const given = givenKeys(own, [...OPTIONS.map(option => option.path), 'peers']);
-  if (typeof given === 'string') throw new WrongInput(given);
+  if (!given.ok) throw new WrongInput(given.error);
   const isGiven = (option: string): boolean =>
     environment[environmentName(option)] !== undefined ||
-    given.has(option) ||
+    given.value.has(option) ||
     (option === 'defaultPassword' && isGiven('defaultPasswordFile'));
   const options = { isGiven, memoryBytes: usableBytes(), isMounted: files.every(file => file.isMounted) };
   /** Warnings by the places of their lines. */
@@ -198,7 +197,7 @@ function readTogether(
         warnings.push(`these keys of rabbitmq.conf have no equivalent and no effect: ${ignored.join(', ')}`);
       if (unfollowed.length > 0)
         foundingFault ??= `${unfollowed[0]}; remove the line to start a new cluster without this protection`;
-      return { result: { ok: true, config: { ...result.config, unfollowed, foundingFault } }, warnings };
+      return { result: succeeded({ ...result.value, unfollowed, foundingFault }), warnings };
     } catch (error) {
       if (!(error instanceof WrongLine) || error.line.isMounted !== true) throw error;
       const isNeeded = !isDispensable(error.line, isGiven);
@@ -242,15 +241,15 @@ function inWordsOf({ sources }: ConvertedConf, error: string, environment: Envir
   return line === undefined ? new WrongInput(named) : new WrongLine(line, `${named} (${line.place}, ${line.key})`);
 }
 
-function readDocument(path: string | undefined): OwnDocument | Failed {
+function readDocument(path: string | undefined): OwnDocument | Failure<string> {
   if (path === undefined) return { ok: true, value: undefined };
   const input = readTextFile(path);
-  if ('fault' in input) return { ok: false, error: `the configuration file ${path} ${input.fault}` };
+  if (!input.ok) return failed(`the configuration file ${path} ${input.error}`);
   // In YAML, a carriage return alone does not end a line, so a comment would include all following lines.
-  const text = input.text.replace(/\r(?!\n)/g, '\n');
+  const text = input.value.replace(/\r(?!\n)/g, '\n');
   if (isErlang(text)) {
     const error = `the configuration file ${path} has the format of advanced.config; write its settings as in rabbitmq.conf, or in YAML`;
-    return { ok: false, error };
+    return failed(error);
   }
   if (isConf(text)) return { ok: true, value: undefined, conf: { path, text } };
   try {
@@ -262,34 +261,31 @@ function readDocument(path: string | undefined): OwnDocument | Failed {
         ? ''
         : `; there is a non-breaking space at ${lineAndColumnAfter(text.slice(0, copied))}, as copied from a web page`;
     const [fault] = (error as Error).message.split('\n');
-    return { ok: false, error: `the configuration file ${path} is not valid YAML: ${fault}${cause}` };
+    return failed(`the configuration file ${path} is not valid YAML: ${fault}${cause}`);
   }
 }
 
 /** Reads the zone from `zoneFile`. An init container, for example, writes it before each start. */
 function withZone(config: Config): ConfigResult {
   const { zoneFile: path } = config;
-  if (path === '') return { ok: true, config };
+  if (path === '') return succeeded(config);
   const input = readTextFile(path);
-  if ('fault' in input) return { ok: false, error: `"zoneFile" ${path} ${input.fault}` };
-  const zone = parseZone(input.text);
+  if (!input.ok) return failed(`"zoneFile" ${path} ${input.error}`);
+  const zone = parseZone(input.value);
   if (zone === undefined)
-    return {
-      ok: false,
-      error: `"zoneFile" ${path} holds ${JSON.stringify(input.text)}; it must be ${ZONE_OPTION.wanted}`,
-    };
-  return { ok: true, config: { ...config, zone: zone === '' ? config.zone : zone } };
+    return failed(`"zoneFile" ${path} holds ${JSON.stringify(input.value)}; it must be ${ZONE_OPTION.wanted}`);
+  return succeeded({ ...config, zone: zone === '' ? config.zone : zone });
 }
 
 /** Reads the first administrator's password from its file. Line breaks at its end and empty lines are ignored. */
 function withPassword(config: Config): ConfigResult {
   const { defaultPasswordFile: path } = config;
-  if (path === '') return { ok: true, config };
-  const fail = (what: string): ConfigResult => ({ ok: false, error: `"defaultPasswordFile" ${path} ${what}` });
+  if (path === '') return succeeded(config);
+  const fail = (what: string): ConfigResult => failed(`"defaultPasswordFile" ${path} ${what}`);
   const input = readTextFile(path);
-  if ('fault' in input) return fail(input.fault);
-  const defaultPassword = input.text.replace(/[\r\n]\s*$/, '');
+  if (!input.ok) return fail(input.error);
+  const defaultPassword = input.value.replace(/[\r\n]\s*$/, '');
   if (defaultPassword === '') return fail('is empty');
   if (/[\r\n]/.test(defaultPassword)) return fail('has several lines; it must hold the password alone');
-  return { ok: true, config: { ...config, defaultPassword } };
+  return succeeded({ ...config, defaultPassword });
 }

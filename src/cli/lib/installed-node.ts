@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { ConfigResult } from '../../node/config/config.ts';
 import type { Environment } from '../../node/config/environment.ts';
 import { readTextFile } from '../../node/config/text-input.ts';
@@ -9,25 +10,23 @@ import { readConfig } from './configuration.ts';
 export const INSTALLED_DIRECTORY = '/etc/warren';
 
 /** The configuration file of a node, if it has one, and its variables. */
-type InstalledNode =
-  | { readonly ok: true; readonly file: string | undefined; readonly environment: Environment }
-  | { readonly ok: false; readonly error: string };
+type InstalledNode = Result<{ readonly file: string | undefined; readonly environment: Environment }, string>;
 
 /** Finds the node on this machine or in this container. The environment overrides the files. */
 export function installedNode(environment: Environment, directory = INSTALLED_DIRECTORY): InstalledNode {
   const [file, variables] = [join(directory, 'warren.yaml'), join(directory, 'environment')];
-  const more = existsSync(variables) ? readTextFile(variables) : { text: '' };
-  if ('fault' in more) {
-    const advice = more.fault.includes('EACCES') ? '; run this command as root' : '';
-    return { ok: false, error: `${variables} ${more.fault}${advice}` };
+  const more = existsSync(variables) ? readTextFile(variables) : succeeded('');
+  if (!more.ok) {
+    const advice = more.error.includes('EACCES') ? '; run this command as root' : '';
+    return failed(`${variables} ${more.error}${advice}`);
   }
-  const all = { ...parseEnvironmentFile(more.text), ...environment };
-  return { ok: true, file: existsSync(file) ? file : undefined, environment: all };
+  const all = { ...parseEnvironmentFile(more.value), ...environment };
+  return succeeded({ file: existsSync(file) ? file : undefined, environment: all });
 }
 
 export function readInstalledConfig(environment: Environment, directory = INSTALLED_DIRECTORY): ConfigResult {
   const node = installedNode(environment, directory);
-  return node.ok ? readConfig(node.file, node.environment) : node;
+  return node.ok ? readConfig(node.value.file, node.value.environment) : node;
 }
 
 /**

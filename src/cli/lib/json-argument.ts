@@ -1,5 +1,6 @@
 import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
+import { succeeded } from '../../lib/result.ts';
 import { parseJsonInput } from '../../node/config/json-input.ts';
 import { fromJsonText, type JsonObject } from '../../protocols/http/requests/json.ts';
 import { AdminError } from './admin-error.ts';
@@ -7,11 +8,11 @@ import type { Given } from './arguments.ts';
 
 /** Converts an argument to strict JSON. Comments, single quotes and a trailing comma are allowed, as in definitions. */
 export function jsonArgument(name: string, text: string): string {
-  const read = parseJsonInput({ text });
-  if ('value' in read) return parseJson(text) === undefined ? longJsonText(read.value) : text;
+  const read = parseJsonInput(succeeded(text));
+  if (read.ok) return parseJson(text) === undefined ? longJsonText(read.value) : text;
   const isStripped = /^\s*[[{]/.test(text) && !/["']/.test(text);
   const cause = `the quotes are missing: Windows PowerShell removes them, unless they are written as \\", as in '{\\"max-length\\":1000}'`;
-  throw new AdminError(isStripped ? `${name} is ${text}; ${cause}` : `${name} ${read.fault}`);
+  throw new AdminError(isStripped ? `${name} is ${text}; ${cause}` : `${name} ${read.error}`);
 }
 
 /** Reads an option with a JSON object, such as arguments or headers. Without the option, the object is empty. */

@@ -1,3 +1,4 @@
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from './admin-client.ts';
 import { AdminError } from './admin-error.ts';
 import type { FlagSpec, Given, Positional } from './arguments.ts';
@@ -51,9 +52,9 @@ export function listCommand<Row>(spec: ListSpec<Row>): Command {
 async function runList<Row>(spec: ListSpec<Row>, given: Given): Promise<number> {
   const isJson = given.flags.has('json');
   const columns = chosenColumns(spec, given.flags.get('columns'));
-  if (typeof columns === 'string') return complain(columns);
+  if (!columns.ok) return complain(columns.error);
   return withAdmin(given.flags, async client => {
-    if (spec.order === 'asTheyCome' && !isJson) return printAsTheyCome(spec, client, given, columns);
+    if (spec.order === 'asTheyCome' && !isJson) return printAsTheyCome(spec, client, given, columns.value);
     const rows: Row[] = [];
     const silent = new Set<string>();
     for await (const page of spec.pages(client, given)) {
@@ -67,7 +68,7 @@ async function runList<Row>(spec: ListSpec<Row>, given: Given): Promise<number> 
       rows,
       order.map(name => spec.columns.find(column => column.name === name)!),
     );
-    const shown = isJson || given.flags.has('columns') ? columns : defaultColumns(spec, rows);
+    const shown = isJson || given.flags.has('columns') ? columns.value : defaultColumns(spec, rows);
     print(`${isJson ? jsonTable(shown, rows) : textTable(shown, rows)}\n`);
     if (silent.size > 0) {
       const nodes = [...silent].sort().join(', ');
@@ -123,18 +124,18 @@ async function printAsTheyCome<Row>(
 function chosenColumns<Row>(
   { name, columns }: ListSpec<Row>,
   wanted: string | undefined,
-): readonly Column<Row>[] | string {
-  if (wanted === undefined) return columns;
+): Result<readonly Column<Row>[], string> {
+  if (wanted === undefined) return succeeded(columns);
   const chosen: Column<Row>[] = [];
   for (const text of wanted.split(',')) {
     const column = columns.find(candidate => candidate.name === text.trim());
     if (column === undefined) {
       const known = columns.map(candidate => candidate.name).join(', ');
-      return `warren ${name} has no column "${text}"; it has ${known}`;
+      return failed(`warren ${name} has no column "${text}"; it has ${known}`);
     }
     chosen.push(column);
   }
-  return chosen;
+  return succeeded(chosen);
 }
 
 /** Returns a list of the HTTP API as `pages`. */

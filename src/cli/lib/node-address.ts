@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { SystemClock } from '../../lib/clock.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { CLIENT_PORTS } from '../../node/config/client-ports.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
 import type { TlsFiles } from '../../node/config/tls-options.ts';
@@ -45,7 +46,7 @@ export const TLS_SCHEME = 'tls://';
 export const GRPC_PORT = CLIENT_PORTS.grpc.port;
 
 /** The settings for a channel to a node, or the reason why it cannot be opened. */
-export type NodeChannel = ({ readonly target: string } & CallSecurity) | { readonly fault: string };
+export type NodeChannel = Result<{ readonly target: string } & CallSecurity, string>;
 
 /** Other schemes of gRPC, such as `unix:` and `dns:`, have their own forms. */
 const OF_GRPC = /^(dns|ipv4|ipv6|unix|unix-abstract|xds):/;
@@ -81,19 +82,19 @@ export async function channelTo(
   flags: ReadonlyMap<string, string>,
   own?: TlsFiles,
 ): Promise<NodeChannel> {
-  if (!address.startsWith(TLS_SCHEME)) return { target: address, ...PLAIN_CALLS };
+  if (!address.startsWith(TLS_SCHEME)) return succeeded({ target: address, ...PLAIN_CALLS });
   const target = address.slice(TLS_SCHEME.length);
   const place = parseAddress(target);
-  if (place === undefined) return { fault: `${address} is not of the form tls://HOST:PORT` };
-  const tls = own === undefined ? { host: place.host, contexts: [contextOf(flags)] } : await ownTls(own);
-  if (typeof tls === 'string') return { fault: `no TLS with ${target}: ${tls}` };
+  if (place === undefined) return failed(`${address} is not of the form tls://HOST:PORT`);
+  const tls = own === undefined ? succeeded({ host: place.host, contexts: [contextOf(flags)] }) : await ownTls(own);
+  if (!tls.ok) return failed(`no TLS with ${target}: ${tls.error}`);
   let reason: string | undefined;
-  for (const context of tls.contexts) {
-    const found = await probeSecurely(place, tls.host, { context, explain: tlsReason }, new SystemClock());
-    if (found.found === 'secure') return { target, ...secureCalls(context, tls.host) };
+  for (const context of tls.value.contexts) {
+    const found = await probeSecurely(place, tls.value.host, { context, explain: tlsReason }, new SystemClock());
+    if (found.found === 'secure') return succeeded({ target, ...secureCalls(context, tls.value.host) });
     reason ??= found.found === 'fault' ? found.reason : 'it does not use TLS; remove tls://';
   }
-  return { fault: `no TLS with ${target}: ${reason}` };
+  return failed(`no TLS with ${target}: ${reason}`);
 }
 
 function contextOf(flags: ReadonlyMap<string, string>): SecureContext {
@@ -108,10 +109,10 @@ function contextOf(flags: ReadonlyMap<string, string>): SecureContext {
   const [authority, certificate, key] = [read('authority'), read('certificate'), read('key', TLS_KEY)];
   // One file may contain both the certificate and the key.
   const own = certificate && ownCertificate(certificate, key ?? certificate);
-  if (typeof own === 'string') throw new WrongInput(own);
+  if (own?.ok === false) throw new WrongInput(own.error);
   try {
     const ca = authority && certificatesIn(authority.bytes).map(String);
-    return createSecureContext({ ...(ca && { ca }), ...(own && { cert: own.cert, key: own.key }) });
+    return createSecureContext({ ...(ca && { ca }), ...(own && { cert: own.value.cert, key: own.value.key }) });
   } catch (error) {
     throw new WrongInput(`the certificates cannot be used: ${(error as Error).message}`);
   }

@@ -1,5 +1,6 @@
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { SystemClock } from '../../lib/clock.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
 import type { TlsFiles } from '../../node/config/tls-options.ts';
 import { SECRET_HOLDER, secretPassword } from '../../node/secret-login.ts';
@@ -11,13 +12,13 @@ import { readInstalledConfig } from './installed-node.ts';
 /** Returns the settings in the environment if they include a cluster's secret, as in a container of a node. */
 export function nodeSettings(): Config | undefined {
   const read = readConfig(undefined, process.env);
-  return read.ok && read.config.secret.length >= SECRET_LENGTH_MIN ? read.config : undefined;
+  return read.ok && read.value.secret.length >= SECRET_LENGTH_MIN ? read.value : undefined;
 }
 
 /** Returns the token of the node on this machine or in this container, if this user may read it. */
 export function installedToken(): string | undefined {
   const read = readInstalledConfig(process.env);
-  return read.ok && read.config.secret.length < SECRET_LENGTH_MIN ? readToolsToken(read.config.dataDir) : undefined;
+  return read.ok && read.value.secret.length < SECRET_LENGTH_MIN ? readToolsToken(read.value.dataDir) : undefined;
 }
 
 /** Returns a login with the secret as `user:password`. It is valid for a minute. */
@@ -32,20 +33,19 @@ export interface OwnTls {
   readonly contexts: readonly SecureContext[];
 }
 
-/** Returns an error text if the files cannot be used. */
-export async function ownTls(files: TlsFiles): Promise<OwnTls | string> {
+export async function ownTls(files: TlsFiles): Promise<Result<OwnTls, string>> {
   const contents = await readTlsFiles(files);
-  const material = typeof contents === 'string' ? contents : await understandTls(files, contents);
-  if (typeof material === 'string') return material;
-  const { options, certificate, authorities } = material;
+  const material = contents.ok ? await understandTls(files, contents.value) : contents;
+  if (!material.ok) return material;
+  const { options, certificate, authorities } = material.value;
   // The certificate itself is trusted, too, because the authority may be that of clients alone.
   const trust = { ca: [...authorities, certificate].map(String), allowPartialTrustChain: true };
   const [, host = ''] =
     /(?:^|, )(?:DNS|IP Address):([^,]+)/.exec(certificate.subjectAltName ?? '') ??
     /^CN=(.+)/m.exec(certificate.subject) ??
     [];
-  return {
+  return succeeded({
     host: host.replace('*', 'node'),
     contexts: [createSecureContext({ ...options, ...trust }), createSecureContext(trust)],
-  };
+  });
 }

@@ -38,6 +38,6 @@ async function readLine(): Promise<string> {
     if (chunks.at(-1)!.includes('\n')) break;
   }
   const input = decodeText(Buffer.concat(chunks));
-  if ('fault' in input) throw new WrongInput(`the password on standard input ${input.fault}`);
-  return firstLine(input.text);
+  if (!input.ok) throw new WrongInput(`the password on standard input ${input.error}`);
+  return firstLine(input.value);
 }

@@ -6,9 +6,9 @@ export function variable(name: string): string | undefined {
   const raw = process.env[name];
   if (raw === undefined) return undefined;
   const read = variableText(name, raw);
-  if ('fault' in read) throw new AdminError(read.fault);
-  if (hasControlCharacter(read.text)) {
+  if (!read.ok) throw new AdminError(read.error);
+  if (hasControlCharacter(read.value)) {
     throw new AdminError(`${name} contains a line break or another control character; remove it`);
   }
-  return read.text;
+  return read.value;
 }

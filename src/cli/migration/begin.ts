@@ -25,7 +25,7 @@ export async function beginMove(client: AdminClient, wanted: WantedMove, clock: 
   await recordShared(client, wanted);
   await keepMove(client, wanted);
   const before = await readMove(client);
-  const bridges = typeof before === 'object' ? before.bridges : [];
+  const bridges = (before.ok && before.value?.bridges) || [];
   const { old, young } = sidesOf(client, wanted);
   const arrived = new Set((await young.queues()).map(keyOf));
   const queues = (await old.queues()).filter(
@@ -37,8 +37,8 @@ export async function beginMove(client: AdminClient, wanted: WantedMove, clock: 
   const joined = `joined ${queuesText(queues.length)} with ${other.name}`;
   const begun = await readMove(client);
   const fault =
-    typeof begun === 'object'
-      ? await persistentFault(client, begun, { clock, waitMs: RUNNING_MS }, idleAmong)
+    begun.ok && begun.value !== undefined
+      ? await persistentFault(client, begun.value, { clock, waitMs: RUNNING_MS }, idleAmong)
       : undefined;
   if (fault === undefined) {
     await keepMove(client, wanted, { isComplete: refused.length === 0 });

@@ -1,4 +1,5 @@
 import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
 import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
@@ -56,7 +57,7 @@ export async function putBridge(
 }
 
 /** Returns the current move. Undefined if there is none, and an error text if it cannot continue. */
-export async function readMove(client: AdminClient): Promise<Move | string | undefined> {
+export async function readMove(client: AdminClient): Promise<Result<Move | undefined, string>> {
   const paused = new Set((await rowsOf(client, 'shovels')).filter(({ state }) => state === 'paused').map(keyOf));
   const bridges: StoredBridge[] = [];
   let uri: string | undefined;
@@ -68,10 +69,10 @@ export async function readMove(client: AdminClient): Promise<Move | string | und
     const isPaused = paused.has(keyOf({ vhost, name }));
     bridges.push({ vhost, name, queue: String(fields['dest-queue']), value, isPaused });
   }
-  if (uri === undefined) return undefined;
+  if (uri === undefined) return succeeded(undefined);
   const kept = await keptMove(client);
   const other = OtherBroker.at(uri, kept?.management);
-  return typeof other === 'string' ? other : { other, bridges, to: kept?.to ?? 'here', vhost: kept?.vhost };
+  return other.ok ? succeeded({ other: other.value, bridges, to: kept?.to ?? 'here', vhost: kept?.vhost }) : other;
 }
 
 async function keptMove(client: AdminClient): Promise<KeptMove | undefined> {

@@ -66,8 +66,7 @@ export async function importHere(client: AdminClient, moved: Definitions, own: D
   const declared = new Set(queuesIn(own).map(queue => `queue ${queueText(queue)}`));
   const missing: string[] = [];
   const parsed = parseDefinitions(moved, { vhost: undefined });
-  if (parsed.ok)
-    await warnOfPolicies(client, policiesIn(parsed.definitions), { flags: WITHOUT_ASKING, isImport: true });
+  if (parsed.ok) await warnOfPolicies(client, policiesIn(parsed.value), { flags: WITHOUT_ASKING, isImport: true });
   for await (const results of sendDefinitions(client, 'importDefinitions', moved)) {
     // If a queue cannot be imported, its client may have declared it in another form since the last attempt.
     const open = results.filter(({ item, outcome }) => outcome !== 'unsupported' || !declared.has(item));

@@ -2,6 +2,7 @@ import { request as requestPlain } from 'node:http';
 import { type RequestOptions, request as requestSecurely } from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import { attempt } from '../../lib/attempt.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
 import { AdminError } from '../lib/admin-error.ts';
@@ -28,14 +29,14 @@ export class HttpApi {
   }
 
   /** `address` belongs to the same broker. It has the login and the TLS settings. */
-  static at(text: string, address: RemoteAddress): HttpApi | string {
+  static at(text: string, address: RemoteAddress): Result<HttpApi, string> {
     const url = attempt(() => new URL(text));
     if (url === undefined || !/^https?:$/.test(url.protocol))
-      return '--management needs a URL such as http://HOST:15672';
+      return failed('--management needs a URL such as http://HOST:15672');
     if (url.username !== '' || url.password !== '') {
-      return '--management takes no user: the user of the AMQP URI logs in, and must be an administrator there';
+      return failed('--management takes no user: the user of the AMQP URI logs in, and must be an administrator there');
     }
-    return new HttpApi(url.href.replace(/\/(api\/?)?$/, ''), address);
+    return succeeded(new HttpApi(url.href.replace(/\/(api\/?)?$/, ''), address));
   }
 
   async get<Body>(path: string, parse: (text: string) => unknown = JSON.parse): Promise<Body> {
@@ -60,8 +61,8 @@ export class HttpApi {
 
   async #ask(method: string, path: string, body?: string, expected?: number): Promise<HttpAnswer> {
     const tls = await tlsOptions(this.#address);
-    if (typeof tls === 'string') throw new AdminError(tls);
-    const answer = await this.#send({ method, ...tls }, path, body).catch((error: NodeJS.ErrnoException) => {
+    if (!tls.ok) throw new AdminError(tls.error);
+    const answer = await this.#send({ method, ...tls.value }, path, body).catch((error: NodeJS.ErrnoException) => {
       throw new AdminError(this.#silence(error));
     });
     const { status } = answer;

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto';
 import { itemName, SECTIONS, type Section } from '../../admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
-import { Pattern } from '../../broker/policies/pattern.ts';
 import { policyPattern } from '../../broker/policies/policy.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { isSame } from '../../lib/same.ts';
@@ -82,7 +81,7 @@ export function missingDefinitions(wanted: Definitions, there: Definitions, past
       const why = found ? DIFFERS : whyLeft(section, entry);
       if (why === undefined) return entry;
       const parsed = parseDefinitions({ [section]: [entry] }, { vhost: undefined });
-      const item = parsed.ok ? itemName(parsed.definitions[0]!) : `'${entry.name}' of ${section}`;
+      const item = parsed.ok ? itemName(parsed.value[0]!) : `'${entry.name}' of ${section}`;
       differences.push({ item, verdict: found ? 'different' : 'left', why });
       return [];
     });
@@ -107,5 +106,5 @@ function isFor({ vhost, pattern, 'apply-to': kind = 'all' }: Entry, document: De
   const names = typeof pattern === 'string' ? policyPattern(pattern) : undefined;
   const kinds = CONTAINERS.filter(one => kind === 'all' || (kind === 'exchanges') === (one === 'exchanges'));
   const entries = kinds.flatMap(one => entriesOf(document, one)).filter(entry => entry.vhost === vhost);
-  return names instanceof Pattern && entries.some(({ name }) => names.matches(String(name)));
+  return names?.ok === true && entries.some(({ name }) => names.value.matches(String(name)));
 }

@@ -1,5 +1,7 @@
 import { CLUSTER_ID } from '../../broker/policies/cluster-name.ts';
+import { assert } from '../../lib/assert.ts';
 import { parseLongJson } from '../../lib/exact-json.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { parseAmqpAddress, type RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { BRIDGE_CONSUMER, BRIDGE_EXCHANGE, isBridgeConnection } from '../../service-definitions/shovel/bridge-names.ts';
 import type { ClusterIdentity } from '../../service-definitions/shovel/cluster-identity.ts';
@@ -75,15 +77,16 @@ export class OtherBroker implements Side {
   }
 
   /** If `management` is missing, it is derived from the URI. Returns an error text, which never contains a password. */
-  static at(uri: string, management: string | undefined): OtherBroker | string {
+  static at(uri: string, management: string | undefined): Result<OtherBroker, string> {
     const address = parseAmqpAddress(uri);
-    if ('fault' in address || address.kind !== 'remote') return WRONG_URI;
-    const scheme = address.tls === undefined ? 'http' : 'https';
-    const url = management ?? `${scheme}://${hostText(address)}:${PORTS[scheme]}`;
+    if (!address.ok || address.value.kind !== 'remote') return failed(WRONG_URI);
+    const scheme = address.value.tls === undefined ? 'http' : 'https';
+    const url = management ?? `${scheme}://${hostText(address.value)}:${PORTS[scheme]}`;
     // The URI may name an authority for the HTTP API, even if clients use no TLS.
-    const secured = parseAmqpAddress(uri.replace(/^amqps?:/i, 'amqps:')) as RemoteAddress;
-    const api = HttpApi.at(url, secured);
-    return typeof api === 'string' ? api : new OtherBroker(uri, address, api);
+    const secured = parseAmqpAddress(uri.replace(/^amqps?:/i, 'amqps:'));
+    if (!secured.ok || secured.value.kind !== 'remote') return failed(WRONG_URI);
+    const api = HttpApi.at(url, secured.value);
+    return api.ok ? succeeded(new OtherBroker(uri, address.value, api.value)) : api;
   }
 
   /** Adds the identity of the cluster to the URI, so that bridges refuse any other cluster at this address. */
@@ -94,7 +97,9 @@ export class OtherBroker implements Side {
       value === undefined ? [] : [`${parameter}=${encodeURIComponent(value)}`],
     );
     const uri = `${base}?${[...kept, ...told].join('&')}`;
-    return new OtherBroker(uri, parseAmqpAddress(uri) as RemoteAddress, this.api);
+    const address = parseAmqpAddress(uri);
+    assert(address.ok && address.value.kind === 'remote', 'a URI stays valid with these parameters');
+    return new OtherBroker(uri, address.value, this.api);
   }
 
   /** Returns the identity of the cluster that the HTTP API currently belongs to. */

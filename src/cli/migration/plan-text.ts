@@ -27,9 +27,9 @@ export async function readPlan(client: AdminClient, wanted: WantedMove): Promise
   const { other, to, vhost } = wanted;
   const { others, missing: moved, differences } = await readDefinitions(client, wanted);
   const parsed = parseDefinitions(moved, { vhost: undefined });
-  if (!parsed.ok) throw new AdminError(`the definitions cannot be read: ${parsed.problems.join('; ')}`);
+  if (!parsed.ok) throw new AdminError(`the definitions cannot be read: ${parsed.error.join('; ')}`);
   const queues = (await sidesOf(client, wanted).old.queues()).filter(queue => isMeant(queue.vhost, vhost));
-  const users = parsed.definitions.filter(({ kind }) => kind === 'user');
+  const users = parsed.value.filter(({ kind }) => kind === 'user');
   const first = [
     ...differences,
     ...users.map(
@@ -41,13 +41,13 @@ export async function readPlan(client: AdminClient, wanted: WantedMove): Promise
   ];
   if (to === 'there') {
     const { exchange_types: types = [] } = await other.overview();
-    const left = warningsOnExport(parsed.definitions, new Set(types.map(({ name }) => name)));
-    return planMove([...first, ...left, ...warningsOnAdditive(parsed.definitions, others)], queues);
+    const left = warningsOnExport(parsed.value, new Set(types.map(({ name }) => name)));
+    return planMove([...first, ...left, ...warningsOnAdditive(parsed.value, others)], queues);
   }
   const last = warningsOnLinks(others, vhost);
   const checked: ImportedEntry[] = [];
   for await (const part of sendDefinitions(client, 'checkDefinitions', moved)) checked.push(...part);
-  return planMove([...first, ...last, ...warningsOnImport(parsed.definitions, checked)], queues);
+  return planMove([...first, ...last, ...warningsOnImport(parsed.value, checked)], queues);
 }
 
 /** Returns a row if this cluster cannot log in at the other broker, as the bridges must. */

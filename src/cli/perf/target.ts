@@ -1,3 +1,4 @@
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { AmqpTarget } from './amqp-target.ts';
 import { GrpcTarget } from './grpc-target.ts';
 
@@ -38,17 +39,19 @@ export interface Target {
 }
 
 /** Returns a target for addresses with the same protocol, or an error text. */
-export function targetOf(addresses: readonly string[]): Target | string {
+export function targetOf(addresses: readonly string[]): Result<Target, string> {
   const urls: URL[] = [];
   for (const address of addresses) {
     const url = URL.canParse(address) ? new URL(address) : undefined;
     if (url === undefined || url.hostname === '' || !/^(amqps?|grpcs?):$/.test(url.protocol)) {
-      return `${address} is not of the form amqp://USER:PASSWORD@HOST:PORT/VHOST or grpc://USER:PASSWORD@HOST:PORT/VHOST`;
+      return failed(
+        `${address} is not of the form amqp://USER:PASSWORD@HOST:PORT/VHOST or grpc://USER:PASSWORD@HOST:PORT/VHOST`,
+      );
     }
     urls.push(url);
   }
   const [first] = urls;
-  if (first === undefined) return 'there is no address';
-  if (urls.some(({ protocol }) => protocol !== first.protocol)) return 'the addresses are of several protocols';
-  return first.protocol.startsWith('amqp') ? new AmqpTarget(urls) : new GrpcTarget(urls);
+  if (first === undefined) return failed('there is no address');
+  if (urls.some(({ protocol }) => protocol !== first.protocol)) return failed('the addresses are of several protocols');
+  return succeeded(first.protocol.startsWith('amqp') ? new AmqpTarget(urls) : new GrpcTarget(urls));
 }

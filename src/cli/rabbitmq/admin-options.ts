@@ -157,11 +157,11 @@ const typed = (name: Name, value: string): string | boolean =>
 function fromFile(given: string | undefined, node = 'default'): AdminOptions {
   const path = given ?? join(homedir(), '.rabbitmqadmin.conf');
   const input = readTextFile(path);
-  if ('fault' in input) {
+  if (!input.ok) {
     if (given === undefined && node === 'default') return {};
-    throw new Fault(EXIT.usage, `${path} ${input.fault}`);
+    throw new Fault(EXIT.usage, `${path} ${input.error}`);
   }
-  const section = sectionOf(input.text, node);
+  const section = sectionOf(input.value, node);
   if (section === undefined) {
     if (node === 'default') return {};
     throw new Fault(EXIT.usage, `${path} has no section [${node}]`);

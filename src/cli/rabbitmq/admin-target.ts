@@ -109,9 +109,9 @@ function parseUri(given: string): URL {
 
 function ownNode(environment: Environment): OwnNode {
   const config = readInstalledConfig(environment);
-  const node = config.ok ? OwnNode.of(config.config, environment) : config.error;
-  if (typeof node === 'string') throw new Fault(EXIT.usage, node);
-  return node;
+  const node = config.ok ? OwnNode.of(config.value, environment) : config;
+  if (!node.ok) throw new Fault(EXIT.usage, node.error);
+  return node.value;
 }
 
 function reasonIn(text: string): string | undefined {

@@ -126,8 +126,8 @@ export const OBJECT_TOOLS: Tools = {
     heading: ({ rest: [file] }) => `Importing definitions in JSON from a file at "${file}" ...`,
     run: async (node, words) => {
       const input = readTextFile(words.rest[0] === '-' ? '/dev/stdin' : words.rest[0]!);
-      if ('fault' in input) throw new Fault(EXIT.data, `File ${words.rest[0]} ${input.fault}`);
-      const body = parsed(input.text, parseLongJson);
+      if (!input.ok) throw new Fault(EXIT.data, `File ${words.rest[0]} ${input.error}`);
+      const body = parsed(input.value, parseLongJson);
       const { results } = (await node.ask('POST', '/definitions?results=true', { body })) as Imported;
       const skipped = results.filter(({ outcome }) => SKIPPED.includes(outcome));
       for (const { item, detail } of skipped) process.stderr.write(`Not imported: ${item}: ${detail}\n`);

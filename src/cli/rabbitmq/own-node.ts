@@ -5,6 +5,7 @@ import { buffer } from 'node:stream/consumers';
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { parseJson } from '../../broker/policies/json-value.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
 import { type Environment, withoutLineBreak } from '../../node/config/environment.ts';
 import { parseAddress, type SocketAddress } from '../../node/tls/node-links.ts';
@@ -61,13 +62,13 @@ export class OwnNode {
   }
 
   /** Returns an error text if the environment contains no usable address. */
-  static of(config: Config, environment: Environment): OwnNode | string {
+  static of(config: Config, environment: Environment): Result<OwnNode, string> {
     const { WARREN_ADDRESS: written } = environment;
     const address = written === undefined ? undefined : withoutLineBreak(written).split(',')[0]!.trim();
     const named = address === undefined ? undefined : parseAddress(address);
-    if (address === undefined || named !== undefined) return new OwnNode(config, environment, named);
+    if (address === undefined || named !== undefined) return succeeded(new OwnNode(config, environment, named));
     const wanted = address.startsWith(TLS_SCHEME) ? 'an address without TLS, or use warren' : 'of the form HOST:PORT';
-    return `WARREN_ADDRESS is ${address}; here it must be ${wanted}`;
+    return failed(`WARREN_ADDRESS is ${address}; here it must be ${wanted}`);
   }
 
   /** The name as in the HTTP API. Scripts look for `NAME@HOST`. A node at another address is called by its host. */
@@ -156,7 +157,7 @@ export class OwnNode {
     yield loginOf(this.config);
     // A cluster that is older than the mounted files does not have their first administrator.
     const unmounted = readInstalledConfig({ ...this.#environment, WARREN_RABBITMQ_DIRECTORY: '' });
-    if (unmounted.ok && loginOf(unmounted.config) !== loginOf(this.config)) yield loginOf(unmounted.config);
+    if (unmounted.ok && loginOf(unmounted.value) !== loginOf(this.config)) yield loginOf(unmounted.value);
   }
 
   /** TLS is used only if the port without TLS is off. */
@@ -173,10 +174,10 @@ export class OwnNode {
   async tlsOptions(): Promise<ConnectionOptions> {
     if (!this.#isSecured) return {};
     const tls = await ownTls(this.config.tls);
-    if (typeof tls === 'string') throw new Fault(EXIT.unavailable, tls);
+    if (!tls.ok) throw new Fault(EXIT.unavailable, tls.error);
     return {
-      secureContext: tls.contexts[0],
-      checkServerIdentity: (_, certificate) => checkServerIdentity(tls.host, certificate),
+      secureContext: tls.value.contexts[0],
+      checkServerIdentity: (_, certificate) => checkServerIdentity(tls.value.host, certificate),
     };
   }
 

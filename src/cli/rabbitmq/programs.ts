@@ -94,8 +94,9 @@ async function run(
   checkWords(words, tool);
   const config = tool.needsNoNode ? parseConfig({}, {}) : readInstalledConfig(environment);
   if (!config.ok) throw new Fault(EXIT.usage, config.error);
-  const node = OwnNode.of(config.config, tool.needsNoNode ? {} : environment);
-  if (typeof node === 'string') throw new Fault(EXIT.usage, node);
+  const found = OwnNode.of(config.value, tool.needsNoNode ? {} : environment);
+  if (!found.ok) throw new Fault(EXIT.usage, found.error);
+  const node = found.value;
   if (tool.heading !== undefined && !isQuiet && formatter !== 'json' && formatter !== 'csv') {
     print(`${tool.heading(words, node)}\n`);
   }

@@ -14,11 +14,11 @@ const COLUMNS: readonly Column<UsedSetting>[] = [
 export async function checkServer(flags: ReadonlyMap<string, string>): Promise<number> {
   const read = givenConfig(flags);
   if (!read.ok) return complain(read.error);
-  const { config } = read;
+  const config = read.value;
   const say = (_: object, text: string): void => void complain(text);
   const checked = await checkStart(config, { info: () => {}, warn: say, error: say });
   if (!checked.ok) return complain(checked.error);
-  for (const warning of [...configWarnings(flags.get('config'), config), ...config.unfollowed, ...checked.warnings])
+  for (const warning of [...configWarnings(flags.get('config'), config), ...config.unfollowed, ...checked.value])
     complain(warning);
   print(`${textTable(COLUMNS, usedSettings(config))}\n\nA node can start with this configuration.\n`);
   return EXIT_OK;

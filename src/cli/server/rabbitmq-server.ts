@@ -21,16 +21,16 @@ export async function runRabbitmqServer(
     complain(`rabbitmq-server has only the option -detached; ${others.length} other arguments have no effect`);
   const installed = installedNode(process.env);
   if (!installed.ok) return complain(installed.error);
-  const { file, environment } = installed;
+  const { file, environment } = installed.value;
   Object.assign(process.env, environment);
   const options = file === undefined ? [] : ['--config', file];
   if (!given.some(isDetached)) return server(options);
   const read = readConfig(file, environment);
   if (!read.ok) return complain(read.error);
   // The node must not keep the output of the script open, because a caller may wait for its end.
-  const log = resolve(read.config.dataDir, LOG_FILE);
+  const log = resolve(read.value.dataDir, LOG_FILE);
   try {
-    mkdirSync(read.config.dataDir, { recursive: true });
+    mkdirSync(read.value.dataDir, { recursive: true });
     const output = openSync(log, 'a', 0o600);
     const words = [...process.execArgv, process.argv[1]!, 'server', ...options];
     await once(spawn(process.execPath, words, { detached: true, stdio: ['ignore', output, output] }), 'spawn');

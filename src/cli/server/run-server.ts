@@ -32,7 +32,7 @@ function complain(sentence: string): number {
 export async function runServer(flags: ReadonlyMap<string, string>): Promise<number> {
   const read = givenConfig(flags);
   if (!read.ok) return complain(read.error);
-  const { config } = read;
+  const config = read.value;
   const logger = createLogger(config);
   logger.info({}, `the data directory is ${absolute(config.dataDir)}`);
   // A warning may be about the loss of data, so no log level hides it.
@@ -93,7 +93,7 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
         resolve(complain(started.error));
         return;
       }
-      node = started.node;
+      node = started.value;
       const ready = await node.ready();
       if (isStopping) return;
       if (!ready.ok) {
@@ -101,12 +101,12 @@ export async function runServer(flags: ReadonlyMap<string, string>): Promise<num
         return;
       }
       isRunning = true;
-      logger.info(ready.ports, 'ready');
+      logger.info(ready.value, 'ready');
       // Testcontainers and scripts wait for these lines of RabbitMQ's log.
-      const { amqpTls } = ready.ports;
+      const { amqpTls } = ready.value;
       if (amqpTls !== undefined) logger.info({}, `started TLS (SSL) listener on [::]:${amqpTls}`);
       logger.info({}, 'Server startup complete');
-      process.send?.({ ready: ready.ports } satisfies ReadyMessage);
+      process.send?.({ ready: ready.value } satisfies ReadyMessage);
     };
     begin().catch((error: Error) => fatal(`the node could not start: ${error.stack ?? error.message}`));
   });

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Clock, pause, SystemClock } from '../../lib/clock.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import { ProcessMemory } from '../../node/health/process-memory.ts';
 import { createLogger } from '../../node/log/logging.ts';
 import { type NodePorts, RunningNode } from '../../node/node.ts';
@@ -45,8 +46,8 @@ export class TestBroker {
     };
   }
 
-  /** Returns an error text if the node cannot start. `failed` is called if it cannot continue later. */
-  static async start(failed: (sentence: string) => void): Promise<TestBroker | string> {
+  /** Returns an error text if the node cannot start. `fatal` is called if it cannot continue later. */
+  static async start(fatal: (sentence: string) => void): Promise<Result<TestBroker, string>> {
     const directory = mkdtempSync(join(tmpdir(), 'warren-testing-'));
     // Runs even if the parent process has ended.
     process.once('exit', () => rmSync(directory, { recursive: true, force: true }));
@@ -61,15 +62,15 @@ export class TestBroker {
       ...Object.fromEntries(PORTS.map(name => [variable(name), '0'])),
       ...Object.fromEntries(NO_PORTS.map(name => [variable(name), 'off'])),
     });
-    if (!read.ok) return read.error;
-    const { config } = read;
+    if (!read.ok) return read;
+    const config = read.value;
     const clock = new AdvancingClock();
     const memoryGauge = new ProcessMemory(config.memoryBytesMax);
-    const deps = { clock, logger: createLogger(config), fatal: failed, memoryGauge };
+    const deps = { clock, logger: createLogger(config), fatal, memoryGauge };
     const started = await RunningNode.start(config, deps);
-    if (!started.ok) return started.error;
-    const ready = await started.node.ready();
-    return ready.ok ? new TestBroker(started.node, ready.ports, clock) : ready.error;
+    if (!started.ok) return started;
+    const ready = await started.value.ready();
+    return ready.ok ? succeeded(new TestBroker(started.value, ready.value, clock)) : ready;
   }
 
   /** Resolves when everything that is due within this time has happened. */

@@ -85,9 +85,9 @@ export function promoteStandby(machine: ChangedMachine, { node }: CommandOf<'tak
 
 export function switchover(machine: ChangedMachine, step: CommandOf<'hand-over'>, index: LogIndex): MetadataReply {
   const after = afterStep(machine.state.switchovers, step, index, machine.state.members);
-  if (typeof after === 'string') return refused({ code: 'unavailable', text: after });
+  if (!after.ok) return refused({ code: 'unavailable', text: after.error });
   machine.pages.beforeClusterChange('cluster');
-  machine.state.switchovers = after;
+  machine.state.switchovers = after.value;
   return DONE;
 }
 

@@ -1,5 +1,6 @@
 import type { LogIndex, NodeId } from '../../lib/ids.ts';
 import { list, number, optional, record, text, type ValueOf } from '../../lib/layout.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { MemberListView } from './member-list.ts';
 import type { CommandOf } from './metadata-commands.ts';
 
@@ -54,15 +55,16 @@ export function afterStep(
   { step, node, clusterId }: CommandOf<'hand-over'>,
   index: LogIndex,
   members: MemberListView,
-): Switchovers | string {
+): Result<Switchovers, string> {
   const { current, revoked } = before;
   if (step === 'begin') {
-    if (current !== undefined) return current.to === node ? before : switchoverText(members.get(current.to)!.name);
-    if (!members.standbys().includes(node)) return `node ${node} is not a standby`;
-    return { current: { to: node, clusterId, number: index, sealedAt: 0 }, revoked };
+    if (current !== undefined)
+      return current.to === node ? succeeded(before) : failed(switchoverText(members.get(current.to)!.name));
+    if (!members.standbys().includes(node)) return failed(`node ${node} is not a standby`);
+    return succeeded({ current: { to: node, clusterId, number: index, sealedAt: 0 }, revoked });
   }
-  if (current?.clusterId !== clusterId) return before;
-  if (step === 'seal') return { current: { ...current, sealedAt: current.sealedAt || index }, revoked };
+  if (current?.clusterId !== clusterId) return succeeded(before);
+  if (step === 'seal') return succeeded({ current: { ...current, sealedAt: current.sealedAt || index }, revoked });
   const isInDoubt = step === 'revoke' && current.sealedAt > 0;
-  return { current: undefined, revoked: isInDoubt ? [...revoked, clusterId].slice(-REVOKED_MAX) : revoked };
+  return succeeded({ current: undefined, revoked: isInDoubt ? [...revoked, clusterId].slice(-REVOKED_MAX) : revoked });
 }

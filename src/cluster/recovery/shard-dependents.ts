@@ -100,11 +100,11 @@ function withSources(topology: TopologyView, destinations: readonly Destination[
 function shovelWaits(shovel: Defined, waits: Waits): boolean {
   const parsed = parseShovel(shovel.name, parseJson(shovel.value) ?? null);
   if (!parsed.ok) return false;
-  const { source, destination } = parsed.definition;
+  const { source, destination } = parsed.value;
   const waitsAt = (addresses: readonly AmqpAddress[], exchange: string, key: string | undefined): boolean =>
     addresses.some(({ kind, vhost }) => kind === 'local' && waits(vhost, exchange, key));
   return (
-    waitsAt(source.addresses, DEFAULT_EXCHANGE, source.queue ?? ownQueueOf(shovel, parsed.definition)) ||
+    waitsAt(source.addresses, DEFAULT_EXCHANGE, source.queue ?? ownQueueOf(shovel, parsed.value)) ||
     waitsAt(
       destination.addresses,
       destination.exchange ?? DEFAULT_EXCHANGE,
@@ -115,7 +115,7 @@ function shovelWaits(shovel: Defined, waits: Waits): boolean {
 
 function scheduleWaits(schedule: Defined, waits: Waits): boolean {
   const parsed = scheduleOf(schedule);
-  return parsed.ok && waits(schedule.vhost, parsed.definition.exchange, parsed.definition.key);
+  return parsed.ok && waits(schedule.vhost, parsed.value.exchange, parsed.value.key);
 }
 
 /**

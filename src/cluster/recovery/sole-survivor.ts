@@ -1,5 +1,6 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import { type GroupId, incarnation, METADATA_GROUP, type NodeId, type Term } from '../../lib/ids.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import { writeLeaderBatch, writePayloadHeader } from '../../queue/commands/entry-codec.ts';
@@ -57,23 +58,23 @@ export interface Survivor {
 export async function inspectSurvivor(
   store: NodeStore,
   recovered: ReadonlyMap<GroupId, RecoveredGroup> = store.recovered,
-): Promise<Survivor | string> {
+): Promise<Result<Survivor, string>> {
   const found = recovered.get(METADATA_GROUP);
   const formation = store.formation && decodeFormation(store.formation);
   const self = formation?.members.find(({ directoryId }) => directoryId === store.directoryId)?.id;
   const isMember = formation !== undefined && self !== undefined && found !== undefined && isInUse(found);
-  if (!isMember) return 'it has no data of the cluster';
+  if (!isMember) return failed('it has no data of the cluster');
   const pages: Page[] = [];
   const loaded = await store.loadCheckpoint(METADATA_GROUP, found.base.generation, page => pages.push(page));
   const start = assessReplica(withoutDamageMark(found), loaded);
-  if (start.from === 'a-leader') return `its record of users, queues and bindings is damaged: ${start.reason}`;
+  if (start.from === 'a-leader') return failed(`its record of users, queues and bindings is damaged: ${start.reason}`);
   const restored = start.from === 'checkpoint' ? start.at : undefined;
   const metadata = new MetadataMachine(restored && { pages, at: restored.index });
   for (const { term, first, last } of found.log) {
     for (let index = Math.max(first, metadata.applied + 1); index <= last; index++) {
       const entry = await readEntry({ group: METADATA_GROUP, index, term }, store);
       if (entry === undefined)
-        return `its record of users, queues and bindings is damaged: entry ${index} cannot be read`;
+        return failed(`its record of users, queues and bindings is damaged: entry ${index} cannot be read`);
       if (entry.kind === EntryKind.command) metadata.apply(entry, entry.payload);
     }
   }
@@ -95,7 +96,7 @@ export async function inspectSurvivor(
   }
   const whole = groups.filter(group => !absent.includes(group) && !damaged.includes(group));
   const doubtful = [METADATA_GROUP, ...whole].filter(group => recovered.get(group)!.damaged);
-  return { self, formation, metadata, whole, doubtful, absent, rests, checkpoints, damaged, recovered };
+  return succeeded({ self, formation, metadata, whole, doubtful, absent, rests, checkpoints, damaged, recovered });
 }
 
 /** Returns the group as it was when this entry was its last one; undefined if its log does not contain the entry. */

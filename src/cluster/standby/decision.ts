@@ -1,4 +1,5 @@
 import { utf8Decode, utf8Encode } from '../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 
 /** A promotion that a standby has begun. Each start of the node continues it until it is finished. */
@@ -22,11 +23,11 @@ export interface Decision {
 
 type Store = Pick<NodeStore, 'recoveryPoints'>;
 
-/** Returns a sentence if the decision cannot be read. */
-export async function loadDecision({ recoveryPoints }: Store): Promise<Decision | string> {
+export async function loadDecision({ recoveryPoints }: Store): Promise<Result<Decision, string>> {
   const found = await recoveryPoints.loadDecision();
-  if (found === 'damaged') return 'its record of a failover is damaged: warren cluster recover continues with its data';
-  return found === 'none' ? {} : (JSON.parse(utf8Decode(found)) as Decision);
+  if (found === 'damaged')
+    return failed('its record of a failover is damaged: warren cluster recover continues with its data');
+  return succeeded(found === 'none' ? {} : (JSON.parse(utf8Decode(found)) as Decision));
 }
 
 export const saveDecision = ({ recoveryPoints }: Store, decision: Decision): Promise<void> =>

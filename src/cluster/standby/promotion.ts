@@ -1,4 +1,5 @@
 import type { GroupId } from '../../lib/ids.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
@@ -28,19 +29,21 @@ export async function promoteStore(
   store: NodeStore,
   wanted: BegunPromotion,
   { isForReal }: { readonly isForReal: boolean },
-): Promise<Successor | string> {
+): Promise<Result<Successor, string>> {
   const decision = await loadDecision(store);
-  if (typeof decision === 'string') return decision;
-  const { clusterId, atMs, untilMs, asCopy = false } = decision.takeOver ?? wanted;
+  if (!decision.ok) return decision;
+  const { clusterId, atMs, untilMs, asCopy = false } = decision.value.takeOver ?? wanted;
   if (asCopy !== (wanted.asCopy ?? false))
-    return `its failover ${asCopy ? 'with' : 'without'} --as-copy was interrupted, and cannot be changed: repeat that command`;
+    return failed(
+      `its failover ${asCopy ? 'with' : 'without'} --as-copy was interrupted, and cannot be changed: repeat that command`,
+    );
   if (wanted.untilMs !== undefined && wanted.untilMs !== untilMs) {
     const state = untilMs === undefined ? 'the newest state' : `the state of ${timeText(untilMs)}`;
-    return `its failover to ${state} was interrupted, and cannot change its time: start the node to finish it`;
+    return failed(`its failover to ${state} was interrupted, and cannot change its time: start the node to finish it`);
   }
   const found = await inspectStandby(store, untilMs);
-  if (typeof found === 'string' || !isForReal) return found;
-  const { survivor } = found;
+  if (!found.ok || !isForReal) return found;
+  const { survivor } = found.value;
   await saveDecision(store, { takeOver: { clusterId, atMs, untilMs, asCopy } });
   const by = survivor.formation.members.find(({ id }) => id === survivor.self)!.name;
   const recovery = { clusterId, atMs, newestMs: newestMs(await lastEntries(store)), by };
@@ -52,12 +55,12 @@ export async function promoteStore(
  * Called at each start, before the node uses its store. Returns whether a promotion was begun and is finished now: the store must then be
  * opened again. Returns a sentence if it cannot be finished.
  */
-export async function finishPromotion(store: NodeStore): Promise<boolean | string> {
+export async function finishPromotion(store: NodeStore): Promise<Result<boolean, string>> {
   const decision = await loadDecision(store);
-  if (typeof decision === 'string') return decision;
-  if (decision.takeOver === undefined) return false;
-  const done = await promoteStore(store, decision.takeOver, { isForReal: true });
-  return typeof done === 'string' ? done : true;
+  if (!decision.ok) return decision;
+  if (decision.value.takeOver === undefined) return succeeded(false);
+  const done = await promoteStore(store, decision.value.takeOver, { isForReal: true });
+  return done.ok ? succeeded(true) : done;
 }
 
 /** Returns the durable queues that a promotion deletes with their consumers, because the upgrade from 0.4.0 is unfinished. */
@@ -84,19 +87,21 @@ export async function promotionOf(store: NodeStore, nodeName: string): Promise<P
 export async function inspectStandby(
   store: NodeStore,
   untilMs = Number.POSITIVE_INFINITY,
-): Promise<Successor | string> {
+): Promise<Result<Successor, string>> {
   const recoveryPoints = (await store.recoveryPoints.load()).map(decodeRecoveryPoint);
   const last = recoveryPoints.at(-1);
-  if (last === undefined) return 'it is not a standby, or has never caught up';
+  if (last === undefined) return failed('it is not a standby, or has never caught up');
   // A snapshot replaces the log that earlier recovery points need.
   const first = recoveryPoints.find(one => groupsAt(one, store) !== undefined) ?? last;
   const moment = recoveryPoints.findLast(({ atMs }) => first.atMs <= atMs && atMs <= untilMs);
-  if (moment === undefined) return `it can only return to ${timeText(first.atMs)} and later recovery points`;
+  if (moment === undefined) return failed(`it can only return to ${timeText(first.atMs)} and later recovery points`);
   const recovered = groupsAt(moment, store);
   const survivor = recovered && (await inspectSurvivor(store, recovered));
-  if (typeof survivor === 'object' && hasEverything(survivor))
-    return { survivor, moment, firstMs: first.atMs, lastMs: last.atMs };
-  return 'it was catching up, and its shards are from different points in time: warren cluster recover continues with them as they are';
+  if (survivor?.ok && hasEverything(survivor.value))
+    return succeeded({ survivor: survivor.value, moment, firstMs: first.atMs, lastMs: last.atMs });
+  return failed(
+    'it was catching up, and its shards are from different points in time: warren cluster recover continues with them as they are',
+  );
 }
 
 /**

@@ -2,6 +2,7 @@ import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts'
 import type { Clock } from '../../lib/clock.ts';
 import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { Shortages } from '../metadata/lease-frames.ts';
 import type { Replicas } from '../node-session/replicas.ts';
 import type { NodeCalls } from '../peers/node-calls.ts';
@@ -145,11 +146,11 @@ export class RecoveryPointMaker {
     const found = await this.#find();
     this.#isBusy = false;
     this.#pausedUntilMs = clock.monotonicMs() + this.#holdMs;
-    if (typeof found === 'string') {
-      if (found === TOO_SLOW) this.#holdMs = Math.min(this.#holdMs * 2, HOLD_MS_MAX);
+    if (!found.ok) {
+      if (found.error === TOO_SLOW) this.#holdMs = Math.min(this.#holdMs * 2, HOLD_MS_MAX);
       if (++this.#failures === FAILURES_UNTIL_REPORT)
-        logger.warn({ reason: found }, 'standbys fall behind: the cluster cannot set a recovery point');
-      if (this.#failures >= FAILURES_UNTIL_REPORT) this.#problem = found;
+        logger.warn({ reason: found.error }, 'standbys fall behind: the cluster cannot set a recovery point');
+      if (this.#failures >= FAILURES_UNTIL_REPORT) this.#problem = found.error;
       return;
     }
     if (this.#problem !== undefined)
@@ -157,7 +158,8 @@ export class RecoveryPointMaker {
     this.#holdMs = Math.max(HOLD_MS, Math.floor(this.#holdMs * 0.75));
     this.#failures = 0;
     this.#problem = undefined;
-    for (const [i, standby] of standbys.entries()) void this.#ask(standby, 'moment', { ...found, heard: heard[i]! });
+    for (const [i, standby] of standbys.entries())
+      void this.#ask(standby, 'moment', { ...found.value, heard: heard[i]! });
   }
 
   async #ask(
@@ -171,7 +173,7 @@ export class RecoveryPointMaker {
   }
 
   /** Returns the reason if a group has no leader, or a leader has changed or did not wait. */
-  async #find(): Promise<RecoveryPoint | string> {
+  async #find(): Promise<Result<RecoveryPoint, string>> {
     const { replicas, calls, wallMs } = this.#deps;
     const { driver, machine } = replicas().metadata;
     const number = driver.raft.term * RECOVERY_POINTS_PER_TERM + ++this.#count;
@@ -184,11 +186,12 @@ export class RecoveryPointMaker {
     const nodes = named.map(({ node }) => node);
     const held = await calls.all('go-on', number, nodes, holdMs + ANSWER_MS);
     const ends = new Map(named.flatMap(({ answer = [] }) => answer).map(end => [end[0], end]));
-    if (named.some(({ answer }) => answer === undefined) || held.some(({ answer }) => answer !== true)) return TOO_SLOW;
+    if (named.some(({ answer }) => answer === undefined) || held.some(({ answer }) => answer !== true))
+      return failed(TOO_SLOW);
     const isWhole =
       // The shard map must be as new as the recovery point.
       driver.applied.index >= (ends.get(METADATA_GROUP)?.[1] ?? Number.POSITIVE_INFINITY) &&
       machine.shards.groups.every(group => ends.has(group));
-    return isWhole ? { number, atMs, ends: [...ends.values()] } : NO_LEADER;
+    return isWhole ? succeeded({ number, atMs, ends: [...ends.values()] }) : failed(NO_LEADER);
   }
 }

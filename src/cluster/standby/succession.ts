@@ -36,8 +36,8 @@ export class Succession {
   /** Must resolve before the first offer. Returns a sentence if the standby cannot know what it has answered. */
   async load(): Promise<string | undefined> {
     const decision = await loadDecision(this.#deps.store);
-    if (typeof decision === 'string') return decision;
-    this.#decision = decision;
+    if (!decision.ok) return decision.error;
+    this.#decision = decision.value;
     return undefined;
   }
 

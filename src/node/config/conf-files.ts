@@ -46,8 +46,8 @@ export function readConf(
 
 function readText(path: string, place: string): ConfText {
   const input = readTextFile(path);
-  if ('fault' in input) throw new WrongInput(`${place} includes ${path}, which ${input.fault}`);
-  return { path, text: input.text };
+  if (!input.ok) throw new WrongInput(`${place} includes ${path}, which ${input.error}`);
+  return { path, text: input.value };
 }
 
 /** Returns the files that match a path with `*` in it, in the order of their names. There may be none. */
@@ -75,9 +75,8 @@ function withContent(line: ConfLine, path: string): ConfLine {
   const named = CONTENT.exec(line.value)?.[1]?.trim();
   if (named === undefined) return line;
   const input = readTextFile(resolve(dirname(path), named));
-  if ('fault' in input)
-    throw new WrongLine(line, `${line.place}, ${line.key}, names the file ${named}, which ${input.fault}`);
-  return { ...line, value: input.text.replace(/[\r\n]+$/, '') };
+  if (!input.ok) throw new WrongLine(line, `${line.place}, ${line.key}, names the file ${named}, which ${input.error}`);
+  return { ...line, value: input.value.replace(/[\r\n]+$/, '') };
 }
 
 function replaced(origin: ConfLine, settings: readonly ConfLine[], environment: Environment): string {

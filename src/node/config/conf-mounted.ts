@@ -65,10 +65,10 @@ export function mountedFiles(directory: string, environment: Environment): Mount
 
 function textOf(path: string): string {
   const input = readTextFile(path);
-  if ('fault' in input && !input.fault.startsWith('is not valid UTF-8'))
-    throw new WrongInput(`the configuration file ${path} ${input.fault}`);
+  if (!input.ok && !input.error.startsWith('is not valid UTF-8'))
+    throw new WrongInput(`the configuration file ${path} ${input.error}`);
   // Bytes of a code page are harmless in comments. `parseConf` refuses a value with the character that replaces them.
-  return ('text' in input ? input.text : readFileSync(path, 'utf8')).replace(/\r(?!\n)/g, '\n');
+  return (input.ok ? input.value : readFileSync(path, 'utf8')).replace(/\r(?!\n)/g, '\n');
 }
 
 function warningAboutTerms(path: string, text: string): string {

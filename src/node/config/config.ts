@@ -2,7 +2,9 @@ import { GUEST } from '../../broker/access/initial-access.ts';
 import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts';
 import { DEFAULT_QUEUE_TYPES, type DefaultQueueType } from '../../broker/policies/vhost-settings.ts';
 import { DEFAULT_VHOST, NAME_BYTES_MAX } from '../../broker/port/names.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { splitNames } from '../../lib/typed-values.ts';
+import type { ProxySettings } from '../../services/webhooks/webhook-proxy.ts';
 import { addressList } from './address-list.ts';
 import { AUDIT_OPTIONS, type AuditConfig, buildAudit } from './audit-options.ts';
 import { ADDRESSES_OPTION, buildPorts, PORT_OPTIONS, type PortSettings, PROXIED_PORTS_OPTION } from './client-ports.ts';
@@ -132,7 +134,7 @@ export interface Config extends ProtocolConfig {
   readonly memoryHighWatermarkPercent: number;
   /** The hosts that shovels may call over HTTP. Empty for none. */
   readonly pushHosts: readonly string[];
-  readonly pushProxy?: Exclude<ReturnType<typeof proxyOf>, string>;
+  readonly pushProxy?: ProxySettings | undefined;
   readonly tracing: TracingConfig;
   /** The maximum time that a node takes to stop. */
   readonly stopTimeoutMs: number;
@@ -346,9 +348,7 @@ export const OPTIONS: readonly Option[] = [
   choice('log.format', 'auto', ['json', 'text', 'auto'], 'auto: text on a terminal, JSON otherwise'),
 ];
 
-export type ConfigResult =
-  | { readonly ok: true; readonly config: Config }
-  | { readonly ok: false; readonly error: string };
+export type ConfigResult = Result<Config, string>;
 
 const PEERS_VARIABLE = environmentName('peers');
 /** Environment variables for commands that connect to a running node. `warren server` ignores them. */
@@ -361,36 +361,35 @@ const CLIENT_VARIABLES: ReadonlySet<string> = new Set(
  * with the key and the correct form. With `only`, options with other paths have their defaults, and no relations are checked.
  */
 export function parseConfig(document: unknown, environment: Environment, only?: readonly string[]): ConfigResult {
-  const fail = (error: string): ConfigResult => ({ ok: false, error });
   const known = [...OPTIONS.map(option => option.path), 'peers'];
   const given = givenKeys(document, known);
-  if (typeof given === 'string') return fail(given);
+  if (!given.ok) return given;
   const variables = known.map(environmentName);
   for (const name of Object.keys(environment)) {
     if (!name.startsWith(PREFIX) || CLIENT_VARIABLES.has(name) || variables.includes(name)) continue;
     if (isServiceLink(name, environment[name]!)) continue;
-    return fail(
+    return failed(
       unknownKey(`environment variable ${name}`, variables, { name, ending: `_${name.slice(PREFIX.length)}` }),
     );
   }
   const wanted = OPTIONS.filter(({ path }) => only?.includes(path) ?? true);
-  const found = givenValues(wanted, given, environment);
-  if (typeof found === 'string') return fail(found);
+  const found = givenValues(wanted, given.value, environment);
+  if (!found.ok) return found;
   const values = new Map(
-    OPTIONS.map(({ path, fallback }) => [path, found.get(path) ?? { value: fallback, origin: 'default' }]),
+    OPTIONS.map(({ path, fallback }) => [path, found.value.get(path) ?? { value: fallback, origin: 'default' }]),
   );
   const variable = environment[PEERS_VARIABLE];
-  const read = variable === undefined ? { text: given.get('peers') } : variableText(PEERS_VARIABLE, variable);
-  if ('fault' in read) return fail(read.fault);
-  const peers = parsePeers(read.text);
-  if (typeof peers === 'string') return fail(peers);
-  const settings = [...givenSettings(OPTIONS, values), ...peersSetting(peers, variable && PEERS_VARIABLE)];
+  const read = variable === undefined ? succeeded(given.value.get('peers')) : variableText(PEERS_VARIABLE, variable);
+  if (!read.ok) return read;
+  const peers = parsePeers(read.value);
+  if (!peers.ok) return peers;
+  const settings = [...givenSettings(OPTIONS, values), ...peersSetting(peers.value, variable && PEERS_VARIABLE)];
   const set = new Set(Array.from(values).flatMap(([path, { origin }]) => (origin === 'default' ? [] : path)));
-  const built = build(new Map(Array.from(values, ([path, { value }]) => [path, value])), set, peers);
+  const built = build(new Map(Array.from(values, ([path, { value }]) => [path, value])), set, peers.value);
   const config = { ...built, pod: podFacts(environment) };
-  if (only !== undefined) return { ok: true, config: { ...config, settings } };
+  if (only !== undefined) return succeeded({ ...config, settings });
   const pushProxy = proxyOf(values.get('push.proxy')!.value as string, environment);
-  return typeof pushProxy === 'string' ? fail(pushProxy) : checkRelations({ ...config, pushProxy, settings });
+  return pushProxy.ok ? checkRelations({ ...config, pushProxy: pushProxy.value, settings }) : pushProxy;
 }
 
 /** `given`: the paths that are not left to their defaults. */
@@ -467,40 +466,39 @@ export const SECRET_LENGTH_MIN = 16;
 /** Checks relations between options. An error text says what to do. */
 function checkRelations(config: Config): ConfigResult {
   const names = config.peers.map(peer => peer.name);
-  if (new Set(names).size !== names.length)
-    return { ok: false, error: '"peers" names a node twice; each name must be unique' };
+  if (new Set(names).size !== names.length) return failed('"peers" names a node twice; each name must be unique');
   if (names.length > 0 && !names.includes(config.nodeName) && config.listen.clusterAddress === '') {
     const error =
       `"peers" must list this node too: ${config.nodeName} is not among ${names.join(', ')}; ` +
       'a node that joins their cluster needs "listen.clusterAddress" instead';
-    return { ok: false, error };
+    return failed(error);
   }
   if (config.peers.length > 1 && config.secret.length < SECRET_LENGTH_MIN) {
-    return { ok: false, error: '"secret" must have at least 16 characters when there are peers; all nodes share it' };
+    return failed('"secret" must have at least 16 characters when there are peers; all nodes share it');
   }
   if (config.secondSecret !== '' && config.secondSecret.length < SECRET_LENGTH_MIN) {
-    return { ok: false, error: '"secondSecret" must have at least 16 characters' };
+    return failed('"secondSecret" must have at least 16 characters');
   }
   const { defaultUser, defaultPassword, defaultPasswordFile } = config;
   if (defaultPassword !== '' && defaultPasswordFile !== '') {
-    return { ok: false, error: '"defaultPassword" and "defaultPasswordFile" exclude each other' };
+    return failed('"defaultPassword" and "defaultPasswordFile" exclude each other');
   }
   if (defaultUser !== GUEST && defaultPassword === '' && defaultPasswordFile === '') {
-    return { ok: false, error: `"defaultUser" is ${defaultUser}; set "defaultPassword" or "defaultPasswordFile", too` };
+    return failed(`"defaultUser" is ${defaultUser}; set "defaultPassword" or "defaultPasswordFile", too`);
   }
   if (addressList(config.listen.proxies) === undefined) {
-    return { ok: false, error: '"listen.proxies" must list IP addresses and networks such as 10.0.0.0/8' };
+    return failed('"listen.proxies" must list IP addresses and networks such as 10.0.0.0/8');
   }
   if (config.audit.log && !['debug', 'info'].includes(config.log.level)) {
-    return { ok: false, error: `"audit.log" needs "log.level" info or debug; it is ${config.log.level}` };
+    return failed(`"audit.log" needs "log.level" info or debug; it is ${config.log.level}`);
   }
   const wrong = checkTls(config.tls) ?? checkLogins(config) ?? checkTracing(config.tracing);
-  return wrong === undefined ? { ok: true, config } : { ok: false, error: wrong };
+  return wrong === undefined ? succeeded(config) : failed(wrong);
 }
 
 /** Parses a YAML list of {name, address}, or `name=host:port,...` from the environment. */
-function parsePeers(raw: unknown): readonly Peer[] | string {
-  if (raw === undefined || raw === null || raw === '') return [];
+function parsePeers(raw: unknown): Result<readonly Peer[], string> {
+  if (raw === undefined || raw === null || raw === '') return succeeded([]);
   const wanted = '"peers" must be a list of {name, address}, or in the environment name=host:port,name=host:port';
   const list: unknown[] =
     typeof raw === 'string'
@@ -513,17 +511,17 @@ function parsePeers(raw: unknown): readonly Peer[] | string {
         : [undefined];
   const peers: Peer[] = [];
   for (const item of list) {
-    if (!isRecord(item)) return wanted;
+    if (!isRecord(item)) return failed(wanted);
     const { name, address, ...rest } = item;
-    if (typeof name !== 'string' || !NAME.test(name) || Object.keys(rest).length > 0) return wanted;
+    if (typeof name !== 'string' || !NAME.test(name) || Object.keys(rest).length > 0) return failed(wanted);
     if (
       typeof address !== 'string' ||
       !ADDRESS.test(address) ||
       Number(address.slice(address.lastIndexOf(':') + 1)) > 65_535
     ) {
-      return `the address of peer ${name} is ${JSON.stringify(address)}; it must be host:port`;
+      return failed(`the address of peer ${name} is ${JSON.stringify(address)}; it must be host:port`);
     }
     peers.push({ name, address });
   }
-  return peers;
+  return succeeded(peers);
 }

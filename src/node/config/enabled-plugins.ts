@@ -30,7 +30,7 @@ export function pluginsFile(config: Config): string | undefined {
 /** The names in the file, which has the form `[rabbitmq_management,rabbitmq_stream].` Undefined if it cannot be read. */
 export function pluginsIn(path: string): readonly string[] | undefined {
   const input = readTextFile(path);
-  return 'fault' in input ? undefined : (input.text.replace(/%.*/g, '').match(/\w+/g) ?? []);
+  return input.ok ? (input.value.replace(/%.*/g, '').match(/\w+/g) ?? []) : undefined;
 }
 
 /** The optional plugins whose functions are on. */

@@ -1,3 +1,5 @@
+import { failed, type Result, succeeded } from '../../lib/result.ts';
+
 export const PREFIX = 'WARREN_';
 
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -15,12 +17,12 @@ export const withoutLineBreak = (text: string): string => text.replace(/\r?\n$|\
  * Returns the intended value of a variable, or an error text. A line break at the end is removed: Kubernetes secrets created with `echo`
  * and files with Windows line ends have one. Quotes from `docker --env-file` are refused, because they could belong to the value.
  */
-export function variableText(name: string, raw: string): { readonly text: string } | { readonly fault: string } {
+export function variableText(name: string, raw: string): Result<string, string> {
   const text = withoutLineBreak(raw);
   if (/^(["']).*\1$/s.test(text) && text.length > 1) {
-    return { fault: `${name} begins and ends with quotes, which would be part of the value; remove them` };
+    return failed(`${name} begins and ends with quotes, which would be part of the value; remove them`);
   }
-  return { text };
+  return succeeded(text);
 }
 
 /** Whether a value has control characters, which no name, path or password should contain. */

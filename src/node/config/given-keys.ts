@@ -1,8 +1,10 @@
+import { failed, type Result, succeeded } from '../../lib/result.ts';
+
 /**
  * Returns the values of a configuration file by the paths of their options. For an unknown or misplaced key, returns an error text with its
  * correct place.
  */
-export function givenKeys(document: unknown, known: readonly string[]): ReadonlyMap<string, unknown> | string {
+export function givenKeys(document: unknown, known: readonly string[]): Result<ReadonlyMap<string, unknown>, string> {
   const values = new Map<string, unknown>();
   const rest: [path: string, value: unknown][] = [['', document]];
   for (let next = rest.pop(); next !== undefined; next = rest.pop()) {
@@ -14,7 +16,9 @@ export function givenKeys(document: unknown, known: readonly string[]): Readonly
     const section = path === '' ? '' : `${path}.`;
     const first = known.find(name => name.startsWith(section));
     if (first === undefined) {
-      return unknownKey(`configuration key "${path}"`, known, { name: path, ending: `.${path.split('.').at(-1)}` });
+      return failed(
+        unknownKey(`configuration key "${path}"`, known, { name: path, ending: `.${path.split('.').at(-1)}` }),
+      );
     }
     // All lines of the section are comments.
     if (value === undefined || value === null) continue;
@@ -23,11 +27,12 @@ export function givenKeys(document: unknown, known: readonly string[]): Readonly
       rest.push(...inner.reverse());
       continue;
     }
-    if (path === '') return 'the configuration file must hold keys and values, for example "nodeName: warren-0"';
+    if (path === '')
+      return failed('the configuration file must hold keys and values, for example "nodeName: warren-0"');
     const example = `${path}: { ${first.slice(section.length)}: ${JSON.stringify(value)} }`;
-    return `"${path}" is ${JSON.stringify(value)}; it must hold keys of its own, for example ${example}`;
+    return failed(`"${path}" is ${JSON.stringify(value)}; it must hold keys of its own, for example ${example}`);
   }
-  return values;
+  return succeeded(values);
 }
 
 /** If only the section is missing or wrong, the correct name ends with `ending`. */

@@ -1,4 +1,5 @@
 import { GUEST } from '../../broker/access/initial-access.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import {
   type Environment,
   environmentName,
@@ -48,26 +49,32 @@ export function givenValues(
   options: readonly Option[],
   file: ReadonlyMap<string, unknown>,
   environment: Environment,
-): ReadonlyMap<string, GivenValue> | string {
+): Result<ReadonlyMap<string, GivenValue>, string> {
   const values = new Map<string, GivenValue>();
   for (const option of options) {
     const value = givenValue(option, file, environment);
-    if (typeof value === 'string') return value;
-    values.set(option.path, value);
+    if (!value.ok) return value;
+    values.set(option.path, value.value);
   }
-  return values;
+  return succeeded(values);
 }
 
-function givenValue(option: Option, file: ReadonlyMap<string, unknown>, environment: Environment): GivenValue | string {
+function givenValue(
+  option: Option,
+  file: ReadonlyMap<string, unknown>,
+  environment: Environment,
+): Result<GivenValue, string> {
   const { path, fallback, wanted, isSecret } = option;
   const own = environmentName(path);
   const variable = environment[own] === undefined ? (RABBITMQ_VARIABLES[path] ?? own) : own;
   const text = environment[variable];
   const given = text ?? file.get(path);
   if (given === undefined) {
-    return isForImage(path, environment)
-      ? { value: '', origin: RABBITMQ_VARIABLES.defaultPassword! }
-      : { value: fallback, origin: 'default' };
+    return succeeded(
+      isForImage(path, environment)
+        ? { value: '', origin: RABBITMQ_VARIABLES.defaultPassword! }
+        : { value: fallback, origin: 'default' },
+    );
   }
   const key = text === undefined ? `"${path}"` : variable;
   const reference = textsIn(given)
@@ -76,24 +83,24 @@ function givenValue(option: Option, file: ReadonlyMap<string, unknown>, environm
   if (reference !== undefined) {
     const shown = isSecret ? `a reference such as \${NAME}` : reference;
     const other = text === undefined ? `, or set ${own} in the environment` : '';
-    return `${key} contains ${shown}, which is not replaced; write the value itself${other}`;
+    return failed(`${key} contains ${shown}, which is not replaced; write the value itself${other}`);
   }
   // Nodes compare the secret, so it is used byte for byte, as in earlier releases.
   const isKept = option.isCompared || typeof given !== 'string' || (text === undefined && !isSecret);
   const read = isKept
-    ? { text: given }
+    ? succeeded(given)
     : text === undefined
-      ? { text: withoutLineBreak(given) }
+      ? succeeded(withoutLineBreak(given))
       : variableText(variable, text);
-  if ('fault' in read) return read.fault;
-  const value = option.parse(read.text);
+  if (!read.ok) return read;
+  const value = option.parse(read.value);
   if (value === undefined) {
-    return `${key} is ${isSecret ? 'wrong' : JSON.stringify(given)}; it must be ${wanted}`;
+    return failed(`${key} is ${isSecret ? 'wrong' : JSON.stringify(given)}; it must be ${wanted}`);
   }
   if (text !== undefined && !option.isCompared && typeof value === 'string' && hasControlCharacter(value)) {
-    return `${variable} contains a line break or another control character; remove it`;
+    return failed(`${variable} contains a line break or another control character; remove it`);
   }
-  return { value, origin: text === undefined ? 'file' : variable };
+  return succeeded({ value, origin: text === undefined ? 'file' : variable });
 }
 
 const textsIn = (given: unknown): readonly string[] =>

@@ -1,3 +1,4 @@
+import { failed, succeeded } from '../../lib/result.ts';
 import { PORT_NAMES } from './client-ports.ts';
 import type { Config, ConfigResult } from './config.ts';
 import { parseZone } from './zone-option.ts';
@@ -11,13 +12,13 @@ const PORT_STEP = 100;
  * so an existing single node continues. The others have their own. The zones of all of them end with the name of the machine.
  */
 export function configOfInstance(config: Config, instance: number, machine: string): ConfigResult {
-  const fail = (error: string): ConfigResult => ({ ok: false, error });
   const host = machine.toLowerCase().replaceAll(/[^a-z0-9._-]/g, '-');
   const zone = config.zone.split('/').at(-1) === host ? config.zone : parseZone(`${config.zone}/${host}`);
-  if (zone === undefined) return fail(`"zone" ${config.zone} has no room for the name of this machine, ${host}`);
-  if (instance === 1) return { ok: true, config: { ...config, zone } };
+  if (zone === undefined) return failed(`"zone" ${config.zone} has no room for the name of this machine, ${host}`);
+  if (instance === 1) return succeeded({ ...config, zone });
   const { nodeName: first, listen, peers } = config;
-  if (peers.length === 0) return fail('"peers" must list the nodes that form the cluster: a machine has several nodes');
+  if (peers.length === 0)
+    return failed('"peers" must list the nodes that form the cluster: a machine has several nodes');
   const moved = (port: number): number => (port === 0 ? 0 : port + PORT_STEP * (instance - 1));
   const ports = PORT_NAMES.flatMap(name => {
     const port = listen[`${name}Port`];
@@ -28,17 +29,14 @@ export function configOfInstance(config: Config, instance: number, machine: stri
   );
   const clusterPort = moved(listen.clusterPort);
   const highest = Math.max(clusterPort, ...ports.map(([, port]) => port));
-  if (highest > 65_535) return fail(`instance ${instance} would listen on port ${highest}; choose lower ports`);
+  if (highest > 65_535) return failed(`instance ${instance} would listen on port ${highest}; choose lower ports`);
   const addressOfFirst = listen.clusterAddress || (peers.find(({ name }) => name === first)?.address ?? '');
   const clusterAddress = addressOfFirst.replace(/\d+$/, port => String(moved(Number(port))));
-  return {
-    ok: true,
-    config: {
-      ...config,
-      nodeName: `${first}-${instance}`,
-      dataDir: `${config.dataDir.replace(/(?<=.)\/+$/, '')}-${instance}`,
-      listen: { ...listen, ...Object.fromEntries(ports), places, clusterPort, clusterAddress },
-      zone,
-    },
-  };
+  return succeeded({
+    ...config,
+    nodeName: `${first}-${instance}`,
+    dataDir: `${config.dataDir.replace(/(?<=.)\/+$/, '')}-${instance}`,
+    listen: { ...listen, ...Object.fromEntries(ports), places, clusterPort, clusterAddress },
+    zone,
+  });
 }

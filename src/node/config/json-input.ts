@@ -1,14 +1,15 @@
 import { parseLongJson } from '../../lib/exact-json.ts';
 import { parseRelaxedJson } from '../../lib/relaxed-json.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { lineAndColumnAfter, type TextInput } from './text-input.ts';
 
 /** Returns the value of JSON that may be written by hand, or an error text that continues the name of its source. Long integers are `bigint`. */
-export function parseJsonInput(input: TextInput): { readonly value: unknown } | { readonly fault: string } {
-  if ('fault' in input) return input;
+export function parseJsonInput(input: TextInput): Result<unknown, string> {
+  if (!input.ok) return input;
   try {
-    return { value: parseRelaxedJson(input.text, parseLongJson) };
+    return succeeded(parseRelaxedJson(input.value, parseLongJson));
   } catch (error) {
-    return { fault: `is not valid JSON: ${jsonFault(input.text, (error as Error).message)}` };
+    return failed(`is not valid JSON: ${jsonFault(input.value, (error as Error).message)}`);
   }
 }
 

@@ -1,8 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { utf8Decode, utf8Encode } from '../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 
 /** A text, or an error that continues the name of its source. */
-export type TextInput = { readonly text: string } | { readonly fault: string };
+export type TextInput = Result<string, string>;
 
 /** Thrown with one sentence for input that cannot be used. */
 export class WrongInput extends Error {}
@@ -23,7 +24,7 @@ const BIG_ENDIAN_BOM = [0xfe, 0xff];
 export function decodeText(bytes: Uint8Array): TextInput {
   const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   const begins = (mark: readonly number[]): boolean => mark.every((byte, at) => buffer[at] === byte);
-  if (UTF32_BOMS.some(begins)) return { fault: `is UTF-32; ${ADVICE}` };
+  if (UTF32_BOMS.some(begins)) return failed(`is UTF-32; ${ADVICE}`);
   if (begins(LITTLE_ENDIAN_BOM)) return decodeUtf16(buffer.subarray(LITTLE_ENDIAN_BOM.length));
   if (begins(BIG_ENDIAN_BOM)) {
     const units = buffer.subarray(BIG_ENDIAN_BOM.length);
@@ -36,7 +37,7 @@ export function readTextFile(path: string): TextInput {
   try {
     return decodeText(readFileSync(path));
   } catch (error) {
-    return { fault: `cannot be read: ${(error as Error).message}` };
+    return failed(`cannot be read: ${(error as Error).message}`);
   }
 }
 
@@ -47,24 +48,23 @@ function decodeUtf8(bytes: Uint8Array): TextInput {
   const wrong = text.search(/\p{Surrogate}/u);
   if (wrong < 0) return withoutZeros(text);
   const byte = utf8Encode(text[wrong]!)[0]!.toString(16);
-  return { fault: `is not valid UTF-8: byte 0x${byte} at ${lineAndColumnAfter(text.slice(0, wrong))}; ${ADVICE}` };
+  return failed(`is not valid UTF-8: byte 0x${byte} at ${lineAndColumnAfter(text.slice(0, wrong))}; ${ADVICE}`);
 }
 
 function decodeUtf16(units: Buffer): TextInput {
-  if (units.length % 2 !== 0)
-    return { fault: 'is UTF-16 that ends in the middle of a character: some of it is missing' };
+  if (units.length % 2 !== 0) return failed('is UTF-16 that ends in the middle of a character: some of it is missing');
   const text = units.toString('utf16le');
   const wrong = text.search(/\p{Surrogate}/u);
   if (wrong >= 0)
-    return { fault: `is not valid UTF-16: incomplete character at ${lineAndColumnAfter(text.slice(0, wrong))}` };
+    return failed(`is not valid UTF-16: incomplete character at ${lineAndColumnAfter(text.slice(0, wrong))}`);
   return withoutZeros(text);
 }
 
 /** Refuses zero bytes, which texts do not contain. UTF-16 without a byte order mark has many. */
 function withoutZeros(text: string): TextInput {
   const zero = text.indexOf('\0');
-  if (zero < 0) return { text };
-  return { fault: `is not a text file: a zero byte at ${lineAndColumnAfter(text.slice(0, zero))}; ${ADVICE}` };
+  if (zero < 0) return succeeded(text);
+  return failed(`is not a text file: a zero byte at ${lineAndColumnAfter(text.slice(0, zero))}; ${ADVICE}`);
 }
 
 export function lineAndColumnAfter(before: string): string {

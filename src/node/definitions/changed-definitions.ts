@@ -111,7 +111,7 @@ export class ChangedDefinitions {
 
   async #import(deps: EntryImportDependencies): Promise<LeftOut[]> {
     if (this.#file?.ok !== true) return [];
-    const { entries: all, isEmptyDirectory } = this.#file;
+    const { entries: all, isEmptyDirectory } = this.#file.value;
     const { logger } = this.#deps;
     const { definitionsFile: path, importChangedDefinitions } = this.#config;
     const { management } = deps;
@@ -163,7 +163,7 @@ export class ChangedDefinitions {
   #record(leftOut: readonly LeftOut[]): void {
     if (this.#file?.ok !== true) return;
     this.#leftOut = leftOut;
-    const seen = new Map(this.#file.entries.map(({ hash }) => [hash, DONE]));
+    const seen = new Map(this.#file.value.entries.map(({ hash }) => [hash, DONE]));
     for (const { entry, mark } of leftOut) seen.set(entry.hash, mark);
     try {
       writeSeen(this.#config.dataDir, seen);

@@ -6,6 +6,7 @@ import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { isObject } from '../../broker/records/json-arguments.ts';
 import { assert } from '../../lib/assert.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { Config } from '../config/config.ts';
 import { type Environment, withoutLineBreak } from '../config/environment.ts';
 import { parseJsonInput } from '../config/json-input.ts';
@@ -23,9 +24,10 @@ export interface FileEntry {
 }
 
 /** The entries are in an order in which they can be imported. */
-export type DefinitionsFile =
-  | { readonly ok: true; readonly entries: readonly FileEntry[]; readonly isEmptyDirectory: boolean }
-  | { readonly ok: false; readonly error: string };
+export type DefinitionsFile = Result<
+  { readonly entries: readonly FileEntry[]; readonly isEmptyDirectory: boolean },
+  string
+>;
 
 export type DefinitionsSettings = Pick<Config, 'definitionsFile' | 'passwordVariables'>;
 
@@ -38,7 +40,7 @@ export const hashOfJson = (value: unknown): string => hashOf(longJsonText(withSo
 /** Undefined without a file. The Helm chart names none while its definitions are empty, and their first entries are a change like others. */
 export function givenDefinitions(config: Config): DefinitionsFile | undefined {
   if (config.definitionsFile !== '') return readDefinitionsFile(config);
-  return config.pod.template === undefined ? undefined : { ok: true, entries: [], isEmptyDirectory: false };
+  return config.pod.template === undefined ? undefined : succeeded({ entries: [], isEmptyDirectory: false });
 }
 
 /** Reads the file, or all files of the directory in the order of their names. */
@@ -46,7 +48,7 @@ export function readDefinitionsFile(
   { definitionsFile: path, passwordVariables }: DefinitionsSettings,
   environment: Environment = process.env,
 ): DefinitionsFile {
-  const refused = (why: string): DefinitionsFile => ({ ok: false, error: `"definitionsFile" ${why}` });
+  const refused = (why: string): DefinitionsFile => failed(`"definitionsFile" ${why}`);
   let files: readonly string[];
   try {
     files = filesOf(path);
@@ -57,9 +59,9 @@ export function readDefinitionsFile(
   for (const file of files) {
     const input = parseJsonInput(readTextFile(file));
     // Node.js quotes the text around a mistake, which may be a password.
-    if ('fault' in input) return refused(`${file} ${input.fault.replace(/, (\.{3})?".* is not valid JSON/, '')}`);
+    if (!input.ok) return refused(`${file} ${input.error.replace(/, (\.{3})?".* is not valid JSON/, '')}`);
     const parsed = parseDefinitions(input.value, { vhost: undefined });
-    if (!parsed.ok) return refused(`${file}: ${parsed.problems.join('; ')}`);
+    if (!parsed.ok) return refused(`${file}: ${parsed.error.join('; ')}`);
     read.push(input.value as Document);
   }
   const users = read.flatMap(({ users: listed }) => (listed ?? []) as Record<string, unknown>[]);
@@ -73,7 +75,7 @@ export function readDefinitionsFile(
       entry.password = password;
     }
   }
-  return { ok: true, entries: entriesOf(read), isEmptyDirectory: files.length === 0 };
+  return succeeded({ entries: entriesOf(read), isEmptyDirectory: files.length === 0 });
 }
 
 /** Hidden files are left out: Kubernetes mounts some. */
@@ -95,7 +97,7 @@ function entriesOf(documents: readonly Document[]): FileEntry[] {
         const parsed = parseDefinitions({ rabbit_version, rabbitmq_version, [section]: value }, { vhost: undefined });
         assert(parsed.ok, 'each entry of a valid document is valid');
         const json = longJsonText(withSortedFields(value));
-        for (const definition of parsed.definitions) {
+        for (const definition of parsed.value) {
           const item = itemName(definition);
           const hash = hashOf(item + json);
           found.set(NEVER_REPLACED.includes(definition.kind) ? hash : item, { item, definition, hash });

@@ -54,7 +54,7 @@ export class FirstDefinitions {
     try {
       if (!this.areAwaited) return;
       const read = readDefinitionsFile(this.#config);
-      if (read.ok) await this.#take(read.entries);
+      if (read.ok) await this.#take(read.value.entries);
       else logger.error({}, read.error);
     } finally {
       holder.close();

@@ -189,8 +189,8 @@ export class DirectoryConnection {
     if (!this.#isOpen) this.#socket.destroy();
     if (!useStartTls) return;
     const options = await tlsOptions({ host, tls });
-    if (typeof options === 'string') throw new Error(options);
-    await this.#client.startTLS({ ...options, host });
+    if (!options.ok) throw new Error(options.error);
+    await this.#client.startTLS({ ...options.value, host });
   }
 
   #handOver(): Socket {

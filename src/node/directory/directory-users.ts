@@ -5,12 +5,13 @@ import { GROUPS_MAX, rightsOf } from '../../broker/access/directory/group-search
 import { overdueUsers } from '../../broker/access/directory/overdue.ts';
 import type { IdentitySource, LoginExplanation, LoginStep } from '../../broker/access/identity-source.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { type BrokerError, failed } from '../../broker/port/broker-error.ts';
+import type { BrokerError } from '../../broker/port/broker-error.ts';
 import { CERTIFIED, type Credentials, type Identity } from '../../broker/port/identity.ts';
 import { NAME_BYTES_MAX } from '../../broker/port/names.ts';
 import { ExpiringCache } from '../../lib/brief-memory.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { Directory } from './directory.ts';
 import { DirectoryIdentity, DirectoryUser } from './directory-identity.ts';
 import { NoAnswer } from './no-answer.ts';
@@ -116,14 +117,14 @@ export class DirectoryUsers implements IdentitySource {
   /** Updates the rights of a connected user. Returns a reason if the directory no longer accepts the user. */
   async #readAgain(user: DirectoryUser): Promise<string | undefined> {
     const entry = await this.#find(user.name);
-    const lock = typeof entry === 'string' ? undefined : this.#lockOf(user.name, entry);
+    const lock = entry.ok ? this.#lockOf(user.name, entry.value) : undefined;
     if (lock !== undefined) return lock;
-    const rights = typeof entry === 'string' ? entry : await this.#readRights(user.name, entry);
-    if (typeof rights === 'string') {
+    const rights = entry.ok ? await this.#readRights(user.name, entry.value) : entry;
+    if (!rights.ok) {
       await this.#checkSight();
-      return rights;
+      return rights.error;
     }
-    this.#keep(user, rights);
+    this.#keep(user, rights.value);
     return undefined;
   }
 
@@ -150,23 +151,26 @@ export class DirectoryUsers implements IdentitySource {
     let rights: readonly string[] = [];
     try {
       const entry = await this.#find(user);
-      if (typeof entry === 'string') step('found as', entry, false);
+      if (!entry.ok) step('found as', entry.error, false);
       else {
-        step('found as', entry.name, true);
+        step('found as', entry.value.name, true);
         if (password !== undefined) {
-          const fault = password === '' ? 'it is empty' : await directory.checkPassword(entry.name, password);
+          const fault = password === '' ? 'it is empty' : await directory.checkPassword(entry.value.name, password);
           step('password', fault ?? 'right', fault === undefined);
         }
-        const lock = lockReasonOf(entry, clock.wallMs());
-        const state = isLockedByFailures(entry) ? 'locked after wrong passwords; new logins may be refused' : 'in use';
+        const lock = lockReasonOf(entry.value, clock.wallMs());
+        const state = isLockedByFailures(entry.value)
+          ? 'locked after wrong passwords; new logins may be refused'
+          : 'in use';
         step('account', lock ?? state, lock === undefined);
-        const { groups, users } = await this.#findRights(user, entry);
+        const { groups, users } = await this.#findRights(user, entry.value);
         if (groups !== undefined) step('groups', groups.join('; ') || 'none', true);
-        if (typeof users === 'string') step('rights', users, false);
+        if (!users.ok) step('rights', users.error, false);
         else {
-          const missing = users.filter(name => access.user(name) === undefined);
+          const missing = users.value.filter(name => access.user(name) === undefined);
           const text = missing.length === 0 ? '' : `; there is no stored user ${missing.join(', ')}`;
-          if (step('rights of', `${users.join(', ')}${text}`, missing.length < users.length)) rights = users;
+          if (step('rights of', `${users.value.join(', ')}${text}`, missing.length < users.value.length))
+            rights = users.value;
         }
       }
     } catch (error) {
@@ -194,19 +198,19 @@ export class DirectoryUsers implements IdentitySource {
     const { access, clock, directory } = this.#deps;
     try {
       const entry = await this.#find(name);
-      if (typeof entry === 'string') return this.#shutOut(name, entry);
-      const lock = this.#lockOf(name, entry);
+      if (!entry.ok) return this.#shutOut(name, entry.error);
+      const lock = this.#lockOf(name, entry.value);
       // Some directories refuse the correct password of a locked user.
       if (lock !== undefined) this.#users.delete(name);
       if (proof !== CERTIFIED) {
-        const fault = await directory.checkPassword(entry.name, proof);
+        const fault = await directory.checkPassword(entry.value.name, proof);
         if (fault !== undefined) return refused(`the directory refuses the password of user '${name}': ${fault}`);
       }
       if (lock !== undefined) return refused(lock, { isProven: true, isLocked: true });
-      const rights = await this.#readRights(name, entry);
-      if (typeof rights === 'string') return this.#shutOut(name, rights, { isProven: true });
+      const rights = await this.#readRights(name, entry.value);
+      if (!rights.ok) return this.#shutOut(name, rights.error, { isProven: true });
       const user = this.#users.get(name, clock.monotonicMs()) ?? new DirectoryUser(name);
-      this.#keep(user, rights);
+      this.#keep(user, rights.value);
       return { ok: true, value: new DirectoryIdentity(user, access) };
     } catch (error) {
       if (!(error instanceof NoAnswer)) this.#deps.logger.warn({ err: error }, 'the directory refuses a request');
@@ -215,13 +219,13 @@ export class DirectoryUsers implements IdentitySource {
   }
 
   /** Returns the entry of a user, or why there is no login for this name. */
-  async #find(name: string): Promise<DirectoryEntry | string> {
+  async #find(name: string): Promise<Result<DirectoryEntry, string>> {
     if (/\p{Cc}/u.test(name) || name.trim() !== name || name === '' || Buffer.byteLength(name) > NAME_BYTES_MAX) {
-      return 'the directory has no users with such names';
+      return failed('the directory has no users with such names');
     }
     const [entry, ...others] = await this.#deps.directory.findUser(name);
-    if (entry === undefined) return `the directory has no user '${name}'`;
-    return others.length === 0 ? entry : `the directory has ${others.length + 1} users '${name}'`;
+    if (entry === undefined) return failed(`the directory has no user '${name}'`);
+    return others.length === 0 ? succeeded(entry) : failed(`the directory has ${others.length + 1} users '${name}'`);
   }
 
   #lockOf(name: string, entry: DirectoryEntry): string | undefined {
@@ -230,12 +234,12 @@ export class DirectoryUsers implements IdentitySource {
   }
 
   /** Returns the stored users whose rights apply to the entry, or the reason if there are none. */
-  async #readRights(name: string, entry: DirectoryEntry): Promise<readonly string[] | string> {
+  async #readRights(name: string, entry: DirectoryEntry): Promise<Result<readonly string[], string>> {
     const { access } = this.#deps;
     const { users } = await this.#findRights(name, entry);
-    if (typeof users === 'string') return `user '${name}' ${users}`;
-    if (users.some(stored => access.user(stored) !== undefined)) return users;
-    return `user '${name}' has no rights: there is no stored user ${users.join(', ')}`;
+    if (!users.ok) return failed(`user '${name}' ${users.error}`);
+    if (users.value.some(stored => access.user(stored) !== undefined)) return users;
+    return failed(`user '${name}' has no rights: there is no stored user ${users.value.join(', ')}`);
   }
 
   /** Refuses a user, so earlier logins are not accepted again, either. */
@@ -256,11 +260,14 @@ export class DirectoryUsers implements IdentitySource {
   async #findRights(name: string, entry: DirectoryEntry) {
     const { directory } = this.#deps;
     const { rights, groups } = directory.config;
-    if (rights === 'users') return { users: [name] };
+    if (rights === 'users') return { users: succeeded([name]) };
     const search = await directory.findGroups(entry.name);
     const users = rightsOf(search.groups, groups);
-    if (search.isTooLarge) return { groups: search.groups, users: `is in more than ${GROUPS_MAX} groups` };
-    return { groups: search.groups, users: users.length === 0 ? 'is in no group of "ldap.groups"' : users };
+    if (search.isTooLarge) return { groups: search.groups, users: failed(`is in more than ${GROUPS_MAX} groups`) };
+    return {
+      groups: search.groups,
+      users: users.length === 0 ? failed('is in no group of "ldap.groups"') : succeeded(users),
+    };
   }
 }
 

@@ -5,6 +5,7 @@ import { refusalText } from '../../broker/access/directory/refusal.ts';
 import { nameInDirectory } from '../../broker/access/directory/user-pattern.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import type { LdapConfig } from '../config/ldap-options.ts';
 import { readAuthorities } from '../tls/pem.ts';
 import { DirectoryConnection, resultCode } from './connection.ts';
@@ -53,11 +54,11 @@ export class Directory {
     this.#deps = deps;
   }
 
-  /** Returns an error text if the configured file cannot be used. */
-  static async open(config: LdapConfig, deps: DirectoryDependencies): Promise<Directory | string> {
+  static async open(config: LdapConfig, deps: DirectoryDependencies): Promise<Result<Directory, string>> {
     const { authorityFile } = config;
-    const authorities = authorityFile === '' ? [] : await readAuthorities('ldap.authorityFile', authorityFile);
-    return 'fault' in authorities ? authorities.fault : new Directory(config, deps);
+    const authorities =
+      authorityFile === '' ? succeeded([]) : await readAuthorities('ldap.authorityFile', authorityFile);
+    return authorities.ok ? succeeded(new Directory(config, deps)) : authorities;
   }
 
   /** Why the last request had no answer. */

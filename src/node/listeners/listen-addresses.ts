@@ -1,6 +1,7 @@
 import { lookup } from 'node:dns/promises';
 import { createServer, isIP } from 'node:net';
 import type { Logger } from '../../lib/logger.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { Config } from '../config/config.ts';
 
 export interface ListenAddresses {
@@ -22,25 +23,26 @@ export interface ListenAddressesDeps {
 export async function listenAddresses(
   { host, amqpHosts, clusterHost }: Pick<Config['listen'], 'host' | 'amqpHosts' | 'clusterHost'>,
   deps: ListenAddressesDeps,
-): Promise<ListenAddresses | string> {
+): Promise<Result<ListenAddresses, string>> {
   const all = await addressesOf([host], 'listen.host', deps);
-  if (typeof all === 'string') return all;
+  if (!all.ok) return all;
   const amqp = amqpHosts.length === 0 ? all : await addressesOf(amqpHosts, 'listen.amqpHosts', deps);
-  if (typeof amqp === 'string') return amqp;
+  if (!amqp.ok) return amqp;
   const cluster = clusterHost === '' ? all : await addressesOf([clusterHost], 'listen.clusterHost', deps);
-  return typeof cluster === 'string' ? cluster : { all, amqp, cluster };
+  return cluster.ok ? succeeded({ all: all.value, amqp: amqp.value, cluster: cluster.value }) : cluster;
 }
 
 async function addressesOf(
   hosts: readonly string[],
   option: string,
   { logger, lookUp = name => lookup(name, { all: true }) }: ListenAddressesDeps,
-): Promise<readonly string[] | string> {
+): Promise<Result<readonly string[], string>> {
   const addresses = new Set<string>();
   for (const host of hosts) {
     const found = isIP(host) ? [host] : (await lookUp(host).catch(() => [])).map(({ address }) => address);
     const named = [...new Set(found)];
-    if (named.length === 0) return `"${option}" names ${host}, which has no address; set it to one of this machine's`;
+    if (named.length === 0)
+      return failed(`"${option}" names ${host}, which has no address; set it to one of this machine's`);
     const own = await ownOf(named);
     const others = named.filter(address => !own.includes(address)).join(' and ');
     // On many machines without IPv6, `localhost` also stands for ::1.
@@ -50,7 +52,7 @@ async function addressesOf(
     }
     for (const address of own) addresses.add(address);
   }
-  return [...addresses].filter(address => !isCovered(address, addresses));
+  return succeeded([...addresses].filter(address => !isCovered(address, addresses)));
 }
 
 /** Whether a server on all addresses of the machine includes this one. */

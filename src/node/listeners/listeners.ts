@@ -13,6 +13,7 @@ import { LoginAttempts, type LoginCounts } from '../../broker/service/login-atte
 import type { Clock } from '../../lib/clock.ts';
 import { ConnectionRoom } from '../../lib/connection-room.ts';
 import { INSTALLATION } from '../../lib/installation.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { decodeProperties, encodeProperties } from '../../message/properties.ts';
 import { AmqpServer } from '../../protocols/amqp/amqp-server.ts';
 import { checkPublished } from '../../protocols/amqp/published-properties.ts';
@@ -80,10 +81,6 @@ interface Listener {
   /** The protocols that TLS clients may request (ALPN). Undefined for any. */
   readonly applicationProtocols?: readonly string[];
 }
-
-export type OpenedPorts =
-  | { readonly ok: true; readonly ports: ClientPorts }
-  | { readonly ok: false; readonly error: string };
 
 /** All listeners of a node for clients. */
 export class Listeners {
@@ -348,12 +345,12 @@ export class Listeners {
     return undefined;
   }
 
-  async openForClients(): Promise<OpenedPorts> {
+  async openForClients(): Promise<Result<ClientPorts, string>> {
     for (const listener of this.#listeners) {
       const error = await this.#openBoth(listener);
-      if (error !== undefined) return { ok: false, error };
+      if (error !== undefined) return failed(error);
     }
-    return { ok: true, ports: Object.fromEntries(this.#ports) };
+    return succeeded(Object.fromEntries(this.#ports));
   }
 
   /** Sets whether gRPC's health service reports that the node serves clients. */
@@ -446,9 +443,9 @@ export class Listeners {
       return undefined;
     }
     this.#open.set(listener, owner);
-    if (!this.#ports.has(portName)) this.#ports.set(portName, opened.port);
+    if (!this.#ports.has(portName)) this.#ports.set(portName, opened.value);
     for (const address of listener.hosts)
-      this.#facts.push({ ...listedAs(name, tls !== undefined), address, port: opened.port });
+      this.#facts.push({ ...listedAs(name, tls !== undefined), address, port: opened.value });
     return undefined;
   }
 }

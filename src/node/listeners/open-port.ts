@@ -1,4 +1,6 @@
-export type OpenedPort = { readonly ok: true; readonly port: number } | { readonly ok: false; readonly error: string };
+import { failed, type Result, succeeded } from '../../lib/result.ts';
+
+export type OpenedPort = Result<number, string>;
 
 /** Opens a listener, or returns an error text. `what` names the port, and `option` is its setting. */
 export async function openPort(
@@ -7,11 +9,11 @@ export async function openPort(
   server: { listen(): Promise<number> },
 ): Promise<OpenedPort> {
   try {
-    return { ok: true, port: await server.listen() };
+    return succeeded(await server.listen());
   } catch (error) {
     const { address, code, message } = error as NodeJS.ErrnoException & { readonly address?: string };
     const reason = code === 'EADDRINUSE' ? `is in use at ${address}` : `cannot be opened: ${message}`;
-    return { ok: false, error: `${what} ${reason}${remedy(reason, option)}` };
+    return failed(`${what} ${reason}${remedy(reason, option)}`);
   }
 }
 

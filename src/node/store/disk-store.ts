@@ -1,5 +1,6 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { type Failure, type Result, succeeded } from '../../lib/result.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import { openLevel } from '../../storage/checkpoints/level-directory.ts';
 import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
@@ -35,13 +36,10 @@ export interface DiskStoreDependencies {
   readonly failed: (reason: string) => void;
 }
 
-export type OpenedStore = { readonly ok: true; readonly store: DiskStore } | Refusal;
+export type OpenedStore = Result<DiskStore, string>;
 
 /** `error` is a text for operators. */
-export interface Refusal {
-  readonly ok: false;
-  readonly error: string;
-}
+export type Refusal = Failure<string>;
 
 const RETRY_MS = 500;
 const IDLE_MS = 250;
@@ -121,7 +119,7 @@ export class DiskStore extends GroupStore {
     if (damages.length > 0) logger.error({ places: damages.length }, `the journal is damaged: ${listed(damages)}`);
     const { journal, groups, lost } = opened;
     const parts = { directory, level, journal, room, groups, lost, isOffline };
-    return { ok: true, store: new DiskStore(parts, { clock, logger, failed }) };
+    return succeeded(new DiskStore(parts, { clock, logger, failed }));
   }
 
   get directoryId(): string {

@@ -1,4 +1,5 @@
 import { type Promotion, promoteStore, promotionOf, queuesAtRisk } from '../../cluster/standby/promotion.ts';
+import { succeeded } from '../../lib/result.ts';
 import type { Config } from '../config/config.ts';
 import type { RootLogger } from '../log/logging.ts';
 import { newClusterId, workOnDisk } from './recover.ts';
@@ -30,21 +31,21 @@ export function promoteDataDirectory(
 ) {
   return workOnDisk<FailoverReport | Promotion>(config, mode, logger, async (store, clock) => {
     const promotion = await promotionOf(store, config.nodeName);
-    if (promotion !== undefined) return promotion;
+    if (promotion !== undefined) return succeeded(promotion);
     const wanted = { clusterId: newClusterId(), atMs: clock.wallMs(), untilMs: mode.untilMs, asCopy: mode.asCopy };
     const found = await promoteStore(store, wanted, mode);
-    if (typeof found === 'string') return found;
-    const { survivor, moment, firstMs, lastMs } = found;
+    if (!found.ok) return found;
+    const { survivor, moment, firstMs, lastMs } = found.value;
     const others = survivor.metadata.members
       .list()
       .map(({ name, address }) => config.peers.find(peer => peer.name === name) ?? { name, address });
-    return {
+    return succeeded({
       node: config.nodeName,
       atMs: moment.atMs,
       firstMs,
       lastMs,
       others,
       lostQueues: queuesAtRisk(survivor.metadata),
-    };
+    });
   });
 }

@@ -5,6 +5,7 @@ import { type LastEntry, lastEntries, newestMs } from '../../cluster/recovery/la
 import { becomeSoleVoter, inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
 import { type Clock, SystemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { DataDirectory, journalOf } from '../../storage/files/data-directory.ts';
 import { checkReadable } from '../../storage/files/read-bytes.ts';
@@ -42,12 +43,8 @@ export interface DiskRecovery {
   readonly damagedShards: number;
 }
 
-export type Recovered =
-  | { readonly ok: true; readonly recovery: DiskRecovery }
-  | { readonly ok: false; readonly error: string };
-
 /** Work on the disk of a node that does not run. Returns a sentence if it is impossible. */
-type DiskWork<Result> = (store: NodeStore, clock: Clock) => Promise<Result | string>;
+type DiskWork<Report> = (store: NodeStore, clock: Clock) => Promise<Result<Report, string>>;
 
 export interface DiskMode {
   /** Whether the work may change the disk. */
@@ -57,65 +54,67 @@ export interface DiskMode {
 }
 
 /** Opens the data directory for the work, and closes it. */
-export async function workOnDisk<Result extends object>(
+export async function workOnDisk<Report extends object>(
   config: DirectoryUser & Partial<Pick<Config, 'diskFreeBytesMin'>>,
   { isForReal, asCopy = false }: DiskMode,
   logger: Logger,
-  work: DiskWork<Result>,
-): Promise<{ readonly ok: true; readonly result: Result } | { readonly ok: false; readonly error: string }> {
+  work: DiskWork<Report>,
+): Promise<Result<Report, string>> {
   const stored = readStoredFormation(config, { asCopy });
   if (!stored.ok) return stored;
-  const refused = (why: string) => ({ ok: false, error: `the data directory ${config.dataDir} ${why}` }) as const;
-  if (stored.formation === undefined) return refused('belongs to no cluster');
+  const refused = (why: string) => failed(`the data directory ${config.dataDir} ${why}`);
+  if (stored.value.formation === undefined) return refused('belongs to no cluster');
   const clock = new SystemClock();
   let failure: Refusal | undefined;
-  let failed!: (reason: string) => void;
+  let diskFailed!: (reason: string) => void;
   // After a failure of the disk, the store answers nothing more.
   const hasFailed = new Promise<Refusal>(resolve => {
-    failed = error => {
+    diskFailed = error => {
       failure ??= { ok: false, error };
       resolve(failure);
     };
   });
-  const deps = { clock, logger, failed };
+  const deps = { clock, logger, failed: diskFailed };
   const opening = isForReal
     ? DiskStore.open(
         {
           directory: config.dataDir,
-          id: stored.directoryId,
+          id: stored.value.directoryId,
           freeBytesMin: config.diskFreeBytesMin ?? 0,
           isOffline: true,
         },
         deps,
       )
-    : UnchangedStore.open({ path: config.dataDir, id: stored.directoryId }, deps);
+    : UnchangedStore.open({ path: config.dataDir, id: stored.value.directoryId }, deps);
   const opened = await Promise.race([opening, hasFailed]);
   if (!opened.ok) return opened;
-  const { store } = opened;
-  const result = await Promise.race([work(store, clock), hasFailed.then(({ error }) => error)]).finally(() =>
-    store.close(),
-  );
+  const store = opened.value;
+  const result = await Promise.race([work(store, clock), hasFailed]).finally(() => store.close());
   if (failure !== undefined) return failure;
-  const isDone = isForReal && asCopy && typeof result !== 'string';
+  const isDone = isForReal && asCopy && result.ok;
   // A copy has no links, so it cannot meet the cluster that has superseded it.
   if (isDone && isCopy(decodeFormation(store.formation!))) DataDirectory.at(config.dataDir).reinstate();
-  return typeof result === 'string' ? refused(`cannot be used: ${result}`) : { ok: true, result };
+  return result.ok ? result : refused(`cannot be used: ${result.error}`);
 }
 
 /**
  * Restores the cluster from this node's disk alone, or only returns what would be lost, without a change to the disk. The node must not be
  * running.
  */
-export async function recoverCluster(config: Config, mode: DiskMode, logger: RootLogger): Promise<Recovered> {
+export async function recoverCluster(
+  config: Config,
+  mode: DiskMode,
+  logger: RootLogger,
+): Promise<Result<DiskRecovery, string>> {
   const done = await workOnDisk(config, mode, logger, async (store, clock) => {
     const survivor = await inspectSurvivor(store);
-    if (typeof survivor === 'string') return `${survivor}; use the data directory of another node`;
+    if (!survivor.ok) return failed(`${survivor.error}; use the data directory of another node`);
     const ends = await lastEntries(store);
-    if (mode.isForReal) await becomeSoleVoter(newCluster(ends, clock), survivor, store, mode);
-    return { node: config.nodeName, ...described(survivor, ends) };
+    if (mode.isForReal) await becomeSoleVoter(newCluster(ends, clock), survivor.value, store, mode);
+    return succeeded({ node: config.nodeName, ...described(survivor.value, ends) });
   });
   if (!done.ok) return done;
-  return (mode.isForReal ? undefined : unreadableSegment(config.dataDir)) ?? { ok: true, recovery: done.result };
+  return (mode.isForReal ? undefined : unreadableSegment(config.dataDir)) ?? done;
 }
 
 /** A recovery reads few of the messages. An operator must know that the disk cannot read the others before choosing it. */

@@ -12,6 +12,7 @@ import { inspectStandby } from '../../cluster/standby/promotion.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { GroupId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { VERSION } from '../config/version.ts';
 import { workOnDisk } from './recover.ts';
@@ -25,19 +26,21 @@ import { workOnDisk } from './recover.ts';
 const SILENT: Logger = { info: () => {}, warn: () => {}, error: () => {} };
 
 /** Reads the directory for `work`, as it was at the last recovery point until `untilMs`. No file of the directory changes. */
-export const readStoppedCluster = <Result extends object>(
+export const readStoppedCluster = <Report extends object>(
   { dataDir, untilMs }: { readonly dataDir: string; readonly untilMs: number | undefined },
-  work: (cluster: StoppedCluster) => Promise<Result>,
+  work: (cluster: StoppedCluster) => Promise<Report>,
 ) =>
-  workOnDisk<Result>({ dataDir }, { isForReal: false, asCopy: true }, SILENT, async (store, clock) => {
+  workOnDisk<Report>({ dataDir }, { isForReal: false, asCopy: true }, SILENT, async (store, clock) => {
     const standby = await inspectStandby(store, untilMs);
-    if (typeof standby === 'string' && untilMs !== undefined) return `--at needs a recovery point, but ${standby}`;
-    if (typeof standby !== 'string' && untilMs !== undefined && untilMs > Math.max(standby.lastMs, clock.wallMs()))
-      return `--at is ${new Date(untilMs).toISOString()}, which is in the future; name the date, too`;
-    const survivor = typeof standby === 'string' ? await inspectSurvivor(store) : standby.survivor;
-    if (typeof survivor === 'string') return survivor;
-    const atMs = typeof standby === 'string' ? undefined : standby.moment.atMs;
-    return work(new StoppedCluster(survivor, await openShards(survivor, store), atMs, clock));
+    if (!standby.ok && untilMs !== undefined) return failed(`--at needs a recovery point, but ${standby.error}`);
+    if (standby.ok && untilMs !== undefined && untilMs > Math.max(standby.value.lastMs, clock.wallMs()))
+      return failed(`--at is ${new Date(untilMs).toISOString()}, which is in the future; name the date, too`);
+    const survivor = standby.ok ? succeeded(standby.value.survivor) : await inspectSurvivor(store);
+    if (!survivor.ok) return survivor;
+    const atMs = standby.ok ? standby.value.moment.atMs : undefined;
+    return succeeded(
+      await work(new StoppedCluster(survivor.value, await openShards(survivor.value, store), atMs, clock)),
+    );
   });
 
 async function openShards({ whole, recovered }: Survivor, store: NodeStore): Promise<Map<GroupId, StoppedShard>> {

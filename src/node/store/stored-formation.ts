@@ -5,19 +5,20 @@ import {
   type Formation,
 } from '../../cluster/metadata/formation.ts';
 import { TruncatedError } from '../../lib/bytes.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import { NEWEST_VERSION } from '../../lib/versions.ts';
 import { DataDirectory } from '../../storage/files/data-directory.ts';
 import type { Config } from '../config/config.ts';
 
 /** The cluster of a data directory, if any, or an error text why this node cannot use it. */
-export type StoredFormation =
-  | {
-      readonly ok: true;
-      readonly formation: Formation | undefined;
-      /** The id by which the cluster knows the directory; undefined without a formation. */
-      readonly directoryId: string | undefined;
-    }
-  | { readonly ok: false; readonly error: string };
+export type StoredFormation = Result<
+  {
+    readonly formation: Formation | undefined;
+    /** The id by which the cluster knows the directory; undefined without a formation. */
+    readonly directoryId: string | undefined;
+  },
+  string
+>;
 
 /** Without a `nodeName`, the directory may be that of any node. */
 export type DirectoryUser = Pick<Config, 'dataDir'> & Partial<Pick<Config, 'nodeName' | 'standby' | 'peers'>>;
@@ -53,7 +54,7 @@ export function readStoredFormation(config: DirectoryUser, { asCopy = false } = 
     return refused(
       'is empty, and "standby" is set: set "peers" to the nodes of the cluster that this node must follow',
     );
-  if (stored.formation === undefined) return { ok: true, formation: undefined, directoryId: undefined };
+  if (stored.formation === undefined) return succeeded({ formation: undefined, directoryId: undefined });
   const formation = decoded(stored.formation);
   if (formation === 'damaged') {
     return refused(
@@ -78,7 +79,7 @@ export function readStoredFormation(config: DirectoryUser, { asCopy = false } = 
       `contains the journal of ${whose}; put back its own journal, or start this node with an empty data directory`,
     );
   }
-  return { ok: true, formation, directoryId: self.directoryId };
+  return succeeded({ formation, directoryId: self.directoryId });
 }
 
 /** Whether a directory has lost only the file with its id. Its journal names it; those of earlier releases do not. */

@@ -1,5 +1,6 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import { openLevel } from '../../storage/checkpoints/level-directory.ts';
 import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
 import { viewLevel } from '../../storage/checkpoints/level-view.ts';
@@ -7,10 +8,6 @@ import { DataDirectory } from '../../storage/files/data-directory.ts';
 import type { JournalDriver } from '../../storage/journal/journal-driver.ts';
 import { LEVEL, levelRefusal, openJournal } from './disk-store.ts';
 import { GroupStore, type GroupStoreDependencies } from './group-store.ts';
-
-type OpenedUnchanged =
-  | { readonly ok: true; readonly store: UnchangedStore }
-  | { readonly ok: false; readonly error: string };
 
 interface UnchangedParts {
   readonly level: LevelStore;
@@ -38,7 +35,7 @@ export class UnchangedStore extends GroupStore {
       logger,
       failed,
     }: { readonly clock: Clock; readonly logger: Logger; readonly failed: (why: string) => void },
-  ): Promise<OpenedUnchanged> {
+  ): Promise<Result<UnchangedStore, string>> {
     const directory = DataDirectory.at(path);
     const view = viewLevel(directory.level);
     let level: LevelStore | undefined;
@@ -62,10 +59,9 @@ export class UnchangedStore extends GroupStore {
     }
     const { journal, groups, lost } = opened;
     const parts = { level, journal, remove: view.remove, isOffline: true };
-    return {
-      ok: true,
-      store: new UnchangedStore({ ...DataDirectory.read(path), id }, { ...parts, groups, lost, logger, failed }),
-    };
+    return succeeded(
+      new UnchangedStore({ ...DataDirectory.read(path), id }, { ...parts, groups, lost, logger, failed }),
+    );
   }
 
   get directoryId(): string {

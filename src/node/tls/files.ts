@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { attempt } from '../../lib/attempt.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
 import type { TlsFiles } from '../config/tls-options.ts';
 import { refusalByPeers } from './peer-check.ts';
@@ -25,20 +26,23 @@ export interface TlsMaterial {
 }
 
 /** Reads the files. Returns an error text if one cannot be read. */
-export async function readTlsFiles(files: TlsFiles): Promise<TlsContents | string> {
-  const read = async (option: string, path: string): Promise<Buffer | string> => {
+export async function readTlsFiles(files: TlsFiles): Promise<Result<TlsContents, string>> {
+  const read = async (option: string, path: string): Promise<Result<Buffer, string>> => {
     try {
-      return await readFile(path);
+      return succeeded(await readFile(path));
     } catch (error) {
-      return `"tls.${option}" cannot be read: ${(error as Error).message}`;
+      return failed(`"tls.${option}" cannot be read: ${(error as Error).message}`);
     }
   };
   const certificate = await read('certificateFile', files.certificateFile);
   const key = await read('keyFile', files.keyFile);
-  const authority = files.authorityFile === '' ? undefined : await read('authorityFile', files.authorityFile);
-  if (typeof certificate === 'string') return certificate;
-  if (typeof key === 'string') return key;
-  return typeof authority === 'string' ? authority : { certificate, key, authority };
+  const authority =
+    files.authorityFile === '' ? succeeded(undefined) : await read('authorityFile', files.authorityFile);
+  if (!certificate.ok) return certificate;
+  if (!key.ok) return key;
+  return authority.ok
+    ? succeeded({ certificate: certificate.value, key: key.value, authority: authority.value })
+    : authority;
 }
 
 export const isSame = (a: TlsContents, b: TlsContents): boolean =>
@@ -51,21 +55,24 @@ export async function understandTls(
   files: TlsFiles,
   contents: TlsContents,
   peersHost?: string,
-): Promise<TlsMaterial | string> {
+): Promise<Result<TlsMaterial, string>> {
   const material = parseTls(files, contents);
-  if (typeof material === 'string' || peersHost === undefined) return material;
-  return (await refusalByPeers(material.options, files.certificateFile, peersHost)) ?? material;
+  if (!material.ok || peersHost === undefined) return material;
+  const refusal = await refusalByPeers(material.value.options, files.certificateFile, peersHost);
+  return refusal === undefined ? material : failed(refusal);
 }
 
-function parseTls(files: TlsFiles, { certificate, key, authority }: TlsContents): TlsMaterial | string {
-  const own = ownCertificate(
+function parseTls(files: TlsFiles, { certificate, key, authority }: TlsContents): Result<TlsMaterial, string> {
+  const read = ownCertificate(
     { name: `"tls.certificateFile" ${files.certificateFile}`, path: files.certificateFile, bytes: certificate },
     { name: `"tls.keyFile" ${files.keyFile}`, path: files.keyFile, bytes: key },
     files.keyPassword,
   );
-  if (typeof own === 'string') return own;
+  if (!read.ok) return read;
+  const own = read.value;
   const authorities = authoritiesIn(authority);
-  if (authorities === undefined) return `"tls.authorityFile" ${files.authorityFile} holds no certificate (PEM or DER)`;
+  if (authorities === undefined)
+    return failed(`"tls.authorityFile" ${files.authorityFile} holds no certificate (PEM or DER)`);
   const options: SecureContextOptions = {
     cert: own.cert,
     key: own.key,
@@ -76,9 +83,15 @@ function parseTls(files: TlsFiles, { certificate, key, authority }: TlsContents)
   };
   try {
     const firstToEnd = firstToEndOf(own.certificate, [...certificatesIn(Buffer.from(own.cert)), ...authorities]);
-    return { options, context: createSecureContext(options), certificate: own.certificate, authorities, firstToEnd };
+    return succeeded({
+      options,
+      context: createSecureContext(options),
+      certificate: own.certificate,
+      authorities,
+      firstToEnd,
+    });
   } catch (error) {
-    return `the TLS files cannot be used: ${(error as Error).message}`;
+    return failed(`the TLS files cannot be used: ${(error as Error).message}`);
   }
 }
 

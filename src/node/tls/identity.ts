@@ -4,6 +4,7 @@ import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts'
 import { timeText } from '../../broker/operators/problem.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import type { TlsFiles } from '../config/tls-options.ts';
 import { endMsOf, isSame, readTlsFiles, type TlsContents, type TlsMaterial, understandTls } from './files.ts';
 
@@ -47,12 +48,12 @@ export class TlsIdentity {
   }
 
   /** Reads the files. Returns an error text if they are invalid. */
-  static async read(files: TlsFiles, deps: TlsIdentityDeps): Promise<TlsIdentity | string> {
+  static async read(files: TlsFiles, deps: TlsIdentityDeps): Promise<Result<TlsIdentity, string>> {
     const contents = await readTlsFiles(files);
-    if (typeof contents === 'string') return contents;
-    const material = await understandTls(files, contents, deps.peersHost);
-    if (typeof material === 'string') return material;
-    return new TlsIdentity(files, contents, material, deps);
+    if (!contents.ok) return contents;
+    const material = await understandTls(files, contents.value, deps.peersHost);
+    if (!material.ok) return material;
+    return succeeded(new TlsIdentity(files, contents.value, material.value, deps));
   }
 
   get options(): SecureContextOptions {
@@ -122,14 +123,16 @@ export class TlsIdentity {
   async check(): Promise<void> {
     this.#warnIfLate();
     const contents = await readTlsFiles(this.#files);
-    if (typeof contents === 'string') return this.#refuse(contents);
-    const isKnown = isSame(contents, this.#contents);
-    const material = isKnown ? this.#material : await understandTls(this.#files, contents, this.#deps.peersHost);
-    if (typeof material === 'string') return this.#refuse(material);
+    if (!contents.ok) return this.#refuse(contents.error);
+    const isKnown = isSame(contents.value, this.#contents);
+    const material = isKnown
+      ? succeeded(this.#material)
+      : await understandTls(this.#files, contents.value, this.#deps.peersHost);
+    if (!material.ok) return this.#refuse(material.error);
     this.#fault = { text: '', count: 0 };
     if (isKnown) return;
-    this.#contents = contents;
-    this.#material = material;
+    this.#contents = contents.value;
+    this.#material = material.value;
     this.#logged = 'in time';
     this.#introduce();
     for (const changed of this.#changed) changed();

@@ -1,6 +1,7 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { attempt } from '../../lib/attempt.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { certificatesIn } from '../../service-definitions/shovel/tls-options.ts';
 import { decodeText } from '../config/text-input.ts';
 
@@ -14,16 +15,13 @@ export interface NamedFile {
 const DER_KEYS = ['pkcs8', 'pkcs1', 'sec1'] as const;
 
 /** Returns the certificates of a file as PEM, the only form that TLS accepts. Returns an error text if there are none. */
-export async function readAuthorities(
-  option: string,
-  path: string,
-): Promise<readonly string[] | { readonly fault: string }> {
+export async function readAuthorities(option: string, path: string): Promise<Result<readonly string[], string>> {
   try {
-    return certificatesIn(await readFile(path)).map(String);
+    return succeeded(certificatesIn(await readFile(path)).map(String));
   } catch (error) {
     const { syscall, message } = error as NodeJS.ErrnoException;
     const reason = syscall === undefined ? 'it holds no certificate (PEM or DER)' : message;
-    return { fault: `"${option}" ${path} cannot be used: ${reason}` };
+    return failed(`"${option}" ${path} cannot be used: ${reason}`);
   }
 }
 
@@ -39,19 +37,20 @@ export function ownCertificate(
   certificateFile: NamedFile,
   keyFile: NamedFile,
   passphrase = '',
-): OwnCertificate | string {
+): Result<OwnCertificate, string> {
   const certificates = attempt(() => certificatesIn(certificateFile.bytes));
-  if (certificates === undefined) return `${certificateFile.name} holds no certificate (PEM or DER)`;
+  if (certificates === undefined) return failed(`${certificateFile.name} holds no certificate (PEM or DER)`);
   const key = privateKeyIn(keyFile.bytes, passphrase);
   const how = passphrase === '' ? 'without a passphrase' : 'with the passphrase in "tls.keyPassword"';
-  if (key === undefined) return `${keyFile.name} holds no private key (PEM or DER, ${how})`;
+  if (key === undefined) return failed(`${keyFile.name} holds no private key (PEM or DER, ${how})`);
   const own = certificates.find(certificate => certificate.checkPrivateKey(key));
-  if (own === undefined) return `the key in ${keyFile.path} is not that of the certificate in ${certificateFile.path}`;
-  return {
+  if (own === undefined)
+    return failed(`the key in ${keyFile.path} is not that of the certificate in ${certificateFile.path}`);
+  return succeeded({
     certificate: own,
     cert: chainOf(own, certificates).map(String).join(''),
     key: key.export({ type: 'pkcs8', format: 'pem' }) as string,
-  };
+  });
 }
 
 /** Sorts the certificates, because some files begin with the authority. Unrelated certificates come last. */
@@ -75,5 +74,5 @@ function privateKeyIn(bytes: Buffer, passphrase: string): KeyObject | undefined 
 /** Returns text as UTF-8 without a byte order mark, as OpenSSL needs it. PowerShell writes UTF-16. DER stays as it is. */
 function utf8(bytes: Buffer): Buffer {
   const input = decodeText(bytes);
-  return 'text' in input ? Buffer.from(input.text) : bytes;
+  return input.ok ? Buffer.from(input.value) : bytes;
 }

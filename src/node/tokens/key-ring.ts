@@ -49,12 +49,12 @@ const keysOfSet = ({ keys }: KeySet, id?: string): Entry[] =>
  */
 export function readKeys(bytes: Buffer, id: string): readonly Entry[] {
   const input = decodeText(bytes);
-  const json = 'text' in input ? attempt(() => JSON.parse(input.text) as unknown) : undefined;
+  const json = input.ok ? attempt(() => JSON.parse(input.value) as unknown) : undefined;
   if (isKeySet(json)) return keysOfSet(json, id);
   const key = isRecord(json)
     ? keyOfJwk(json)
-    : 'text' in input
-      ? attempt(() => createPublicKey(input.text))
+    : input.ok
+      ? attempt(() => createPublicKey(input.value))
       : keyInDer(bytes);
   return key === undefined ? [] : [[id, key]];
 }

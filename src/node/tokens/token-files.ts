@@ -1,4 +1,5 @@
 import { readFile } from 'node:fs/promises';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { OAuthConfig } from '../config/login-options.ts';
 import { readAuthorities } from '../tls/pem.ts';
 import { KeyRing, readKeys } from './key-ring.ts';
@@ -9,9 +10,10 @@ export interface TokenFiles {
 }
 
 /** Reads the files in `oauth2`. Returns an error text if one cannot be used. */
-export async function readTokenFiles({ authorityFile, signingKeys }: OAuthConfig): Promise<TokenFiles | string> {
-  const authority = authorityFile === '' ? undefined : await readAuthorities('oauth2.authorityFile', authorityFile);
-  if (authority !== undefined && 'fault' in authority) return authority.fault;
+export async function readTokenFiles({ authorityFile, signingKeys }: OAuthConfig): Promise<Result<TokenFiles, string>> {
+  const authority =
+    authorityFile === '' ? succeeded(undefined) : await readAuthorities('oauth2.authorityFile', authorityFile);
+  if (!authority.ok) return authority;
   try {
     const keys = await Promise.all(
       Array.from(signingKeys, async ([id, file]) => {
@@ -20,8 +22,8 @@ export async function readTokenFiles({ authorityFile, signingKeys }: OAuthConfig
         return found;
       }),
     );
-    return { keys: new KeyRing(keys.flat()) };
+    return succeeded({ keys: new KeyRing(keys.flat()) });
   } catch (error) {
-    return `a file of "oauth2" cannot be used: ${(error as Error).message}`;
+    return failed(`a file of "oauth2" cannot be used: ${(error as Error).message}`);
   }
 }

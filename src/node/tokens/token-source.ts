@@ -5,11 +5,11 @@ import { explain, type TokenExplanation } from '../../broker/access/tokens/expla
 import { displayText, findRefusal, readToken, type Token } from '../../broker/access/tokens/token.ts';
 import { TokenIdentity } from '../../broker/access/tokens/token-identity.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed } from '../../broker/port/broker-error.ts';
 import type { Credentials, Identity } from '../../broker/port/identity.ts';
 import { attempt } from '../../lib/attempt.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { PageIssuer } from '../../protocols/http/state/page-issuer.ts';
 import type { OAuthConfig } from '../config/login-options.ts';
 import { Issuer } from './issuer.ts';
@@ -39,14 +39,16 @@ export class TokenSource implements IdentitySource {
     this.#ownKeys = ownKeys;
   }
 
-  /** Returns an error text if a configured file cannot be used. */
-  static async open(config: OAuthConfig, { clock, logger }: TokenSourceDependencies): Promise<TokenSource | string> {
+  static async open(
+    config: OAuthConfig,
+    { clock, logger }: TokenSourceDependencies,
+  ): Promise<Result<TokenSource, string>> {
     const files = await readTokenFiles(config);
-    if (typeof files === 'string') return files;
-    const { keys } = files;
+    if (!files.ok) return files;
+    const { keys } = files.value;
     const isAsked = config.signingKeys.size === 0 || config.pageClientId !== '';
     const issuer = isAsked ? new Issuer(config, { clock, logger }) : undefined;
-    return new TokenSource(config, clock, issuer, keys);
+    return succeeded(new TokenSource(config, clock, issuer, keys));
   }
 
   close(): void {
@@ -78,39 +80,39 @@ export class TokenSource implements IdentitySource {
   /** Returns the claims of a token and whether it is accepted. Undefined if the text is not a token. */
   async explain(text: string): Promise<TokenExplanation | undefined> {
     const claims = await this.#verified(text);
-    const said = typeof claims === 'string' ? claimsOf(text) : claims;
+    const said = claims.ok ? claims.value : claimsOf(text);
     if (said === undefined) return undefined;
-    const fault = typeof claims === 'string' ? claims : findRefusal(claims, this.#config, this.#clock.wallMs());
+    const fault = claims.ok ? findRefusal(claims.value, this.#config, this.#clock.wallMs()) : claims.error;
     return explain(said, this.#config, fault);
   }
 
   async #check(text: string): Promise<Result<Token>> {
     const claims = await this.#verified(text);
-    const fault = typeof claims === 'string' ? claims : findRefusal(claims, this.#config, this.#clock.wallMs());
-    if (fault !== undefined) return failed({ code: 'login-refused', text: `the token is not valid: ${fault}` });
-    return { ok: true, value: readToken(claims as Claims, this.#config) };
+    const fault = claims.ok ? findRefusal(claims.value, this.#config, this.#clock.wallMs()) : claims.error;
+    if (claims.ok && fault === undefined) return succeeded(readToken(claims.value, this.#config));
+    return failed({ code: 'login-refused', text: `the token is not valid: ${fault}` });
   }
 
   /** Returns the claims of a token with a valid signature, otherwise the reason. */
-  async #verified(text: string): Promise<Claims | string> {
+  async #verified(text: string): Promise<Result<Claims, string>> {
     const header = headerOf(text);
-    if (header === undefined) return 'it is not a token';
-    if (text.length > TOKEN_LENGTH_MAX) return `it has ${text.length} characters; at most ${TOKEN_LENGTH_MAX} are read`;
+    if (header === undefined) return failed('it is not a token');
+    if (text.length > TOKEN_LENGTH_MAX)
+      return failed(`it has ${text.length} characters; at most ${TOKEN_LENGTH_MAX} are read`);
     const { alg, kid } = header;
     const { algorithms } = this.#config;
     if (!algorithms.includes(String(alg))) {
-      return `its signature is of the kind ${displayText(alg)}; it must be one of ${algorithms.join(', ')}`;
+      return failed(`its signature is of the kind ${displayText(alg)}; it must be one of ${algorithms.join(', ')}`);
     }
     const claims = await this.#tryKeys(text, kid);
-    if (claims !== undefined) return claims;
+    if (claims !== undefined) return succeeded(claims);
     const isKnown = this.#keys.find(kid).length > 0;
-    if (isKnown && kid !== undefined) return 'its signature is wrong';
+    if (isKnown && kid !== undefined) return failed('its signature is wrong');
     await this.#issuer?.refresh();
     const isUnknown = this.#keys.find(kid).length === 0;
-    return (
-      (await this.#tryKeys(text, kid)) ??
-      (isUnknown ? `unknown key ${displayText(kid)} in its signature` : 'its signature is wrong')
-    );
+    const withNewKeys = await this.#tryKeys(text, kid);
+    if (withNewKeys !== undefined) return succeeded(withNewKeys);
+    return failed(isUnknown ? `unknown key ${displayText(kid)} in its signature` : 'its signature is wrong');
   }
 
   /** Returns the claims if one of the keys with this id has signed the token. */

@@ -2,6 +2,7 @@ import type { TracingFacts } from '../../broker/operators/node-facts.ts';
 import { Tracer } from '../../broker/spans/tracer.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import type { Config } from '../config/config.ts';
 import { LIMITS } from '../config/limits.ts';
 import { VERSION } from '../config/version.ts';
@@ -42,11 +43,11 @@ export class Tracing {
     );
   }
 
-  /** Returns an error text if the file with the authority is invalid. */
-  static async open(config: Config, clock: Clock, logger: Logger): Promise<Tracing | string> {
+  static async open(config: Config, clock: Clock, logger: Logger): Promise<Result<Tracing, string>> {
     const { authorityFile } = config.tracing;
-    const authorities = authorityFile === '' ? [] : await readAuthorities('tracing.authorityFile', authorityFile);
-    return 'fault' in authorities ? authorities.fault : new Tracing(config, clock, logger);
+    const authorities =
+      authorityFile === '' ? succeeded([]) : await readAuthorities('tracing.authorityFile', authorityFile);
+    return authorities.ok ? succeeded(new Tracing(config, clock, logger)) : authorities;
   }
 
   facts(): TracingFacts {

@@ -2,7 +2,7 @@ import type { Broker, ConnectRequest, Result } from '../../broker/port/broker.ts
 import type { BrokerError } from '../../broker/port/broker-error.ts';
 import type { ConnectionLink } from '../../broker/port/connection-link.ts';
 import { type CertificateLogin, type Identity, NO_IDENTITY } from '../../broker/port/identity.ts';
-import { type AmqpError, amqpError, isAmqpError } from './amqp-error.ts';
+import { type AmqpError, amqpError } from './amqp-error.ts';
 import { toAmqpError } from './error-text.ts';
 import type { Frame } from './frame-parser.ts';
 import type { FrameWriter } from './frame-writer.ts';
@@ -154,11 +154,11 @@ export class ConnectionHandshake {
   #tune(method: MethodOf<'connection.tune-ok'>): AmqpError | undefined {
     const { limits, writer } = this.#parts;
     const tuning = negotiate(limits, method);
-    if (isAmqpError(tuning)) return tuning;
-    this.#tuning = tuning;
-    writer.frameBytesMax = tuning.frameBytesMax;
+    if (!tuning.ok) return tuning.error;
+    this.#tuning = tuning.value;
+    writer.frameBytesMax = tuning.value.frameBytesMax;
     this.#state = 'opening';
-    this.#owner.tuned(tuning);
+    this.#owner.tuned(tuning.value);
     return undefined;
   }
 

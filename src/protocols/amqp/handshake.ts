@@ -2,6 +2,7 @@ import { CLUSTER_ID } from '../../broker/policies/cluster-name.ts';
 import type { ServerInfo } from '../../broker/port/broker.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type FieldTable, type FieldValue, text } from '../../message/field-table.ts';
 import { KNOWS_NUMBERS } from '../../message/publish-header.ts';
 import { type AmqpError, amqpError } from './amqp-error.ts';
@@ -97,18 +98,22 @@ export const refusedLogin = (mechanism: string): AmqpError =>
   );
 
 /** Returns the client's values; 0 stands for the limit. A value outside the limits is refused, as in RabbitMQ. */
-export function negotiate(limits: AmqpLimits, tuneOk: MethodOf<'connection.tune-ok'>): Tuning | AmqpError {
+export function negotiate(limits: AmqpLimits, tuneOk: MethodOf<'connection.tune-ok'>): Result<Tuning, AmqpError> {
   const channelMax = choose('channel_max', tuneOk.channelMax, 1, limits.channelMax);
-  if (typeof channelMax !== 'number') return channelMax;
+  if (!channelMax.ok) return channelMax;
   const frameBytesMax = choose('frame_max', tuneOk.frameMax, FRAME_MIN_BYTES, limits.frameBytesMax);
-  if (typeof frameBytesMax !== 'number') return frameBytesMax;
-  return { channelMax, frameBytesMax, heartbeatSeconds: tuneOk.heartbeat };
+  if (!frameBytesMax.ok) return frameBytesMax;
+  return succeeded({
+    channelMax: channelMax.value,
+    frameBytesMax: frameBytesMax.value,
+    heartbeatSeconds: tuneOk.heartbeat,
+  });
 }
 
-function choose(field: string, wanted: number, min: number, max: number): number | AmqpError {
-  if (wanted === 0) return max;
-  if (wanted >= min && wanted <= max) return wanted;
+function choose(field: string, wanted: number, min: number, max: number): Result<number, AmqpError> {
+  if (wanted === 0) return succeeded(max);
+  if (wanted >= min && wanted <= max) return succeeded(wanted);
   const limit =
     wanted < min ? `lower than the minimum allowed value (${min})` : `higher than the maximum allowed value (${max})`;
-  return amqpError('not-allowed', `negotiated ${field} = ${wanted} is ${limit}`);
+  return failed(amqpError('not-allowed', `negotiated ${field} = ${wanted} is ${limit}`));
 }

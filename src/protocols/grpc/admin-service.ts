@@ -12,6 +12,7 @@ import { NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { hasTag, type Identity, missingTagText } from '../../broker/port/identity.ts';
 import { AdminService, type CallApiRequest } from '../../gen/warren/v1/admin_pb.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { callApi, type OperatorApi } from './api-call.ts';
 import type { CallerLogin, IncomingCall } from './login.ts';
 import type { AdminCalls, Ended, Run, StreamRun } from './released/call.ts';
@@ -64,8 +65,11 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
   for (const [name, { tags, run }] of Object.entries(CALLS) as [string, AdminCalls<Run>][]) {
     const answer = async (call: IncomingCall & { readonly request: never }): Promise<Ended> => {
       const entered = await enterManagement(deps, call, tags);
-      if (isCallError(entered)) return { ok: false, error: entered };
-      return refusalOf(name, entered.management) ?? run(entered.management, call.request, entered.identity.name);
+      if (!entered.ok) return entered;
+      return (
+        refusalOf(name, entered.value.management) ??
+        run(entered.value.management, call.request, entered.value.identity.name)
+      );
     };
     const handle: handleUnaryCall<never, object> = (call, callback) => {
       answer(call).then(
@@ -89,24 +93,24 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
   for (const [name, { tags, run }] of Object.entries(STREAMS) as [string, AdminCalls<StreamRun>][]) {
     streaming(name, async (call: ServerWritableStream<never, object>) => {
       const entered = await enterManagement(deps, call, tags);
-      if (isCallError(entered)) throw new RefusedCall(entered);
-      await writeAll(call, run(entered.management, call.request, entered.identity));
+      if (!entered.ok) throw new RefusedCall(entered.error);
+      await writeAll(call, run(entered.value.management, call.request, entered.value.identity));
     });
   }
   for (const [name, begin] of Object.entries(CONVERSATIONS)) {
     streaming(name, async (call: Conversation) => {
       const entered = await enterManagement(deps, call, []);
-      if (isCallError(entered)) throw new RefusedCall(entered);
-      const answer = begin(entered.management);
-      await converse(call, async request => refusalOf(name, entered.management) ?? answer(request));
+      if (!entered.ok) throw new RefusedCall(entered.error);
+      const answer = begin(entered.value.management);
+      await converse(call, async request => refusalOf(name, entered.value.management) ?? answer(request));
     });
   }
   streaming('callApi', async (call: ServerWritableStream<CallApiRequest, object>) => {
     const identity = await deps.login.authenticate(call);
-    if (isCallError(identity)) throw new RefusedCall(identity);
+    if (!identity.ok) throw new RefusedCall(identity.error);
     await writeAll(
       call,
-      callApi(deps.api, identity, call.getPeer(), call.request, () => call.cancelled),
+      callApi(deps.api, identity.value, call.getPeer(), call.request, () => call.cancelled),
     );
   });
   return implementation;
@@ -124,18 +128,19 @@ async function enterManagement(
   deps: AdminServiceDependencies,
   call: IncomingCall,
   tags: readonly string[],
-): Promise<{ readonly management: Management; readonly identity: Identity } | CallError> {
-  const identity = await deps.login.authenticate(call);
-  if (isCallError(identity)) return identity;
+): Promise<Result<{ readonly management: Management; readonly identity: Identity }, CallError>> {
+  const known = await deps.login.authenticate(call);
+  if (!known.ok) return known;
+  const identity = known.value;
   if (!hasTag(identity, ...tags)) {
     const text = missingTagText(identity, ...tags);
     const { operator } = deps.management()?.by(identity.name, call.getPeer(), 'gRPC') ?? {};
     operator?.did({ event: 'access.refused', reason: text });
-    return callError(status.PERMISSION_DENIED, 'ACCESS_REFUSED', text);
+    return failed(callError(status.PERMISSION_DENIED, 'ACCESS_REFUSED', text));
   }
   const management = deps.management()?.by(identity.name, call.getPeer(), 'gRPC');
-  if (management !== undefined) return { management, identity };
-  return callError(status.UNAVAILABLE, 'UNAVAILABLE', NOT_SERVING.text);
+  if (management !== undefined) return succeeded({ management, identity });
+  return failed(callError(status.UNAVAILABLE, 'UNAVAILABLE', NOT_SERVING.text));
 }
 
 /** Answers one request after another. The permission is checked only once, because an import may change users. */

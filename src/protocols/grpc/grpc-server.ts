@@ -159,8 +159,8 @@ export class GrpcServer {
     const stream = new PublishStream(call, this.#mapping, this.#reading);
     this.#track(stream, call);
     const entered = await this.#login.connect(call, stream);
-    if (isCallError(entered)) stream.fail(entered);
-    else stream.start(entered);
+    if (!entered.ok) stream.fail(entered.error);
+    else stream.start(entered.value);
   }
 
   async #consume(call: ConsumeCall): Promise<void> {
@@ -172,8 +172,8 @@ export class GrpcServer {
     });
     this.#track(stream, call);
     const entered = await this.#login.connect(call, stream);
-    if (isCallError(entered)) stream.fail(entered);
-    else stream.start(entered);
+    if (!entered.ok) stream.fail(entered.error);
+    else stream.start(entered.value);
   }
 
   #track(stream: OpenStream, call: PublishCall | ConsumeCall): void {

@@ -2,8 +2,9 @@ import type { Metadata, ServerUnaryCall } from '@grpc/grpc-js';
 import type { Broker, BrokerConnection, ConnectionListener } from '../../broker/port/broker.ts';
 import { logInAndConnect } from '../../broker/port/enter.ts';
 import type { CertificateLogin, Credentials, Identity, NoCredentials } from '../../broker/port/identity.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { clientNameOf, hasAuthorization, readCredentials, vhostOf } from './credentials.ts';
-import { type CallError, fromBrokerError, isCallError } from './status.ts';
+import { type CallError, fromBrokerError } from './status.ts';
 
 /** The common part of all calls. */
 export interface IncomingCall extends Pick<ServerUnaryCall<unknown, unknown>, 'getAuthContext' | 'getPeer'> {
@@ -25,27 +26,33 @@ export class CallerLogin {
   }
 
   /** For calls that do not belong to a vhost. */
-  async authenticate(call: IncomingCall): Promise<Identity | CallError> {
+  async authenticate(call: IncomingCall): Promise<Result<Identity, CallError>> {
     const credentials = this.#credentialsOf(call);
-    if (isCallError(credentials)) return credentials;
-    const known = await this.#deps.broker.authenticate(credentials, call.getPeer());
-    return known.ok ? known.value : fromBrokerError(known.error);
+    if (!credentials.ok) return credentials;
+    const known = await this.#deps.broker.authenticate(credentials.value, call.getPeer());
+    return known.ok ? succeeded(known.value) : failed(fromBrokerError(known.error));
   }
 
   /** Opens a separate connection to the broker for each call, so no call waits for the socket of another. */
-  async connect(call: IncomingCall, listener: ConnectionListener): Promise<BrokerConnection | CallError> {
+  async connect(call: IncomingCall, listener: ConnectionListener): Promise<Result<BrokerConnection, CallError>> {
     const { metadata } = call;
     const credentials = this.#credentialsOf(call);
-    if (isCallError(credentials)) return credentials;
+    if (!credentials.ok) return credentials;
     const clientName = clientNameOf(metadata);
     const request = { vhost: vhostOf(metadata), protocol: 'gRPC', peerAddress: call.getPeer(), clientName };
-    const entered = await logInAndConnect(this.#deps.broker, credentials, { ...request, sharesSocket: true }, listener);
-    return entered.ok ? entered.value : fromBrokerError(entered.error);
+    const entered = await logInAndConnect(
+      this.#deps.broker,
+      credentials.value,
+      { ...request, sharesSocket: true },
+      listener,
+    );
+    return entered.ok ? succeeded(entered.value) : failed(fromBrokerError(entered.error));
   }
 
-  #credentialsOf(call: IncomingCall): Credentials | NoCredentials | CallError {
+  #credentialsOf(call: IncomingCall): Result<Credentials | NoCredentials, CallError> {
     const certificate = hasAuthorization(call.metadata) ? undefined : certificateOf(call);
-    return (certificate && this.#deps.certificateLogin(certificate)) ?? readCredentials(call.metadata);
+    const certified = certificate && this.#deps.certificateLogin(certificate);
+    return certified === undefined ? readCredentials(call.metadata) : succeeded(certified);
   }
 }
 

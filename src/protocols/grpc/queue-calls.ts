@@ -7,7 +7,7 @@ import { EMPTY_TABLE } from '../../message/field-table.ts';
 import { toFieldTable } from './field-mapping.ts';
 import type { CallerLogin, IncomingCall } from './login.ts';
 import { METHODS } from './service-methods.ts';
-import { type CallError, fromBrokerError, isCallError } from './status.ts';
+import { type CallError, fromBrokerError } from './status.ts';
 
 export type UnaryName = Exclude<keyof typeof METHODS, 'publish' | 'consume'>;
 export type UnaryInput<Name extends UnaryName> = MessageShape<(typeof METHODS)[Name]['input']>;
@@ -70,10 +70,10 @@ export async function answerUnary<Name extends UnaryName>(
   call: IncomingCall & { readonly request: UnaryInput<Name> },
 ): Promise<UnaryOutput<Name> | CallError> {
   const connection = await login.connect(call, NO_EVENTS);
-  if (isCallError(connection)) return connection;
-  const session = connection.openSession(NO_EVENTS);
+  if (!connection.ok) return connection.error;
+  const session = connection.value.openSession(NO_EVENTS);
   const result = await RUNS[name](session, call.request);
-  await connection.close();
+  await connection.value.close();
   if (!result.ok) return fromBrokerError(result.error);
   const output: (typeof METHODS)[Name]['output'] = METHODS[name].output;
   return create(output, result.value as MessageInitShape<typeof output>);

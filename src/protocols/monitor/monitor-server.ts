@@ -133,12 +133,12 @@ export class MonitorServer {
 
   async #safeToStop(query: URLSearchParams, response: ServerResponse): Promise<MonitorAnswer> {
     const timeouts = readStopTimeouts(query);
-    if (typeof timeouts === 'string') return { status: 400, text: `${timeouts}\n` };
+    if (!timeouts.ok) return { status: 400, text: `${timeouts.error}\n` };
     admit(this.#waits, response);
     const need = (): Promise<string | undefined> => this.#missedFor();
-    const reason = await awaitPermission(timeouts, {
+    const reason = await awaitPermission(timeouts.value, {
       // A caller that does not wait is a check, which stops no node.
-      refusal: timeouts.waitMs === 0 ? need : () => this.#deps.askToStop(timeouts.pauseMs, need),
+      refusal: timeouts.value.waitMs === 0 ? need : () => this.#deps.askToStop(timeouts.value.pauseMs, need),
       isPointless: () => this.#isClosing || response.destroyed,
       clock: this.#deps.clock,
     });

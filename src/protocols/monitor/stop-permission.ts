@@ -1,4 +1,5 @@
 import { type Clock, pause } from '../../lib/clock.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 
 const CHECK_MS = 250;
 const SECONDS_MAX = 3_600;
@@ -10,12 +11,11 @@ export interface StopTimeouts {
   readonly pauseMs: number;
 }
 
-/** Returns an error message if the query is invalid. */
-export function readStopTimeouts(query: URLSearchParams): StopTimeouts | string {
+export function readStopTimeouts(query: URLSearchParams): Result<StopTimeouts, string> {
   const times = ['wait', 'pause'].map(name => Number(query.get(name) ?? 0) * 1_000);
   return times.every(ms => ms >= 0 && ms <= SECONDS_MAX * 1_000)
-    ? { waitMs: times[0]!, pauseMs: times[1]! }
-    : `wait and pause are seconds, at most ${SECONDS_MAX}`;
+    ? succeeded({ waitMs: times[0]!, pauseMs: times[1]! })
+    : failed(`wait and pause are seconds, at most ${SECONDS_MAX}`);
 }
 
 export interface StopPermissionDependencies {

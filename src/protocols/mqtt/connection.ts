@@ -15,6 +15,7 @@ import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/
 import { anonymousLogin, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { pause } from '../../lib/clock.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { PublishNumbers } from '../../message/publish-numbers.ts';
 import type { Peer } from '../socket/client-connections.ts';
 import { ClientShell, type ShellDeps } from '../socket/client-shell.ts';
@@ -212,8 +213,8 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
     if (wrong !== undefined) return this.#refuse(wrong);
     const clientId = connect.clientId === '' ? randomBytes(CLIENT_ID_BYTES).toString('base64url') : connect.clientId;
     const loggedIn = await logIn(this.#deps, connect, clientId, this.peer, this);
-    if (isMqttError(loggedIn)) return this.#refuse(loggedIn);
-    const { connection, vhost, user } = loggedIn;
+    if (!loggedIn.ok) return this.#refuse(loggedIn.error);
+    const { connection, vhost, user } = loggedIn.value;
     this.brokerConnection = connection;
     if (this.hasEnded) {
       void connection.close();
@@ -247,7 +248,7 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
       },
     );
     const opened = await session.open(connect.isClean);
-    if (isMqttError(opened)) return this.#refuse(opened);
+    if (!opened.ok) return this.#refuse(opened.error);
     if (this.hasEnded) return undefined;
     this.#session = session;
     await session.keepWill();
@@ -257,7 +258,9 @@ export class MqttConnection extends ClientShell<RawPacket, MqttError> implements
     this.parser.cutsPublishes = connect.version !== MQTT_5;
     this.cancelDeadline();
     this.keepAlive = this.#watch(connect.keepAliveSeconds);
-    if (!this.#writer.connack(Reason.success, opened.isPresent, connackProperties(connect, terms, clientId, limits))) {
+    if (
+      !this.#writer.connack(Reason.success, opened.value.isPresent, connackProperties(connect, terms, clientId, limits))
+    ) {
       return mqttError(Reason.packetTooLarge, `the client accepts at most ${terms.packetBytesMax} bytes`);
     }
     void session.begin().then(error => error && this.fail(error));
@@ -387,10 +390,10 @@ async function logIn(
   clientId: string,
   { address, certificate, link }: Peer,
   listener: ConnectionListener,
-): Promise<LoggedIn | MqttError> {
+): Promise<Result<LoggedIn, MqttError>> {
   const { vhost, credentials } = readLogin(connect, certificate, login);
   const known = await broker.authenticate(credentials, address);
-  if (!known.ok) return fromBrokerError(known.error);
+  if (!known.ok) return failed(fromBrokerError(known.error));
   const { name, origin = 'stored', endsAtMs } = known.value;
   const request = {
     identity: known.value,
@@ -405,7 +408,7 @@ async function logIn(
     details: { heartbeatSeconds: connect.keepAliveSeconds, channelMax: 1, frameBytesMax: 0 },
   };
   const entered = await broker.connect(request, listener);
-  if (!entered.ok) return fromBrokerError(entered.error);
+  if (!entered.ok) return failed(fromBrokerError(entered.error));
   const user = Number.isFinite(endsAtMs) ? undefined : { name, origin };
-  return { connection: entered.value, vhost, user };
+  return succeeded({ connection: entered.value, vhost, user });
 }

@@ -1,6 +1,7 @@
 import type { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { AbsentClient, ConsumerHandle, Result, Successor } from '../../broker/port/broker.ts';
 import type { BrokerError } from '../../broker/port/broker-error.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { Deliveries } from './deliveries/deliveries.ts';
 import type { InflightMessage } from './deliveries/inflight-messages.ts';
 import { Targets } from './deliveries/targets.ts';
@@ -102,13 +103,13 @@ export class MqttSession {
   }
 
   /** Continues an earlier session, or deletes it. */
-  async open(isClean: boolean): Promise<{ readonly isPresent: boolean } | MqttError> {
+  async open(isClean: boolean): Promise<Result<{ readonly isPresent: boolean }, MqttError>> {
     const opened = await this.#queue.open(isClean);
-    if (!opened.ok) return fromBrokerError(opened.error);
+    if (!opened.ok) return failed(fromBrokerError(opened.error));
     for (const subscription of opened.value ?? []) this.#subscriptions.set(subscription);
     this.publisher.isNamed = this.#subscriptions.hasNoLocal;
     this.publisher.resume(this.#queue.unfinished.received);
-    return { isPresent: opened.value !== undefined };
+    return succeeded({ isPresent: opened.value !== undefined });
   }
 
   async keepWill(): Promise<void> {

@@ -12,20 +12,13 @@ import { logInAndConnect } from '../../broker/port/enter.ts';
 import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/port/identity.ts';
 import { anonymousLogin, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { Peer } from '../socket/client-connections.ts';
 import { ClientShell, type ShellDeps } from '../socket/client-shell.ts';
 import type { ClientStream } from '../socket/client-socket.ts';
 import { KeepAlive } from '../socket/keep-alive.ts';
 import { fromBrokerError } from './errors.ts';
-import {
-  type Frame,
-  type Headers,
-  isStompError,
-  type StompError,
-  stompError,
-  VERSIONS,
-  type Version,
-} from './frame.ts';
+import { type Frame, type Headers, type StompError, stompError, VERSIONS, type Version } from './frame.ts';
 import { FrameParser } from './frame-parser.ts';
 import { FrameWriter } from './frame-writer.ts';
 import type { StompLimits } from './limits.ts';
@@ -170,7 +163,7 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
         return this.#commit(session, transaction, headers.get('receipt'));
       case 'ABORT': {
         const ended = session.transactions.end(transaction);
-        return isStompError(ended) ? ended : undefined;
+        return ended.ok ? undefined : ended.error;
       }
       case 'SEND':
       case 'ACK':
@@ -227,12 +220,14 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
 
   async #connect({ headers }: Frame): Promise<StompError | undefined> {
     const { broker, limits } = this.#deps;
-    const version = agreeOnVersion(headers);
-    if (typeof version === 'object') return version;
+    const agreed = agreeOnVersion(headers);
+    if (!agreed.ok) return agreed.error;
+    const version = agreed.value;
     const heartbeats = agreeOnHeartbeats(headers);
-    if (isStompError(heartbeats)) return heartbeats;
-    const connection = await logIn(this.#deps, { headers, version, heartbeats }, this.peer, this);
-    if (isStompError(connection)) return connection;
+    if (!heartbeats.ok) return heartbeats.error;
+    const entered = await logIn(this.#deps, { headers, version, heartbeats: heartbeats.value }, this.peer, this);
+    if (!entered.ok) return entered.error;
+    const connection = entered.value;
     this.brokerConnection = connection;
     if (this.hasEnded) {
       void connection.close();
@@ -262,13 +257,13 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
     this.#writer.frame('CONNECTED', [
       ['server', `Warren/${broker.serverInfo.version}`],
       ['session', sessionId],
-      ['heart-beat', `${heartbeats.serverMs},${heartbeats.clientMs}`],
+      ['heart-beat', `${heartbeats.value.serverMs},${heartbeats.value.clientMs}`],
       ['version', version],
     ]);
     this.parser.version = version;
     this.parser.limits = { headBytesMax: limits.headBytesMax, bodyBytesMax: limits.messageBytesMax };
     this.#writer.version = version;
-    this.#beat(heartbeats);
+    this.#beat(heartbeats.value);
     return undefined;
   }
 
@@ -295,10 +290,10 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
    */
   async #commit(session: Session, transaction: string, receipt: string | undefined): Promise<StompError | undefined> {
     const frames = session.transactions.end(transaction);
-    if (isStompError(frames)) return frames;
+    if (!frames.ok) return frames.error;
     this.#commitReceipt = receipt;
     const isMessage = ({ command }: Frame): boolean => command === 'SEND';
-    const messages = frames.filter(isMessage);
+    const messages = frames.value.filter(isMessage);
     for (const frame of messages) {
       while (!this.hasEnded && !this.brokerConnection!.mayPublish) {
         await new Promise<void>(resolve => this.#waiting.push(resolve));
@@ -309,7 +304,7 @@ export class StompConnection extends ClientShell<Frame, StompError> implements C
     }
     if (messages.length > 0) await session.broker.settled();
     this.#commitReceipt = undefined;
-    for (const frame of frames) {
+    for (const frame of frames.value) {
       if (this.hasEnded) return undefined;
       const error = isMessage(frame) ? undefined : session.subscriptions.settle(frame);
       if (error !== undefined) return error;
@@ -361,18 +356,20 @@ interface Heartbeats {
 }
 
 /** The newest common version. Clients of 1.0 do not send any. */
-function agreeOnVersion(headers: Headers): Version | StompError {
+function agreeOnVersion(headers: Headers): Result<Version, StompError> {
   const accepted = (headers.get('accept-version') ?? '1.0').split(',').map(version => version.trim());
   const version = VERSIONS.findLast(known => accepted.includes(known));
-  return version ?? stompError('Version mismatch', `Supported versions are ${VERSIONS.join(',')}`);
+  if (version !== undefined) return succeeded(version);
+  return failed(stompError('Version mismatch', `Supported versions are ${VERSIONS.join(',')}`));
 }
 
 /** Reads `heart-beat:CLIENT,SERVER`: the intervals that the client offers and wants. The server accepts both. */
-function agreeOnHeartbeats(headers: Headers): Heartbeats | StompError {
+function agreeOnHeartbeats(headers: Headers): Result<Heartbeats, StompError> {
   const [, client, server] = /^ *(\d{1,15}) *, *(\d{1,15}) *$/.exec(headers.get('heart-beat') ?? '0,0') ?? [];
-  if (client === undefined) return stompError('Invalid header', "'heart-beat' must be two numbers of milliseconds");
+  if (client === undefined)
+    return failed(stompError('Invalid header', "'heart-beat' must be two numbers of milliseconds"));
   const bounded = (ms: number): number => Math.min(ms, HEARTBEAT_MAX_MS);
-  return { clientMs: bounded(Number(client)), serverMs: bounded(Number(server)) };
+  return succeeded({ clientMs: bounded(Number(client)), serverMs: bounded(Number(server)) });
 }
 
 /**
@@ -402,7 +399,7 @@ async function logIn(
   { headers, version, heartbeats }: { headers: Headers; version: Version; heartbeats: Heartbeats },
   { address, certificate, link }: Peer,
   listener: ConnectionListener,
-): Promise<BrokerConnection | StompError> {
+): Promise<Result<BrokerConnection, StompError>> {
   const credentials = readCredentials(headers, certificate, login);
   const details = { heartbeatSeconds: heartbeats.clientMs / 1000, channelMax: 1, frameBytesMax: 0 };
   const request = {
@@ -414,10 +411,11 @@ async function logIn(
     details,
   };
   const entered = await logInAndConnect(broker, credentials, request, listener);
-  if (entered.ok) return entered.value;
+  if (entered.ok) return succeeded(entered.value);
   const { error } = entered;
   // A client with the right password gets the exact reason.
-  if (error.code !== 'login-refused' || error.isProven) return { ...fromBrokerError(error), message: BAD_CONNECT };
+  if (error.code !== 'login-refused' || error.isProven)
+    return failed({ ...fromBrokerError(error), message: BAD_CONNECT });
   const reason = 'fault' in credentials ? credentials.fault : `Access refused for user '${credentials.user}'`;
-  return stompError(BAD_CONNECT, reason);
+  return failed(stompError(BAD_CONNECT, reason));
 }

@@ -1,6 +1,7 @@
 import type { BrokerConnection, BrokerSession } from '../../broker/port/broker.ts';
 import { ReusedPublish } from '../../broker/port/reused-publish.ts';
 import type { HashedProperty } from '../../broker/port/routable.ts';
+import { type Result, succeeded } from '../../lib/result.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { type BasicProperties, encodeProperties } from '../../message/properties.ts';
 import { type Destination, parseDestination } from './destinations.ts';
@@ -18,7 +19,7 @@ export interface PublisherDependencies {
   readonly connection: BrokerConnection;
   readonly session: BrokerSession;
   /** The queue for a `/temp-queue/` of this connection. */
-  readonly replyQueue: (name: string) => Promise<string | StompError>;
+  readonly replyQueue: (name: string) => Promise<Result<string, StompError>>;
   readonly receipt: (id: string) => void;
 }
 
@@ -100,16 +101,17 @@ export class Publisher {
       const error = await this.#declare(destination, headers);
       if (error !== undefined) return error;
     }
-    const replyTo = tempQueue === undefined ? headers.get('reply-to') : await this.#deps.replyQueue(tempQueue);
-    if (typeof replyTo === 'object') return replyTo;
-    return this.#send(destination, frame, replyTo, isWatched);
+    const replyTo =
+      tempQueue === undefined ? succeeded(headers.get('reply-to')) : await this.#deps.replyQueue(tempQueue);
+    if (!replyTo.ok) return replyTo.error;
+    return this.#send(destination, frame, replyTo.value, isWatched);
   }
 
   async #declare(destination: Destination, headers: Headers): Promise<StompError | undefined> {
     const settings = queueOfHeaders('SEND', destination, headers);
-    if (isStompError(settings)) return settings;
+    if (!settings.ok) return settings.error;
     const { name } = destination;
-    const declared = await this.#deps.session.declareQueue({ name, passive: false, ...settings });
+    const declared = await this.#deps.session.declareQueue({ name, passive: false, ...settings.value });
     if (!declared.ok) return fromBrokerError(declared.error);
     if (this.#known.size >= KNOWN_MAX) this.#known.clear();
     this.#known.add(name);

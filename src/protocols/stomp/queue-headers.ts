@@ -2,6 +2,7 @@ import { isEffective } from '../../broker/arguments/argument.ts';
 import type { ArgumentValue } from '../../broker/arguments/argument-values.ts';
 import { QUEUE_ARGUMENTS } from '../../broker/arguments/queue-arguments.ts';
 import type { QueueDeclareRequest } from '../../broker/port/broker.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 import type { Destination } from './destinations.ts';
 import { type Headers, type StompError, stompError } from './frame.ts';
@@ -17,7 +18,7 @@ export function queueOfHeaders(
   command: 'SEND' | 'SUBSCRIBE',
   { kind }: Destination,
   headers: Headers,
-): Omit<QueueDeclareRequest, 'name' | 'passive'> | StompError {
+): Result<Omit<QueueDeclareRequest, 'name' | 'passive'>, StompError> {
   const isDurable = isTrue(headers.get('durable') ?? headers.get('persistent') ?? String(kind === 'queue'));
   // As in RabbitMQ, subscribers to a topic that name their queue share it. Other queues that are not durable end with their connection.
   const isShared = kind === 'topic' && headers.has('x-queue-name');
@@ -26,15 +27,15 @@ export function queueOfHeaders(
     const text = headers.get(name)?.trim();
     if (text === undefined || (command === 'SEND' && isOfMessage(name, headers))) continue;
     const field = fieldOf(value.form, text);
-    if (field === undefined) return stompError('Invalid header', `header '${name}' is not a number`);
+    if (field === undefined) return failed(stompError('Invalid header', `header '${name}' is not a number`));
     table.set(name, field);
   }
-  return {
+  return succeeded({
     durable: isDurable,
     exclusive: isTrue(headers.get('exclusive') ?? String(!isDurable && !isShared)),
     autoDelete: isTrue(headers.get('auto-delete') ?? String(!isDurable || kind !== 'queue')),
     arguments: table,
-  };
+  });
 }
 
 /**

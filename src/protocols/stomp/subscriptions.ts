@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
 import type { BrokerSession, ConsumerHandle, Delivery, Failure, SettleHow } from '../../broker/port/broker.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { DELAY_MAX_MS } from '../../message/delay-header.ts';
 import { failureReason } from '../../message/failure-reason.ts';
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../message/field-table.ts';
@@ -73,12 +74,19 @@ export class Subscriptions {
     const wrong = this.#check(destination, text, id, headers);
     if (wrong !== undefined) return wrong;
     const queue = await this.#queueOf(destination, id, headers);
-    if (isStompError(queue)) return queue;
+    if (!queue.ok) return queue.error;
     const ackMode = (headers.get('ack') ?? 'auto') as AckMode;
     const { prefetch, consumerArguments } = consumerOfHeaders(headers);
     const isTopic = destination.kind === 'topic';
     const receipt = headers.get('receipt');
-    return this.#consume(id ?? text, id, { queue: queue.name, ackMode, isTopic, receipt, prefetch, consumerArguments });
+    return this.#consume(id ?? text, id, {
+      queue: queue.value.name,
+      ackMode,
+      isTopic,
+      receipt,
+      prefetch,
+      consumerArguments,
+    });
   }
 
   async unsubscribe({ headers }: Frame): Promise<StompError | undefined> {
@@ -100,16 +108,17 @@ export class Subscriptions {
   }
 
   /** The connection's own queue for replies to this destination. The client is subscribed to it. */
-  async replyQueue(tempQueue: string): Promise<string | StompError> {
+  async replyQueue(tempQueue: string): Promise<Result<string, StompError>> {
     const known = this.#byKey.get(tempQueue);
-    if (known !== undefined) return known.queue;
+    if (known !== undefined) return succeeded(known.queue);
     const flags = { passive: false, durable: false, exclusive: true, autoDelete: true, arguments: EMPTY_TABLE };
     const declared = await this.#deps.session.declareQueue({ name: '', ...flags });
-    if (!declared.ok) return fromBrokerError(declared.error);
+    if (!declared.ok) return failed(fromBrokerError(declared.error));
     const queue = declared.value.name;
     const plain = { ackMode: 'auto', isTopic: false, receipt: undefined, prefetch: 0 } as const;
     const request = { queue, ...plain, consumerArguments: EMPTY_TABLE };
-    return (await this.#consume(tempQueue, tempQueue, request)) ?? queue;
+    const refusal = await this.#consume(tempQueue, tempQueue, request);
+    return refusal === undefined ? succeeded(queue) : failed(refusal);
   }
 
   deliver(delivery: Delivery): void {
@@ -213,21 +222,21 @@ export class Subscriptions {
     destination: Destination,
     id: string | undefined,
     headers: Headers,
-  ): Promise<{ readonly name: string } | StompError> {
+  ): Promise<Result<{ readonly name: string }, StompError>> {
     const { kind } = destination;
-    if (kind === 'amq-queue' || kind === 'reply-queue') return { name: destination.name };
+    if (kind === 'amq-queue' || kind === 'reply-queue') return succeeded({ name: destination.name });
     const settings = queueOfHeaders('SUBSCRIBE', destination, headers);
-    if (isStompError(settings)) return settings;
+    if (!settings.ok) return settings;
     const isBound = 'key' in destination;
     const durableName = durableQueueName(isBound ? destination.key : '', id ?? '');
-    const generated = settings.durable ? durableName : passingQueueName();
+    const generated = settings.value.durable ? durableName : passingQueueName();
     const name = isBound ? (headers.get('x-queue-name') ?? generated) : destination.name;
-    const declared = await this.#deps.session.declareQueue({ name, passive: false, ...settings });
-    if (!declared.ok) return fromBrokerError(declared.error);
-    if (!isBound) return { name };
+    const declared = await this.#deps.session.declareQueue({ name, passive: false, ...settings.value });
+    if (!declared.ok) return failed(fromBrokerError(declared.error));
+    if (!isBound) return succeeded({ name });
     const binding = { queue: name, exchange: destination.name, routingKey: destination.key, arguments: EMPTY_TABLE };
     const bound = await this.#deps.session.bindQueue(binding);
-    return bound.ok ? { name } : fromBrokerError(bound.error);
+    return bound.ok ? succeeded({ name }) : failed(fromBrokerError(bound.error));
   }
 
   async #consume(

@@ -1,3 +1,4 @@
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type Frame, type StompError, stompError } from './frame.ts';
 
 export interface TransactionLimits {
@@ -52,12 +53,12 @@ export class Transactions {
   }
 
   /** Ends a transaction, and returns its frames in their order. */
-  end(id: string): readonly Frame[] | StompError {
+  end(id: string): Result<readonly Frame[], StompError> {
     const transaction = this.#open.get(id);
-    if (transaction === undefined) return unknown(id);
+    if (transaction === undefined) return failed(unknown(id));
     this.#open.delete(id);
     this.#bytes -= transaction.bytes;
-    return transaction.frames;
+    return succeeded(transaction.frames);
   }
 }
 

@@ -4,6 +4,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { atEndOfTurn } from '../../lib/loop-turn.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { Random } from '../../lib/random.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { OpenedLanes } from './dial.ts';
 import { GrpcLink, type LaneBounds } from './grpc-link.ts';
 import { CalledHandshake, type HandshakeOptions } from './handshake.ts';
@@ -129,13 +130,13 @@ export class GrpcTransport implements Transport {
       const opened = await listenEverywhere(this.#socketServers, listenPort);
       // The system may have no file descriptor for a connection; later ones may succeed.
       for (const server of this.#socketServers.values()) server.on('error', () => {});
-      return { ok: true, ...opened };
+      return succeeded(opened);
     } catch (error) {
       const { code, message, address } = error as NodeJS.ErrnoException & { readonly address?: string };
       const place = `port ${listenPort} of ${address}`;
       return code === 'EADDRINUSE'
-        ? { ok: false, code: 'port-in-use', text: `${place} is in use by another process` }
-        : { ok: false, code: 'cannot-listen', text: `cannot listen on ${place}: ${message}` };
+        ? failed({ code: 'port-in-use', text: `${place} is in use by another process` })
+        : failed({ code: 'cannot-listen', text: `cannot listen on ${place}: ${message}` });
     }
   }
 

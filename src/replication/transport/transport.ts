@@ -1,4 +1,5 @@
 import type { Incarnation, NodeId } from '../../lib/ids.ts';
+import type { Result } from '../../lib/result.ts';
 import { FRAME_OVERHEAD_BYTES_MAX } from './envelope-codec.ts';
 
 /**
@@ -32,10 +33,11 @@ export interface PeerAddress {
   readonly isConfigured?: boolean;
 }
 
-export type StartResult =
-  /** `takenAt`: addresses at which another process uses the port. */
-  | { readonly ok: true; readonly port: number; readonly takenAt: readonly string[] }
-  | { readonly ok: false; readonly code: 'port-in-use' | 'cannot-listen'; readonly text: string };
+/** `takenAt`: addresses at which another process uses the port. */
+export type StartResult = Result<
+  { readonly port: number; readonly takenAt: readonly string[] },
+  { readonly code: 'port-in-use' | 'cannot-listen'; readonly text: string }
+>;
 
 export type Lane = 'control' | 'log' | 'clients';
 export const LANES: readonly Lane[] = ['control', 'log', 'clients'];

@@ -2,7 +2,6 @@ import { createHash } from 'node:crypto';
 import { queueType } from '../../broker/arguments/queue-type.ts';
 import { isJsonObject, type JsonValue, parseJson } from '../../broker/policies/json-value.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
-import { Pattern } from '../../broker/policies/pattern.ts';
 import { policyPattern } from '../../broker/policies/policy.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import type { ExchangeRecord, QueueRecord } from '../../broker/records/topology-records.ts';
@@ -80,7 +79,7 @@ function membersOf(policy: FederationPolicy, { upstreams, sets }: VhostUpstreams
   const pattern = policy('federation-upstream-pattern');
   if (typeof pattern === 'string') {
     const parsed = policyPattern(pattern);
-    return parsed instanceof Pattern ? named(name => parsed.matches(name)) : [];
+    return parsed.ok ? named(name => parsed.value.matches(name)) : [];
   }
   const set = policy('federation-upstream-set');
   if (set === ALL) return named(() => true);

@@ -1,4 +1,5 @@
 import { isJsonObject, type JsonObject, type JsonValue, jsonTerm } from '../../broker/policies/json-value.ts';
+import { failed, type Result } from '../../lib/result.ts';
 import { Consent } from '../consent/consent.ts';
 import { asRemote, type RemoteAddress } from '../shovel/amqp-address.ts';
 import type { AckMode } from '../shovel/definition.ts';
@@ -42,9 +43,7 @@ export interface SetMember {
   readonly fields: JsonObject;
 }
 
-export type Parsed<Value> =
-  | { readonly ok: true; readonly value: Value }
-  | { readonly ok: false; readonly problems: readonly string[] };
+export type Parsed<Value> = Result<Value, readonly string[]>;
 
 const HOPS_MAX = 100;
 const SECOND_MS = 1_000;
@@ -56,18 +55,17 @@ const WITHOUT_EFFECT = ['bind-nowait', 'channel-use-mode', 'ha-policy'] as const
  * if the URI names none, as in RabbitMQ.
  */
 export function parseUpstream(name: string, value: JsonValue, vhost: string): Parsed<Upstream> {
-  if (!isJsonObject(value)) return { ok: false, problems: [`${name} not a list ${jsonTerm(value)}`] };
+  if (!isJsonObject(value)) return failed([`${name} not a list ${jsonTerm(value)}`]);
   const fields = new ParameterFields(name, value);
   const addresses = fields.addresses('uri', 'amqp091', vhost).map(asRemote);
   const upstream = { ...sharedFields(name, fields), name, addresses };
   const problems = fields.end();
-  return problems.length === 0 ? { ok: true, value: upstream } : { ok: false, problems };
+  return problems.length === 0 ? { ok: true, value: upstream } : failed(problems);
 }
 
 /** Reads the value of a parameter of component `federation-upstream-set`. */
 export function parseUpstreamSet(name: string, value: JsonValue): Parsed<readonly SetMember[]> {
-  if (!Array.isArray(value))
-    return { ok: false, problems: [`${name} should be list, actually was ${jsonTerm(value)}`] };
+  if (!Array.isArray(value)) return failed([`${name} should be list, actually was ${jsonTerm(value)}`]);
   const problems: string[] = [];
   const members = value.flatMap(member => {
     if (!isJsonObject(member)) {
@@ -82,7 +80,7 @@ export function parseUpstreamSet(name: string, value: JsonValue): Parsed<readonl
     const { upstream: _, ...others } = member;
     return upstream === undefined ? [] : [{ upstream, fields: others }];
   });
-  return problems.length === 0 ? { ok: true, value: members } : { ok: false, problems };
+  return problems.length === 0 ? { ok: true, value: members } : failed(problems);
 }
 
 /** Returns the names of the fields without effect. */

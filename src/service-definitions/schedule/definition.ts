@@ -2,6 +2,7 @@ import { isJsonObject, type JsonObject, type JsonValue, parseJson } from '../../
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import { InvalidArgument, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { DURATION_EXAMPLES } from '../../lib/typed-values.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { Consent } from '../consent/consent.ts';
@@ -34,31 +35,27 @@ export interface ScheduleDefinition {
   readonly dueTimes: (beginMs: number) => DueTimes;
 }
 
-export type ParsedSchedule =
-  | { readonly ok: true; readonly definition: ScheduleDefinition }
-  | { readonly ok: false; readonly problems: readonly string[] };
-
 const TEXTS = ['cron', 'every', 'zone', 'exchange', 'key', 'body', 'missed', 'id-header'];
 const FIELDS = [...TEXTS, 'properties'];
 const PERSISTENT = 2;
 const HEADER_NAME_BYTES_MAX = 255;
 
-export const scheduleOf = ({ value }: Pick<Parameter, 'value'>): ParsedSchedule =>
+export const scheduleOf = ({ value }: Pick<Parameter, 'value'>): Result<ScheduleDefinition, readonly string[]> =>
   parseSchedule(parseJson(value) ?? null);
 
 /** Reads the value of a parameter of component `schedule`. */
-export function parseSchedule(value: JsonValue): ParsedSchedule {
-  if (!isJsonObject(value)) return { ok: false, problems: ['a schedule is an object, with "cron" or "every"'] };
+export function parseSchedule(value: JsonValue): Result<ScheduleDefinition, readonly string[]> {
+  if (!isJsonObject(value)) return failed(['a schedule is an object, with "cron" or "every"']);
   const problems = [
     ...Object.keys(value).flatMap(name => (FIELDS.includes(name) ? [] : `"${name}" is no field of a schedule`)),
     ...TEXTS.flatMap(name =>
       ['string', 'undefined'].includes(typeof value[name]) ? [] : `"${name}" must be a string`,
     ),
   ];
-  if (problems.length > 0) return { ok: false, problems };
+  if (problems.length > 0) return failed(problems);
   const { cron, every, zone = 'UTC', exchange = '', key = '', body = '', missed = 'last' } = value as Texts;
   const times = timesOf(cron, every, zone);
-  if (typeof times === 'string') problems.push(times);
+  if (!times.ok) problems.push(times.error);
   if (exchange === '' && key === '') problems.push('a schedule needs "key", the name of a queue, or "exchange"');
   if (!MISSED.includes(missed as Missed)) problems.push(`"missed" is '${missed}'; use one of ${MISSED.join(', ')}`);
   const idHeader = (value as Texts)['id-header'];
@@ -66,7 +63,7 @@ export function parseSchedule(value: JsonValue): ParsedSchedule {
     problems.push(`"id-header" must be the name of a header, of 1 to ${HEADER_NAME_BYTES_MAX} bytes`);
   }
   const properties = propertiesOf(value.properties ?? {}, problems);
-  if (typeof times === 'string' || problems.length > 0) return { ok: false, problems };
+  if (!times.ok || problems.length > 0) return failed(problems);
   const definition: ScheduleDefinition = {
     times: cron ?? every!,
     zone,
@@ -76,9 +73,9 @@ export function parseSchedule(value: JsonValue): ParsedSchedule {
     idHeader,
     body: utf8Encode(body).slice(),
     missed: missed as Missed,
-    dueTimes: times,
+    dueTimes: times.value,
   };
-  return { ok: true, definition };
+  return succeeded(definition);
 }
 
 type Texts = Readonly<Partial<Record<string, string>>>;
@@ -87,16 +84,16 @@ function timesOf(
   cron: string | undefined,
   every: string | undefined,
   zone: string,
-): ScheduleDefinition['dueTimes'] | string {
-  if ((cron === undefined) === (every === undefined)) return 'a schedule has either "cron" or "every"';
+): Result<ScheduleDefinition['dueTimes'], string> {
+  if ((cron === undefined) === (every === undefined)) return failed('a schedule has either "cron" or "every"');
   if (every !== undefined) {
     const ms = intervalMs(every);
     return ms === undefined
-      ? `"every" is '${every}'; it must be a time such as ${DURATION_EXAMPLES}`
-      : begin => new IntervalTimes(begin, ms);
+      ? failed(`"every" is '${every}'; it must be a time such as ${DURATION_EXAMPLES}`)
+      : succeeded(begin => new IntervalTimes(begin, ms));
   }
   const times = CronTimes.parse(cron!, zone);
-  return typeof times === 'string' ? `'${cron}': ${formFault(cron!) ?? times}` : () => times;
+  return !times.ok ? failed(`'${cron}': ${formFault(cron!) ?? times.error}`) : succeeded(() => times.value);
 }
 
 /** Explains a text that is not a cron expression at all. */

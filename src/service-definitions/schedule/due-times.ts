@@ -1,4 +1,5 @@
 import { Cron } from 'croner';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { parseDuration } from '../../lib/typed-values.ts';
 
 /** Due times in milliseconds since 1970. */
@@ -57,20 +58,19 @@ export class CronTimes implements DueTimes {
     this.#cron = cron;
   }
 
-  /** Returns an error text if the expression or the time zone is invalid. */
-  static parse(expression: string, timezone: string): CronTimes | string {
+  static parse(expression: string, timezone: string): Result<CronTimes, string> {
     try {
       new Intl.DateTimeFormat('en', { timeZone: timezone });
     } catch {
-      return `there is no time zone '${timezone}'; an example is Europe/Berlin`;
+      return failed(`there is no time zone '${timezone}'; an example is Europe/Berlin`);
     }
     try {
       const cron = new Cron(expression, { timezone, fixedTimeRule: 'no-wildcard', paused: true });
       if (cron.getPattern() === undefined)
-        return 'a cron expression has five fields: minute, hour, day, month, weekday';
-      return cron.nextRun() === null ? 'it is never due' : new CronTimes(cron);
+        return failed('a cron expression has five fields: minute, hour, day, month, weekday');
+      return cron.nextRun() === null ? failed('it is never due') : succeeded(new CronTimes(cron));
     } catch (error) {
-      return (error as Error).message.replace(/^CronPattern: /, '');
+      return failed((error as Error).message.replace(/^CronPattern: /, ''));
     }
   }
 

@@ -1,3 +1,4 @@
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { ClusterIdentity } from './cluster-identity.ts';
 
 /** A queue or an exchange of this cluster, which needs no network. */
@@ -46,11 +47,6 @@ export interface TlsParameters {
 
 export type AmqpAddress = LocalAddress | RemoteAddress;
 
-/** Why a text is not a valid address, without the text itself, which may have a password. */
-export interface WrongAddress {
-  readonly fault: string;
-}
-
 export const URI =
   /^([a-z][a-z0-9+.-]*):\/\/(?:([^@/?#]*)@)?(\[[^\]]*\]|[^@:/?#]*)(?::(\d*))?(\/[^?#]*)?(?:\?([^#]*))?$/i;
 const PORTS: Readonly<Record<string, number>> = { amqp: 5672, amqps: 5671 };
@@ -59,25 +55,28 @@ const CONNECT_TIMEOUT_MS = 60_000;
 /** The login for a URI without a user, as in RabbitMQ. */
 const GUEST: Login = { user: 'guest', password: 'guest' };
 
-/** Reads a URI in the same way as RabbitMQ clients. One without a host refers to this cluster, and one without a path to `usualVhost`. */
-export function parseAmqpAddress(uri: string, usualVhost = '/'): AmqpAddress | WrongAddress {
+/**
+ * Reads a URI in the same way as RabbitMQ clients. One without a host refers to this cluster, and one without a path to `usualVhost`. An
+ * error does not contain the URI, which may have a password.
+ */
+export function parseAmqpAddress(uri: string, usualVhost = '/'): Result<AmqpAddress, string> {
   const [, scheme = '', userInfo, host = '', port, path, query = ''] = URI.exec(uri) ?? [];
   const usualPort = PORTS[scheme.toLowerCase()];
-  if (scheme === '') return { fault: 'unable_to_parse_uri' };
-  if (usualPort === undefined) return { fault: `{unexpected_uri_scheme,"${scheme.toLowerCase()}"}` };
+  if (scheme === '') return failed('unable_to_parse_uri');
+  if (usualPort === undefined) return failed(`{unexpected_uri_scheme,"${scheme.toLowerCase()}"}`);
   try {
     const vhost = path === undefined ? usualVhost : vhostIn(path.slice(1));
     const login = userInfo === undefined || userInfo === '' ? undefined : loginIn(userInfo);
     const shown = `${scheme.toLowerCase()}://${host}${port ? `:${port}` : ''}${path ?? ''}`;
     if (host === '') {
-      if (port !== undefined) return { fault: 'port_requires_host' };
+      if (port !== undefined) return failed('port_requires_host');
       // No virtual host has an empty name, and users of LavinMQ write `amqp:///`.
-      return { kind: 'local', vhost: vhost || usualVhost, login, shown };
+      return succeeded({ kind: 'local', vhost: vhost || usualVhost, login, shown });
     }
     const number = port ? Number(port) : usualPort;
-    if (number < 1 || number > PORT_MAX) return { fault: `{port_out_of_range,${number}}` };
+    if (number < 1 || number > PORT_MAX) return failed(`{port_out_of_range,${number}}`);
     const parameters = new UriParameters(query);
-    return {
+    return succeeded({
       kind: 'remote',
       host: decodeURIComponent(host.replace(/^\[|\]$/g, '')),
       port: number,
@@ -89,10 +88,10 @@ export function parseAmqpAddress(uri: string, usualVhost = '/'): AmqpAddress | W
       tls: scheme.toLowerCase() === 'amqps' ? parameters.tls() : undefined,
       cluster: parameters.cluster(),
       shown,
-    };
+    });
   } catch (error) {
-    if (error instanceof WrongPart) return { fault: error.message };
-    if (error instanceof URIError) return { fault: 'invalid_entity' };
+    if (error instanceof WrongPart) return failed(error.message);
+    if (error instanceof URIError) return failed('invalid_entity');
     throw error;
   }
 }

@@ -1,4 +1,5 @@
-import { loginIn, type RemoteAddress, URI, UriParameters, type WrongAddress, WrongPart } from './amqp-address.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { loginIn, type RemoteAddress, URI, UriParameters, WrongPart } from './amqp-address.ts';
 
 export type DatabaseKind = 'postgresql' | 'mysql';
 
@@ -25,27 +26,27 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const TLS_MODES = ['disable', 'require', 'verify-full'];
 
 /** Reads a URI such as `postgresql://USER:PASSWORD@HOST/DATABASE?sslmode=verify-full`. */
-export function parseDatabaseAddress(uri: string): DatabaseAddress | WrongAddress {
+export function parseDatabaseAddress(uri: string): Result<DatabaseAddress, string> {
   const scheme = uri.slice(0, Math.max(0, uri.indexOf('://'))).toLowerCase();
   const kind = Object.hasOwn(DATABASES, scheme) ? DATABASES[scheme]! : undefined;
-  if (kind === undefined) return { fault: `it must begin with ${Object.keys(DATABASES).join('://, ')}://` };
+  if (kind === undefined) return failed(`it must begin with ${Object.keys(DATABASES).join('://, ')}://`);
   const parts = URI.exec(uri);
-  if (parts === null) return { fault: 'in the user and password, write @ as %40, / as %2F, # as %23 and ? as %3F' };
+  if (parts === null) return failed('in the user and password, write @ as %40, / as %2F, # as %23 and ? as %3F');
   const [, , userInfo = '', host = '', port, path = '', query = ''] = parts;
-  if (host === '') return { fault: 'the host is missing' };
-  if (userInfo === '') return { fault: 'the user is missing' };
-  if (!/^\/[^/]+$/.test(path)) return { fault: 'the name of the database is missing' };
+  if (host === '') return failed('the host is missing');
+  if (userInfo === '') return failed('the user is missing');
+  if (!/^\/[^/]+$/.test(path)) return failed('the name of the database is missing');
   const number = port ? Number(port) : PORTS[kind];
-  if (number < 1 || number > 65_535) return { fault: `port ${number} is out of range` };
+  if (number < 1 || number > 65_535) return failed(`port ${number} is out of range`);
   try {
     const parameters = new UriParameters(query);
     const mode = parameters.text('sslmode') ?? 'disable';
-    if (!TLS_MODES.includes(mode)) return { fault: `sslmode must be one of ${TLS_MODES.join(', ')}` };
+    if (!TLS_MODES.includes(mode)) return failed(`sslmode must be one of ${TLS_MODES.join(', ')}`);
     const tls = mode === 'disable' ? undefined : { ...parameters.tls(), isVerified: mode === 'verify-full' };
     const connectTimeoutMs = parameters.number('connection_timeout') || CONNECT_TIMEOUT_MS;
     const isUnchecked = mode === 'require' && tls?.authorityFile !== undefined;
     const isOverruled = mode === 'require' && parameters.text('verify') === 'verify_peer';
-    return {
+    return succeeded({
       kind,
       host: decodeURIComponent(host.replace(/^\[|\]$/g, '')),
       port: number,
@@ -55,10 +56,10 @@ export function parseDatabaseAddress(uri: string): DatabaseAddress | WrongAddres
       connectTimeoutMs,
       shown: `${scheme}://${host}${port ? `:${port}` : ''}${path}`,
       ignored: [...parameters.unread(), ...(isUnchecked ? ['cacertfile'] : []), ...(isOverruled ? ['verify'] : [])],
-    };
+    });
   } catch (error) {
-    if (error instanceof WrongPart) return { fault: error.message };
-    if (error instanceof URIError) return { fault: 'a part is not encoded correctly' };
+    if (error instanceof WrongPart) return failed(error.message);
+    if (error instanceof URIError) return failed('a part is not encoded correctly');
     throw error;
   }
 }

@@ -1,4 +1,5 @@
 import { isJsonObject, type JsonObject, type JsonValue, jsonTerm } from '../../broker/policies/json-value.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import type { BasicProperties } from '../../message/properties.ts';
 import { type AmqpAddress, asLocal } from './amqp-address.ts';
@@ -71,17 +72,13 @@ export interface ShovelDefinition {
   readonly destination: ShovelDestination;
 }
 
-export type ParsedShovel =
-  | { readonly ok: true; readonly definition: ShovelDefinition }
-  | { readonly ok: false; readonly problems: readonly string[] };
-
 export const UNROUTABLE_FIELD = 'dest-unroutable';
 const BRIDGE_MODES: readonly BridgeMode[] = ['on-demand', 'to-here', 'to-there'];
 const SECOND_MS = 1_000;
 
 /** Reads the value of a parameter of component `shovel`. Errors have RabbitMQ's words. */
-export function parseShovel(name: string, value: JsonValue): ParsedShovel {
-  if (!isJsonObject(value)) return { ok: false, problems: [`${name} not a list ${jsonTerm(value)}`] };
+export function parseShovel(name: string, value: JsonValue): Result<ShovelDefinition, readonly string[]> {
+  if (!isJsonObject(value)) return failed([`${name} not a list ${jsonTerm(value)}`]);
   const fields = new ParameterFields(name, value);
   const sourceProtocol = fields.protocol('src-protocol');
   const destination = readDestination(fields, fields.protocol('dest-protocol'));
@@ -118,7 +115,7 @@ export function parseShovel(name: string, value: JsonValue): ParsedShovel {
     fields.wrong(`Cannot specify 'bridge' and '${UNROUTABLE_FIELD}'`);
   }
   const problems = fields.end();
-  return problems.length === 0 ? { ok: true, definition } : { ok: false, problems };
+  return problems.length === 0 ? succeeded(definition) : failed(problems);
 }
 
 /** Fields that cannot be combined with `src-table`. */
@@ -168,7 +165,7 @@ function checkTable(fields: ParameterFields, { ackMode, source, destination }: S
 export function leavesUnroutableOpen(value: JsonValue): value is JsonObject {
   const parsed = parseShovel('', value);
   if (!parsed.ok || !isJsonObject(value) || UNROUTABLE_FIELD in value) return false;
-  const { source, destination } = parsed.definition;
+  const { source, destination } = parsed.value;
   return (source.table ?? destination.push ?? destination.queue) === undefined;
 }
 

@@ -1,4 +1,5 @@
-import { type Login, type TlsParameters, UriParameters, type WrongAddress } from './amqp-address.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { type Login, type TlsParameters, UriParameters } from './amqp-address.ts';
 
 /** An HTTP endpoint that receives messages. */
 export interface HttpAddress {
@@ -37,17 +38,17 @@ function queryIn(text: string): string {
 }
 
 /** Reads the address of an endpoint from a message. Its query belongs to the endpoint. */
-export function parseEndpoint(text: string): HttpAddress | WrongAddress {
-  if (text.length > LENGTH_MAX) return { fault: `it has more than ${LENGTH_MAX} characters` };
-  if (!isHttp(text)) return { fault: 'it must begin with http:// or https://' };
-  if (!URL.canParse(text)) return { fault: 'unable_to_parse_uri' };
+export function parseEndpoint(text: string): Result<HttpAddress, string> {
+  if (text.length > LENGTH_MAX) return failed(`it has more than ${LENGTH_MAX} characters`);
+  if (!isHttp(text)) return failed('it must begin with http:// or https://');
+  if (!URL.canParse(text)) return failed('unable_to_parse_uri');
   const url = new URL(text);
   try {
     const [user, password] = [decodeURIComponent(url.username), decodeURIComponent(url.password)];
     url.username = url.password = url.hash = '';
     const { origin, pathname } = url;
     const isSecured = url.protocol === 'https:';
-    return {
+    return succeeded({
       url: url.href,
       origin,
       isSecured,
@@ -58,20 +59,20 @@ export function parseEndpoint(text: string): HttpAddress | WrongAddress {
       login: user === '' && password === '' ? undefined : { user, password },
       tls: undefined,
       shown: origin,
-    };
+    });
   } catch (error) {
-    if (error instanceof URIError) return { fault: 'invalid_entity' };
+    if (error instanceof URIError) return failed('invalid_entity');
     throw error;
   }
 }
 
 /** Reads `dest-uri`. It may name files with certificates, and the password of a key, as the URI of a broker does. */
-export function parseHttpAddress(text: string): HttpAddress | WrongAddress {
+export function parseHttpAddress(text: string): Result<HttpAddress, string> {
   const address = parseEndpoint(text);
-  if ('fault' in address) return address;
-  const { pathname, searchParams: given } = new URL(address.url);
+  if (!address.ok) return address;
+  const { pathname, searchParams: given } = new URL(address.value.url);
   if (!FILES.some(name => given.has(name))) return address;
-  if (!address.isSecured) return { fault: 'certificates need https://' };
+  if (!address.value.isSecured) return failed('certificates need https://');
   const query = queryIn(text).slice(1);
   const parameters = new UriParameters(query);
   const hasKey = given.has('keyfile');
@@ -79,7 +80,7 @@ export function parseHttpAddress(text: string): HttpAddress | WrongAddress {
   const left = query.split('&').filter(pair => !own.some(name => new URLSearchParams(pair).has(name)));
   const target = left.length === 0 ? pathname : `${pathname}?${left.join('&')}`;
   const tls = { ...parameters.files(), keyPassword: hasKey ? parameters.text(KEY_PASSWORD) : undefined };
-  return { ...address, url: address.origin + target, target, tls };
+  return succeeded({ ...address.value, url: address.value.origin + target, target, tls });
 }
 
 /** The address with a path from a message, and with its query if it has one. The origin stays the same, whatever the path contains. */

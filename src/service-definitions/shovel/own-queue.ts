@@ -33,7 +33,7 @@ export function ownQueueOf(
 
 function definitionIn(text: string): ShovelDefinition | undefined {
   const parsed = parseShovel('', parseJson(text) ?? null);
-  return parsed.ok ? parsed.definition : undefined;
+  return parsed.ok ? parsed.value : undefined;
 }
 
 /** The durable queue of a stored definition, for each address of its source. */

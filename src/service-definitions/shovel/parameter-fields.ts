@@ -1,9 +1,10 @@
 import { isJsonObject, type JsonObject, type JsonValue, jsonTerm } from '../../broker/policies/json-value.ts';
 import { InvalidArgument, tableFromJson } from '../../broker/records/json-arguments.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import type { Result } from '../../lib/result.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import type { BasicProperties } from '../../message/properties.ts';
-import { type AmqpAddress, asLocal, parseAmqpAddress, type WrongAddress } from './amqp-address.ts';
+import { type AmqpAddress, asLocal, parseAmqpAddress } from './amqp-address.ts';
 import { type DatabaseAddress, parseDatabaseAddress } from './database-address.ts';
 import { type HttpAddress, parseHttpAddress } from './http-address.ts';
 import { publishedProperties } from './published-properties.ts';
@@ -182,12 +183,12 @@ export class ParameterFields {
     return name === undefined ? undefined : read(this.#fields[name]!, name);
   }
 
-  #uris<Address extends object>(name: string, parse: (uri: string) => Address | WrongAddress): readonly Address[] {
+  #uris<Address extends object>(name: string, parse: (uri: string) => Result<Address, string>): readonly Address[] {
     const readOne = (uri: JsonValue): readonly Address[] => {
       if (typeof uri !== 'string') return this.#mustBe(name, 'binary', uri) ?? [];
       const address = parse(uri);
-      if (!('fault' in address)) return [address];
-      this.wrong(`"${withoutLogin(uri)}" not a valid URI: ${address.fault}`);
+      if (address.ok) return [address.value];
+      this.wrong(`"${withoutLogin(uri)}" not a valid URI: ${address.error}`);
       return [];
     };
     const read = (value: JsonValue): readonly Address[] | undefined => {

@@ -2,6 +2,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { RemoteAddress } from './amqp-address.ts';
 
 /** Options for `connect` of `node:tls` and `request` of `node:https`. */
@@ -25,8 +26,11 @@ export function certificatesIn(bytes: Buffer): readonly X509Certificate[] {
 }
 
 /** Returns the TLS options for a server, or an error text if one of its files cannot be read or used. */
-export async function tlsOptions({ host, tls }: Pick<RemoteAddress, 'host' | 'tls'>): Promise<TlsOptions | string> {
-  if (tls === undefined) return { rejectUnauthorized: true };
+export async function tlsOptions({
+  host,
+  tls,
+}: Pick<RemoteAddress, 'host' | 'tls'>): Promise<Result<TlsOptions, string>> {
+  if (tls === undefined) return succeeded({ rejectUnauthorized: true });
   const files: { ca?: Buffer; cert?: Buffer; key?: Buffer } = {};
   for (const [option, path] of [
     ['ca', tls.authorityFile],
@@ -35,7 +39,7 @@ export async function tlsOptions({ host, tls }: Pick<RemoteAddress, 'host' | 'tl
   ] as const) {
     if (path === undefined) continue;
     const bytes = await readFile(path).catch((error: NodeJS.ErrnoException) => error.code ?? error.message);
-    if (typeof bytes === 'string') return `cannot read '${path}': ${bytes}`;
+    if (typeof bytes === 'string') return failed(`cannot read '${path}': ${bytes}`);
     files[option] = bytes;
   }
   const passphrase = tls.keyPassword;
@@ -44,13 +48,13 @@ export async function tlsOptions({ host, tls }: Pick<RemoteAddress, 'host' | 'tl
     // Otherwise each connection would throw.
     createSecureContext({ ...files, ...(passphrase !== undefined && { passphrase }) });
   } catch (error) {
-    return `cannot use the certificates: ${(error as Error).message}`;
+    return failed(`cannot use the certificates: ${(error as Error).message}`);
   }
   const servername = tls.serverName ?? (isIP(host) === 0 ? host : undefined);
-  return {
+  return succeeded({
     rejectUnauthorized: tls.isVerified,
     ...files,
     ...(servername !== undefined && { servername }),
     ...(passphrase !== undefined && { passphrase }),
-  };
+  });
 }

@@ -1,6 +1,7 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { randomId } from '../../lib/random-id.ts';
+import { succeeded } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
 import { PublishNumbers } from '../../message/publish-numbers.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
@@ -82,7 +83,7 @@ export class Bridge {
       openTap: ({ taken, lost }) =>
         openFirst(this.#there.addresses, lost, async (address, over) => {
           const opened = await openRemoteTap(this.#deps.reach, address, this.#tapped, { taken, lost: over });
-          if (opened.ok) this.#gauge = opened.end;
+          if (opened.ok) this.#gauge = opened.value;
           return opened;
         }),
       openTarget: listener => this.#openHere(listener),
@@ -197,10 +198,10 @@ export class Bridge {
     const opened = await openLocalTarget({ broker, name: this.#name }, address, this.#hereEnd, listener);
     if (!opened.ok) return opened;
     const publish: PumpTarget['publish'] = (message, decided) => {
-      const send = (then: typeof decided): void => opened.end.publish({ ...message, into: queue }, then);
+      const send = (then: typeof decided): void => opened.value.publish({ ...message, into: queue }, then);
       this.#room.publish(message.properties.length + message.bodyBytes, send, decided);
     };
-    return { ok: true, end: { ...opened.end, publish } };
+    return succeeded({ ...opened.value, publish });
   }
 }
 
@@ -274,8 +275,8 @@ class Direction {
       },
     });
     if (!opened.ok) return opened;
-    const valve = new Valve(opened.end, this.#prefetch, isProbe);
+    const valve = new Valve(opened.value, this.#prefetch, isProbe);
     this.#valve = valve;
-    return { ok: true, end: valve };
+    return succeeded(valve);
   }
 }

@@ -4,6 +4,7 @@ import { Agent, type AgentOptions, type RequestOptions } from 'node:http';
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { SystemClock } from '../../lib/clock.ts';
+import { succeeded } from '../../lib/result.ts';
 import type { TlsParameters } from '../../service-definitions/shovel/amqp-address.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
 
@@ -41,15 +42,15 @@ export interface DialOptions {
 export async function dial(server: Server, options: DialOptions): Promise<Socket> {
   const { host, port } = server;
   const { timeoutMs, addresses = addressesOf(host), open = openTcp } = options;
-  const tls = server.tls && (await tlsOptions({ host, tls: server.tls }));
-  if (typeof tls === 'string') throw new Error(tls);
+  const tls = server.tls === undefined ? succeeded(undefined) : await tlsOptions({ host, tls: server.tls });
+  if (!tls.ok) throw new Error(tls.error);
   const late = new AbortController();
   const cancel = clock.after(timeoutMs, () => late.abort());
   let socket: Socket | undefined;
   try {
     socket = await firstOpen(addresses, late.signal, (address, signal) => open(address, port, signal));
-    if (tls === undefined) return socket;
-    socket = connectTls({ ...tls, host, socket }).on('error', () => {});
+    if (tls.value === undefined) return socket;
+    socket = connectTls({ ...tls.value, host, socket }).on('error', () => {});
     await once(socket, 'secureConnect', { signal: late.signal });
     return socket;
   } catch (error) {

@@ -1,4 +1,5 @@
 import { concatBytes } from '../../lib/bytes.ts';
+import type { Result } from '../../lib/result.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { withoutSections } from '../../message/properties.ts';
 import { KNOWS_NUMBERS } from '../../message/publish-header.ts';
@@ -37,7 +38,7 @@ export interface ChannelCarrier {
   isAssembling(channel: AmqpChannel, is: boolean): void;
   /** Stops reading while any channel is paused. */
   pauseFor(channel: AmqpChannel, isPaused: boolean): void;
-  openChannel(listener: AmqpChannelListener): Promise<AmqpChannel | string>;
+  openChannel(listener: AmqpChannelListener): Promise<Result<AmqpChannel, string>>;
   leave(channel: AmqpChannel): void;
   abort(reason: string): void;
 }
@@ -98,7 +99,7 @@ export class AmqpChannel {
     if (this.#isOver || this.#isAsideBusy || !this.#carrier.hasRoom) return;
     this.#isAsideBusy = true;
     const aside = await this.#carrier.openChannel({ ...this.#listener, ended: () => {} });
-    if (typeof aside !== 'string') await aside.ask(method).then(() => aside.close());
+    if (aside.ok) await aside.value.ask(method).then(() => aside.value.close());
     this.#isAsideBusy = false;
   }
 

@@ -2,6 +2,7 @@ import type { Socket } from 'node:net';
 import { utf8Encode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { FieldTable, FieldValue } from '../../message/field-table.ts';
 import { isAmqpError } from '../../protocols/amqp/amqp-error.ts';
 import { type Frame, FrameParser } from '../../protocols/amqp/frame-parser.ts';
@@ -125,9 +126,8 @@ export class AmqpConnection implements ClientProtocol, ChannelCarrier {
     return this.#ended === undefined && !this.#isClosing && this.#channels.size < this.#channelMax;
   }
 
-  /** Returns the reason if the channel cannot be opened. */
-  async openChannel(listener: AmqpChannelListener): Promise<AmqpChannel | string> {
-    if (this.#ended !== undefined) return this.#ended;
+  async openChannel(listener: AmqpChannelListener): Promise<Result<AmqpChannel, string>> {
+    if (this.#ended !== undefined) return failed(this.#ended);
     do this.#lastNumber = (this.#lastNumber % this.#channelMax) + 1;
     while (this.#channels.has(this.#lastNumber));
     const channel = new AmqpChannel(this.#lastNumber, this, listener);
@@ -135,7 +135,7 @@ export class AmqpConnection implements ClientProtocol, ChannelCarrier {
     this.#open++;
     const refused = await channel.open();
     if (refused === undefined && this.#hold !== undefined) channel.blocked(this.#hold);
-    return refused ?? channel;
+    return refused === undefined ? succeeded(channel) : failed(refused);
   }
 
   // ---- For its channels ----

@@ -1,3 +1,4 @@
+import { failed } from '../../lib/result.ts';
 import type { Opened } from '../pump/ends.ts';
 
 /** Opens the first of these addresses that works. */
@@ -18,8 +19,8 @@ export async function openFirst<End extends { close(): void }, Address extends {
       isChosen = true;
       return opened;
     }
-    if (opened.ok) opened.end.close();
-    reasons.push(opened.ok ? overWhy! : `${address.shown}: ${opened.reason}`);
+    if (opened.ok) opened.value.close();
+    reasons.push(opened.ok ? overWhy! : `${address.shown}: ${opened.error}`);
   }
-  return { ok: false, reason: reasons.join('; ') };
+  return failed(reasons.join('; '));
 }

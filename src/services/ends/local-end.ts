@@ -14,6 +14,7 @@ import {
 } from '../../broker/port/broker.ts';
 import { type BrokerError, brokerErrorText } from '../../broker/port/broker-error.ts';
 import type { Identity } from '../../broker/port/identity.ts';
+import { type Failure, failed, succeeded } from '../../lib/result.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties, encodeProperties } from '../../message/properties.ts';
@@ -88,14 +89,14 @@ export async function openLocalQueue(
   const queue = durable ?? (await queueOf(client.session, source));
   if (queue.ok && !ownQueue?.isDeleted()) {
     const rebind = (): void => void bindAgain(client, queue.value.name, source);
-    return { ok: true, end: { client, ...queue.value, rebind, close: () => client.close() } };
+    return succeeded({ client, ...queue.value, rebind, close: () => client.close() });
   }
   // The deletion of the shovel may have come before the queue existed.
   const last = queue.ok
     ? await client.session.deleteQueue({ name: queue.value.name, ifUnused: true, ifEmpty: false })
     : queue;
   client.close();
-  return last.ok ? { ok: false, reason: 'it was deleted' } : refused(last.error);
+  return last.ok ? failed('it was deleted') : refused(last.error);
 }
 
 export async function openLocalSource(
@@ -108,7 +109,7 @@ export async function openLocalSource(
 ): Promise<Opened<PumpSource>> {
   const opened = await openLocalQueue(context, address, source, reason => listener.lost(reason), ownQueue);
   if (!opened.ok) return opened;
-  const { client, name, messageCount, rebind } = opened.end;
+  const { client, name, messageCount, rebind } = opened.value;
   const { consumerArguments, prefetch } = source;
   let consumer = 0;
   let window = isProbe ? 1 : prefetch;
@@ -126,22 +127,19 @@ export async function openLocalSource(
   const setConsumerPrefetch = (count: number): void => {
     if (consumer > 0) client.session.setConsumerPrefetch(consumer, count);
   };
-  return {
-    ok: true,
-    end: {
-      messageCount,
-      rebind,
-      start: () => void start(),
-      settle: number => client.settle({ consumer, number }),
-      pause: () => setConsumerPrefetch(PAUSED_WINDOW),
-      resume: () => setConsumerPrefetch(window),
-      widen: () => {
-        window = prefetch;
-        setConsumerPrefetch(window);
-      },
-      close: () => client.close(),
+  return succeeded({
+    messageCount,
+    rebind,
+    start: () => void start(),
+    settle: number => client.settle({ consumer, number }),
+    pause: () => setConsumerPrefetch(PAUSED_WINDOW),
+    resume: () => setConsumerPrefetch(window),
+    widen: () => {
+      window = prefetch;
+      setConsumerPrefetch(window);
     },
-  };
+    close: () => client.close(),
+  });
 }
 
 export async function openLocalTarget(
@@ -169,10 +167,10 @@ export async function openLocalTarget(
   const author = address.login === undefined ? ANYBODY : client.author;
   const publish: PumpTarget['publish'] = (message, decided) => {
     const view = viewOf(message, author);
-    if (typeof view === 'string') decided(view, true);
-    else void client.publish(view).then(published => decided(refusalOf(published), isOdd(published)));
+    if (!view.ok) decided(view.error, true);
+    else void client.publish(view.value).then(published => decided(refusalOf(published), isOdd(published)));
   };
-  return { ok: true, end: { publish, close: () => client.close() } };
+  return succeeded({ publish, close: () => client.close() });
 }
 
 export const logInLocally = (broker: InternalBroker, { user, password }: Login): Promise<Result<Identity>> =>
@@ -265,10 +263,10 @@ export function messageOf({
 const published = new PublishedProperties();
 
 /** The properties that the broker needs to route a message, or the reason why it accepts no such message. */
-function viewOf(message: PumpedMessage, author: Author): AmqpPublish | string {
+function viewOf(message: PumpedMessage, author: Author): Result<AmqpPublish, string> {
   const { exchange, into, routingKey, properties, body, bodyBytes } = message;
   const wrong = published.check(properties, 0, properties.length, author);
-  if (wrong !== undefined) return wrong.text;
+  if (wrong !== undefined) return failed(wrong.text);
   const view = new AmqpPublish([...body]);
   view.exchange = exchange;
   view.into = into;
@@ -279,13 +277,13 @@ function viewOf(message: PumpedMessage, author: Author): AmqpPublish | string {
   view.isForwarded = true;
   view.producerSequence = message.producerSequence;
   view.again = message.again;
-  if (!published.hasBrokerHeaders) return view;
+  if (!published.hasBrokerHeaders) return succeeded(view);
   const known = decodeProperties(properties)!;
   const keys = copyKeys(known.headers);
   // An invalid list was not used for routing where the message was published, either.
   if (!isAmqpError(keys)) view.moreRoutingKeys = keys;
   view.properties = encodeProperties(storedProperties(known));
-  return view;
+  return succeeded(view);
 }
 
 /** Whether the message itself can never be accepted. */
@@ -297,7 +295,4 @@ function refusalOf(outcome: Published): string | undefined {
   return outcome === 'gone' ? NO_QUEUE : brokerErrorText(outcome);
 }
 
-export const refused = (error: BrokerError): { readonly ok: false; readonly reason: string } => ({
-  ok: false,
-  reason: brokerErrorText(error),
-});
+export const refused = (error: BrokerError): Failure<string> => failed(brokerErrorText(error));

@@ -1,6 +1,7 @@
 import { InternalClient } from '../../broker/internal/internal-client.ts';
 import type { InternalBroker } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
+import { succeeded } from '../../lib/result.ts';
 import type { Opened, SourceListener } from '../pump/ends.ts';
 import { messageOf, PASSIVE, PAUSED_WINDOW, refused } from './local-end.ts';
 import { LAST } from './remote-tap.ts';
@@ -55,5 +56,5 @@ export async function openLocalTap(
     resume: () => setConsumerPrefetch(prefetch),
     close: () => client.close(),
   };
-  return { ok: true, end: tap };
+  return succeeded(tap);
 }

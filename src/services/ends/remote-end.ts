@@ -1,4 +1,5 @@
 import { forEveryRelease } from '../../broker/arguments/consumer-arguments.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
 import { withPublishNumber } from '../../message/publish-header.ts';
 import { REPLIES } from '../../protocols/amqp/spec.ts';
@@ -13,8 +14,6 @@ import { Unconfirmed } from './unconfirmed.ts';
 /** AMQP cannot list bindings, so that of a temporary queue is repeated after this number of checks. */
 const REBIND_CHECKS = 5;
 
-export const failed = (reason: string): { readonly ok: false; readonly reason: string } => ({ ok: false, reason });
-
 export async function openRemoteSource(
   reach: Reach,
   address: RemoteAddress,
@@ -22,13 +21,14 @@ export async function openRemoteSource(
   { taken, lost }: SourceListener,
   isProbe = false,
 ): Promise<Opened<PumpSource>> {
-  const client = await reach(address, takerOf({ taken, lost }));
-  if (typeof client === 'string') return failed(client);
+  const reached = await reach(address, takerOf({ taken, lost }));
+  if (!reached.ok) return reached;
+  const client = reached.value;
   const queue = await queueOf(client, source);
-  if (typeof queue === 'string') return failed(queue);
+  if (!queue.ok) return queue;
   let consumerTag = '';
   const start = async (prefetch: number): Promise<void> => {
-    const consumed = await client.consume(queue.name, '', prefetch, forEveryRelease(source.consumerArguments));
+    const consumed = await client.consume(queue.value.name, '', prefetch, forEveryRelease(source.consumerArguments));
     if (consumed.name === 'basic.consume-ok') consumerTag = consumed.consumerTag;
     else lost(client.giveUp(consumed));
   };
@@ -40,21 +40,18 @@ export async function openRemoteSource(
   let checks = 0;
   const rebind = (): void => {
     if (source.queue === undefined && ++checks % REBIND_CHECKS === 0)
-      void client.askAside(bindingOf(queue.name, source));
+      void client.askAside(bindingOf(queue.value.name, source));
   };
-  return {
-    ok: true,
-    end: {
-      messageCount: queue.messageCount,
-      start: () => void start(isProbe ? 1 : source.prefetch),
-      settle: tag => client.acknowledge(tag),
-      pause: () => client.pause(),
-      resume: () => client.resume(),
-      rebind,
-      widen: () => void widen(),
-      close: () => client.close(),
-    },
-  };
+  return succeeded({
+    messageCount: queue.value.messageCount,
+    start: () => void start(isProbe ? 1 : source.prefetch),
+    settle: tag => client.acknowledge(tag),
+    pause: () => client.pause(),
+    resume: () => client.resume(),
+    rebind,
+    widen: () => void widen(),
+    close: () => client.close(),
+  });
 }
 
 export function openRemoteTarget(
@@ -65,8 +62,8 @@ export function openRemoteTarget(
 ): Promise<Opened<PumpTarget>> {
   return openPublisher(reach, address, listener, async client => {
     const { queue } = destination;
-    const declared = queue === undefined ? undefined : await declareMissing(client, queue, destination);
-    return typeof declared === 'string' ? declared : undefined;
+    const declared = queue === undefined ? succeeded(undefined) : await declareMissing(client, queue, destination);
+    return declared.ok ? undefined : declared.error;
   });
 }
 
@@ -78,14 +75,15 @@ export async function openPublisher(
   prepare: (client: AmqpChannel) => Promise<string | undefined>,
 ): Promise<Opened<PumpTarget>> {
   const unconfirmed = new Unconfirmed();
-  const client = await reach(address, {
+  const reached = await reach(address, {
     delivered: () => {},
     returned: message => unconfirmed.returned(message),
     decided: (tag, multiple, isSafe) => unconfirmed.decided(tag, multiple, isSafe),
     blocked: held,
     ended: lost,
   });
-  if (typeof client === 'string') return failed(client);
+  if (!reached.ok) return reached;
+  const client = reached.value;
   const unprepared = await prepare(client);
   if (unprepared !== undefined) return failed(unprepared);
   const confirming = await client.ask({ name: 'confirm.select', noWait: false });
@@ -98,7 +96,7 @@ export async function openPublisher(
     if (client.publish(sent)) unconfirmed.add(message, decided);
     else decided('its properties are larger than the frames of the other end', true);
   };
-  return { ok: true, end: { publish, close: () => client.close() } };
+  return succeeded({ publish, close: () => client.close() });
 }
 
 /** A listener that only receives deliveries. */
@@ -117,12 +115,14 @@ interface Declared {
 }
 
 /** The queue of a shovel: the named one, or its own one behind an exchange. Otherwise, the reason why there is none. */
-async function queueOf(client: AmqpChannel, source: ShovelSource): Promise<Declared | string> {
+async function queueOf(client: AmqpChannel, source: ShovelSource): Promise<Result<Declared, string>> {
   if (source.queue !== undefined) return declareMissing(client, source.queue, source);
   const own = await declare(client, '', { ...OWN, arguments: source.queueArguments });
-  if (own.name !== 'queue.declare-ok') return client.giveUp(own);
+  if (own.name !== 'queue.declare-ok') return failed(client.giveUp(own));
   const bound = await client.ask(bindingOf(own.queue, source));
-  return bound.name === 'queue.bind-ok' ? { name: own.queue, messageCount: 0 } : client.giveUp(bound);
+  return bound.name === 'queue.bind-ok'
+    ? succeeded({ name: own.queue, messageCount: 0 })
+    : failed(client.giveUp(bound));
 }
 
 export const bindingOf = (queue: string, { exchange, exchangeKey }: Pick<ShovelSource, 'exchange' | 'exchangeKey'>) =>
@@ -133,15 +133,17 @@ export async function declareMissing(
   client: AmqpChannel,
   name: string,
   { isPredeclared, queueArguments }: Pick<ShovelSource, 'isPredeclared' | 'queueArguments'>,
-): Promise<Declared | string> {
+): Promise<Result<Declared, string>> {
   let answer = await lookUp(client, name);
   const isMissing = answer.name === 'channel.close' && answer.replyCode === REPLIES['not-found'].code;
   if (isMissing && !isPredeclared) {
     const refused = await client.open();
-    if (refused !== undefined) return refused;
+    if (refused !== undefined) return failed(refused);
     answer = await declare(client, name, { ...DURABLE, arguments: queueArguments });
   }
-  return answer.name === 'queue.declare-ok' ? { name, messageCount: answer.messageCount } : client.giveUp(answer);
+  return answer.name === 'queue.declare-ok'
+    ? succeeded({ name, messageCount: answer.messageCount })
+    : failed(client.giveUp(answer));
 }
 
 const declare = (client: AmqpChannel, queue: string, how: typeof PASSIVE): Promise<ChannelReply> =>

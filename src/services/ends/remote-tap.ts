@@ -1,10 +1,11 @@
+import { succeeded } from '../../lib/result.ts';
 import { EMPTY_TABLE, type FieldTable } from '../../message/field-table.ts';
 import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { BRIDGE_EXCHANGE } from '../../service-definitions/shovel/bridge-names.ts';
 import type { Opened, PumpTarget, SourceListener, TargetListener } from '../pump/ends.ts';
 import type { Reach } from './reach.ts';
-import { bindingOf, declareMissing, failed, lookUp, openPublisher, takerOf } from './remote-end.ts';
+import { bindingOf, declareMissing, lookUp, openPublisher, takerOf } from './remote-end.ts';
 import type { GaugedTap } from './tap.ts';
 
 /**
@@ -31,13 +32,14 @@ export async function openRemoteTap(
   { queue, consumerTag, missing }: TappedQueue,
   { taken, lost }: SourceListener,
 ): Promise<Opened<GaugedTap>> {
-  const client = await reach(address, takerOf({ taken, lost }));
-  if (typeof client === 'string') return failed(client);
+  const reached = await reach(address, takerOf({ taken, lost }));
+  if (!reached.ok) return reached;
+  const client = reached.value;
   const found = await declareMissing(client, queue, {
     isPredeclared: missing === undefined,
     queueArguments: missing ?? EMPTY_TABLE,
   });
-  if (typeof found === 'string') return failed(found);
+  if (!found.ok) return found;
   const tap: GaugedTap = {
     isWarren: client.isWarren,
     level: async () => {
@@ -60,7 +62,7 @@ export async function openRemoteTap(
     resume: () => client.resume(),
     close: () => client.close(),
   };
-  return { ok: true, end: tap };
+  return succeeded(tap);
 }
 
 /**
@@ -76,7 +78,7 @@ export async function openRemoteFill(
   const exchange = BRIDGE_EXCHANGE + nameOrDigest(queue);
   const opened = await openPublisher(reach, address, listener, async client => {
     const found = await declareMissing(client, queue, { isPredeclared: true, queueArguments: EMPTY_TABLE });
-    if (typeof found === 'string') return found;
+    if (!found.ok) return found.error;
     const made = await client.ask({
       name: 'exchange.declare',
       exchange,
@@ -89,7 +91,7 @@ export async function openRemoteFill(
     return bound.name === 'queue.bind-ok' ? undefined : client.giveUp(bound);
   });
   if (!opened.ok) return opened;
-  const { end } = opened;
+  const end = opened.value;
   const publish: PumpTarget['publish'] = (message, decided) => end.publish({ ...message, exchange }, decided);
-  return { ok: true, end: { ...end, publish } };
+  return succeeded({ ...end, publish });
 }

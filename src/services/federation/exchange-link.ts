@@ -1,10 +1,10 @@
 import { randomId } from '../../lib/random-id.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { PublishNumbers } from '../../message/publish-numbers.ts';
 import type { FederationLink } from '../../service-definitions/federation/links.ts';
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import { openFirst } from '../ends/first-end.ts';
 import { NO_QUEUE, openLocalTarget } from '../ends/local-end.ts';
-import { failed } from '../ends/remote-end.ts';
 import type { Opened, PumpSource, PumpTarget, SourceListener, TakenMessage, TargetListener } from '../pump/ends.ts';
 import { Pump } from '../pump/pump.ts';
 import { SETTLED, STOP_WAIT_MS } from '../pump/work.ts';
@@ -102,8 +102,8 @@ export class ExchangeLink implements Carrier {
       return openUpstreamExchange(this.#deps.reach, address, linked, { taken, lost: lostThis });
     });
     if (!opened.ok) return opened;
-    this.#source = opened.end;
-    this.#hop = opened.end.way;
+    this.#source = opened.value;
+    this.#hop = opened.value.way;
     this.#checkedMs = this.#deps.clock.monotonicMs();
     this.#countedMs = 0;
     return opened;
@@ -119,22 +119,19 @@ export class ExchangeLink implements Carrier {
       listener,
     );
     if (!opened.ok) return opened;
-    const { end } = opened;
-    return {
-      ok: true,
-      end: {
-        publish: (message, decided) => {
-          const arrived = received(message, this.#hop!);
-          if (arrived === undefined) {
-            decided(undefined);
-            return;
-          }
-          this.#lastMs = this.#deps.clock.wallMs();
-          // Without a queue, the local binding was removed in the meantime.
-          end.publish(arrived, (refusal, isOdd) => decided(refusal === NO_QUEUE ? undefined : refusal, isOdd));
-        },
-        close: () => end.close(),
+    const end = opened.value;
+    return succeeded({
+      publish: (message, decided) => {
+        const arrived = received(message, this.#hop!);
+        if (arrived === undefined) {
+          decided(undefined);
+          return;
+        }
+        this.#lastMs = this.#deps.clock.wallMs();
+        // Without a queue, the local binding was removed in the meantime.
+        end.publish(arrived, (refusal, isOdd) => decided(refusal === NO_QUEUE ? undefined : refusal, isOdd));
       },
-    };
+      close: () => end.close(),
+    });
   }
 }

@@ -2,6 +2,7 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { LinkRow } from '../../broker/operators/link-row.ts';
 import { queueId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import type { Result } from '../../lib/result.ts';
 import { type FederationLink, linkId } from '../../service-definitions/federation/links.ts';
 import { upstreamConsent } from '../../service-definitions/federation/upstream.ts';
 import { WantedLinks } from '../../service-definitions/federation/wanted-links.ts';
@@ -19,9 +20,10 @@ export interface FederationControllerDependencies extends SingletonControllerDep
   readonly level: LinkDependencies['level'];
   readonly ask: LinkDependencies['ask'];
   /** This node as a broker. `unlimited` is a login with all permissions. A text says why nothing can connect to it. */
-  readonly here: () =>
-    | (Pick<RemoteAddress, 'host' | 'port' | 'needsProxyHeader'> & { readonly unlimited: Login })
-    | string;
+  readonly here: () => Result<
+    Pick<RemoteAddress, 'host' | 'port' | 'needsProxyHeader'> & { readonly unlimited: Login },
+    string
+  >;
   readonly gateway: () => Pick<ClusterGateway, 'self' | 'parameters' | 'topology' | 'settings'> | undefined;
 }
 
@@ -66,8 +68,8 @@ const withHere =
   async (address, listener) => {
     if (address.host !== '') return reach(address, listener);
     const found = here();
-    if (typeof found === 'string') return found;
-    const { unlimited, ...place } = found;
+    if (!found.ok) return found;
+    const { unlimited, ...place } = found.value;
     return reach({ ...address, ...place, login: address.login === UNLIMITED ? unlimited : address.login }, listener);
   };
 

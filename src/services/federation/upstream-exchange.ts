@@ -1,4 +1,5 @@
 import type { ExchangeRecord } from '../../broker/records/topology-records.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../message/field-table.ts';
 import type { Method } from '../../protocols/amqp/methods.ts';
 import { REPLIES } from '../../protocols/amqp/spec.ts';
@@ -6,7 +7,7 @@ import { type FederationLink, KEEPS_ARGUMENTS, LINK_PREFIX } from '../../service
 import type { RemoteAddress } from '../../service-definitions/shovel/amqp-address.ts';
 import type { AmqpChannel } from '../ends/amqp-channel.ts';
 import type { Reach } from '../ends/reach.ts';
-import { bindingOf, declareMissing, failed, lookUp, takerOf } from '../ends/remote-end.ts';
+import { bindingOf, declareMissing, lookUp, takerOf } from '../ends/remote-end.ts';
 import type { Opened, PumpSource, SourceListener } from '../pump/ends.ts';
 import { type Binding, boundUpstream, type ClusterVhost, type ExchangeHop } from './hops.ts';
 
@@ -38,8 +39,9 @@ export async function openUpstreamExchange(
   linked: LinkedExchange,
   { taken, lost }: SourceListener,
 ): Promise<Opened<UpstreamExchange>> {
-  const channel = await reach(address, takerOf({ taken, lost }));
-  if (typeof channel === 'string') return failed(channel);
+  const reached = await reach(address, takerOf({ taken, lost }));
+  if (!reached.ok) return reached;
+  const channel = reached.value;
   const { link, own, exchange, bindings } = linked;
   const { upstream, upstreamName: source } = link;
   const name = channel.serverProperties.get('cluster_name');
@@ -66,21 +68,18 @@ export async function openUpstreamExchange(
     const why = await doing;
     if (why !== undefined) lost(why);
   };
-  return {
-    ok: true,
-    end: {
-      way,
-      remark: there.remark,
-      messageCount: 0,
-      start: () => void orLose(there.consume(upstream.prefetch, upstream.consumerTag)),
-      reconcile: isWhole => orLose(reconcile(isWhole)),
-      waiting: () => there.waiting(),
-      settle: tag => channel.acknowledge(tag),
-      pause: () => channel.pause(),
-      resume: () => channel.resume(),
-      close: () => channel.close(),
-    },
-  };
+  return succeeded({
+    way,
+    remark: there.remark,
+    messageCount: 0,
+    start: () => void orLose(there.consume(upstream.prefetch, upstream.consumerTag)),
+    reconcile: isWhole => orLose(reconcile(isWhole)),
+    waiting: () => there.waiting(),
+    settle: tag => channel.acknowledge(tag),
+    pause: () => channel.pause(),
+    resume: () => channel.resume(),
+    close: () => channel.close(),
+  });
 }
 
 /** Deletes everything that a link has created at an address of its upstream, including messages that wait there. */
@@ -89,8 +88,9 @@ export async function removeFromUpstream(
   address: RemoteAddress,
   { link, own }: Pick<LinkedExchange, 'link' | 'own'>,
 ): Promise<void> {
-  const channel = await reach(address, takerOf({ taken: () => {}, lost: () => {} }));
-  if (typeof channel === 'string') return;
+  const reached = await reach(address, takerOf({ taken: () => {}, lost: () => {} }));
+  if (!reached.ok) return;
+  const channel = reached.value;
   const queue = queueNameOf(link, own, address.vhost);
   await Promise.all([
     channel.ask({ name: 'queue.delete', queue, ifUnused: false, ifEmpty: false, noWait: false }),
@@ -138,22 +138,23 @@ class Upstream {
     const { type, autoDelete, arguments: table } = exchange;
     const wanted = { name: 'exchange.declare', exchange: this.#source, type, autoDelete, internal: false } as const;
     const isMissing = await this.#isRefused({ ...wanted, ...DURABLE, passive: true, arguments: table }, 'not-found');
-    if (typeof isMissing === 'string') return isMissing;
-    const made = isMissing ? await this.#ask({ ...wanted, ...DURABLE, arguments: table }) : undefined;
+    if (!isMissing.ok) return isMissing.error;
+    const made = isMissing.value ? await this.#ask({ ...wanted, ...DURABLE, arguments: table }) : undefined;
+    if (made !== undefined) return made;
     const how = { isPredeclared: false, queueArguments: queueArguments(upstream) };
-    const found = made ?? (await declareMissing(this.#channel, this.#queue, how));
-    if (typeof found === 'string') return found;
+    const found = await declareMissing(this.#channel, this.#queue, how);
+    if (!found.ok) return found.error;
     const queue = { queue: this.#queue, exclusive: false, autoDelete: false, arguments: how.queueArguments };
     const differs = await this.#isRefused({ name: 'queue.declare', ...queue, ...DURABLE }, 'precondition-failed');
-    if (differs === true) this.remark = `queue '${this.#queue}' exists on the upstream: ${KEEPS_ARGUMENTS}`;
-    return typeof differs === 'string' ? differs : undefined;
+    if (differs.ok && differs.value) this.remark = `queue '${this.#queue}' exists on the upstream: ${KEEPS_ARGUMENTS}`;
+    return differs.ok ? undefined : differs.error;
   }
 
   async bindAnew(bindings: ReadonlyMap<string, Binding>): Promise<string | undefined> {
     const [first, second] = SUFFIXES.map(suffix => `${this.#queue}${suffix}`) as [string, string];
     const isInUse = await this.#isRefused(deleted(first, true), 'precondition-failed');
-    if (typeof isInUse === 'string') return isInUse;
-    const [next, last] = isInUse ? [second, first] : [first, second];
+    if (!isInUse.ok) return isInUse.error;
+    const [next, last] = isInUse.value ? [second, first] : [first, second];
     this.#inner = next;
     this.#bound = new Map();
     const inner = {
@@ -164,7 +165,7 @@ class Upstream {
       autoDelete: true,
     } as const;
     const wrong =
-      (isInUse ? await this.#ask(deleted(next, false)) : undefined) ??
+      (isInUse.value ? await this.#ask(deleted(next, false)) : undefined) ??
       (await this.#ask({ ...inner, ...DURABLE, arguments: EMPTY_TABLE })) ??
       (await this.bind(bindings, true));
     if (wrong !== undefined) return wrong;
@@ -212,12 +213,13 @@ class Upstream {
   }
 
   /** Whether the request is refused for this reason. Another failure returns its text. */
-  async #isRefused(method: Method, reply: keyof typeof REPLIES): Promise<boolean | string> {
+  async #isRefused(method: Method, reply: keyof typeof REPLIES): Promise<Result<boolean, string>> {
     const answer = await this.#channel.ask(method);
-    if (answer.name === `${method.name}-ok`) return false;
+    if (answer.name === `${method.name}-ok`) return succeeded(false);
     if (answer.name !== 'channel.close' || answer.replyCode !== REPLIES[reply].code)
-      return this.#channel.giveUp(answer);
-    return (await this.#channel.open()) ?? true;
+      return failed(this.#channel.giveUp(answer));
+    const refusal = await this.#channel.open();
+    return refusal === undefined ? succeeded(true) : failed(refusal);
   }
 }
 

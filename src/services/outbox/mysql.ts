@@ -1,4 +1,5 @@
 import type { Connection, ResultSetHeader } from 'mysql2/promise';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
 import { dial } from '../dial/dial.ts';
@@ -48,13 +49,13 @@ const NEEDS_TLS = 'PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED';
 export async function openMysql(
   { host, port, database, login, connectTimeoutMs, tls }: DatabaseAddress,
   { lost }: DatabaseListener,
-): Promise<Database | string> {
-  const options = tls === undefined ? undefined : await tlsOptions({ host, tls });
-  if (typeof options === 'string') return options;
+): Promise<Result<Database, string>> {
+  const options = tls === undefined ? succeeded(undefined) : await tlsOptions({ host, tls });
+  if (!options.ok) return options;
   const { createConnection } = await import('mysql2/promise');
   const socket = await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
-  if (typeof socket === 'string') return socket;
-  const name = options?.servername ?? host;
+  if (typeof socket === 'string') return failed(socket);
+  const name = options.value?.servername ?? host;
   let connection: Connection | undefined;
   try {
     connection = await createConnection({
@@ -65,7 +66,9 @@ export async function openMysql(
       database,
       user: login.user,
       password: login.password,
-      ...(options !== undefined && { ssl: { ...options, verifyIdentity: options.rejectUnauthorized } }),
+      ...(options.value !== undefined && {
+        ssl: { ...options.value, verifyIdentity: options.value.rejectUnauthorized },
+      }),
       connectTimeout: connectTimeoutMs,
       charset: 'utf8mb4',
       multipleStatements: true,
@@ -80,7 +83,7 @@ export async function openMysql(
       return answerOf(answer as MysqlResult);
     };
     for (const statement of SESSION) await query(statement);
-    return {
+    return succeeded({
       dialect: DIALECT,
       query,
       transaction: async statements => {
@@ -92,12 +95,12 @@ export async function openMysql(
       sleep: async () => false,
       wake: async () => {},
       close: () => opened.end(),
-    };
+    });
   } catch (error) {
     connection?.destroy();
     socket.destroy();
     if ((error as NodeJS.ErrnoException).code === NEEDS_TLS)
-      return 'this user needs TLS: add ?sslmode=require to the URI';
-    return reasonOf(error);
+      return failed('this user needs TLS: add ?sslmode=require to the URI');
+    return failed(reasonOf(error));
   }
 }

@@ -1,5 +1,6 @@
 import type { OutboxCounts } from '../../broker/operators/shovel-row.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { PublishNumber } from '../../message/publish-numbers.ts';
 import { readerTableOf } from '../../service-definitions/shovel/outbox-schema.ts';
 import type { Database, SqlRow, SqlValue } from './database.ts';
@@ -195,7 +196,14 @@ export class OutboxTable {
   }
 
   /** Returns the rows that it has claimed, or the reason why this connection must not continue. */
-  async step({ wanted, after, published, kept, mark, aside }: OutboxStep): Promise<readonly ClaimedRow[] | string> {
+  async step({
+    wanted,
+    after,
+    published,
+    kept,
+    mark,
+    aside,
+  }: OutboxStep): Promise<Result<readonly ClaimedRow[], string>> {
     const database = this.#database;
     const statements = [this.#presence()];
     const change = (what: string, condition: string): void => {
@@ -219,10 +227,10 @@ export class OutboxTable {
       statements.push(this.#claimsWhere(`id IN (${ids}) AND publish_no > ${after.number} AND error IS NULL`));
     }
     const answers = await database.transaction(statements);
-    if (answers[0]!.count === 0) return REPLACED;
+    if (answers[0]!.count === 0) return failed(REPLACED);
     const removed = answers.slice(1, removalsEnd).reduce((sum, { count }) => sum + count, 0);
-    if (removed < published.length + aside.length) return CHANGED;
-    return wanted.length === 0 ? [] : answers.at(-1)!.rows.map(claimedRowOf);
+    if (removed < published.length + aside.length) return failed(CHANGED);
+    return succeeded(wanted.length === 0 ? [] : answers.at(-1)!.rows.map(claimedRowOf));
   }
 
   /** Returns undefined if the row was changed or deleted in the meantime. */

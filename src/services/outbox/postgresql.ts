@@ -1,4 +1,5 @@
 import type { QueryResult } from 'pg';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { DatabaseAddress } from '../../service-definitions/shovel/database-address.ts';
 import { SLEEP_LOCK, WAKE_CHANNEL } from '../../service-definitions/shovel/outbox-schema.ts';
 import { tlsOptions } from '../../service-definitions/shovel/tls-options.ts';
@@ -38,27 +39,27 @@ const LIMITS = [
 export async function openPostgresql(
   { host, port, database, login, connectTimeoutMs, tls }: DatabaseAddress,
   { lost, woken }: DatabaseListener,
-): Promise<Database | string> {
-  const options = tls === undefined ? undefined : await tlsOptions({ host, tls });
-  if (typeof options === 'string') return options;
+): Promise<Result<Database, string>> {
+  const options = tls === undefined ? succeeded(undefined) : await tlsOptions({ host, tls });
+  if (!options.ok) return options;
   const { Client, types } = await import('pg');
   const bytes = types.getTypeParser(BYTEA);
   // As in libpq, a host that begins with a slash is the directory of a Unix-domain socket. The library opens that one.
   const socket = host.startsWith('/')
     ? undefined
     : await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
-  if (typeof socket === 'string') return socket;
+  if (typeof socket === 'string') return failed(socket);
   const client = new Client({
     // The library expects to open the socket itself, and uses the host only for the certificate.
     ...(socket && {
       stream: () => Object.assign(socket, { connect: () => queueMicrotask(() => socket.emit('connect')) }),
     }),
-    host: options?.servername ?? host,
+    host: options.value?.servername ?? host,
     port,
     database,
     user: login.user,
     password: login.password,
-    ssl: options ?? false,
+    ssl: options.value ?? false,
     connectionTimeoutMillis: connectTimeoutMs,
     query_timeout: ANSWER_MS_MAX,
     types: { getTypeParser: (type: number) => (type === BYTEA ? bytes : (text: string) => text) },
@@ -69,7 +70,7 @@ export async function openPostgresql(
   try {
     await client.connect();
   } catch (error) {
-    return reasonOf(error);
+    return failed(reasonOf(error));
   }
   let last: Promise<unknown> = Promise.resolve();
   /** The statements of one request are one transaction. Future versions of `pg` refuse a request while another one runs. */
@@ -108,7 +109,7 @@ export async function openPostgresql(
     await query(`LISTEN ${WAKE_CHANNEL}`);
     return true;
   };
-  return {
+  return succeeded({
     dialect: DIALECT,
     query,
     transaction: async statements => {
@@ -122,5 +123,5 @@ export async function openPostgresql(
     },
     wake: async () => void (await query(`SELECT pg_advisory_unlock${lock}`)),
     close: () => client.end(),
-  };
+  });
 }

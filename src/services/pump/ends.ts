@@ -1,3 +1,4 @@
+import type { Result } from '../../lib/result.ts';
 import type { ProducerSequence, StoredAgain } from '../../message/message-block.ts';
 
 /** A message in flight. Its properties are not decoded, so they arrive with the same bytes. */
@@ -71,4 +72,4 @@ export interface TargetListener {
   lost(reason: string): void;
 }
 
-export type Opened<End> = { readonly ok: true; readonly end: End } | { readonly ok: false; readonly reason: string };
+export type Opened<End> = Result<End, string>;

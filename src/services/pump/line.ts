@@ -59,12 +59,12 @@ export class Line<End extends { close(): void }> {
       if (mine !== undefined && this.#end === mine) this.#lost(reason);
     });
     if (this.#attempt !== attempt) {
-      if (opened.ok) opened.end.close();
+      if (opened.ok) opened.value.close();
       return;
     }
-    if (!opened.ok) return this.#retry(opened.reason);
+    if (!opened.ok) return this.#retry(opened.error);
     if (lostWhy !== undefined) return this.#retry(lostWhy);
-    mine = opened.end;
+    mine = opened.value;
     this.#end = mine;
     this.#openedMs = this.#options.clock.monotonicMs();
     this.#problem = undefined;

@@ -6,6 +6,7 @@ import type { HoldReason, InternalBroker } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { ReplayRequest } from '../../service-definitions/requests/replay-request.ts';
 import type { TaskEnd } from '../../service-definitions/task.ts';
 import type { Opened, PumpTarget, TargetListener } from '../pump/ends.ts';
@@ -117,7 +118,7 @@ export class Replay extends TaskRun<KeptMessage> {
         clock,
         openSource: async listener => {
           this.#source = new StreamSource(options, { ask, clock, answerTo: this.answerTo }, listener);
-          return { ok: true, end: this.#source };
+          return succeeded(this.#source);
         },
         openTarget: listener => this.#openTarget(target, listener),
         changed: () => {},
@@ -147,19 +148,16 @@ export class Replay extends TaskRun<KeptMessage> {
       if (!isClosed) this.#deps.giveUp();
     };
     const opened = await InternalClient.open(this.#deps.broker, { vhost: target.vhost }, ended, held);
-    if (!opened.ok) return { ok: false, reason: brokerErrorText(opened.error) };
+    if (!opened.ok) return failed(brokerErrorText(opened.error));
     const client = opened.value;
     held(client.hold);
-    return {
-      ok: true,
-      end: {
-        publish: (message, decided) => void this.#publish(target, message).then(decided),
-        close: () => {
-          isClosed = true;
-          client.close();
-        },
+    return succeeded({
+      publish: (message, decided) => void this.#publish(target, message).then(decided),
+      close: () => {
+        isClosed = true;
+        client.close();
       },
-    };
+    });
   }
 
   /** Returns the reason if the message is not accepted now. */

@@ -150,7 +150,7 @@ export class ScheduleRunner implements SingletonRun {
         const current = parameters.get(parameter);
         return this.#isOver || current === undefined || scheduleConsent.of(current, parameters)?.text !== text;
       };
-      const schedule = parsed.ok && { vhost, name, beginMs, progress, ...parsed };
+      const schedule = parsed.ok && { vhost, name, beginMs, progress, definition: parsed.value };
       this.#schedules.set(name, {
         text,
         work: schedule ? new ScheduledWork(schedule, { ...deps, notedMs, isOver }) : undefined,

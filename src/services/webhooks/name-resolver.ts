@@ -1,6 +1,7 @@
 import { lookup, Resolver } from 'node:dns/promises';
 import { isIP } from 'node:net';
 import { type Clock, pause } from '../../lib/clock.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type Lines, linesOf } from '../../service-definitions/shovel/name-files.ts';
 
 /** The defaults of the system's resolver (resolv.conf(5)). */
@@ -66,8 +67,8 @@ export class NameResolver {
     let code: unknown = 'ENOTFOUND';
     for (const name of searchedNames(host, settings)) {
       const answer = await this.#ask(name);
-      if (typeof answer !== 'string') return answer;
-      code = answer;
+      if (answer.ok) return answer.value;
+      code = answer.error;
       if (code === 'ETIMEOUT') break;
     }
     if (code !== 'ETIMEOUT' && this.#systemWaiting < SYSTEM_WAITING_MAX) return { first: await this.#askSystem(host) };
@@ -84,7 +85,7 @@ export class NameResolver {
   }
 
   /** Returns the addresses, or the code of an error. */
-  async #ask(name: string): Promise<FoundAddresses | string> {
+  async #ask(name: string): Promise<Result<FoundAddresses, string>> {
     // A resolver that has had fast answers shortens its timeout, so each name has its own.
     const resolver = new Resolver(QUERIES);
     if (this.#sources.servers !== undefined) resolver.setServers(this.#sources.servers);
@@ -100,8 +101,8 @@ export class NameResolver {
     await Promise.race(answers);
     await (known.flat().length === 0 ? both : Promise.race([both, pause(this.#clock, OTHER_FAMILY_MS)]));
     const first = known.flat();
-    if (first.length === 0) return codes.find(code => !UNKNOWN.has(code)) ?? 'ENOTFOUND';
-    return { first, later: both.then(() => known.flat().filter(address => !first.includes(address))) };
+    if (first.length === 0) return failed(codes.find(code => !UNKNOWN.has(code)) ?? 'ENOTFOUND');
+    return succeeded({ first, later: both.then(() => known.flat().filter(address => !first.includes(address))) });
   }
 
   #askSystem(host: string): Promise<Addresses> {

@@ -4,6 +4,7 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { type Delivery, type Failure, NO_OFFSET, type SettleHow } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import { randomId } from '../../lib/random-id.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { failureReason } from '../../message/failure-reason.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { type BasicProperties, decodeProperties } from '../../message/properties.ts';
@@ -217,27 +218,27 @@ export class Webhook {
   #open(lost: (reason: string) => void): Promise<Opened<Source>> {
     const { source } = this.#definition;
     return openFirst(source.addresses, lost, async (address, over) => {
-      if (address.kind === 'remote') return { ok: false, reason: 'it is another broker' };
+      if (address.kind === 'remote') return failed('it is another broker');
       this.#sourceUri = address.shown;
       // Without its certificates, the shovel takes no messages, whose calls would only fail.
       for (const one of this.#destination.addresses) {
         const options = await tlsOptions(one);
-        if (typeof options === 'string') return { ok: false, reason: `${one.shown}: ${options}` };
+        if (!options.ok) return failed(`${one.shown}: ${options.error}`);
       }
       const opened = await this.#openQueue(address, over);
       if (!opened.ok) return opened;
       const { vhost } = address;
-      const { name: queue } = opened.end;
+      const { name: queue } = opened.value;
       if (this.#deps.settings({ vhost, queue })?.stream === undefined) {
-        const { end } = opened;
+        const end = opened.value;
         const lost = (reason: string): void => {
           over(reason);
           end.close();
         };
-        return { ok: true, end: { ...end, vhost, lost } };
+        return succeeded({ ...end, vhost, lost });
       }
-      opened.end.close();
-      return { ok: false, reason: `'${queue}' is a stream, which takes no message back; bind a queue to its exchange` };
+      opened.value.close();
+      return failed(`'${queue}' is a stream, which takes no message back; bind a queue to its exchange`);
     });
   }
 
@@ -349,13 +350,16 @@ export class Webhook {
     const { properties: encoded, bodyBytes: bytes } = taken.message;
     const properties = { ...decodeProperties(encoded), ...this.#definition.destination.properties };
     const address = this.#addressFor(properties.headers, nowMs);
-    if (typeof address === 'string') {
-      this.#failing.failed({ message: taken.place ?? '', reason: address, beganMs: nowMs, isOfEndpoint: false }, nowMs);
-      this.#giveUp(taken, address);
+    if (!address.ok) {
+      this.#failing.failed(
+        { message: taken.place ?? '', reason: address.error, beganMs: nowMs, isOfEndpoint: false },
+        nowMs,
+      );
+      this.#giveUp(taken, address.error);
       return;
     }
-    const endpoint = endpointOf(address, customerKeyIn(properties.headers, this.#destination));
-    const job = Object.assign(taken, { properties, address, endpoint, bytes });
+    const endpoint = endpointOf(address.value, customerKeyIn(properties.headers, this.#destination));
+    const job = Object.assign(taken, { properties, address: address.value, endpoint, bytes });
     if (this.#slots !== undefined) this.#slots.offer(job, nowMs);
     else if (this.#endpoints.mayCall(endpoint, nowMs)) void this.#call(job);
     else if (this.#awaitsProbe(nowMs)) {
@@ -365,13 +369,13 @@ export class Webhook {
   }
 
   /** Returns an error text if the message has no valid address. */
-  #addressFor(headers: FieldTable | undefined, nowMs: number): HttpAddress | string {
+  #addressFor(headers: FieldTable | undefined, nowMs: number): Result<HttpAddress, string> {
     const { addresses, addressHeader } = this.#destination;
     if (addressHeader !== undefined) {
       const field = headers?.get(addressHeader);
-      if (field === undefined) return `the message has no header ${addressHeader}`;
+      if (field === undefined) return failed(`the message has no header ${addressHeader}`);
       const address = parseEndpoint(textOf(field));
-      return 'fault' in address ? `the header ${addressHeader} is not an address: ${address.fault}` : address;
+      return address.ok ? address : failed(`the header ${addressHeader} is not an address: ${address.error}`);
     }
     const path = headers?.get(PATH_HEADER);
     if (path !== undefined && !this.#hasPaths) {
@@ -380,7 +384,7 @@ export class Webhook {
     }
     const all =
       path === undefined ? addresses : addresses.map(one => (one.hasPath ? one : withPath(one, textOf(path))));
-    return (all.length > 1 && all.find(one => this.#endpoints.mayCall(endpointOf(one), nowMs))) || all[0]!;
+    return succeeded((all.length > 1 && all.find(one => this.#endpoints.mayCall(endpointOf(one), nowMs))) || all[0]!);
   }
 
   #newSlots(): CallSlots<Job> {

@@ -1,6 +1,7 @@
 import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { syncDirectory, writeDurably } from '../files/durable-file.ts';
 import { checkReadable } from '../files/read-bytes.ts';
 import { ALL_CHECKPOINTS } from './keyspace.ts';
@@ -48,14 +49,14 @@ export async function openLevel(
       unreadable: reason => writeDurably(directory, UNREADABLE_FILE, utf8Encode(reason)),
     });
   const damage = options.isLeftover ? leftoverIn(directory) : damageInDirectory(directory);
-  const opened = damage ?? (await tryOpen(directory, open));
-  if (typeof opened !== 'string') return { store: opened, setAside: undefined };
+  const opened = damage === undefined ? await tryOpen(directory, open) : failed(damage);
+  if (opened.ok) return { store: opened.value, setAside: undefined };
   const aside = `${directory}.damaged`;
   rmSync(aside, { recursive: true, force: true });
   renameSync(directory, aside);
   mkdirSync(directory);
   syncDirectory(dirname(directory));
-  const sentence = `the key-value store could not be read and was set aside as ${aside}; this node gets its data again from the other nodes: ${opened}`;
+  const sentence = `the key-value store could not be read and was set aside as ${aside}; this node gets its data again from the other nodes: ${opened.error}`;
   return { store: await open(), setAside: sentence };
 }
 
@@ -94,18 +95,18 @@ function readFiles(directory: string, tableBytesMax: number): void {
 }
 
 /** Opens the store and reads all checkpoints once, to find damage before replicas rely on them. Returns a sentence if there is some. */
-async function tryOpen(directory: string, open: () => Promise<LevelStore>): Promise<LevelStore | string> {
+async function tryOpen(directory: string, open: () => Promise<LevelStore>): Promise<Result<LevelStore, string>> {
   let store: LevelStore | undefined;
   try {
     store = await open();
     await store.readOnce(ALL_CHECKPOINTS);
-    return store;
+    return succeeded(store);
   } catch (error) {
     await store?.close();
     const cause = ((error as Error).cause ?? error) as Error;
     // LevelDB has the same text for a failed read and a failed write.
     if (isBadSector(cause)) readFiles(directory, Number.POSITIVE_INFINITY);
     if (!isUnreadable(error as Error)) throw error;
-    return cause.message;
+    return failed(cause.message);
   }
 }

@@ -148,8 +148,8 @@ export class MemoryTransport implements Transport {
 
   async start(): Promise<StartResult> {
     return this.#network.listen(this.#address, this)
-      ? { ok: true, port: 0, takenAt: [] }
-      : { ok: false, code: 'port-in-use', text: `${this.#address} is in use` };
+      ? { ok: true, value: { port: 0, takenAt: [] } }
+      : { ok: false, error: { code: 'port-in-use', text: `${this.#address} is in use` } };
   }
 
   addPeer(peer: PeerAddress): void {

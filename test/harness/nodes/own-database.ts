@@ -8,6 +8,7 @@ import { OUTBOX, outboxSchema, readerTableOf } from '../../../src/service-defini
 import type { Database } from '../../../src/services/outbox/database.ts';
 import { openMysql } from '../../../src/services/outbox/mysql.ts';
 import { openPostgresql } from '../../../src/services/outbox/postgresql.ts';
+import { valueOrError } from '../results.ts';
 import { eventually } from '../waiting.ts';
 import { freePort } from './free-port.ts';
 import { disown, isAlive, own, signal } from './owned-processes.ts';
@@ -154,9 +155,12 @@ export class OwnDatabase {
   /** Throws if the server does not answer. */
   async connect(lost: (reason: string) => void = () => {}): Promise<Database> {
     const open = this.kind === 'postgresql' ? openPostgresql : openMysql;
-    const opened = await open(parseDatabaseAddress(this.uri()) as DatabaseAddress, { lost, woken: () => {} });
-    if (typeof opened === 'string') throw new Error(opened);
-    return opened;
+    const opened = await open(valueOrError(parseDatabaseAddress(this.uri())) as DatabaseAddress, {
+      lost,
+      woken: () => {},
+    });
+    if (!opened.ok) throw new Error(opened.error);
+    return opened.value;
   }
 
   get #account(): Pick<SpawnOptions, 'uid' | 'gid' | 'env'> {

@@ -151,7 +151,7 @@ export class RunningCluster {
 async function portsOf(node: RunningNode): Promise<Required<NodePorts>> {
   const ready = await node.ready();
   if (!ready.ok) throw new Error(ready.error);
-  return ready.ports as Required<NodePorts>;
+  return ready.value as Required<NodePorts>;
 }
 
 async function startNode(
@@ -167,7 +167,7 @@ async function startNode(
     warnings.push(text);
   };
   const logger = { info: silent, warn, error: warn };
-  const started = await RunningNode.start(parsed.config, {
+  const started = await RunningNode.start(parsed.value, {
     clock,
     memoryGauge,
     logger: { ...logger, child: () => logger },
@@ -176,5 +176,5 @@ async function startNode(
     },
   });
   if (!started.ok) throw new Error(started.error);
-  return started.node;
+  return started.value;
 }

@@ -53,7 +53,7 @@ async function writeShard(directory: string, backlog: Backlog): Promise<GroupId>
   const options = { directory, id: DataDirectory.read(directory).id, freeBytesMin: 0, isOffline: true };
   const opened = await DiskStore.open(options, { clock: new SystemClock(), logger, failed });
   if (!opened.ok) return failed(opened.error);
-  const { store } = opened;
+  const store = opened.value;
   try {
     for (const found of store.recovered.values()) {
       if (found.group === METADATA_GROUP) continue;

@@ -78,7 +78,7 @@ export class MemorySource {
       },
       close: () => this.#giveBack(),
     };
-    return { ok: true, end } as const;
+    return { ok: true, value: end } as const;
   };
 
   end(): void {
@@ -134,13 +134,13 @@ export class MemoryTarget {
 
   open = async (listener: TargetListener) => {
     this.attempts++;
-    if (this.isAway) return { ok: false, reason: 'nobody is there' } as const;
+    if (this.isAway) return { ok: false, error: 'nobody is there' } as const;
     this.#listener = listener;
     const end: PumpTarget = {
       publish: ({ body }: PumpedMessage, decided) => void this.#open.push({ body: utf8Decode(body[0]!), decided }),
       close: () => {},
     };
-    return { ok: true, end } as const;
+    return { ok: true, value: end } as const;
   };
 
   get undecided(): string[] {

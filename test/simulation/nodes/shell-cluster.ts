@@ -42,7 +42,7 @@ export function defaultOptions(): ClusterOptions {
   const parsed = parseConfig({ dataDir: '/none' }, {});
   if (!parsed.ok) throw new Error(parsed.error);
   // Simulated clients send less than real ones, but queues must also move here.
-  return { ...clusterOptions({ ...parsed.config, shardsPerNode: 1 }), busyPerSecond: 100 };
+  return { ...clusterOptions({ ...parsed.value, shardsPerNode: 1 }), busyPerSecond: 100 };
 }
 
 /** Several nodes in one process, over a network and disks that the test holds in its hand. */
@@ -109,9 +109,9 @@ export class ShellCluster {
     return this.withDisk(name, async store => {
       const wanted = { clusterId: `taken-over-${this.#recoveries++}`, atMs, untilMs };
       const successor = await promoteStore(store, wanted, { isForReal: true });
-      if (typeof successor === 'string') throw new Error(successor);
+      if (!successor.ok) throw new Error(successor.error);
       this.#promoted(name);
-      return successor.moment.atMs;
+      return successor.value.moment.atMs;
     });
   }
 
@@ -220,10 +220,10 @@ export class ShellCluster {
     const atMs = this.node(name).clock.wallMs();
     return this.withDisk(name, async store => {
       const survivor = await inspectSurvivor(store);
-      if (typeof survivor === 'string') throw new Error(survivor);
+      if (!survivor.ok) throw new Error(survivor.error);
       const clusterId = `recovered-${this.#recoveries++}`;
-      await becomeSoleVoter({ clusterId, atMs, newestMs: newestMs(await lastEntries(store)) }, survivor, store);
-      return survivor;
+      await becomeSoleVoter({ clusterId, atMs, newestMs: newestMs(await lastEntries(store)) }, survivor.value, store);
+      return survivor.value;
     });
   }
 

@@ -119,9 +119,9 @@ export class ShellNode {
     if (formation?.isStandby || formation?.recoveries?.at(-1)?.by === name) {
       await this.store.settled;
       const finished = await finishPromotion(this.store);
-      if (typeof finished === 'string') this.#end(finished);
-      else if (finished) this.#restart(true);
-      if (finished !== false) return;
+      if (!finished.ok) this.#end(finished.error);
+      else if (finished.value) this.#restart(true);
+      if (!finished.ok || finished.value) return;
     }
     const links: NodeLinks = new NodeLinks(
       {
@@ -311,7 +311,7 @@ export class ShellNode {
 
 /** The network links processes by itself. */
 const NO_DIALLING: Transport = {
-  start: async () => ({ ok: true, port: 1, takenAt: [] }),
+  start: async () => ({ ok: true, value: { port: 1, takenAt: [] } }),
   addPeer: () => {},
   removePeer: () => {},
   link: () => undefined,

@@ -31,7 +31,7 @@ function configuration(file: string, pod: number, labels: Readonly<Record<string
     environmentOf(container, { name: `warren-${pod}`, machine: `Machine-${pod}`, labels, secrets }),
   );
   if (!taken.ok) throw new Error(taken.error);
-  return taken.config;
+  return taken.value;
 }
 
 describe('the manifests for Kubernetes', () => {

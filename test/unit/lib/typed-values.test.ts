@@ -43,7 +43,7 @@ const byPolicy = (key: string, value: string): FieldValue | undefined => {
 const configured = (document: object, environment: Record<string, string> = {}): Config => {
   const parsed = parseConfig(document, environment);
   if (!parsed.ok) throw new Error(parsed.error);
-  return parsed.config;
+  return parsed.value;
 };
 
 type Reader = (text: string) => unknown;

@@ -2,13 +2,14 @@ import { expect, it } from 'vitest';
 import { ownTimeOf } from '../../../src/message/delivery-time.ts';
 import type { FieldValue } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
+import { valueOrError } from '../../harness/results.ts';
 
 const NOW = 1_800_000_000_000;
 const YEAR = 366 * 86_400_000;
 
 function deliveryTimeOf(properties: Uint8Array, nowMs: () => number): number | undefined {
   const time = ownTimeOf(properties, nowMs);
-  return typeof time === 'string' ? undefined : (time.notBeforeMs ?? 0);
+  return !time.ok ? undefined : (time.value.notBeforeMs ?? 0);
 }
 
 const timeOf = (value: FieldValue, name = 'x-opt-delivery-time') =>
@@ -31,7 +32,7 @@ it.each([
 
 it('defers a message', () => {
   const properties = encodeProperties({ headers: [['x-opt-deferred-time', { type: 'int64', value: BigInt(NOW) }]] });
-  expect(ownTimeOf(properties, () => NOW)).toEqual({ notBeforeMs: NOW, isDeferred: true });
+  expect(valueOrError(ownTimeOf(properties, () => NOW))).toEqual({ notBeforeMs: NOW, isDeferred: true });
 });
 
 it('finds the header among others, and only there', () => {

@@ -18,7 +18,7 @@ it("the preset for Celery permits declaring Celery's own queues and exchanges, a
   const { configure, write } = PRESETS.celery.patterns;
   const permitted = (pattern: string) => {
     const parsed = Pattern.parse(pattern);
-    return [...DECLARED, 'amq.default', 'orders'].filter(name => parsed instanceof Pattern && parsed.matches(name));
+    return [...DECLARED, 'amq.default', 'orders'].filter(name => parsed.ok && parsed.value.matches(name));
   };
   expect([permitted(configure), permitted(write)]).toEqual([DECLARED, [...DECLARED, 'amq.default']]);
 });

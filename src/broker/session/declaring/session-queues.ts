@@ -1,3 +1,4 @@
+import type { Failure } from '../../../lib/result.ts';
 import type { Command, CommandOf } from '../../../queue/commands/command-table.ts';
 import { isHistory, queueOfHistory } from '../../../queue/commands/histories.ts';
 import { ask, type PartitionCommand } from '../../gateway/ask-home.ts';
@@ -195,7 +196,7 @@ export class SessionQueues {
   }
 
   /** The error for a result that only occurs if the queue was deleted or the node has a problem. */
-  gone(queue: QueueRecord, outcome?: Decision): { readonly ok: false; readonly error: BrokerError } {
+  gone(queue: QueueRecord, outcome?: Decision): Failure<BrokerError> {
     if (outcome?.kind === 'abandoned')
       return failed({
         code: 'unavailable',

@@ -4,8 +4,9 @@
  */
 
 import { utf8Encode } from '../../../lib/bytes.ts';
+import { type Result, succeeded } from '../../../lib/result.ts';
 import { withBlindCopies, withBlindKeys } from '../../../message/delay-header.ts';
-import { AT_ONCE, type OwnTime, ownTimeOf, validTime } from '../../../message/delivery-time.ts';
+import { AT_ONCE, type OwnTime, ownTimeOf } from '../../../message/delivery-time.ts';
 import { hasHeaders } from '../../../message/header-scan.ts';
 import { isLasting, type MessageFields, type ProducerSequence } from '../../../message/message-block.ts';
 import { publishTimeIn, withPublishTime } from '../../../message/publish-time.ts';
@@ -60,13 +61,13 @@ export class PublishFields {
 
   checkTime(publish: Publish): BrokerError | undefined {
     const time = this.#timeOf(publish);
-    return typeof time === 'string' ? faultyHeader(time) : undefined;
+    return time.ok ? undefined : faultyHeader(time.error);
   }
 
-  /** A string is the name of a header whose time is invalid, or more than a year from now. */
-  #timeOf({ properties, isForwarded }: Publish): OwnTime | string {
+  /** The error is the name of a header whose time is invalid, or more than a year from now. */
+  #timeOf({ properties, isForwarded }: Publish): Result<OwnTime, string> {
     const time = ownTimeOf(properties, this.#wallMs);
-    return isForwarded === true ? validTime(time) : time;
+    return time.ok || isForwarded !== true ? time : succeeded(AT_ONCE);
   }
 
   /** Reads and checks the headers. Invalid ones have no effect in a message from another broker. Without `plan`, no queue matches. */
@@ -74,14 +75,14 @@ export class PublishFields {
     if (plan?.groupHeaders.length === 0 && !plan.hasTimeHeaders && !hasHeaders(publish.properties)) return PLAIN;
     const mayFail = publish.isForwarded !== true;
     const time = this.#timeOf(publish);
-    if (typeof time === 'string') return faultyHeader(time);
+    if (!time.ok) return faultyHeader(time.error);
     const needed = askedRelease(publish, publish.properties);
     if (typeof needed === 'object' && mayFail) return needed;
-    const isNamed = plan?.hasTimeHeaders && !time.isDeferred;
+    const isNamed = plan?.hasTimeHeaders && !time.value.isDeferred;
     const faulty = isNamed && mayFail ? faultyTime(plan.targets, publish, this.#wallMs) : undefined;
     if (faulty) return faulty;
     return {
-      time,
+      time: time.value,
       release: typeof needed === 'string' ? needed : undefined,
       messageGroups: plan?.groupHeaders.length ? messageGroupsOf(publish, plan.groupHeaders) : undefined,
     };

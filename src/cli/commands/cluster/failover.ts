@@ -165,8 +165,8 @@ async function failOver(flags: Flags): Promise<number> {
   const untilMs = at === undefined ? undefined : timeMs('at', at);
   const looked = await promoteDataDirectory(config, { isForReal: false, untilMs, asCopy }, logger);
   if (!looked.ok) return complain(looked.error);
-  if ('promotedAtMs' in looked.result) return repeated(config.nodeName, looked.result, flags);
-  const { others, lastMs } = looked.result;
+  if ('promotedAtMs' in looked.value) return repeated(config.nodeName, looked.value, flags);
+  const { others, lastMs } = looked.value;
   // Recovery points have the time of the primary, and the clock of this machine may be behind.
   if (untilMs !== undefined && untilMs > Math.max(lastMs, new SystemClock().wallMs()))
     return complain(`--at is ${new Date(untilMs).toISOString()}, which is in the future; name the date, too`);
@@ -176,7 +176,7 @@ async function failOver(flags: Flags): Promise<number> {
     return complain(`${alive.join(', ')} of the primary still answer: stop them first, or add --${CUT_OFF}`);
   const done = isForReal ? await promoteDataDirectory(config, { isForReal, untilMs, asCopy }, logger) : looked;
   if (!done.ok) return complain(done.error);
-  const report = done.result;
+  const report = done.value;
   if ('promotedAtMs' in report) return repeated(config.nodeName, report, flags);
   const lines = isForReal
     ? (asCopy ? copiedText : doneText)(report)

@@ -15,7 +15,7 @@ const SETTINGS = ['nodeName', 'dataDir', 'listen.clusterAddress', 'standby', 'di
 /** The variables of the installed service; none if this user may not read them. */
 function serviceVariables(): Environment {
   const input = readTextFile(join(INSTALLED_DIRECTORY, 'environment'));
-  return 'fault' in input ? {} : parseEnvironmentFile(input.text);
+  return input.ok ? parseEnvironmentFile(input.value) : {};
 }
 
 /** With the configuration file of the installed service, a command has its variables, too. */
@@ -55,7 +55,7 @@ export function overridingSecret(flags: Flags): string | undefined {
 export function beginOffline(flags: Flags): { readonly config: Config; readonly logger: RootLogger } {
   const read = givenConfig(flags, environmentOf(flags), SETTINGS);
   if (!read.ok) throw new WrongInput(read.error);
-  const { config } = read;
+  const config = read.value;
   if (process.geteuid?.() === 0) becomeOwner(config.dataDir);
   return { config, logger: createLogger({ ...config, log: { ...config.log, level: 'error' } }) };
 }

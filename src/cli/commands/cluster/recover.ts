@@ -47,7 +47,7 @@ export const RECOVER_COMMAND: Command = {
     if (!recovered.ok) {
       return complain(recovered.error);
     }
-    const { recovery } = recovered;
+    const recovery = recovered.value;
     if (flags.has('json')) print(`${JSON.stringify({ ...recovery, isDone: isForReal })}\n`);
     else print(`${(isForReal ? (asCopy ? copied : done)(recovery) : warning(recovery, asCopy)).join('\n')}\n`);
     return EXIT_OK;

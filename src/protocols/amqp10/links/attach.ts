@@ -2,6 +2,7 @@ import { isStream } from '../../../broker/arguments/queue-type.ts';
 import { STREAM_OFFSET } from '../../../broker/arguments/stream-offset.ts';
 import type { ConsumerHandle } from '../../../broker/port/broker.ts';
 import { isReplyQueue } from '../../../broker/session/declaring/session-requests.ts';
+import { type Failure, failed, type Result, succeeded } from '../../../lib/result.ts';
 import { EMPTY_TABLE, type FieldTable, type FieldValue } from '../../../message/field-table.ts';
 import { SHORTSTR_BYTES_MAX } from '../../../message/primitives.ts';
 import { shortened } from '../../../message/text.ts';
@@ -65,17 +66,18 @@ export async function attachLink(
   attach: Attach,
   consumer: ConsumerHandle,
   session: AttachingSession,
-): Promise<Attached | Fault> {
+): Promise<Result<Attached, Fault>> {
   const source = new Terminus(attach.source, 'source');
   const target = new Terminus(attach.target, 'target');
-  if (target.isCoordinator) return fault('amqp:not-implemented', 'transactions are not supported');
-  if (attach.isResuming) return fault('amqp:not-implemented', 'links cannot be resumed');
+  if (target.isCoordinator) return failed(fault('amqp:not-implemented', 'transactions are not supported'));
+  if (attach.isResuming) return failed(fault('amqp:not-implemented', 'links cannot be resumed'));
   if (attach.receiverSettles === SECOND && attach.senderSettles !== SETTLED)
-    return fault('amqp:not-implemented', "the rcv-settle-mode 'second' is not supported");
+    return failed(fault('amqp:not-implemented', "the rcv-settle-mode 'second' is not supported"));
   if (source.isTemporaryTopic || target.isTemporaryTopic)
-    return fault('amqp:not-implemented', 'temporary topics are not supported: publish to an exchange');
+    return failed(fault('amqp:not-implemented', 'temporary topics are not supported: publish to an exchange'));
   const ends = { source, target };
-  if ((attach.isReceiver ? source : target).address === MANAGEMENT) return attachManagement(attach, ends, session);
+  if ((attach.isReceiver ? source : target).address === MANAGEMENT)
+    return succeeded(attachManagement(attach, ends, session));
   return attach.isReceiver ? attachConsumer(attach, consumer, ends, session) : attachPublisher(attach, ends, session);
 }
 
@@ -115,25 +117,26 @@ async function attachPublisher(
   { handle, initialDeliveryCount: deliveryCount }: Attach,
   { source, target }: Ends,
   session: AttachingSession,
-): Promise<Attached | Fault> {
+): Promise<Result<Attached, Fault>> {
   const address = target.address === undefined ? undefined : parseAddress(target.address);
-  if (address !== undefined && 'condition' in address && !target.isDynamic) return address;
-  const dynamicQueue = target.isDynamic ? await makeQueue(session) : undefined;
-  if (typeof dynamicQueue === 'object') return dynamicQueue;
+  if (address !== undefined && 'condition' in address && !target.isDynamic) return failed(address);
+  const made = target.isDynamic ? await makeQueue(session) : succeeded(undefined);
+  if (!made.ok) return made;
+  const dynamicQueue = made.value;
   const place: Address | undefined =
     dynamicQueue !== undefined ? { kind: 'queue', name: dynamicQueue } : (address as Address | undefined);
   const refusal = place && ((await declareMissing(place, target, session)) ?? checkTarget(place, session));
   if (refusal !== undefined) return refused(refusal, dynamicQueue, session);
   const publisher = new Publisher(handle, place, session, session.outcomes);
   const link = new IncomingLink(handle, deliveryCount, session, publisher);
-  return {
+  return succeeded({
     link,
     source: source.withAddress(source.address),
     target: target.withAddress(dynamicQueue === undefined ? target.address : addressOf(dynamicQueue)),
     isPublisher: true,
     open: () => link.open(),
     dynamicQueue,
-  };
+  });
 }
 
 /** Returns an error if the client cannot publish to this address. */
@@ -156,24 +159,26 @@ async function attachConsumer(
   consumer: ConsumerHandle,
   { source, target }: Ends,
   session: AttachingSession,
-): Promise<Attached | Fault> {
+): Promise<Result<Attached, Fault>> {
   const { handle, name, senderSettles, messageBytesMax } = attach;
-  const place = source.isDynamic ? undefined : sourceOf(source.address);
-  if (place !== undefined && 'condition' in place) return place;
+  const parsed = source.isDynamic ? succeeded(undefined) : sourceOf(source.address);
+  if (!parsed.ok) return parsed;
+  const place = parsed.value;
   const named = place?.kind === 'queue' ? place.name : undefined;
   const isReader = named !== undefined && isStreamNamed(named, session);
   const filters = readFilters(source.filters, isReader, session.nowMs);
-  if ('condition' in filters) return filters;
-  if (source.isBrowsing && !isReader) return fault('amqp:not-implemented', 'only streams can be browsed');
-  const queue = named ?? (await makeQueue(session));
-  if (typeof queue === 'object') return queue;
+  if (!filters.ok) return filters;
+  if (source.isBrowsing && !isReader) return failed(fault('amqp:not-implemented', 'only streams can be browsed'));
+  const found = named === undefined ? await makeQueue(session) : succeeded(named);
+  if (!found.ok) return found;
+  const queue = found.value;
   const dynamicQueue = named === undefined ? queue : undefined;
   const refusal =
     place?.kind === 'exchange'
       ? await bind(queue, place, session)
       : place && (await declareMissing(place, source, session));
   if (refusal !== undefined) return refused(refusal, dynamicQueue, session);
-  const { filter, offset, effective } = filters;
+  const { filter, offset, effective } = filters.value;
   const isSettled = senderSettles === SETTLED;
   const options = { handle, consumer, queue, isSettled, messageBytesMax, filter };
   const link = new OutgoingLink(options, session, session.transfers, session.unsettled);
@@ -188,20 +193,23 @@ async function attachConsumer(
     isCredited: true,
   });
   if (!consumed.ok) return refused(fromBrokerError(consumed.error), dynamicQueue, session);
-  return {
+  return succeeded({
     link,
     outgoing: link,
     source: source.asSource(source.isDynamic ? addressOf(queue) : source.address!, effective),
     target: target.withAddress(target.address),
     dynamicQueue,
-  };
+  });
 }
 
-function sourceOf(address: string | undefined): Address | Fault {
-  if (address === undefined) return fault('amqp:invalid-field', 'the source has no address');
+function sourceOf(address: string | undefined): Result<Address, Fault> {
+  if (address === undefined) return failed(fault('amqp:invalid-field', 'the source has no address'));
   const parsed = parseAddress(address);
-  if ('condition' in parsed || parsed.kind === 'queue' || parsed.isBound) return parsed;
-  return fault('amqp:invalid-field', `'${address}' is an exchange: bind a queue to it, and consume from the queue`);
+  if ('condition' in parsed) return failed(parsed);
+  if (parsed.kind === 'queue' || parsed.isBound) return succeeded(parsed);
+  return failed(
+    fault('amqp:invalid-field', `'${address}' is an exchange: bind a queue to it, and consume from the queue`),
+  );
 }
 
 async function bind(
@@ -254,16 +262,20 @@ function argumentsOf({ properties }: Attach, offset: FieldValue | undefined): Fi
 /** Clients compare the address of an answer with their own text, so only dynamic addresses are formatted here. */
 const addressOf = (dynamicQueue: string): string => `/queues/${encodeURIComponent(dynamicQueue)}`;
 
-async function refused(refusal: Fault, dynamicQueue: string | undefined, { broker }: AttachingSession): Promise<Fault> {
+async function refused(
+  refusal: Fault,
+  dynamicQueue: string | undefined,
+  { broker }: AttachingSession,
+): Promise<Failure<Fault>> {
   if (dynamicQueue !== undefined) await broker.deleteQueue({ name: dynamicQueue, ifUnused: false, ifEmpty: false });
-  return refusal;
+  return failed(refusal);
 }
 
 /** Declares a queue for this connection only. */
-async function makeQueue({ broker }: AttachingSession): Promise<string | Fault> {
+async function makeQueue({ broker }: AttachingSession): Promise<Result<string, Fault>> {
   const flags = { passive: false, durable: false, exclusive: true, autoDelete: false, arguments: EMPTY_TABLE };
   const declared = await broker.declareQueue({ name: '', ...flags });
-  return declared.ok ? declared.value.name : fromBrokerError(declared.error);
+  return declared.ok ? succeeded(declared.value.name) : failed(fromBrokerError(declared.error));
 }
 
 const Code = { source: 0x28, target: 0x29, coordinator: 0x30 } as const;

@@ -96,12 +96,12 @@ export class ManagementRequests implements MessageReceiver {
   async receive(delivery: number, isSettled: boolean, bytes: Uint8Array): Promise<void> {
     const { host, outcomes } = this.#deps;
     const request = readRequest(bytes, host.limits.headBytesMax);
-    const error = 'condition' in request ? request : undefined;
+    const error = request.ok ? undefined : request.error;
     if (!isSettled) {
       const sequence = outcomes.add(delivery);
       outcomes.decided(sequence, sequence, error === undefined ? ACCEPTED : rejected(error));
     } else if (error !== undefined) host.detach(this.#handle, error);
-    if ('condition' in request) return;
+    if (!request.ok) return;
     const context = this.#deps.context();
     const responses = this.#deps.responses();
     if (context === undefined || responses === undefined) {
@@ -112,6 +112,6 @@ export class ManagementRequests implements MessageReceiver {
       host.detach(this.#handle, fault('amqp:precondition-failed', text));
       return;
     }
-    responses.send(encodeResponse(await answer(request, context), request.messageId));
+    responses.send(encodeResponse(await answer(request.value, context), request.value.messageId));
   }
 }

@@ -252,12 +252,12 @@ export class AmqpSession implements SessionListener, AttachingSession {
     const attached = await attachLink(attach, consumer, this);
     const isCancelled = !this.#attaching.delete(consumer);
     if (this.#hasEnded) return;
-    if ('condition' in attached) {
+    if (!attached.ok) {
       this.#answer(attach, NULL, NULL);
-      this.#sendDetach(handle, attached);
+      this.#sendDetach(handle, attached.error);
       return;
     }
-    const { source, target, properties, open, ...kept } = attached;
+    const { source, target, properties, open, ...kept } = attached.value;
     this.#links.set(handle, kept);
     if (kept.outgoing !== undefined) this.#consumers.set(consumer, { handle, link: kept.outgoing });
     this.#answer(attach, source, target, properties);

@@ -1,3 +1,4 @@
+import { failed, type Result, succeeded } from '../../../lib/result.ts';
 import type { FieldValue } from '../../../message/field-table.ts';
 import { type Fault, fault } from '../codec/errors.ts';
 import { type Entry, textOf, type Value } from '../codec/value.ts';
@@ -46,10 +47,14 @@ const contentOf = (value: Value): Value => (value.type === 'described' ? value.v
 const refusal = (name: string, why: string): Fault => fault('amqp:not-implemented', `the filter '${name}' ${why}`);
 
 /** Reads the filters of a source. Those that select messages are refused if they cannot be applied; unknown ones have no effect. */
-export function readFilters(filters: readonly Entry[], isStream: boolean, nowMs: () => number): SourceFilters | Fault {
+export function readFilters(
+  filters: readonly Entry[],
+  isStream: boolean,
+  nowMs: () => number,
+): Result<SourceFilters, Fault> {
   if (!isStream) {
     const selecting = filters.map(nameOf).find(name => SELECTING.test(name));
-    return selecting === undefined ? NO_FILTERS : refusal(selecting, 'is not supported for queues');
+    return selecting === undefined ? succeeded(NO_FILTERS) : failed(refusal(selecting, 'is not supported for queues'));
   }
   const effective: Entry[] = [];
   const conditions: Matches[] = [];
@@ -59,13 +64,13 @@ export function readFilters(filters: readonly Entry[], isStream: boolean, nowMs:
     const content = contentOf(filter[1]);
     if (name === SQL || name === 'sql-filter') {
       const condition = sqlCondition(textOf(content) ?? '', nowMs);
-      if ('condition' in condition) return condition;
-      conditions.push(condition);
+      if (!condition.ok) return condition;
+      conditions.push(condition.value);
     } else if ([OFFSET, FILTER_VALUES, MATCH_UNFILTERED].includes(name)) named.set(name, content);
     else {
       const found = conditionsOf(filter[1]);
       if (found !== undefined) conditions.push(...found);
-      else if (SELECTING.test(name)) return refusal(name, 'is not supported, or malformed');
+      else if (SELECTING.test(name)) return failed(refusal(name, 'is not supported, or malformed'));
       else continue;
     }
     effective.push(filter);
@@ -74,9 +79,9 @@ export function readFilters(filters: readonly Entry[], isStream: boolean, nowMs:
   if (values !== undefined) {
     conditions.push(filterValueIn(values, matchUnfiltered?.type === 'boolean' && matchUnfiltered.value));
   }
-  return {
+  return succeeded({
     offset: offset && toField(offset),
     filter: conditions.length === 0 ? undefined : new MessageFilter(conditions),
     effective,
-  };
+  });
 }

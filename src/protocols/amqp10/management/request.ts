@@ -1,4 +1,5 @@
 import { concatBytes } from '../../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../../lib/result.ts';
 import { AmqpReader } from '../../../message/primitives.ts';
 import { type Fault, fault } from '../codec/errors.ts';
 import { composite, map, NULL, string, textOf, type Value } from '../codec/value.ts';
@@ -28,22 +29,24 @@ export const response = (status: number, body: Value = NULL): Response => ({ sta
 export const refusal = (status: number, text: string): Response => response(status, string(text));
 
 /** Reads the message of a request, or returns why it is invalid. */
-export function readRequest(bytes: Uint8Array, bytesMax: number): Request | Fault {
+export function readRequest(bytes: Uint8Array, bytesMax: number): Result<Request, Fault> {
   if (bytes.length > bytesMax) {
-    return fault('amqp:link:message-size-exceeded', `a request has ${bytes.length} bytes; the maximum is ${bytesMax}`);
+    return failed(
+      fault('amqp:link:message-size-exceeded', `a request has ${bytes.length} bytes; the maximum is ${bytesMax}`),
+    );
   }
   const sections = readParts(bytes);
-  if (sections === undefined) return fault('amqp:decode-error', 'the message is malformed');
+  if (sections === undefined) return failed(fault('amqp:decode-error', 'the message is malformed'));
   const { properties, body } = sections;
   const to = textOf(properties[Property.to]) ?? '';
   const pathEnd = to.includes('?') ? to.indexOf('?') : to.length;
-  return {
+  return succeeded({
     method: textOf(properties[Property.subject]) ?? '',
     path: to.slice(0, pathEnd).split('/').slice(1),
     query: new URLSearchParams(to.slice(pathEnd)),
     body,
     messageId: properties[Property.messageId] ?? NULL,
-  };
+  });
 }
 
 /** Sections may have any order, as in RabbitMQ, whose client for Python sends an empty body before the properties. */

@@ -1,4 +1,5 @@
 import { utf8Decode } from '../../../lib/bytes.ts';
+import { failed, type Result, succeeded } from '../../../lib/result.ts';
 import { type Fault, fault } from '../codec/errors.ts';
 import type { Metadata } from './delivered-message.ts';
 import { PROPERTIES } from './fields.ts';
@@ -22,14 +23,14 @@ const PRIORITY = 4;
 const PATTERN_MAX = 256;
 
 /** Returns a condition for an expression in SQL ("AMQP Filter Expressions", 6), or why it is invalid. */
-export function sqlCondition(text: string, nowMs: () => number): Matches | Fault {
+export function sqlCondition(text: string, nowMs: () => number): Result<Matches, Fault> {
   const tokens = tokensOf(text);
-  if ('condition' in tokens) return tokens;
+  if (!tokens.ok) return tokens;
   try {
-    const expression = new Parser(tokens, nowMs).parse();
-    return metadata => expression(metadata) === true;
+    const expression = new Parser(tokens.value, nowMs).parse();
+    return succeeded(metadata => expression(metadata) === true);
   } catch (error) {
-    if (error instanceof Mistake) return invalid(error.message);
+    if (error instanceof Mistake) return failed(invalid(error.message));
     throw error;
   }
 }
@@ -249,19 +250,19 @@ const textOfHex = (digits: string): string =>
 const invalid = (text: string): Fault => fault('amqp:invalid-field', `the SQL filter is invalid: ${text}`);
 
 /** Splits an expression into tokens ("AMQP Filter Expressions", 6). */
-function tokensOf(expression: string): readonly Token[] | Fault {
-  if (expression.length > CHARACTERS_MAX) return invalid(`it has more than ${CHARACTERS_MAX} characters`);
+function tokensOf(expression: string): Result<readonly Token[], Fault> {
+  if (expression.length > CHARACTERS_MAX) return failed(invalid(`it has more than ${CHARACTERS_MAX} characters`));
   const tokens: Token[] = [];
   TOKEN.lastIndex = 0;
   while (TOKEN.lastIndex < expression.length) {
     const at = TOKEN.lastIndex;
     const groups = TOKEN.exec(expression)?.groups;
-    if (groups === undefined) return invalid(`unexpected text at character ${at + 1}`);
+    if (groups === undefined) return failed(invalid(`unexpected text at character ${at + 1}`));
     const token = toToken(groups);
     if (token !== undefined) tokens.push(token);
-    if (tokens.length > TOKENS_MAX) return invalid(`it has more than ${TOKENS_MAX} parts`);
+    if (tokens.length > TOKENS_MAX) return failed(invalid(`it has more than ${TOKENS_MAX} parts`));
   }
-  return tokens;
+  return succeeded(tokens);
 }
 
 /** Returns undefined for white space. */

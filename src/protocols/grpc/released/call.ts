@@ -3,6 +3,7 @@ import type { Management } from '../../../admin/management.ts';
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import type { Identity } from '../../../broker/port/identity.ts';
 import { AdminService } from '../../../gen/warren/v1/admin_pb.ts';
+import type { Result } from '../../../lib/result.ts';
 import { type CallError, fromBrokerError, isCallError } from '../status.ts';
 
 type Methods = typeof AdminService.method;
@@ -17,12 +18,9 @@ type CallName = Exclude<NameOf<'unary'>, 'getStatus'>;
 export type Calls = { readonly [Name in CallName]: AdminCalls<Run> };
 export type Streams = { readonly [Name in StreamName]: AdminCalls<StreamRun> };
 
-type CallResult<Value> =
-  | { readonly ok: true; readonly value: Value }
-  | { readonly ok: false; readonly error: BrokerError | CallError };
+type CallResult<Value> = Result<Value, BrokerError | CallError>;
 
-/** The result of a call. */
-export type Ended = { readonly ok: true; readonly value: object } | { readonly ok: false; readonly error: CallError };
+export type Ended = Result<object, CallError>;
 export type Run = (management: Management, request: never, user: string) => Promise<Ended>;
 export type StreamRun = (management: Management, request: never, identity: Identity) => AsyncIterable<object>;
 

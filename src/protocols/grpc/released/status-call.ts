@@ -6,7 +6,8 @@ import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import { isOfCluster, nextStepText, type Problem } from '../../../broker/operators/problem.ts';
 import { hasTag, type Identity, NO_IDENTITY } from '../../../broker/port/identity.ts';
 import { Concern_Level, type GetStatusResponse, GetStatusResponseSchema } from '../../../gen/warren/v1/admin_pb.ts';
-import { type CallError, callError, isCallError } from '../status.ts';
+import type { Result } from '../../../lib/result.ts';
+import { type CallError, callError } from '../status.ts';
 
 /** The source of `warren status`. */
 export interface StatusSource {
@@ -19,15 +20,15 @@ export interface StatusSource {
 export async function getStatus(
   source: StatusSource,
   managementOf: () => Management | undefined,
-  identity: Identity | CallError,
+  identity: Result<Identity, CallError>,
 ) {
   // A node without a place in the cluster knows no users, so it reports its state to all callers.
-  if (isCallError(identity) && identity.code !== status.UNAVAILABLE) return identity;
+  if (!identity.ok && identity.error.code !== status.UNAVAILABLE) return identity.error;
   const report = await source.status();
   if (report !== undefined) {
-    const mayKnow = !isCallError(identity) && hasTag(identity, 'monitoring');
+    const mayKnow = identity.ok && hasTag(identity.value, 'monitoring');
     const management = managementOf();
-    const sight = management?.sightOf(isCallError(identity) ? NO_IDENTITY : identity);
+    const sight = management?.sightOf(identity.ok ? identity.value : NO_IDENTITY);
     const found = (await management?.concerns.all(report)) ?? problemsOf(report, []);
     const all = found.map(problem => sight?.problem(problem) ?? problem);
     return responseOf(report, mayKnow ? all : all.filter(isOfCluster), mayKnow);

@@ -93,9 +93,8 @@ export function nameFilter({ name = '', use_regex }: Query): ((candidate: string
   }
   const anyCase = `(?i)${name}`;
   const pattern = Pattern.parse(anyCase);
-  if ('problem' in pattern)
-    throw badRequest(`Pagination parameters are invalid: pattern '${anyCase}': ${pattern.problem}`);
-  return candidate => pattern.matches(candidate);
+  if (!pattern.ok) throw badRequest(`Pagination parameters are invalid: pattern '${anyCase}': ${pattern.error}`);
+  return candidate => pattern.value.matches(candidate);
 }
 
 const wholeNumber = (text: string | undefined): number | undefined =>

@@ -10,13 +10,13 @@ const fixture = (name: string): unknown =>
 
 function parsed(document: unknown, vhost?: string): readonly Definition[] {
   const result = parseDefinitions(document, { vhost });
-  if (!result.ok) throw new Error(result.problems.join('\n'));
-  return result.definitions;
+  if (!result.ok) throw new Error(result.error.join('\n'));
+  return result.value;
 }
 
 function problems(document: unknown): readonly string[] {
   const result = parseDefinitions(document, { vhost: undefined });
-  return result.ok ? [] : result.problems;
+  return result.ok ? [] : result.error;
 }
 
 const ofKind = (definitions: readonly Definition[], kind: Definition['kind']): string[] =>

@@ -4,12 +4,12 @@ import { PATTERN_LENGTH_MAX } from '../../../../src/broker/policies/pattern-synt
 
 const matches = (text: string, name: string): boolean => {
   const pattern = Pattern.parse(text);
-  if (!(pattern instanceof Pattern)) throw new Error(pattern.problem);
-  return pattern.matches(name);
+  if (!pattern.ok) throw new Error(pattern.error);
+  return pattern.value.matches(name);
 };
 const problemOf = (text: string): string => {
   const pattern = Pattern.parse(text);
-  return pattern instanceof Pattern ? '' : pattern.problem;
+  return pattern.ok ? '' : pattern.error;
 };
 
 describe('a permission pattern', () => {

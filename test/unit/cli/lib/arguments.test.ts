@@ -28,12 +28,12 @@ const TAGS = {
 describe('options', () => {
   it('take their values with a space or an equals sign', () => {
     const parsed = parseArguments(DEV, ['--dir', 'a=b', '--json']);
-    expect(parsed.ok && [...parsed.given.flags]).toEqual([
+    expect(parsed.ok && [...parsed.value.flags]).toEqual([
       ['dir', 'a=b'],
       ['json', ''],
     ]);
     const joined = parseArguments(DEV, ['--dir=a=b']);
-    expect(joined.ok && joined.given.flags.get('dir')).toBe('a=b');
+    expect(joined.ok && joined.value.flags.get('dir')).toBe('a=b');
   });
 
   it.each([
@@ -57,7 +57,7 @@ describe('options', () => {
 describe('words in addition to the options', () => {
   const positionals = (grammar: Parameters<typeof parseArguments>[0], given: readonly string[]) => {
     const parsed = parseArguments(grammar, given);
-    return parsed.ok ? parsed.given.positionals : parsed.error;
+    return parsed.ok ? parsed.value.positionals : parsed.error;
   };
 
   it('stand before, between and behind options; an empty one is a word', () => {

@@ -18,7 +18,7 @@ function file(name: string, content: string | Buffer): string {
 function read(path: string | undefined, environment: Record<string, string> = {}) {
   const result = readConfig(path, environment);
   if (!result.ok) return result.error;
-  const { nodeName, defaultUser, defaultPassword } = result.config;
+  const { nodeName, defaultUser, defaultPassword } = result.value;
   return { nodeName, defaultUser, defaultPassword };
 }
 
@@ -69,7 +69,7 @@ describe('the first administrator', () => {
 const config = (path: string | undefined, environment: Record<string, string> = {}): Config => {
   const result = readConfig(path, environment);
   if (!result.ok) throw new Error(result.error);
-  return result.config;
+  return result.value;
 };
 
 describe('a variable', () => {

@@ -19,9 +19,9 @@ it("does not read a command's routing key as the file of a private key", async (
   const open = (flags: typeof ADDRESS_FLAGS) => {
     const parsed = parseArguments({ name: 'find', flags }, ['--key', 'jobs.#']);
     if (!parsed.ok) throw new Error(parsed.error);
-    return channelTo(`tls://127.0.0.1:${(server.address() as AddressInfo).port}`, parsed.given.flags);
+    return channelTo(`tls://127.0.0.1:${(server.address() as AddressInfo).port}`, parsed.value.flags);
   };
   await expect(open(ADDRESS_FLAGS)).rejects.toThrow('--key: jobs.# cannot be read');
   const withOwn = await open([{ name: 'key', value: 'PATTERN', help: 'routing key' }, ...ADDRESS_FLAGS]);
-  expect(withOwn).toEqual({ fault: expect.stringContaining('no TLS with') });
+  expect(withOwn).toEqual({ ok: false, error: expect.stringContaining('no TLS with') });
 });

@@ -4,6 +4,7 @@ import { OtherBroker } from '../../../../src/cli/migration/other-broker.ts';
 import { connected } from '../../../../src/cli/migration/refusals.ts';
 import { type Answers, RecordedApi, refusal } from '../../../harness/clients/recorded-api.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 let api: RecordedApi | undefined;
 
@@ -15,7 +16,7 @@ afterEach(async () => {
 /** RabbitMQ 3.10.8 gave the answers. */
 async function brokerWith(answers: Answers): Promise<OtherBroker> {
   api = await RecordedApi.open(answers);
-  return OtherBroker.at('amqp://admin:s3cret@127.0.0.1', `http://127.0.0.1:${api.port}`) as OtherBroker;
+  return valueOrError(OtherBroker.at('amqp://admin:s3cret@127.0.0.1', `http://127.0.0.1:${api.port}`)) as OtherBroker;
 }
 
 const ROW = { vhost: '/', type: 'classic', auto_delete: false, exclusive: false, durable: true, arguments: {} };
@@ -136,17 +137,19 @@ it('the HTTP API is trusted by the authority that the URI names, also where clie
   const url = `https://127.0.0.1:${api.port}`;
   const file = `?cacertfile=${certificates.tls.authorityFile}`;
   for (const uri of [`amqps://a:b@127.0.0.1${file}`, `amqp://a:b@127.0.0.1${file}`]) {
-    expect(await (OtherBroker.at(uri, url) as OtherBroker).overview()).toEqual({ rabbitmq_version: '3.10.8' });
+    expect(await (valueOrError(OtherBroker.at(uri, url)) as OtherBroker).overview()).toEqual({
+      rabbitmq_version: '3.10.8',
+    });
   }
-  const stranger = OtherBroker.at('amqps://a:b@127.0.0.1', url) as OtherBroker;
+  const stranger = valueOrError(OtherBroker.at('amqps://a:b@127.0.0.1', url)) as OtherBroker;
   await expect(stranger.overview()).rejects.toThrow(/no answer from https:.*: name the file with its authority/);
-  const lost = OtherBroker.at('amqps://a:b@127.0.0.1?cacertfile=/nowhere', url) as OtherBroker;
+  const lost = valueOrError(OtherBroker.at('amqps://a:b@127.0.0.1?cacertfile=/nowhere', url)) as OtherBroker;
   await expect(lost.overview()).rejects.toThrow("cannot read '/nowhere': ENOENT");
   certificates.remove();
 });
 
 it('the URI of a known broker says which cluster is meant, once', () => {
-  const other = OtherBroker.at('amqps://a:b@h/shop?verify=verify_none', undefined) as OtherBroker;
+  const other = valueOrError(OtherBroker.at('amqps://a:b@h/shop?verify=verify_none', undefined)) as OtherBroker;
   const known = other.of({ id: 'id-1', name: 'rabbit@old' }).of({ id: 'id-2', name: 'rabbit@old & new' });
   expect(known.uri).toBe('amqps://a:b@h/shop?verify=verify_none&cluster_id=id-2&cluster_name=rabbit%40old%20%26%20new');
   expect(known.address.cluster).toEqual({ id: 'id-2', name: 'rabbit@old & new' });

@@ -78,8 +78,8 @@ it('those of one virtual host move alone', () => {
 
 const definitionsOf = (document: object) => {
   const parsed = parseDefinitions(document, { vhost: undefined });
-  if (!parsed.ok) throw new Error(parsed.problems.join());
-  return parsed.definitions;
+  if (!parsed.ok) throw new Error(parsed.error.join());
+  return parsed.value;
 };
 
 it('a plan names what is different, what stays and what clients declare again, and counts the rest', () => {

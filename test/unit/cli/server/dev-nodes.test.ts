@@ -16,7 +16,7 @@ const OPTIONS: DevOptions = {
 function configOf(options: DevOptions) {
   const parsed = parseConfig(undefined, environmentOf(0, options));
   if (!parsed.ok) throw new Error(parsed.error);
-  return parsed.config;
+  return parsed.value;
 }
 
 it('lets guest in from loopback only, unless clients of other machines are wanted', () => {

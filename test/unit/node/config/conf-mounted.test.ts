@@ -26,7 +26,7 @@ function read(files: Files | string, { variables = {} as Record<string, string>,
   const short = (text: string): string => text.replaceAll(directory, 'DIR');
   const result = readConfig(path, environment);
   if (!result.ok) return { error: short(result.error) };
-  return { config: result.config, warnings: configWarnings(path, result.config, environment).map(short) };
+  return { config: result.value, warnings: configWarnings(path, result.value, environment).map(short) };
 }
 
 const PEERS = 'secret: sixteen characters\npeers: [{ name: warren-0, address: "a:1" }, { name: b, address: "b:1" }]\n';

@@ -7,7 +7,7 @@ import { samplesIn } from '../../../harness/documents/samples.ts';
 
 const loopbackUsers = (given: unknown, environment: Record<string, string> = {}) => {
   const parsed = parseConfig(given, environment);
-  return parsed.ok ? parsed.config.loopbackUsers : parsed.error;
+  return parsed.ok ? parsed.value.loopbackUsers : parsed.error;
 };
 
 it('keeps guest to the machine itself, or whomever the configuration names', () => {
@@ -24,7 +24,7 @@ it('keeps guest to the machine itself, or whomever the configuration names', () 
 it('listens for AMQP at the addresses given for it', () => {
   const amqpHosts = (environment: Record<string, string>) => {
     const parsed = parseConfig({}, environment);
-    return parsed.ok ? parsed.config.listen.amqpHosts : parsed.error;
+    return parsed.ok ? parsed.value.listen.amqpHosts : parsed.error;
   };
   expect(amqpHosts({})).toEqual([]);
   expect(amqpHosts({ WARREN_LISTEN_AMQP_HOSTS: '127.0.0.1,::1' })).toEqual(['127.0.0.1', '::1']);
@@ -77,7 +77,7 @@ it('reads where tokens come from', () => {
   const oauth2 = { resourceServerId: 'mq', issuer: 'https://i.example/realms/a' };
   const read = (given: object, environment: Record<string, string> = {}) => {
     const parsed = parseConfig(given, environment);
-    return parsed.ok ? parsed.config.oauth2 : parsed.error;
+    return parsed.ok ? parsed.value.oauth2 : parsed.error;
   };
   expect(read({ auth, oauth2 })).toMatchObject({ scopePrefix: 'mq.', verifyAud: true, preferredUsernameClaims: [] });
   const scopeAliases = { dev: ['mq.read:*/*', 'mq.write:*/*'], 'a.b': 'mq.tag:monitoring' };
@@ -120,7 +120,7 @@ it('reads where the directory is, and does not send passwords in clear', () => {
   };
   const read = (more: object, environment: Record<string, string> = {}) => {
     const parsed = parseConfig({ auth, ldap: { ...ldap, ...more } }, environment);
-    return parsed.ok ? parsed.config.ldap : parsed.error;
+    return parsed.ok ? parsed.value.ldap : parsed.error;
   };
   const groups = new Map([[canonicalName(group), 'traders']]);
   expect(read({})).toMatchObject({ port: 389, groups, rights: 'groups', dnLookupBind: { userDn: '', password: '' } });

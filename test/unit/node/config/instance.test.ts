@@ -18,12 +18,12 @@ const MACHINE = {
 function configured(change: object = {}): Config {
   const parsed = parseConfig({ ...MACHINE, ...change }, {});
   if (!parsed.ok) throw new Error(parsed.error);
-  return parsed.config;
+  return parsed.value;
 }
 
 function nodeOf(instance: number, change: object = {}, machine = 'Machine-A.example.com'): Config | string {
   const made = configOfInstance(configured(change), instance, machine);
-  return made.ok ? made.config : made.error;
+  return made.ok ? made.value : made.error;
 }
 
 describe('one of several nodes on a machine', () => {

@@ -15,7 +15,7 @@ it("uses the authority of the chart's TLS secret only if it has one", () => {
       POD_OPTIONAL_AUTHORITY: authorityFile,
       ...more,
     });
-    return read.ok ? read.config.tls.authorityFile : read.error;
+    return read.ok ? read.value.tls.authorityFile : read.error;
   };
   expect(authorityWith()).toBe(authorityFile);
   writeFileSync(authorityFile, '');

@@ -12,15 +12,15 @@ describe('the text of a file', () => {
     ['UTF-16, as PowerShell writes it', utf16(TEXT)],
     ['UTF-16 the other way round', bigEndian(TEXT)],
   ])('is read as it was written: %s', (_, bytes) => {
-    expect(decodeText(bytes)).toEqual({ text: TEXT });
+    expect(decodeText(bytes)).toEqual({ ok: true, value: TEXT });
     // Surrounding memory has no effect.
-    expect(decodeText(Buffer.concat([Buffer.from('x'), bytes]).subarray(1))).toEqual({ text: TEXT });
+    expect(decodeText(Buffer.concat([Buffer.from('x'), bytes]).subarray(1))).toEqual({ ok: true, value: TEXT });
   });
 
   it('keeps a replacement character that is in it, and may be empty', () => {
-    expect(decodeText(Buffer.from('a\ufffdb'))).toEqual({ text: 'a\ufffdb' });
-    expect(decodeText(Buffer.from(''))).toEqual({ text: '' });
-    expect(decodeText(utf16(''))).toEqual({ text: '' });
+    expect(decodeText(Buffer.from('a\ufffdb'))).toEqual({ ok: true, value: 'a\ufffdb' });
+    expect(decodeText(Buffer.from(''))).toEqual({ ok: true, value: '' });
+    expect(decodeText(utf16(''))).toEqual({ ok: true, value: '' });
   });
 
   it.each<[string, Buffer, RegExp]>([
@@ -44,7 +44,7 @@ describe('the text of a file', () => {
     ['an end in the middle', utf16('abc').subarray(0, 7), /^is UTF-16 that ends in the middle of a character/],
     ['the same the other way round', bigEndian('abc').subarray(0, 7), /^is UTF-16 that ends in the middle/],
   ])('is refused with the place of what is wrong: %s', (_, bytes, fault) => {
-    expect(decodeText(bytes)).toEqual({ fault: expect.stringMatching(fault) });
+    expect(decodeText(bytes)).toEqual({ ok: false, error: expect.stringMatching(fault) });
   });
 
   it('has a first line, however lines end', () => {

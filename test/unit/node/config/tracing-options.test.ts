@@ -3,7 +3,7 @@ import { parseConfig } from '../../../../src/node/config/config.ts';
 
 const tracingOf = (tracing: object, environment: Record<string, string> = {}) => {
   const parsed = parseConfig({ tracing }, environment);
-  return parsed.ok ? parsed.config.tracing : parsed.error;
+  return parsed.ok ? parsed.value.tracing : parsed.error;
 };
 
 it('reports nothing unless a collector is named', () => {

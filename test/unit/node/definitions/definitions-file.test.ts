@@ -20,7 +20,7 @@ const read = (password: string | undefined, user = 'shop.eu') =>
 it('takes the password of a user from a variable, and a new one changes only that entry', () => {
   const [before, after] = ['first\n', 'second'].map(password => {
     const file = read(password);
-    return file.ok ? file.entries : [];
+    return file.ok ? file.value.entries : [];
   });
   expect(before!.map(({ definition }) => definition)).toMatchObject([
     { user: 'shop.eu', password: { clear: 'first' } },
@@ -38,8 +38,8 @@ it('refuses an empty variable, which would remove the password, and a user who i
 it('gives a pod of the chart empty definitions, so that its first ones are imported', () => {
   const given = (environment: Record<string, string>) => {
     const parsed = parseConfig({}, environment);
-    return parsed.ok && givenDefinitions(parsed.config);
+    return parsed.ok && givenDefinitions(parsed.value);
   };
   expect(given({})).toBeUndefined();
-  expect(given({ POD_TEMPLATE: '1' })).toMatchObject({ ok: true, entries: [] });
+  expect(given({ POD_TEMPLATE: '1' })).toMatchObject({ ok: true, value: { entries: [] } });
 });

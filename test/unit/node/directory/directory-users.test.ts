@@ -77,10 +77,10 @@ async function open(ldap: object = {}): Promise<void> {
   const say = (_: object, text: string): void => void said.push(text);
   const logger = { info: say, warn: say, error: say };
   clock = new ShiftedClock();
-  const opened = await Directory.open(parsed.config.ldap, { clock, logger });
-  if (typeof opened === 'string') throw new Error(opened);
+  const opened = await Directory.open(parsed.value.ldap, { clock, logger });
+  if (!opened.ok) throw new Error(opened.error);
   directory?.close();
-  directory = opened;
+  directory = opened.value;
   users = new DirectoryUsers({ directory, access, clock, logger });
 }
 

@@ -4,6 +4,7 @@ import { ClientListener } from '../../../../src/node/listeners/client-listener.t
 import { listenAddresses } from '../../../../src/node/listeners/listen-addresses.ts';
 import { connectionRoom } from '../../../harness/clients/connection-room.ts';
 import { freePort } from '../../../harness/nodes/free-port.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 /** `::1` of many machines without IPv6 is like the last one here: no machine has it. */
 const ADDRESSES = ['127.0.0.1', '127.0.0.2', '127.0.0.1', '192.0.2.1'];
@@ -15,7 +16,10 @@ async function found(host: string, amqpHosts: readonly string[] = [], clusterHos
     if (name !== 'many') throw new Error('ENOTFOUND');
     return ADDRESSES.map(address => ({ address }));
   };
-  return { addresses: await listenAddresses({ host, amqpHosts, clusterHost }, { logger, lookUp }), warnings };
+  return {
+    addresses: valueOrError(await listenAddresses({ host, amqpHosts, clusterHost }, { logger, lookUp })),
+    warnings,
+  };
 }
 
 it('takes a name for all its addresses that this machine has', async () => {

@@ -11,6 +11,7 @@ import { TlsAcceptor } from '../../../../src/node/tls/acceptor.ts';
 import { TlsIdentity } from '../../../../src/node/tls/identity.ts';
 import { connectionRoom } from '../../../harness/clients/connection-room.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const SIGNATURE = '0d0a0d0a000d0a515549540a';
 const v2 = (rest: string): Buffer => Buffer.from(SIGNATURE + rest.replaceAll(' ', ''), 'hex');
@@ -69,10 +70,9 @@ async function listen(balancers: readonly string[], { hasTls = false, isRequired
   const logger = { info() {}, warn: (_: object, text: string) => warnings.push(text), error() {} };
   const clock = new SystemClock();
   const certificates = new Certificates();
-  const identity = (await TlsIdentity.read(
-    { ...certificates.tls, versionMin: '1.2' },
-    { clock, logger },
-  )) as TlsIdentity;
+  const identity = valueOrError(
+    await TlsIdentity.read({ ...certificates.tls, versionMin: '1.2' }, { clock, logger }),
+  ) as TlsIdentity;
   const accepted: (string | undefined)[] = [];
   const accept = (socket: Socket): void => {
     accepted.push(socket.remoteAddress);

@@ -49,14 +49,14 @@ describe('the store of a node', () => {
     const logger = { info: () => {}, warn: () => {}, error: (_: object, text: string) => void errors.push(text) };
     const failed = (reason: string): void => void failures.push(reason);
     const opened = await DiskStore.open({ directory, freeBytesMin: 0 }, { clock: new SystemClock(), logger, failed });
-    if (opened.ok) stores.push(opened.store);
+    if (opened.ok) stores.push(opened.value);
     return opened;
   };
 
   const open = async (): Promise<DiskStore> => {
     const opened = await tryOpen();
     if (!opened.ok) throw new Error(opened.error);
-    return opened.store;
+    return opened.value;
   };
 
   const close = async (store: DiskStore): Promise<void> => {

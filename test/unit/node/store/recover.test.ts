@@ -20,14 +20,14 @@ afterEach(() => rmSync(directory, { recursive: true }));
 const configOf = (node: string): Config => {
   const parsed = parseConfig({ nodeName: node, dataDir: join(directory, node), log: { level: 'error' } }, {});
   if (!parsed.ok) throw new Error(parsed.error);
-  return parsed.config;
+  return parsed.value;
 };
 
 async function recover(node: string, isForReal = false): Promise<DiskRecovery> {
   const config = configOf(node);
   const recovered = await recoverCluster(config, { isForReal }, createLogger(config));
   if (!recovered.ok) throw new Error(recovered.error);
-  return recovered.recovery;
+  return recovered.value;
 }
 
 /** Every file with its content and its time. */

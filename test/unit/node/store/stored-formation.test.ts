@@ -43,7 +43,7 @@ async function refusal(bytes: Uint8Array, options: Partial<Config> = {}): Promis
   const before = everything();
   const parsed = parseConfig({ dataDir: directory, log: { level: 'error' } }, {});
   if (!parsed.ok) throw new Error(parsed.error);
-  const config = { ...parsed.config, ...options };
+  const config = { ...parsed.value, ...options };
   const started = await RunningNode.start(config, {
     clock: new SystemClock(),
     logger: createLogger(config),
@@ -95,7 +95,7 @@ it('no turned bit makes a node another member, or changes how many there are', (
   writeFileSync(join(directory, 'directory-id'), founders[1]!.directoryId);
   const parsed = parseConfig({ dataDir: directory, nodeName: 'warren-1' }, {});
   if (!parsed.ok) throw new Error(parsed.error);
-  const config = { ...parsed.config, peers: founders };
+  const config = { ...parsed.value, peers: founders };
   const whole = encodeFormation(three);
   for (let bit = 0; bit < whole.length * 8; bit++) {
     const bytes = whole.slice();
@@ -104,7 +104,7 @@ it('no turned bit makes a node another member, or changes how many there are', (
     const stored = readStoredFormation(config);
     if (stored.ok)
       expect(
-        stored.formation?.members.map(({ id }) => id),
+        stored.value.formation?.members.map(({ id }) => id),
         `bit ${bit}`,
       ).toEqual([1, 2, 3]);
   }
@@ -114,7 +114,7 @@ describe('a data directory with the files of several nodes', () => {
   const read = () => {
     const parsed = parseConfig({ dataDir: directory, nodeName: 'warren-0' }, {});
     if (!parsed.ok) throw new Error(parsed.error);
-    return readStoredFormation(parsed.config);
+    return readStoredFormation(parsed.value);
   };
   const own = (id: string): void => writeOwner(join(directory, 'journal'), { id, state: 'stopped', isNew: true });
 
@@ -122,11 +122,11 @@ describe('a data directory with the files of several nodes', () => {
     writeFileSync(join(directory, 'formation'), encodeFormation(formation));
     rmSync(join(directory, 'directory-id'));
     const { directoryId } = founder;
-    expect(read()).toMatchObject({ ok: true, directoryId });
+    expect(read()).toMatchObject({ ok: true, value: { directoryId } });
     own(directoryId);
     for (const damaged of ['', 'cd'.repeat(16)]) {
       writeFileSync(join(directory, 'directory-id'), damaged);
-      expect(read()).toMatchObject({ ok: true, directoryId });
+      expect(read()).toMatchObject({ ok: true, value: { directoryId } });
     }
   });
 

@@ -5,6 +5,7 @@ import { ThrowAwayAuthority } from '../../../../src/cli/server/throw-away-author
 import { TlsIdentity } from '../../../../src/node/tls/identity.ts';
 import { readAuthorities } from '../../../../src/node/tls/pem.ts';
 import { Certificates, nowMs } from '../../../harness/nodes/certificates.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -25,7 +26,7 @@ async function read(files = certificates.tls, peersHost?: string): Promise<TlsId
   return TlsIdentity.read(
     { ...files, versionMin: '1.2' },
     { clock, peersHost, logger: { info: log, warn: log, error: log } },
-  );
+  ).then(valueOrError);
 }
 
 it('keeps the former certificate while new files do not fit, and says so if that stays', async () => {
@@ -150,7 +151,8 @@ it('reads files in DER, in UTF-16, and with the authority first', async () => {
   writeFileSync(authorityFile, 'nothing');
   for (const option of ['ldap.authorityFile', 'oauth2.authorityFile', 'tracing.authorityFile']) {
     expect(await readAuthorities(option, authorityFile)).toEqual({
-      fault: `"${option}" ${authorityFile} cannot be used: it holds no certificate (PEM or DER)`,
+      ok: false,
+      error: `"${option}" ${authorityFile} cannot be used: it holds no certificate (PEM or DER)`,
     });
   }
 });

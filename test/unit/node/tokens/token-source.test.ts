@@ -35,9 +35,9 @@ async function open(oauth2: Readonly<Record<string, unknown>> = { issuer: issuer
   const parsed = parseConfig({ auth: { order: 'oauth2' }, oauth2: { resourceServerId: 'warren', ...oauth2 } }, {});
   if (!parsed.ok) throw new Error(parsed.error);
   const warn = (_: object, text: string): void => void warnings.push(text);
-  const opened = await TokenSource.open(parsed.config.oauth2, { clock, logger: { info() {}, warn, error: warn } });
-  if (typeof opened === 'string') throw new Error(opened);
-  return opened;
+  const opened = await TokenSource.open(parsed.value.oauth2, { clock, logger: { info() {}, warn, error: warn } });
+  if (!opened.ok) throw new Error(opened.error);
+  return opened.value;
 }
 
 /** The user that a secret lets in, or why it does not. */

@@ -6,6 +6,7 @@ import { parseConfig } from '../../../../src/node/config/config.ts';
 import { Tracing } from '../../../../src/node/tracing/tracing.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
 import { SpanCollector } from '../../../harness/nodes/span-collector.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const certificates = new Certificates();
 const { certificateFile, keyFile, authorityFile } = certificates.tls;
@@ -17,7 +18,7 @@ const log = { info() {}, warn() {}, error() {}, debug() {} };
 async function open(endpoint: string, authority: string): Promise<Tracing | string> {
   const parsed = parseConfig({ tracing: { endpoint, authorityFile: authority } }, {});
   if (!parsed.ok) throw new Error(parsed.error);
-  return Tracing.open(parsed.config, new SystemClock(), log as never);
+  return Tracing.open(parsed.value, new SystemClock(), log as never).then(valueOrError);
 }
 
 it.each<[string, (pem: string) => string | Buffer]>([

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { awaitPermission, readStopTimeouts } from '../../../../src/protocols/monitor/stop-permission.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 /** When the answer came, and what it was. */
 async function ask(
@@ -10,9 +11,9 @@ async function ask(
 ): Promise<{ atMs: number; found: string | undefined }> {
   const clock = new ManualClock();
   const timeouts = readStopTimeouts(new URLSearchParams(query));
-  if (typeof timeouts === 'string') throw new Error(timeouts);
+  if (!timeouts.ok) throw new Error(timeouts.error);
   let answer: { atMs: number; found: string | undefined } | undefined;
-  const asked = awaitPermission(timeouts, {
+  const asked = awaitPermission(timeouts.value, {
     refusal: async () => refusalAt(clock.monotonicMs()),
     isPointless: () => clock.monotonicMs() >= pointlessFromMs,
     clock,
@@ -47,6 +48,8 @@ describe('the permission to stop', () => {
 
   it('is refused to those who ask for nonsense', () => {
     for (const query of ['wait=soon', 'wait=-1', 'pause=1e9'])
-      expect(readStopTimeouts(new URLSearchParams(query))).toBe('wait and pause are seconds, at most 3600');
+      expect(valueOrError(readStopTimeouts(new URLSearchParams(query)))).toBe(
+        'wait and pause are seconds, at most 3600',
+      );
   });
 });

@@ -1,7 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { isEffective } from '../../../../src/broker/arguments/argument.ts';
 import { QUEUE_ARGUMENTS } from '../../../../src/broker/arguments/queue-arguments.ts';
-import { isStompError } from '../../../../src/protocols/stomp/frame.ts';
 import { queueOfHeaders } from '../../../../src/protocols/stomp/queue-headers.ts';
 import { consumerOfHeaders } from '../../../../src/protocols/stomp/subscriptions.ts';
 
@@ -9,7 +8,7 @@ const destination = { kind: 'queue', name: 'q' } as const;
 
 function argumentsOf(headers: Readonly<Record<string, string>>, command: 'SEND' | 'SUBSCRIBE' = 'SUBSCRIBE') {
   const queue = queueOfHeaders(command, destination, new Map(Object.entries(headers)));
-  return isStompError(queue) ? queue.detail : Object.fromEntries(queue.arguments);
+  return !queue.ok ? queue.error.detail : Object.fromEntries(queue.value.arguments);
 }
 
 describe('the headers of SEND and SUBSCRIBE', () => {

@@ -67,7 +67,7 @@ it.each<readonly [JsonValue, RegExp]>([
   [[], /not a list/],
 ])('refuses %j and says why', (value, reason) => {
   const parsed = parseUpstream('up', value, '/');
-  expect(parsed.ok ? [] : parsed.problems).toEqual([expect.stringMatching(reason)]);
+  expect(parsed.ok ? [] : parsed.error).toEqual([expect.stringMatching(reason)]);
 });
 
 it('reads sets, whose members may differ from their upstreams', () => {

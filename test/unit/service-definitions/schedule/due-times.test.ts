@@ -6,11 +6,12 @@ import {
   IntervalTimes,
   intervalMs,
 } from '../../../../src/service-definitions/schedule/due-times.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const cron = (expression: string, zone = 'Europe/Berlin'): CronTimes => {
   const times = CronTimes.parse(expression, zone);
-  if (typeof times === 'string') throw new Error(times);
-  return times;
+  if (!times.ok) throw new Error(times.error);
+  return times.value;
 };
 const ms = (text: string): number => Date.parse(text);
 const next = (times: DueTimes, after: string, count: number): string[] => {
@@ -49,11 +50,11 @@ describe('a cron expression', () => {
     ['0 0 30 2 *', 'never due'],
     ['2026-01-01T00:00:00', 'five fields'],
   ])('is refused if it makes no sense: %s', (expression, word) => {
-    expect(CronTimes.parse(expression, 'UTC')).toContain(word);
+    expect(valueOrError(CronTimes.parse(expression, 'UTC'))).toContain(word);
   });
 
   it('is refused with a time zone that there is not', () => {
-    expect(CronTimes.parse('0 3 * * *', 'Europe/Nowhere')).toBe(
+    expect(valueOrError(CronTimes.parse('0 3 * * *', 'Europe/Nowhere'))).toBe(
       "there is no time zone 'Europe/Nowhere'; an example is Europe/Berlin",
     );
   });

@@ -30,14 +30,14 @@ describe('an AMQP URI', () => {
     ['amqps://host', { tls: { isVerified: true } }],
     ['amqp://host', { cluster: undefined }],
     ['amqp://host?cluster_id=1&cluster_name=rabbit%40old', { cluster: { id: '1', name: 'rabbit@old' } }],
-    ['amqp://host:99999', { fault: '{port_out_of_range,99999}' }],
-    ['amqp://host/a/b', { fault: '{invalid_vhost,"a/b"}' }],
-    ['amqp://%zz@host', { fault: 'invalid_entity' }],
-    ['amqp://host?heartbeat=often', { fault: '{invalid_amqp_params_parameter,heartbeat}' }],
-    ['host:5672', { fault: 'unable_to_parse_uri' }],
+    ['amqp://host:99999', '{port_out_of_range,99999}'],
+    ['amqp://host/a/b', '{invalid_vhost,"a/b"}'],
+    ['amqp://%zz@host', 'invalid_entity'],
+    ['amqp://host?heartbeat=often', '{invalid_amqp_params_parameter,heartbeat}'],
+    ['host:5672', 'unable_to_parse_uri'],
     // The host may not contain the end of a password, because hosts are shown.
-    ['amqp://ann:p@ss@host', { fault: 'unable_to_parse_uri' }],
+    ['amqp://ann:p@ss@host', 'unable_to_parse_uri'],
   ])('%s', (uri, address) => {
-    expect(parseAmqpAddress(uri)).toMatchObject(address);
+    expect(parseAmqpAddress(uri)).toMatchObject(typeof address === 'string' ? { error: address } : { value: address });
   });
 });

@@ -1,10 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import { parseDatabaseAddress } from '../../../../src/service-definitions/shovel/database-address.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 describe('the URI of a database', () => {
   it('has the usual port, and is shown without its login', () => {
     const address = parseDatabaseAddress('postgres://warren:s%3Acret@db.example/shop?sslmode=verify-full');
-    expect(address).toMatchObject({
+    expect(valueOrError(address)).toMatchObject({
       kind: 'postgresql',
       host: 'db.example',
       port: 5432,
@@ -13,7 +14,7 @@ describe('the URI of a database', () => {
       tls: { isVerified: true },
       shown: 'postgres://db.example/shop',
     });
-    expect(parseDatabaseAddress('mariadb://warren@[::1]:3307/shop')).toMatchObject({
+    expect(valueOrError(parseDatabaseAddress('mariadb://warren@[::1]:3307/shop'))).toMatchObject({
       kind: 'mysql',
       host: '::1',
       port: 3307,
@@ -33,7 +34,7 @@ describe('the URI of a database', () => {
     ['sslmode=verify-full&cacertfile=/ca.pem&certfile=/c.pem&keyfile=/k.pem', []],
   ])('names the parameters in ?%s that have no effect', (query, ignored) => {
     const address = parseDatabaseAddress(`postgresql://warren@db/shop?${query}`);
-    expect(address).toMatchObject({ ignored });
+    expect(valueOrError(address)).toMatchObject({ ignored });
   });
 
   it.each([
@@ -47,6 +48,6 @@ describe('the URI of a database', () => {
     ['postgresql://warren:s@cret@db/shop', /write @ as %40/],
     ['postgresql://warren:s/cret#@db/shop', /write @ as %40/],
   ])('%s is refused', (uri, fault) => {
-    expect(parseDatabaseAddress(uri)).toEqual({ fault: expect.stringMatching(fault) });
+    expect(parseDatabaseAddress(uri)).toEqual({ ok: false, error: expect.stringMatching(fault) });
   });
 });

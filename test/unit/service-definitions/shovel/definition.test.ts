@@ -6,13 +6,13 @@ const DESTINATION = { 'dest-uri': 'amqp://remotehost:5672', 'dest-queue': 'a-des
 
 function definitionOf(value: Parameters<typeof parseShovel>[1]) {
   const parsed = parseShovel('mine', value);
-  if (!parsed.ok) throw new Error(parsed.problems.join('; '));
-  return parsed.definition;
+  if (!parsed.ok) throw new Error(parsed.error.join('; '));
+  return parsed.value;
 }
 
 function problemsOf(value: Parameters<typeof parseShovel>[1]): readonly string[] {
   const parsed = parseShovel('mine', value);
-  return parsed.ok ? [] : parsed.problems;
+  return parsed.ok ? [] : parsed.error;
 }
 
 /** RabbitMQ's cases (parameters_SUITE: parse_amqp091, parse_amqp091_legacy). */

@@ -23,6 +23,7 @@ import { HttpCaller } from '../../../../src/services/webhooks/http-caller.ts';
 import { NameResolver } from '../../../../src/services/webhooks/name-resolver.ts';
 import { WebhookHosts } from '../../../../src/services/webhooks/webhook-hosts.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const HOST = '127.0.0.1';
 const timeoutMs = 30_000;
@@ -66,7 +67,7 @@ const database =
   (scheme: string, open: typeof openMysql): User['at'] =>
   (port, file) => {
     const address = parseDatabaseAddress(`${scheme}://u:p@${HOST}:${port}/shop?sslmode=verify-full&cacertfile=${file}`);
-    return () => open(address as DatabaseAddress, { lost: ignore, woken: ignore });
+    return () => open(valueOrError(address) as DatabaseAddress, { lost: ignore, woken: ignore }).then(valueOrError);
   };
 
 const directory =
@@ -81,7 +82,7 @@ const directory =
 const USERS: Readonly<Record<string, User>> = {
   'a webhook': {
     at: (port, file) => {
-      const address = parseHttpAddress(`https://${HOST}:${port}/?cacertfile=${file}`) as HttpAddress;
+      const address = valueOrError(parseHttpAddress(`https://${HOST}:${port}/?cacertfile=${file}`)) as HttpAddress;
       const [hosts, names] = [new WebhookHosts([HOST]), new NameResolver(clock)];
       const caller = new HttpCaller({ clock, hosts, names, proxy: undefined, timeoutMs });
       return () => caller.call({ address, headers: {}, body: [] }).then(JSON.stringify);
@@ -89,9 +90,9 @@ const USERS: Readonly<Record<string, User>> = {
   },
   'a shovel or link': {
     at: (port, file) => {
-      const address = parseAmqpAddress(`amqps://${HOST}:${port}?cacertfile=${file}`) as RemoteAddress;
+      const address = valueOrError(parseAmqpAddress(`amqps://${HOST}:${port}?cacertfile=${file}`)) as RemoteAddress;
       const listener = { delivered: ignore, returned: ignore, decided: ignore, blocked: ignore, ended: ignore };
-      return () => reachAlone({ clock, name: 'test', version: '1' })(address, listener);
+      return () => reachAlone({ clock, name: 'test', version: '1' })(address, listener).then(valueOrError);
     },
   },
   PostgreSQL: {
@@ -185,9 +186,14 @@ it('PostgreSQL takes a host that begins with a slash for the directory of a Unix
   );
   await once(server.listen(join(directory, '.s.PGSQL.5432')), 'listening');
   onTestFinished(() => void server.close());
-  const address = parseDatabaseAddress(`postgresql://u:p@${encodeURIComponent(directory)}/shop`) as DatabaseAddress;
+  const address = valueOrError(
+    parseDatabaseAddress(`postgresql://u:p@${encodeURIComponent(directory)}/shop`),
+  ) as DatabaseAddress;
   const reason = await openPostgresql(address, { lost: ignore, woken: ignore });
-  expect([reason, seen]).toEqual([expect.stringMatching(/terminated/), [expect.stringContaining('shop')]]);
+  expect([valueOrError(reason), seen]).toEqual([
+    expect.stringMatching(/terminated/),
+    [expect.stringContaining('shop')],
+  ]);
 });
 
 async function* answers(...all: readonly (readonly string[] | Promise<readonly string[]>)[]) {

@@ -21,17 +21,17 @@ it.each<readonly [string, ReadonlyMap<string, FieldValue>]>([
   await reader.declare('q', { arguments: EMPTY_TABLE });
   const value = { 'src-uri': 'amqp://', 'src-queue': 'a', 'dest-uri': 'amqp://', 'dest-queue': 'q' };
   const parsed = parseShovel('s', value);
-  if (!parsed.ok) throw new Error(parsed.problems.join());
-  const { destination } = parsed.definition;
+  if (!parsed.ok) throw new Error(parsed.error.join());
+  const { destination } = parsed.value;
   const address = { kind: 'local', vhost: '/', login: undefined, shown: '' } as const;
   const nothing = { held: () => {}, lost: () => {} };
   const opening = openLocalTarget({ broker: service, name: 'test' }, address, destination, nothing);
   await gateway.settle();
   const opened = await opening;
-  if (!opened.ok) throw new Error(opened.reason);
+  if (!opened.ok) throw new Error(opened.error);
   const decided = new Promise<string | undefined>(resolve => {
     const properties = encodeProperties({ headers });
-    opened.end.publish({ exchange: '', routingKey: 'q', properties, body: [], bodyBytes: 0 }, resolve);
+    opened.value.publish({ exchange: '', routingKey: 'q', properties, body: [], bodyBytes: 0 }, resolve);
   });
   await gateway.settle();
   expect(await decided).toBeUndefined();

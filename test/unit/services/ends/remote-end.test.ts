@@ -29,15 +29,15 @@ async function reasonWith(behave: (socket: Socket) => void, query = ''): Promise
   const { port } = listening.address() as AddressInfo;
   const uri = `amqp://eve:s3cret@127.0.0.1:${port}${query}`;
   const parsed = parseShovel('s', { 'src-uri': uri, 'src-queue': 'a', 'dest-uri': uri, 'dest-queue': 'b' });
-  if (!parsed.ok) throw new Error(parsed.problems.join());
-  const { destination } = parsed.definition;
+  if (!parsed.ok) throw new Error(parsed.error.join());
+  const { destination } = parsed.value;
   const opened = await openRemoteTarget(
     reachAlone({ clock: new SystemClock(), name: 'test', version: '1' }),
     destination.addresses[0] as RemoteAddress,
     destination,
     { held: () => {}, lost: () => {} },
   );
-  return opened.ok ? undefined : opened.reason;
+  return opened.ok ? undefined : opened.error;
 }
 
 const START: Method = {

@@ -9,6 +9,7 @@ import { FRAME_METHOD } from '../../../../src/protocols/amqp/spec.ts';
 import { parseAmqpAddress, type RemoteAddress } from '../../../../src/service-definitions/shovel/amqp-address.ts';
 import { sharingConnections } from '../../../../src/services/ends/reach.ts';
 import { methodBytes } from '../../../harness/clients/amqp-client.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const HEADER_BYTES = 8;
 const START: Method = {
@@ -71,7 +72,7 @@ async function listen(query = ''): Promise<RemoteAddress> {
   server = createServer(serve);
   await new Promise<void>(resolve => server.listen(0, '127.0.0.1', resolve));
   const { port } = server.address() as AddressInfo;
-  return parseAmqpAddress(`amqp://127.0.0.1:${port}${query}`) as RemoteAddress;
+  return valueOrError(parseAmqpAddress(`amqp://127.0.0.1:${port}${query}`)) as RemoteAddress;
 }
 
 const newReach = () => sharingConnections({ clock: new SystemClock(), name: 'test', version: '1' });
@@ -85,14 +86,14 @@ it.each([
   [60, '?heartbeat=30', 30],
 ])('a dead line is noticed soon: offered %i, URI %j, agreed %i', async (offered, query, agreed) => {
   heartbeat = offered;
-  expect(typeof (await newReach()(await listen(query), listener))).toBe('object');
+  expect(await newReach()(await listen(query), listener)).toMatchObject({ ok: true });
   expect(heartbeat).toBe(agreed);
 });
 
 it('a channel that the other end has closed does not take the others along', async () => {
   const address = await listen();
   const reach = newReach();
-  const [one, other] = [await reach(address, listener), await reach(address, listener)];
+  const [one, other] = [valueOrError(await reach(address, listener)), valueOrError(await reach(address, listener))];
   if (typeof one === 'string' || typeof other === 'string') throw new Error(`${one} ${other}`);
   const flags = {
     passive: true,
@@ -104,7 +105,7 @@ it('a channel that the other end has closed does not take the others along', asy
   };
   expect(other.giveUp(await other.ask({ name: 'queue.declare', queue: 'gone', ...flags }))).toBe('404 NOT_FOUND');
   expect((await one.ask({ name: 'confirm.select', noWait: false })).name).toBe('confirm.select-ok');
-  expect(typeof (await reach(address, listener))).toBe('object');
+  expect(typeof valueOrError(await reach(address, listener))).toBe('object');
   expect((await one.ask({ name: 'confirm.select', noWait: false })).name).toBe('confirm.select-ok');
   expect(sockets).toHaveLength(1);
 });

@@ -6,6 +6,7 @@ import {
   parseDatabaseAddress,
 } from '../../../../src/service-definitions/shovel/database-address.ts';
 import { openMysql } from '../../../../src/services/outbox/mysql.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const PLUGIN = 'caching_sha2_password\0';
 
@@ -26,7 +27,7 @@ it('names the setting that a user of MySQL 8 needs', async () => {
   }).listen(0, '127.0.0.1');
   await once(server, 'listening');
   const { port } = server.address() as AddressInfo;
-  const address = parseDatabaseAddress(`mysql://warren:secret@127.0.0.1:${port}/shop`) as DatabaseAddress;
-  expect(await openMysql(address, { lost: () => {}, woken: () => {} })).toMatch(/add \?sslmode=require/);
+  const address = valueOrError(parseDatabaseAddress(`mysql://warren:secret@127.0.0.1:${port}/shop`)) as DatabaseAddress;
+  expect(valueOrError(await openMysql(address, { lost: () => {}, woken: () => {} }))).toMatch(/add \?sslmode=require/);
   server.close();
 });

@@ -3,6 +3,7 @@ import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { decodeProperties } from '../../../../src/message/properties.ts';
 import type { ClaimedRow } from '../../../../src/services/outbox/row.ts';
 import { messageIn } from '../../../../src/services/outbox/row-message.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const NOW_MS = 1_800_000_000_000;
 const ROW: ClaimedRow = {
@@ -22,7 +23,7 @@ const ROW: ClaimedRow = {
 };
 
 const messageOf = (row: Partial<ClaimedRow>) =>
-  messageIn({ ...ROW, ...row }, utf8Encode('x'), { shovel: 'shop', tag: 1, nowMs: () => NOW_MS });
+  valueOrError(messageIn({ ...ROW, ...row }, utf8Encode('x'), { shovel: 'shop', tag: 1, nowMs: () => NOW_MS }));
 
 function propertiesOf(row: Partial<ClaimedRow>) {
   const message = messageOf(row);

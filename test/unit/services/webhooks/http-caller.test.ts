@@ -44,8 +44,8 @@ function callerOf(entries: readonly string[], more: Partial<HttpCallerDependenci
 
 function addressOf(url: string): HttpAddress {
   const address = parseEndpoint(url);
-  if ('fault' in address) throw new Error(address.fault);
-  return { ...address, tls: checkedWith(certificates.tls.authorityFile) };
+  if (!address.ok) throw new Error(address.error);
+  return { ...address.value, tls: checkedWith(certificates.tls.authorityFile) };
 }
 
 async function serve(listener: RequestListener, isSecured = false): Promise<string> {

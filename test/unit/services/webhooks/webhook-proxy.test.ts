@@ -1,9 +1,10 @@
 import { expect, it } from 'vitest';
 import { proxyOf } from '../../../../src/node/config/webhook-option.ts';
 import { type ProxySettings, proxyFor } from '../../../../src/services/webhooks/webhook-proxy.ts';
+import { valueOrError } from '../../../harness/results.ts';
 
 const originFor = (proxy: string, environment: Readonly<Record<string, string>>, host = 'a.bank.test') =>
-  proxyFor(proxyOf(proxy, environment) as ProxySettings, { host, port: 443 })?.origin;
+  proxyFor(valueOrError(proxyOf(proxy, environment)) as ProxySettings, { host, port: 443 })?.origin;
 
 it('the variables count only if the setting says so', () => {
   const environment = { HTTPS_PROXY: 'proxy.test:3128' };
@@ -11,7 +12,9 @@ it('the variables count only if the setting says so', () => {
   expect(originFor('env', environment)).toBe('http://proxy.test:3128');
   expect(originFor('env', {})).toBeUndefined();
   expect(originFor('https://own.test', { ...environment, NO_PROXY: '*' })).toBe('https://own.test');
-  expect(proxyOf('env', { HTTPS_PROXY: 'socks5://me:secret@proxy.test' })).toMatch(/^(?!.*secret).*HTTPS_PROXY/);
+  expect(valueOrError(proxyOf('env', { HTTPS_PROXY: 'socks5://me:secret@proxy.test' }))).toMatch(
+    /^(?!.*secret).*HTTPS_PROXY/,
+  );
 });
 
 it.each([

@@ -12,6 +12,7 @@ import {
 } from '../../../../../src/protocols/amqp10/codec/value.ts';
 import type { Metadata } from '../../../../../src/protocols/amqp10/messages/delivered-message.ts';
 import { sqlCondition } from '../../../../../src/protocols/amqp10/messages/sql-filter.ts';
+import { valueOrError } from '../../../../harness/results.ts';
 
 const ORDER: Metadata = {
   priority: 7,
@@ -33,8 +34,8 @@ const ORDER: Metadata = {
 
 const matches = (expression: string): boolean => {
   const condition = sqlCondition(expression, () => 1_000);
-  if ('condition' in condition) throw new Error(condition.description);
-  return condition(ORDER);
+  if (!condition.ok) throw new Error(condition.error.description);
+  return condition.value(ORDER);
 };
 
 it.each([
@@ -90,7 +91,7 @@ it.each([
   ['('.repeat(300), 'it has more than 200 parts'],
   [' '.repeat(5_000), 'it has more than 4096 characters'],
 ])('refuses %s', (expression, text) => {
-  expect(sqlCondition(expression, () => 0)).toMatchObject({
+  expect(valueOrError(sqlCondition(expression, () => 0))).toMatchObject({
     condition: 'amqp:invalid-field',
     description: `the SQL filter is invalid: ${text}`,
   });
