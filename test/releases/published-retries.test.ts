@@ -45,6 +45,11 @@ it('retries that release 0.5.0 has stored are found by the ids of their jobs, an
   await earlier.giveUp(await earlier.take('jobs'), 'raised OSError');
   for (const id of ['paid', 'cancelled', 'again']) await earlier.publish('jobs', id);
   for (let i = 0; i < 6; i++) await earlier.retry(await earlier.take('jobs'));
+  // In a rolling upgrade, the first retry can go through an upgraded node, which tracks it under the id of the job.
+  await earlier.channel.assertQueue('mixed', { arguments: { 'x-track': '1h' } });
+  await earlier.publish('mixed', 'gap');
+  const first = await earlier.take('mixed');
+  await earlier.retry({ ...first, properties: { ...first.properties, messageId: 'gap#retry-1' } });
 
   program = PROGRAM;
   await cluster.stopNode('warren-0', 'SIGTERM');
@@ -52,6 +57,7 @@ it('retries that release 0.5.0 has stored are found by the ids of their jobs, an
   await cluster.allServing();
   const { worker, http, stateOf, warren } = await clientsOf(cluster);
   expect(await stateOf('paid')).toBe('waiting 2');
+  expect(await stateOf('gap')).toMatch(/^waiting/);
   await warren('cluster', 'finish-upgrade');
   const failed = async (): Promise<unknown> =>
     (await http.ask('POST', '/api/warren/queues/%2F/jobs/replay', { states: ['failed'], dry_run: true })).json;

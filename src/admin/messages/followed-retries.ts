@@ -12,6 +12,8 @@ import { hasEnded, type MessageStates, messageStates, type QueueStatus, type Sta
 
 /** The maximum number of retries of release 0.5.0 that are followed. Later ones are found by their own ids. */
 const FOLLOWED_MAX = 1_000;
+/** During an upgrade, the whole ids of retries that went through upgraded nodes are missing. The search goes on over this number of them. */
+const MISSING_MAX = 20;
 /** The times of shards differ, so a retry can seem to have ended this long before the attempt that has published it. */
 const SKEW_MS = 10_000;
 
@@ -29,11 +31,14 @@ export async function jobStates(
   const isHandedOn = own.value.found.some(isRetried);
   if (!isHandedOn && askedId === id) return own;
   const retries: QueueStatus[] = [];
-  for (let retry = 1; retry <= FOLLOWED_MAX; retry++) {
+  for (let retry = 1, missing = 0; retry <= FOLLOWED_MAX && missing <= MISSING_MAX; retry++) {
     const states = await read(isHandedOn ? retryIdOf(id, retry) : askedId);
     if (!states.ok) return states;
     retries.push(...states.value.found);
-    if (!isHandedOn || !states.value.found.some(isRetried)) break;
+    if (!isHandedOn) break;
+    if (states.value.found.some(isRetried)) continue;
+    if (![...own.value.found, ...retries].every(isRetried)) break;
+    missing++;
   }
   // The next retry may have been published since the first read.
   if (isHandedOn && retries.every(isRetried)) own = await read(id);
