@@ -21,7 +21,7 @@ type FailureCriteria = { readonly [Field in keyof FailureKind]?: FailureKind[Fie
 export interface MessageSearch {
   /**
    * Values of headers as texts. An empty value matches every message with the header. An empty name matches the value in any header, the
-   * message id and the correlation id.
+   * message id and the correlation id. The name `JOB_ID` matches only the id of the job.
    */
   readonly where?: Readonly<Record<string, string>> | undefined;
   /** A pattern of a topic exchange for the routing key, or for the one before the message was first dead-lettered. */
@@ -72,6 +72,8 @@ export const soughtIn = ({ routingKey, properties, body }: MessageView, cameMs: 
   cameMs,
 });
 
+/** Stands for the id under which queues track a message, in place of the name of a header. */
+export const JOB_ID = '@id';
 /** Only this part of a body is searched. */
 export const SEARCHED_BODY_BYTES = 512 * 1024;
 const SECOND_MS = 1_000;
@@ -141,6 +143,8 @@ function isOfKind({ queue, reason }: FailureCriteria): (headers: FieldTable | un
 type Condition = (message: SoughtMessage) => boolean;
 
 const hasValue = (name: string, value: string): Condition => {
+  if (name === JOB_ID)
+    return ({ properties }) => value === jobIdOf(properties.messageId || properties.correlationId || '');
   if (name !== '') return hasHeader(name, value === '' ? () => true : text => text === value);
   return ({ properties: { headers, messageId = '', correlationId } }) =>
     value === messageId ||

@@ -1,4 +1,5 @@
 import type { Step } from '../../../admin/messages/workflow-steps.ts';
+import { JOB_ID } from '../../../broker/operators/message-search.ts';
 import { commandIn, shellQuote } from '../../../broker/operators/problem.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
@@ -8,11 +9,10 @@ import { stateJson } from '../rows/message-state.ts';
 import { refusalToSee } from './browsing.ts';
 
 /** The command that sends a failed step back, if the name of its dead-letter queue is known. */
-function redriveOf(vhost: string, { id, named, status }: Step): string | undefined {
+function redriveOf(vhost: string, { id, status }: Step): string | undefined {
   const queue = status?.exchange === '' ? status.routingKey : undefined;
   if (queue === undefined) return undefined;
-  // The tasks that a Celery task has published have its id in other headers.
-  const where = shellQuote(`${named?.id === id ? 'id' : ''}=${id}`);
+  const where = shellQuote(`${JOB_ID}=${id}`);
   return commandIn(vhost, `messages redrive --where ${where}`, queue);
 }
 
