@@ -117,7 +117,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
     const { timeMs, isBehindLate } = readPayloadHeader(reader);
     state.timeMs = Math.max(state.timeMs, timeMs);
     state.isBehindLate = isBehindLate;
-    if (state.version >= VERSIONS.entryTimes) state.entryTimes.note(state.tracker, state.applied, state.timeMs);
+    if (state.version >= VERSIONS.entryTimes) state.entryTimes.add(state.tracker, state.applied, state.timeMs);
     this.#beginStep();
     expireDue(state);
     while (reader.remaining > 0) {
@@ -181,7 +181,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
 
   #executeBatch(session: ClientSession, header: BatchHeader, reader: ByteReader): void {
     const state = this.state;
-    this.#noteSeen(session, header);
+    this.#applySeen(session, header);
     const { firstSequence, commandCount } = header;
     for (let i = 0; i < commandCount; i++) {
       const end = reader.u32() + reader.position;
@@ -202,7 +202,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
     });
   }
 
-  #noteSeen(session: ClientSession, header: BatchHeader): void {
+  #applySeen(session: ClientSession, header: BatchHeader): void {
     for (const { outcome } of session.seen(header.seenThrough)) {
       if (outcome.kind !== 'message' || !outcome.autoSettle) continue;
       const consumer = session.consumer(outcome.consumer);

@@ -8,7 +8,7 @@ import type { NodeStart } from '../broker/records/topology-records.ts';
 export const TASK = 'job';
 
 /** The request of a task. */
-export interface TaskOrder {
+export interface TaskRequest {
   readonly kind: string;
   /** The queue that the task works on. */
   readonly queue: string;
@@ -53,7 +53,7 @@ export interface Worker extends PastWorker {
 export interface Task {
   readonly vhost: string;
   readonly id: string;
-  readonly order: TaskOrder;
+  readonly order: TaskRequest;
   /** Whether an operator has stopped the task. */
   readonly isStopped: boolean;
   /** The latest worker. */
@@ -87,7 +87,7 @@ export function taskOf(parameters: Pick<ParametersView, 'get'>, { vhost, id }: T
     const value = parseJson(parameters.get(keyOf({ vhost, id }, fact))?.value ?? '');
     return isJsonObject(value) ? value : undefined;
   };
-  const order = read('order') as TaskOrder | undefined;
+  const order = read('order') as TaskRequest | undefined;
   if (order === undefined) return undefined;
   const worker = read('worker') as Worker | undefined;
   return { vhost, id, order, isStopped: read('stop') !== undefined, worker, end: read('end') as TaskEnd | undefined };
@@ -98,12 +98,12 @@ type TaskGateway = Pick<ClusterGateway, 'changeParameter'>;
 const set = (gateway: TaskGateway, key: TaskKey, fact: Fact, value: object): Promise<Result<void>> =>
   gateway.changeParameter({ kind: 'set-parameter', ...keyOf(key, fact), value: JSON.stringify(value) });
 
-export const orderTask = (gateway: TaskGateway, key: TaskKey, order: TaskOrder): Promise<Result<void>> =>
+export const orderTask = (gateway: TaskGateway, key: TaskKey, order: TaskRequest): Promise<Result<void>> =>
   set(gateway, key, 'order', order);
 
 export const stopTask = (gateway: TaskGateway, key: TaskKey): Promise<Result<void>> => set(gateway, key, 'stop', {});
 
-export const noteWorker = (gateway: TaskGateway, key: TaskKey, worker: Worker): Promise<Result<void>> =>
+export const storeWorker = (gateway: TaskGateway, key: TaskKey, worker: Worker): Promise<Result<void>> =>
   set(gateway, key, 'worker', worker);
 
 export const endTask = (gateway: TaskGateway, key: TaskKey, end: TaskEnd): Promise<Result<void>> =>

@@ -39,7 +39,7 @@ export const LOAD: readonly Row[] = [
   {
     name: 'delay-storm',
     shows: '1,000,000 delayed messages, 5,000 due in a second: memory, and how late each one is',
-    paths: `src/broker/topology/delay-queues.ts src/queue/*/de*ed-messages.ts src/queue/pages/time-order.ts
+    paths: `src/broker/topology/delay-queues.ts src/queue/*/de*ed-messages.ts src/queue/pages/time-heap.ts
       src/message/delay-header.ts`,
     short: [program('delay-storm --messages 5000 --per-second 1000 --published-per-second 1000')],
     full: [program('delay-storm')],
@@ -48,7 +48,7 @@ export const LOAD: readonly Row[] = [
     name: 'resting-storm',
     shows:
       '1,000,000 messages are delayed in one queue: other messages are as fast as before, even when 100,000 are due at once',
-    paths: 'src/queue/*/delayed-* src/queue/*/retry-pause.ts src/queue/pages/time-order.ts',
+    paths: 'src/queue/*/delayed-* src/queue/*/retry-pause.ts src/queue/pages/time-heap.ts',
     short: [program('resting-storm --messages 2000')],
     full: [program('resting-storm')],
   },

@@ -2,7 +2,7 @@ import type { QueuedMessageRow } from '../../broker/operators/queued-message.ts'
 import type { BodyReader } from '../../cluster/shard/body-reader.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import type { BodyReference } from '../../queue/commands/effects.ts';
-import { noteBlocks, piecesOf } from '../../queue/pages/notes.ts';
+import { blocksOfNotes, piecesOf } from '../../queue/pages/notes.ts';
 import type { QueuedMessage } from '../../queue/views/browse.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 
@@ -49,7 +49,7 @@ export const notesOf = (
       const blocks = await bodies.read(piecesOf(notes));
       // The message has left its queue meanwhile.
       if (blocks.includes(undefined)) return undefined;
-      const { progress, annotations } = noteBlocks(notes, blocks as Uint8Array[]);
+      const { progress, annotations } = blocksOfNotes(notes, blocks as Uint8Array[]);
       return {
         ...(progress && { progress: base64(progress) }),
         ...(annotations && { annotations: base64(annotations) }),

@@ -13,7 +13,7 @@ import {
   type Task,
   type TaskEnd,
   type TaskKey,
-  type TaskOrder,
+  type TaskRequest,
   taskOf,
   tasksIn,
 } from '../../service-definitions/task.ts';
@@ -21,7 +21,7 @@ import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 
 /** A task as shown to operators, whichever node works on it. */
 export interface TaskStatus extends TaskKey {
-  readonly order: TaskOrder;
+  readonly order: TaskRequest;
   readonly state: TaskRow['state'] | 'stopping' | TaskEnd['state'];
   readonly reason: string | undefined;
   /** Undefined while no node works on it. */
@@ -66,7 +66,7 @@ export class TaskAdministration {
     this.#deps = deps;
   }
 
-  async start(vhost: string, order: Omit<TaskOrder, 'startedMs' | 'firstNode'>): Promise<Result<TaskKey>> {
+  async start(vhost: string, order: Omit<TaskRequest, 'startedMs' | 'firstNode'>): Promise<Result<TaskKey>> {
     const { gateway, clock, newId, ordered } = this.#deps;
     const full = await this.#makeRoom();
     if (full !== undefined) return full;

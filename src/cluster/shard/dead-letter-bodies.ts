@@ -1,6 +1,6 @@
 import type { QueueId } from '../../lib/ids.ts';
 import { withNotes } from '../../message/note-headers.ts';
-import { noteBlocks, piecesOf } from '../../queue/pages/notes.ts';
+import { blocksOfNotes, piecesOf } from '../../queue/pages/notes.ts';
 import { LARGE } from '../../queue/pages/reference-chunks.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { DeadLetterBox } from '../../queue/state/dead-letters.ts';
@@ -58,7 +58,7 @@ export class DeadLetterBodies {
     }
     if (deadLetter.notes === undefined) return blocks;
     const noted = blocks.length - piecesOf(deadLetter.notes).length;
-    return [withNotes(blocks[0]!, noteBlocks(deadLetter.notes, blocks.slice(noted))), ...blocks.slice(1, noted)];
+    return [withNotes(blocks[0]!, blocksOfNotes(deadLetter.notes, blocks.slice(noted))), ...blocks.slice(1, noted)];
   }
 
   /** Called when the dead letter with this number was sent. */

@@ -221,7 +221,7 @@ export class DeadLetterSender {
     let dropped = 0;
     for (const { number } of box.all()) {
       if (dropped === max) break;
-      this.#ends.note(queue, DeadLetterEnd.dropped, number);
+      this.#ends.add(queue, DeadLetterEnd.dropped, number);
       dropped++;
     }
     return dropped;
@@ -282,7 +282,7 @@ export class DeadLetterSender {
   #retry(box: DeadLetterBox, progress: Progress): void {
     const nowMs = this.#deps.monotonicMs();
     if (progress.failed.size + box.aside.size > 0) this.#held.set(box.queue, this.#nextMs(box, progress, nowMs));
-    else if (progress.inFlight.size === 0) this.#noteProblem(box, progress, undefined);
+    else if (progress.inFlight.size === 0) this.#setProblem(box, progress, undefined);
     if (box.isCrowded) this.#setAside(box, progress);
     for (const probe of progress.aside.due(box, nowMs, RETRY_MS)) {
       for (const number of probe.numbers) progress.retried.push({ number, probe, isPostponed: false });
@@ -427,16 +427,16 @@ export class DeadLetterSender {
       }
       progress.again.delete(number);
       progress.inFlight.delete(number);
-      this.#ends.note(box.queue, end, number);
+      this.#ends.add(box.queue, end, number);
       for (const home of homes) progress.homes.add(home);
     }
     const isEnd = result === 'delivered' || result === 'dropped' || result === 'cycle';
     const isStuck = end === undefined && !isEnd && result !== 'interrupted';
     const isAnyLeft = progress.failed.size + box.aside.size > 0;
-    this.#noteProblem(box, progress, isStuck ? result : isAnyLeft ? progress.problem : undefined);
+    this.#setProblem(box, progress, isStuck ? result : isAnyLeft ? progress.problem : undefined);
   }
 
-  #noteProblem(box: DeadLetterBox, progress: Progress, problem: DeadLetterProblem | undefined): void {
+  #setProblem(box: DeadLetterBox, progress: Progress, problem: DeadLetterProblem | undefined): void {
     if (problem === progress.problem) return;
     progress.problem = problem;
     this.#deps.onProblem(box, problem);
@@ -544,7 +544,7 @@ class DeadLetterEnds {
     this.#ends.clear();
   }
 
-  note(queue: QueueId, end: DeadLetterEnd, number: number): void {
+  add(queue: QueueId, end: DeadLetterEnd, number: number): void {
     const ends = getOrCreate(this.#ends, queue, () => new Map<DeadLetterEnd, number[]>());
     getOrCreate(ends, end, () => []).push(number);
     if (this.#isReporting) return;

@@ -4,7 +4,7 @@ import type { ConsumerId } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
 import { withNotes } from '../../message/note-headers.ts';
 import { type BodyReference, type DeliveryList, NO_OFFSET, type SessionAnswer } from '../../queue/commands/effects.ts';
-import { type Notes, noteBlocks, piecesOf } from '../../queue/pages/notes.ts';
+import { blocksOfNotes, type Notes, piecesOf } from '../../queue/pages/notes.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { BodyReader } from './body-reader.ts';
 import { ShardDelivery, type ShardLink } from './shard-link.ts';
@@ -184,7 +184,7 @@ export class DeliveryPipeline {
     const { consumer, number, deliveryCount, offset, arrivedMs, mayLeap } = item;
     const [first, ...more] = blocks.slice(0, pieces.length - noted.length);
     assert(first !== undefined, 'each body has a piece');
-    const content = notes === undefined ? first : withNotes(first, noteBlocks(notes, blocks.slice(-noted.length)));
+    const content = notes === undefined ? first : withNotes(first, blocksOfNotes(notes, blocks.slice(-noted.length)));
     this.#link.deliver({ consumer, number, deliveryCount, offset, arrivedMs, mayLeap, content, more });
     if (pieces.length > 1) for (const block of blocks) Arena.release(block);
     return true;

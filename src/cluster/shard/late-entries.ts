@@ -40,7 +40,7 @@ export class LateEntries {
   ): Omit<CommandOf<'delivered-late'>, 'kind'>[] {
     this.#movedMs = nowMs;
     const lateMs = nowMs - writtenMs - this.#usualMs;
-    this.#note(nowMs - writtenMs, nowMs);
+    this.#addSample(nowMs - writtenMs, nowMs);
     if (messages.length === 0 || lateMs <= RATE_TOLERANCE_MS) return [];
     this.#isReporting = true;
     const groups = new Map<QueueId, number[]>();
@@ -67,7 +67,7 @@ export class LateEntries {
     return shortestMs === Number.POSITIVE_INFINITY ? 0 : shortestMs;
   }
 
-  #note(tookMs: number, nowMs: number): void {
+  #addSample(tookMs: number, nowMs: number): void {
     if (nowMs > this.#periodEndMs) {
       this.#periodEndMs = nowMs + PERIOD_MS;
       this.#shortestBeforeMs = this.#shortestMs;

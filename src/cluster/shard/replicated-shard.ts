@@ -216,7 +216,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       journal.releaseLive(this.group, bodiesReleased.entries[i]!, bodiesReleased.bytes[i]!, id.index);
     }
     if (!leading) return;
-    this.#noteLate(id, effects);
+    this.#reportLate(id, effects);
     this.leaderRole.perform(effects);
     // No command may precede those of `serve`.
     if (this.driver.isServing) this.departures.applied(effects);
@@ -231,7 +231,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
   }
 
   /** Reports late messages to the shard before they leave, so that no answer to them comes first. */
-  #noteLate({ term }: EntryId, { paced }: ShardEffects): void {
+  #reportLate({ term }: EntryId, { paced }: ShardEffects): void {
     const { machine, monotonicMs } = this.#deps;
     // The age of an entry is unknown if another leader wrote it, or if shard time has jumped since.
     if (term !== this.driver.raft.term || machine.timeMs < this.#time.jumpedToMs) return;

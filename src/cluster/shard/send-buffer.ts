@@ -284,7 +284,7 @@ export class SendBuffer {
     const topologyIndex = this.#deps.topologyIndex();
     const bytes = new Uint8Array(BATCH_HEADER_BYTES);
     this.#writeHeader(bytes, { firstSequence: this.#ring.next, topologyIndex, commandCount: 0 });
-    this.#noteReport(topologyIndex);
+    this.#markReported(topologyIndex);
     return bytes;
   }
 
@@ -293,7 +293,7 @@ export class SendBuffer {
     this.#reportedTopologyIndex = 0;
   }
 
-  #noteReport(topologyIndex: number): void {
+  #markReported(topologyIndex: number): void {
     this.#reportedTopologyIndex = topologyIndex;
     this.#hasSeenOutcomes = false;
   }
@@ -373,7 +373,7 @@ export class SendBuffer {
     if (bytes.buffer === this.#piece.buffer) this.#memory.shorten(this.#piece, bytes.length);
     else Arena.release(this.#piece);
     this.#writer = new ByteWriter(NO_PIECE);
-    this.#noteReport(this.#openTopologyIndex);
+    this.#markReported(this.#openTopologyIndex);
     this.#openFirst = last + 1;
     this.#batches.push({ first, last, bytes });
     this.#keptBytes += bytes.length;

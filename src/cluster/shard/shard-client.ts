@@ -206,12 +206,12 @@ export class ShardClient implements ShardLink, Home {
       return undefined;
     const found = await count(queue);
     if (found === undefined) this.#nextCountMs = monotonicMs() + COUNT_AGAIN_MS;
-    else if (expiresMs < Number.POSITIVE_INFINITY) this.#noteUse(queue, expiresMs);
+    else if (expiresMs < Number.POSITIVE_INFINITY) this.#reportUse(queue, expiresMs);
     return found;
   }
 
   /** Tells the shard that the queue is in use, now or soon. The queue expires a little later than after its last use, and never earlier. */
-  #noteUse(queue: QueueId, expiresMs: number): void {
+  #reportUse(queue: QueueId, expiresMs: number): void {
     const known = this.#used.get(queue);
     if (known !== undefined) known.wasUsedAgain = true;
     else {
@@ -226,7 +226,7 @@ export class ShardClient implements ShardLink, Home {
     for (const [queue, { expiresMs, nextMs, wasUsedAgain }] of [...this.#used]) {
       if (nowMs < nextMs) continue;
       this.#used.delete(queue);
-      if (wasUsedAgain) this.#noteUse(queue, expiresMs);
+      if (wasUsedAgain) this.#reportUse(queue, expiresMs);
     }
   }
 

@@ -220,7 +220,7 @@ export class ChunkStorage {
     if (other.needs !== undefined) this.needColumn()[to] = other.needs[from]!;
     if (other.failures !== undefined) this.failureColumns().copySlot(to, other.failures, from);
     const notes = other.notes?.get(from);
-    if (notes !== undefined) this.noteTable().set(to, notes);
+    if (notes !== undefined) this.tableOfNotes().set(to, notes);
   }
 
   /** The bytes that a message adds to the size of its queue: its body if it arrived under a limit of bytes, and otherwise all of it. */
@@ -257,7 +257,7 @@ export class ChunkStorage {
     return ((this.marks?.[slot] ?? 0) & COME_BACK) !== 0;
   }
 
-  noteComeBack(slot: number, publishedMs: number): void {
+  markComeBack(slot: number, publishedMs: number): void {
     this.markColumn()[slot]! |= COME_BACK;
     this.turnColumn()[slot] = publishedMs;
   }
@@ -268,7 +268,7 @@ export class ChunkStorage {
   }
 
   /** Called when a message with the same tracked id arrives. `idOf` then finds this id only in the later message. */
-  noteLater(slot: number): void {
+  markEarlier(slot: number): void {
     this.markColumn()[slot]! |= EARLIER;
   }
 
@@ -290,7 +290,7 @@ export class ChunkStorage {
     return this.freeEndsAt(slot) === PROGRESSED;
   }
 
-  noteProgress(slot: number): void {
+  markProgress(slot: number): void {
     this.markColumn()[slot]! |= this.#progressBits(slot);
   }
 
@@ -307,7 +307,7 @@ export class ChunkStorage {
     return ((this.marks?.[slot] ?? 0) & CIRCUIT) === OPENED;
   }
 
-  noteOpenedCircuit(slot: number): void {
+  markOpenedCircuit(slot: number): void {
     const column = this.markColumn();
     column[slot] = (column[slot]! & ~CIRCUIT) | OPENED;
   }
@@ -442,7 +442,7 @@ export class ChunkStorage {
     return this.failures;
   }
 
-  noteTable(): Map<number, Notes> {
+  tableOfNotes(): Map<number, Notes> {
     this.notes ??= new Map();
     return this.notes;
   }

@@ -90,7 +90,7 @@ export class EndPage extends IdPage {
   }
 
   /** Adds the offset to the end that was described last. */
-  noteOffset(offset: number): void {
+  addOffset(offset: number): void {
     this.#offsets ??= new Float64Array(this.#ends.length);
     this.#offsets[this.count - 1] = offset + OFFSET_BASE;
   }

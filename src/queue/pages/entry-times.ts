@@ -28,8 +28,8 @@ export class EntryTimes extends StatePage {
     return this.#entries.length > 0;
   }
 
-  note(tracker: PageTracker, entry: LogIndex, timeMs: number): void {
-    this.#noteRecent(entry, timeMs);
+  add(tracker: PageTracker, entry: LogIndex, timeMs: number): void {
+    this.#addRecent(entry, timeMs);
     const last = this.#timesMs.at(-1);
     if (last !== undefined && timeMs - last < APART_MS) return;
     tracker.touch(this);
@@ -48,7 +48,7 @@ export class EntryTimes extends StatePage {
     return this.#recentMs[lastBefore(this.#recentEntries, entry)] ?? this.timeOf(entry);
   }
 
-  #noteRecent(entry: LogIndex, timeMs: number): void {
+  #addRecent(entry: LogIndex, timeMs: number): void {
     const last = this.#recentMs.at(-1);
     if (last !== undefined && timeMs - last < RECENT_APART_MS) return;
     this.#recentEntries.push(entry);

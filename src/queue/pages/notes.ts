@@ -22,11 +22,11 @@ export const piecesOf = ({ progress, annotations }: Notes): readonly BodyPiece[]
   [progress, annotations].filter(piece => piece !== undefined);
 
 /** The size of a message's notes, by which its delivery is larger than the message. */
-export const noteBytes = (notes: Notes | undefined): number =>
+export const bytesOfNotes = (notes: Notes | undefined): number =>
   notes === undefined ? 0 : (notes.progress?.length ?? 0) + (notes.annotations?.length ?? 0);
 
 /** The blocks of notes that were read in the order of `partsOf`. */
-export const noteBlocks = ({ progress }: Notes, blocks: readonly Uint8Array[]): NoteBlocks =>
+export const blocksOfNotes = ({ progress }: Notes, blocks: readonly Uint8Array[]): NoteBlocks =>
   progress === undefined ? { annotations: blocks[0] } : { progress: blocks[0], annotations: blocks[1] };
 
 const NoteField = { progress: 1, percent: 2, annotations: 4 } as const;

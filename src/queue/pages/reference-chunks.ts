@@ -366,7 +366,7 @@ function readTurn(from: ByteReader, storage: ChunkStorage, i: number): void {
   if ((fields & TurnField.failed) !== 0) storage.failureColumns().set(i, from.u32(), from.u16(), from.u16());
   if ((fields & TurnField.cancelled) !== 0) storage.cancelledColumn()[i] = 1;
   if ((fields & TurnField.delayEnd) !== 0) storage.delayEndColumn()[i] = from.f64();
-  if ((fields & TurnField.noted) !== 0) storage.noteTable().set(i, readNotes(from));
+  if ((fields & TurnField.noted) !== 0) storage.tableOfNotes().set(i, readNotes(from));
   if ((fields & TurnField.tracked) === 0) return;
   storage.idColumn('tracked').set([from.u32(), from.u32(), from.u32()], i * 3);
   if (isHeldAlone(storage, i)) storage.stateTimeColumn()[i] = from.f64();

@@ -55,16 +55,16 @@ export const deadlineMsOf = (queue: QueueState): number => {
 };
 
 /** Must be called when the first ready message of the queue changes. */
-export function noteDeadline(state: ShardState, queue: QueueState): void {
+export function scheduleDeadline(state: ShardState, queue: QueueState): void {
   if (queue.deadline !== undefined) state.deadlines.set(queue.deadline, deadlineMsOf(queue));
 }
 
 /** Called when a client declares the queue, gets a message, or begins or stops to consume. The time without use starts again. */
-export function noteUse(state: ShardState, queue: QueueState): void {
+export function restartIdleTime(state: ShardState, queue: QueueState): void {
   if (queue.config.expiresMs === undefined) return;
   state.tracker.touch(queue);
   queue.usedMs = state.timeMs;
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 /**
@@ -76,7 +76,7 @@ export function useQueuesLater(state: ShardState): void {
     if (unusedUntilMs(queue) === NEVER) continue;
     state.tracker.touch(queue);
     queue.usedMs = -(state.timeMs + 1);
-    noteDeadline(state, queue);
+    scheduleDeadline(state, queue);
   }
 }
 

@@ -25,7 +25,7 @@ import { removeReady } from './leaving/give-up.ts';
 import { keepQueues } from './managing/deletion.ts';
 import { countQueue, deleteQueueIf, ensureQueue, LOOK_AT_READY, pauseQueue } from './managing/queue-commands.ts';
 import { setRate } from './managing/set-rate.ts';
-import { adopt, followed, notePartition } from './moving/moving.ts';
+import { adopt, followed, storePartitionNumbers } from './moving/moving.ts';
 import { takeOver } from './moving/partition-changes.ts';
 import { rememberIds } from './moving/remembered-ids.ts';
 import { rememberEnds } from './remembering/remembered-ends.ts';
@@ -105,7 +105,7 @@ function execute(state: ShardState, session: ClientSession, command: Command): O
       followed(state, session, command);
       return undefined;
     case 'part-numbers':
-      notePartition(state, command);
+      storePartitionNumbers(state, command);
       return undefined;
     case 'letters-over':
       forgetDeadLetters(state, command);

@@ -37,8 +37,8 @@ import { failureRulesOf } from './failing/failure-rules.ts';
 import { restoreFailures } from './failing/failures.ts';
 import { restoreExpiries } from './leaving/expiry-tracking.ts';
 import { restoreHeldMessageGroups } from './moving/held-message-groups.ts';
-import { noteHolder } from './moving/partition-changes.ts';
-import { noteDeadline } from './next-deadline.ts';
+import { updateHolders } from './moving/partition-changes.ts';
+import { scheduleDeadline } from './next-deadline.ts';
 import { restoreTracking } from './remembering/tracking.ts';
 import { restoreMessageGroups } from './waiting/message-groups.ts';
 
@@ -209,7 +209,7 @@ export class Restorer {
       restoreOrder(queue.messages, heads, end);
       yield;
       restoreHeldMessageGroups(queue);
-      noteHolder(state, queue);
+      updateHolders(state, queue);
       restoreMessageGroups(queue);
       yield;
       restoreDelays(state, queue);
@@ -217,7 +217,7 @@ export class Restorer {
       state.counters.resting += queue.messages.delayed;
       yield;
       restoreExpiries(state, queue);
-      noteDeadline(state, queue);
+      scheduleDeadline(state, queue);
     }
     return state;
   }
@@ -369,7 +369,7 @@ function restoreDelays(state: ShardState, queue: QueueState): void {
       if (!isAside(states[i]!)) continue;
       // The queue's page includes such messages in `readyBytes`.
       if (states[i] !== ReferenceState.delayed) messages.readyBytes -= chunk.storage!.sizeAt(i);
-      messages.noteAside(chunk, i);
+      messages.countAside(chunk, i);
       queue.deadline ??= new Deadline(queue);
     }
   }

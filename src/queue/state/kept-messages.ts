@@ -5,7 +5,7 @@ import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { ReturnedPositions } from '../pages/returned-positions.ts';
 
 /** Positions of messages, of which some may have another state by now. */
-export interface PositionOrder {
+export interface SortedPositions {
   /** The next position. There must be one. */
   readonly first: number;
   putBack(position: number): void;
@@ -15,7 +15,7 @@ export interface PositionOrder {
 const TIDY_MIN = 1_000;
 
 /** The positions in ascending order. */
-export class AscendingPositions implements PositionOrder {
+export class AscendingPositions implements SortedPositions {
   #positions = new ReturnedPositions();
   #tidyAt = TIDY_MIN;
   readonly #isHere: (position: number) => boolean;
@@ -51,17 +51,17 @@ interface Waiting {
   readonly release: string;
   readonly number: ReleaseNumber;
   readonly priority: number;
-  order: PositionOrder;
+  order: SortedPositions;
   count: number;
 }
 
 /** Messages that wait for consumers, by the release that these must have. */
-export class NeededOrder {
-  readonly #newOrder: (release: string) => PositionOrder;
+export class PositionsByRelease {
+  readonly #newOrder: (release: string) => SortedPositions;
   readonly #precedes: (position: number, other: number) => boolean;
   readonly #waiting: Waiting[] = [];
 
-  constructor(newOrder: (release: string) => PositionOrder, precedes: (position: number, other: number) => boolean) {
+  constructor(newOrder: (release: string) => SortedPositions, precedes: (position: number, other: number) => boolean) {
     this.#newOrder = newOrder;
     this.#precedes = precedes;
   }
@@ -123,23 +123,23 @@ interface PositionStates {
   /** Whether the message at `position` has this state, and needs this release. */
   isKept(position: number, state: number, release: string): boolean;
   precedes(position: number, other: number): boolean;
-  newReservedOrder(isReserved: (position: number) => boolean): PositionOrder;
+  newReservedOrder(isReserved: (position: number) => boolean): SortedPositions;
 }
 
 /** The waiting messages of a queue that only certain consumers may have. */
 export class KeptMessages {
   /** For consumers that hold no other suspect. */
-  readonly suspects: NeededOrder;
+  readonly suspects: PositionsByRelease;
   /** For consumers with the release that they need. */
-  readonly reserved: NeededOrder;
+  readonly reserved: PositionsByRelease;
 
   constructor(places: PositionStates) {
     const { suspect, reserved } = ReferenceState;
-    this.suspects = new NeededOrder(
+    this.suspects = new PositionsByRelease(
       release => new AscendingPositions(position => places.isKept(position, suspect, release)),
       (position, other) => position < other,
     );
-    this.reserved = new NeededOrder(
+    this.reserved = new PositionsByRelease(
       release => places.newReservedOrder(position => places.isKept(position, reserved, release)),
       (position, other) => places.precedes(position, other),
     );

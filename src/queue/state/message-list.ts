@@ -9,10 +9,10 @@ import { type ArrivingMessage, NO_PRIORITY } from '../pages/arriving-message.ts'
 import type { PageTracker } from '../pages/checkpoint-pages.ts';
 import { type ChunkPool, hasDueTime, isAside, ReferenceState } from '../pages/chunk-storage.ts';
 import { ReferenceChunk } from '../pages/reference-chunks.ts';
-import { TimeOrder } from '../pages/time-order.ts';
-import { BehindOrder } from './behind-order.ts';
+import { TimeHeap } from '../pages/time-heap.ts';
+import { BehindCursor } from './behind-cursor.ts';
 import { NO_CURSOR } from './consumers.ts';
-import { AscendingPositions, type KeptMessages, type PositionOrder, withKept } from './kept-messages.ts';
+import { AscendingPositions, type KeptMessages, type SortedPositions, withKept } from './kept-messages.ts';
 import { ReadyList } from './ready-list.ts';
 
 const chunkNumberOf = (position: number): number => Math.floor(position / CHUNK_REFERENCES);
@@ -36,7 +36,7 @@ export class MessageList {
   /** The first position of the next chunk. */
   #end = 0;
   /** Messages that expire before an earlier one. If `overtakes`: all that expire. */
-  expiries: TimeOrder | undefined = undefined;
+  expiries: TimeHeap | undefined = undefined;
   /** The latest expiry since the queue was last empty. New messages that expire earlier are listed in `expiries`. */
   latestExpiryMs = 0;
   /** Counts purges. A chunk of an older generation still contains purged references (R21). */
@@ -59,13 +59,13 @@ export class MessageList {
   /** Those of them that wait for a consumer with the release that they need. */
   reserved = 0;
   /** Present since the first search. */
-  #behindOrder: BehindOrder | undefined = undefined;
+  #behindCursor: BehindCursor | undefined = undefined;
   /** The order of `suspects` and `reserved` messages. Undefined: there are none. */
   kept: KeptMessages | undefined = undefined;
   /** When messages that wait aside must be checked: their delay ends, or they expire. */
-  dueOrder: TimeOrder | undefined = undefined;
+  dueOrder: TimeHeap | undefined = undefined;
   /** The same for deferred messages, which are not in `dueOrder`. */
-  deferredOrder: TimeOrder | undefined = undefined;
+  deferredOrder: TimeHeap | undefined = undefined;
 
   #headChunk: ReferenceChunk | undefined = undefined;
   #lastChunk: ReferenceChunk | undefined = undefined;
@@ -200,18 +200,18 @@ export class MessageList {
     const { storage } = chunk;
     storage!.states[slot] = state;
     if (hasDueTime(state)) storage!.setDueMs(slot, untilMs);
-    this.noteAside(chunk, slot);
+    this.countAside(chunk, slot);
   }
 
   /** Counts a message that waits aside, and notes when it must be checked. */
-  noteAside(chunk: ReferenceChunk, slot: number): void {
+  countAside(chunk: ReferenceChunk, slot: number): void {
     const { states } = chunk.storage!;
     const position = chunk.positionAt(slot);
     if (states[slot] === ReferenceState.delayed) {
       this.delayed++;
       this.delayedBytes += chunk.storage!.sizeAt(slot);
     } else this.readyBytes += chunk.storage!.sizeAt(slot);
-    if (states[slot] !== ReferenceState.delayed) this.#behindOrder?.add(chunk.priority, position);
+    if (states[slot] !== ReferenceState.delayed) this.#behindCursor?.add(chunk.priority, position);
     if (states[slot] === ReferenceState.suspect) this.suspects++;
     else if (states[slot] !== ReferenceState.delayed) {
       this.behind++;
@@ -222,7 +222,7 @@ export class MessageList {
     if (endMs === NEVER) return;
     const isDeferred = chunk.storage!.isDeferred(slot);
     const name = isDeferred ? 'deferredOrder' : 'dueOrder';
-    this[name] ??= new TimeOrder();
+    this[name] ??= new TimeHeap();
     this[name].push(endMs, position);
     if (!isDeferred) return;
     this.deferred++;
@@ -237,15 +237,15 @@ export class MessageList {
   }
 
   /** An order for messages that wait for the same release. `isReserved` tells whether a message still does. */
-  newReservedOrder(isReserved: (position: number) => boolean): PositionOrder {
+  newReservedOrder(isReserved: (position: number) => boolean): SortedPositions {
     return new AscendingPositions(isReserved);
   }
 
   /** Position of the first message of the lowest priority that waits for others, or is a suspect if these count. There must be one. */
   firstBehind(withSuspects: boolean): number {
     const lowest = withSuspects ? ReferenceState.suspect : ReferenceState.behind;
-    if (this.#behindOrder?.lowest !== lowest) this.#behindOrder = new BehindOrder(lowest);
-    return this.#behindOrder.find(this.chunks!, this.generation);
+    if (this.#behindCursor?.lowest !== lowest) this.#behindCursor = new BehindCursor(lowest);
+    return this.#behindCursor.find(this.chunks!, this.generation);
   }
 
   /** Removes a message from the counts of those that wait aside. */
@@ -431,7 +431,7 @@ export class MessageList {
     this.generation++;
     for (const list of this.allLists()) list.clear();
     // Messages that consumers hold may expire out of order when they are returned.
-    if (this.expiries !== undefined) this.expiries = this.unacked === 0 ? undefined : new TimeOrder();
+    if (this.expiries !== undefined) this.expiries = this.unacked === 0 ? undefined : new TimeHeap();
     this.ready = 0;
     this.readyBytes = 0;
     this.delayed = 0;
@@ -441,7 +441,7 @@ export class MessageList {
     this.suspects = 0;
     this.behind = 0;
     this.reserved = 0;
-    this.#behindOrder = undefined;
+    this.#behindCursor = undefined;
     this.kept = undefined;
     this.dueOrder = undefined;
     this.deferredOrder = undefined;

@@ -6,10 +6,10 @@ import { ReferenceState } from '../pages/chunk-storage.ts';
 import { NO_NEIGHBOUR } from '../pages/message-group-columns.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { ReturnedPositions } from '../pages/returned-positions.ts';
-import { TimeOrder } from '../pages/time-order.ts';
+import { TimeHeap } from '../pages/time-heap.ts';
 import { GroupedList } from './grouped-list.ts';
-import type { PositionOrder } from './kept-messages.ts';
-import { TurnOrder } from './turn-order.ts';
+import type { SortedPositions } from './kept-messages.ts';
+import { ReadyByTurn } from './ready-by-turn.ts';
 
 /** Shared by message groups without offers. An array that can grow reserves memory: too much for hundreds of thousands of groups. */
 const NONE: readonly number[] = [];
@@ -50,7 +50,7 @@ export class TurnList extends GroupedList {
 
   constructor(queue: QueueId, config: QueueConfig) {
     const places = { isReady: (at: number) => this.isReady(at), turnAt: (at: number) => this.turnAt(at) };
-    super(queue, config, config.fairTurns ? new TurnOrder(places) : undefined);
+    super(queue, config, config.fairTurns ? new ReadyByTurn(places) : undefined);
     this.hasTurns = hasTurns(config);
     this.isFair = config.fairTurns === true;
   }
@@ -66,9 +66,9 @@ export class TurnList extends GroupedList {
     this.lastTurn = 0;
     this.regroupFrom = 0;
     this.#turns = new Map();
-    this.replaceOrder(new TurnOrder({ isReady: at => this.isReady(at), turnAt: at => this.turnAt(at) }, this.ready));
+    this.replaceOrder(new ReadyByTurn({ isReady: at => this.isReady(at), turnAt: at => this.turnAt(at) }, this.ready));
     this.kept?.reserved.renewOrders();
-    this.expiries = new TimeOrder();
+    this.expiries = new TimeHeap();
     this.latestExpiryMs = NEVER;
   }
 
@@ -85,7 +85,7 @@ export class TurnList extends GroupedList {
     if (isCurrent && storage.states[slot] === ReferenceState.ready) this.listOf(0).relist(position);
     if (!isCurrent || storage.states[slot] !== ReferenceState.reserved) return;
     this.leaveAside(chunk, slot);
-    this.noteAside(chunk, slot);
+    this.countAside(chunk, slot);
   }
 
   endRegrouping(): void {
@@ -214,8 +214,8 @@ export class TurnList extends GroupedList {
     return difference === 0 ? position < other : difference < 0;
   }
 
-  override newReservedOrder(isReady: (position: number) => boolean): PositionOrder {
-    return this.isFair ? new TurnOrder({ isReady, turnAt: at => this.turnAt(at) }) : super.newReservedOrder(isReady);
+  override newReservedOrder(isReady: (position: number) => boolean): SortedPositions {
+    return this.isFair ? new ReadyByTurn({ isReady, turnAt: at => this.turnAt(at) }) : super.newReservedOrder(isReady);
   }
 
   override get frontExpiryMs(): number {

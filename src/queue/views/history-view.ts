@@ -1,7 +1,7 @@
 import type { LogIndex } from '../../lib/ids.ts';
 import { queueOfHistory } from '../commands/histories.ts';
 import { STEP_SHARES } from '../commands/limits.ts';
-import { TimeOrder } from '../pages/time-order.ts';
+import { TimeHeap } from '../pages/time-heap.ts';
 import { type HistoryCounts, historyCounts } from '../rules/managing/queue-counts.ts';
 import { historiesIn } from '../rules/remembering/history.ts';
 import { entryOf, firstEntryOf } from '../rules/remembering/history-copies.ts';
@@ -68,7 +68,7 @@ export function oldestRemembered(state: ShardState, bytes: number): LogIndex | u
     .map(({ messages }) => messages)
     .filter(({ ready }) => ready > 0);
   const next = lists.map(({ head }) => head);
-  const order = new TimeOrder();
+  const order = new TimeHeap();
   for (const [i, messages] of lists.entries()) order.push(firstEntryOf(messages), i);
   let through: LogIndex | undefined;
   let passedBytes = 0;

@@ -3,7 +3,7 @@ import type { InternalBroker } from '../../broker/port/broker.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import type { QueueId } from '../../lib/ids.ts';
 import { type ClearingRequest, queuesIn } from '../../service-definitions/requests/clearing-request.ts';
-import { noteWorker } from '../../service-definitions/task.ts';
+import { storeWorker } from '../../service-definitions/task.ts';
 import type { TakenMessage } from '../pump/ends.ts';
 import type { PumpState } from '../pump/pump-options.ts';
 import { TaskRun, type TaskRunDependencies, type WantedTask } from '../task/task-run.ts';
@@ -15,7 +15,7 @@ export interface ClearingDependencies extends TaskRunDependencies {
 /** The number of queues that are cleared at the same time. */
 const AT_ONCE = 32;
 /** The progress is saved after this number of queues. If the node is lost, the next worker repeats at most as many. */
-const NOTED_EVERY = 4 * AT_ONCE;
+const STORED_EVERY = 4 * AT_ONCE;
 /** The number of reasons that are reported. */
 const REASONS_MAX = 3;
 
@@ -63,7 +63,7 @@ export class Clearing extends TaskRun<TakenMessage> {
       if ((await Promise.all(turns)).includes(false)) return;
       this.#turns += turns.length;
       this.worker = { ...this.worker!, done: this.#turns };
-      if (this.#turns % NOTED_EVERY === 0) await noteWorker(this.gateway, task, this.worker);
+      if (this.#turns % STORED_EVERY === 0) await storeWorker(this.gateway, task, this.worker);
     }
     if (this.isWanted) this.end('done');
   }

@@ -28,7 +28,7 @@ interface Known {
 /** Time between two calls of `check`. */
 const CHECK_MS = 1_000;
 /** Time between two updates of the stored progress. If a run since the last update is published again, its queue recognises it. */
-const NOTE_MS = 5_000;
+const STORE_MS = 5_000;
 /** Definitions that are read without a pause. Each takes up to 0.5 ms (R10). */
 const READ_PER_TURN = 10;
 const NO_FIELDS = { moreRoutingKeys: [], headers: () => undefined, property: () => undefined };
@@ -45,11 +45,11 @@ export class ScheduleRunner implements SingletonRun {
   #isOver = false;
   #changes = -1;
   /** The stored progress by name (see `progressIn`): runs up to this time are done. */
-  readonly #notedMs = new Map<string | undefined, number>();
+  readonly #storedMs = new Map<string | undefined, number>();
   /** The time of the last check. Runs that were due then are published, being published, or held. */
   #checkedMs = 0;
-  #noting: Promise<void> | undefined;
-  #nextNoteMs = Number.NEGATIVE_INFINITY;
+  #storing: Promise<void> | undefined;
+  #nextStoreMs = Number.NEGATIVE_INFINITY;
   #cancelTimer = (): void => {};
 
   constructor({ vhost }: SingletonDefinition, client: InternalClient, deps: ScheduleRunnerDependencies) {
@@ -79,7 +79,7 @@ export class ScheduleRunner implements SingletonRun {
     this.#isOver = true;
     this.#cancelTimer();
     await Promise.all(this.#works.map(work => work.settled()));
-    await this.#note();
+    await this.#storeProgress();
   }
 
   abandon(): void {
@@ -108,7 +108,7 @@ export class ScheduleRunner implements SingletonRun {
     if (this.#isOver) return;
     this.#checkedMs = nowMs;
     this.#planNext();
-    if (this.#deps.clock.monotonicMs() >= this.#nextNoteMs) void this.#note();
+    if (this.#deps.clock.monotonicMs() >= this.#nextStoreMs) void this.#storeProgress();
   }
 
   /** If a run is due before the next check, it is published at the exact time. A run that is held waits for the next check. */
@@ -124,12 +124,12 @@ export class ScheduleRunner implements SingletonRun {
   async #read(parameters: ParametersView): Promise<void> {
     this.#changes = parameters.changes;
     const { clock, wallMs, nextTurn } = this.#deps;
-    const deps: Omit<ScheduledWorkDependencies, 'notedMs' | 'isOver'> = {
+    const deps: Omit<ScheduledWorkDependencies, 'storedMs' | 'isOver'> = {
       client: this.#client,
       clock,
       wallMs,
       nextTurn,
-      note: () => this.#note(),
+      storeProgress: () => this.#storeProgress(),
       isAllOrNothing: message => this.#isAllOrNothing(message),
     };
     const gone = new Set(this.#schedules.keys());
@@ -144,8 +144,8 @@ export class ScheduleRunner implements SingletonRun {
       if (this.#schedules.get(name)?.text === text) continue;
       const parsed = scheduleOf(parameter);
       const progress = progressIn(agreement);
-      if (!this.#notedMs.has(progress)) this.#notedMs.set(progress, progressOf(parameters, vhost, progress));
-      const notedMs = (): number => this.#notedMs.get(progress)!;
+      if (!this.#storedMs.has(progress)) this.#storedMs.set(progress, progressOf(parameters, vhost, progress));
+      const storedMs = (): number => this.#storedMs.get(progress)!;
       const isOver = (): boolean => {
         const current = parameters.get(parameter);
         return this.#isOver || current === undefined || scheduleConsent.of(current, parameters)?.text !== text;
@@ -153,7 +153,7 @@ export class ScheduleRunner implements SingletonRun {
       const schedule = parsed.ok && { vhost, name, beginMs, progress, definition: parsed.value };
       this.#schedules.set(name, {
         text,
-        work: schedule ? new ScheduledWork(schedule, { ...deps, notedMs, isOver }) : undefined,
+        work: schedule ? new ScheduledWork(schedule, { ...deps, storedMs, isOver }) : undefined,
       });
       if (++count % READ_PER_TURN === 0) await nextTurn();
     }
@@ -171,28 +171,28 @@ export class ScheduleRunner implements SingletonRun {
   }
 
   /** Stores the progress if it has changed. */
-  async #note(): Promise<void> {
-    await this.#noting;
-    this.#noting ??= this.#noteNow().then(() => {
-      this.#noting = undefined;
+  async #storeProgress(): Promise<void> {
+    await this.#storing;
+    this.#storing ??= this.#storeAllProgress().then(() => {
+      this.#storing = undefined;
     });
-    await this.#noting;
+    await this.#storing;
   }
 
-  async #noteNow(): Promise<void> {
-    for (const [progress, notedMs] of this.#notedMs) await this.#noteProgress(progress, notedMs);
+  async #storeAllProgress(): Promise<void> {
+    for (const [progress, storedMs] of this.#storedMs) await this.#storeProgressOf(progress, storedMs);
   }
 
-  async #noteProgress(progress: string | undefined, notedMs: number): Promise<void> {
+  async #storeProgressOf(progress: string | undefined, storedMs: number): Promise<void> {
     const gateway = this.#deps.gateway();
     const works = this.#works.filter(({ schedule }) => schedule.progress === progress);
     // `lastMs` is later than the last check if the clocks were ahead.
     const lastMs = works.reduce((latest, work) => Math.max(latest, work.lastMs ?? 0), 0);
     const throughMs = works.reduce((least, { doneMs }) => Math.min(least, doneMs), Math.max(this.#checkedMs, lastMs));
-    if (gateway === undefined || lastMs <= notedMs || throughMs <= notedMs) return;
+    if (gateway === undefined || lastMs <= storedMs || throughMs <= storedMs) return;
     const parameter = progressParameter(this.#vhost, throughMs, progress);
-    const noted = await gateway.changeParameter({ kind: 'set-parameter', ...parameter });
-    if (noted.ok) this.#notedMs.set(progress, throughMs);
-    this.#nextNoteMs = this.#deps.clock.monotonicMs() + NOTE_MS;
+    const stored = await gateway.changeParameter({ kind: 'set-parameter', ...parameter });
+    if (stored.ok) this.#storedMs.set(progress, throughMs);
+    this.#nextStoreMs = this.#deps.clock.monotonicMs() + STORE_MS;
   }
 }

@@ -23,9 +23,9 @@ export interface ScheduledWorkDependencies {
   readonly wallMs: () => number;
   readonly nextTurn: () => Promise<void>;
   /** The stored progress: runs up to this time are done. */
-  readonly notedMs: () => number;
+  readonly storedMs: () => number;
   /** Resolves when the current progress is stored. */
-  readonly note: () => Promise<void>;
+  readonly storeProgress: () => Promise<void>;
   /** Whether another node continues, or the schedule was paused, changed or deleted. */
   readonly isOver: () => boolean;
   /** Whether a refusal means that no queue has the message. */
@@ -68,7 +68,7 @@ export class ScheduledWork {
     this.schedule = schedule;
     this.#deps = deps;
     this.#times = schedule.definition.dueTimes(schedule.beginMs);
-    this.#begunMs = Math.max(schedule.beginMs, deps.notedMs());
+    this.#begunMs = Math.max(schedule.beginMs, deps.storedMs());
     this.nextMs = this.#times.next(this.#begunMs);
     this.lastMs = this.#times.latest(1, this.#begunMs).find(ms => ms > schedule.beginMs);
   }
@@ -104,7 +104,7 @@ export class ScheduledWork {
 
   /** If the clocks were ahead, some runs were skipped but never published. They become due again. */
   #checkClock(nowMs: number): void {
-    const doneMs = Math.max(nowMs, this.lastMs ?? 0, this.#deps.notedMs(), ...this.#undecided);
+    const doneMs = Math.max(nowMs, this.lastMs ?? 0, this.#deps.storedMs(), ...this.#undecided);
     if (doneMs >= this.#begunMs) return;
     this.#begunMs = doneMs;
     this.nextMs = this.#times.next(doneMs);
@@ -117,7 +117,7 @@ export class ScheduledWork {
 
   async #publishAll(runs: readonly number[]): Promise<void> {
     for (let at = 0; at < runs.length && !this.#deps.isOver(); at += RUNS_TOGETHER) {
-      if (at > 0) await this.#deps.note();
+      if (at > 0) await this.#deps.storeProgress();
       await Promise.all(runs.slice(at, at + RUNS_TOGETHER).map(dueMs => this.#publish(dueMs)));
     }
   }
@@ -159,7 +159,7 @@ export class ScheduledWork {
       ...encodedProperties({ timestamp: BigInt(dueMs / SECOND_MS), ...properties }),
       body: [body],
       bodyBytes: body.length,
-      producerSequence: runSequence(schedule, { dueMs, notedMs: this.#deps.notedMs(), attempt }),
+      producerSequence: runSequence(schedule, { dueMs, storedMs: this.#deps.storedMs(), attempt }),
     };
   }
 }
@@ -231,22 +231,22 @@ const ATTEMPTS_MAX = 64;
 
 /**
  * Returns the producer sequence of a run, which depends only on the schedule and the due time, a whole second. A queue stores each sequence once, whichever
- * nodes publish it (R31). Runs up to `notedMs` are done, and the cluster has stored that. A queue also remembers refused sequences, so each
+ * nodes publish it (R31). Runs up to `storedMs` are done, and the cluster has stored that. A queue also remembers refused sequences, so each
  * further attempt, from 1, has a new one. All nodes make the same attempts in the same order, so a stored run is recognised.
  */
 function runSequence(
   { vhost, name, progress }: Pick<ActiveSchedule, 'vhost' | 'name' | 'progress'>,
-  run: { readonly dueMs: number; readonly notedMs: number; readonly attempt: number },
+  run: { readonly dueMs: number; readonly storedMs: number; readonly attempt: number },
 ): ProducerSequence {
   const due = run.dueMs / SECOND_MS;
   // Progress that was being stored while the schedule was set may cover its first run. Shards refuse a sequence that is settled.
-  const noted = Math.min(Math.floor(run.notedMs / SECOND_MS), due - 1);
+  const stored = Math.min(Math.floor(run.storedMs / SECOND_MS), due - 1);
   const schedule = progress === undefined ? [vhost, name] : [vhost, name, progress];
-  if (run.attempt === 0) return { publisher: publisherOf('schedule', schedule), number: due, settledTo: noted };
+  if (run.attempt === 0) return { publisher: publisherOf('schedule', schedule), number: due, settledTo: stored };
   return {
     publisher: publisherOf('schedule again', schedule),
     number: due * ATTEMPTS_MAX + run.attempt,
-    settledTo: noted * ATTEMPTS_MAX,
+    settledTo: stored * ATTEMPTS_MAX,
   };
 }
 

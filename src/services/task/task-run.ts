@@ -4,8 +4,8 @@ import type { TaskRow } from '../../broker/operators/task-row.ts';
 import { type Clock, DELAY_MAX_MS, pause } from '../../lib/clock.ts';
 import {
   endTask,
-  noteWorker,
   type PastWorker,
+  storeWorker,
   type Task,
   type TaskEnd,
   taskOf,
@@ -97,7 +97,7 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
     await this.#begun;
     await this.#halt();
     if (this.worker !== undefined && this.#end === undefined) {
-      await noteWorker(this.gateway, this.task, { ...this.worker, hasLeft: true });
+      await storeWorker(this.gateway, this.task, { ...this.worker, hasLeft: true });
     }
   }
 
@@ -120,8 +120,8 @@ export abstract class TaskRun<Message extends TakenMessage> implements Singleton
     const { node, incarnation } = this.gateway.self;
     const { run = 0, done } = this.task.worker ?? {};
     const worker = { node, incarnation, run: run + 1, lost, hasLeft: false, done };
-    const note = async () => (await noteWorker(this.gateway, this.task, worker)).ok || undefined;
-    if (!(await this.answerTo(note))) return false;
+    const store = async () => (await storeWorker(this.gateway, this.task, worker)).ok || undefined;
+    if (!(await this.answerTo(store))) return false;
     this.worker = worker;
     return true;
   }

@@ -16,7 +16,7 @@ export class LastAnswers {
   readonly #failed = new Map<string, Answer>();
 
   /** `endpoint`: its name for operators. */
-  note(endpoint: string, outcome: Answer['outcome'], atMs: number): void {
+  add(endpoint: string, outcome: Answer['outcome'], atMs: number): void {
     this.#accepted.delete(endpoint);
     this.#failed.delete(endpoint);
     const answers = typeof outcome === 'number' ? this.#accepted : this.#failed;

@@ -456,7 +456,7 @@ export class Webhook {
       isShared && 'fault' in answer && answer.stage === 'refused'
         ? ({ how: 'discard', reason: answer.fault } as const)
         : verdictOf(answer, job.address.target, wallMs);
-    this.#answers.note(
+    this.#answers.add(
       job.endpoint.shown,
       'reason' in verdict ? verdict.reason : (answer as EndpointAnswer).status,
       wallMs,

@@ -22,8 +22,8 @@ export const TRACKING_MUTANTS: readonly Mutant[] = [
     name: 'returned-message-done',
     breaks: 'a message that its consumer has rejected is done',
     file: 'src/queue/rules/leaving/give-up.ts',
-    find: 'noteEnd(state, queue, chunk, i, reason, attempt,',
-    replace: "noteEnd(state, queue, chunk, i, 'done', attempt,",
+    find: 'trackEnd(state, queue, chunk, i, reason, attempt,',
+    replace: "trackEnd(state, queue, chunk, i, 'done', attempt,",
     runsMax: 400,
   },
   {

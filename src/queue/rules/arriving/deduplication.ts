@@ -74,7 +74,7 @@ export function rememberId(state: ShardState, queue: QueueState, position: numbe
     if (isNew) queue.queuedIds.add(id, position);
     if (!isMoved || !isOrdered) return;
     const chunk = queue.messages.chunkOfHeld(position);
-    chunk.storage!.noteComeBack(chunk.slotOf(position), publishedMs);
+    chunk.storage!.markComeBack(chunk.slotOf(position), publishedMs);
   } else if (isNew) windowOf(state, queue).add(state.tracker, id, state.timeMs, window);
 }
 

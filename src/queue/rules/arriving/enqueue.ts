@@ -38,9 +38,9 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { serveThenExpire } from '../delivering/checkout.ts';
 import { dropPurgedAtTail } from '../leaving/drop-reference.ts';
-import { noteExpiry } from '../leaving/expiry-tracking.ts';
+import { scheduleExpiry } from '../leaving/expiry-tracking.ts';
 import { giveUpReady, isDeadLetterBlocked } from '../leaving/give-up.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { addNote } from '../remembering/notes.ts';
 import { forgetEarlierLife, resultsFor } from '../remembering/results.ts';
 import { hasPublishingId, isNamedPublish, rememberPublishingId } from '../remembering/stream-names.ts';
@@ -485,11 +485,11 @@ function appendWithIds(state: ShardState, queue: QueueState): number {
 /** Moves the queue's deadline forward if the arriving message, or its id, expires first. */
 function watchExpiry(state: ShardState, queue: QueueState, place: number, timeMs: number): void {
   if (timeMs !== NEVER) queue.deadline ??= new Deadline(queue);
-  noteExpiry(state, queue.messages, place, timeMs);
+  scheduleExpiry(state, queue.messages, place, timeMs);
   const { deadline } = queue;
   // A deadline before the expiry of this message stays the first one if it is not due yet, unless it is that of the last id.
   const isEarlier = deadline !== undefined && (timeMs < deadline.atMs || deadline.atMs <= state.timeMs);
-  if (isEarlier || state.arriving.ids !== undefined) noteDeadline(state, queue);
+  if (isEarlier || state.arriving.ids !== undefined) scheduleDeadline(state, queue);
 }
 
 /** Lets the arriving message wait for its delivery time, for the turn of its group or id, for its release, or for a permit. */

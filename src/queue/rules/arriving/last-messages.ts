@@ -6,7 +6,7 @@ import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { releaseReference } from '../leaving/drop-reference.ts';
-import { noteEnd } from '../remembering/tracking.ts';
+import { trackEnd } from '../remembering/tracking.ts';
 import { wake } from '../waiting/delayed-messages.ts';
 import { countDuplicate, idOf } from './deduplication.ts';
 
@@ -35,7 +35,7 @@ export function replace(state: ShardState, queue: QueueState, position: number):
   state.tracker.touch(chunk);
   const slot = chunk.slotOf(position);
   const { tracked } = chunk.storage!;
-  if (tracked !== undefined) noteEnd(state, queue, chunk, slot, 'replaced');
+  if (tracked !== undefined) trackEnd(state, queue, chunk, slot, 'replaced');
   messages.readyBytes += arriving.length - arriving.uncountedBytes - chunk.storage!.sizeAt(slot);
   releaseReference(state, chunk, slot);
   chunk.replace(state.pool, slot, arriving);

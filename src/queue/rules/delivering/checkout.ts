@@ -8,13 +8,13 @@ import type { QueueState } from '../../state/queue-state.ts';
 import { WAIT_OVER } from '../../state/queue-totals.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { dropSurplus } from '../arriving/length-limit.ts';
-import { legacyNoteCanaryWait } from '../earlier/earlier-canaries.ts';
+import { legacyStartCanaryWait } from '../earlier/earlier-canaries.ts';
 import { firstInOrder, isStopped } from '../failing/canary.ts';
 import { failureRulesOf } from '../failing/failure-rules.ts';
 import { expireDue, hasReady } from '../leaving/expiry.ts';
-import { mayExpire, noteDeadline } from '../next-deadline.ts';
+import { mayExpire, scheduleDeadline } from '../next-deadline.ts';
 import { admit, blockedReasonOf, deliverAdmitted, isLeftToOthers, KINDS, kindFor, takerWait } from './gate.ts';
-import { isLeftOver, notePermitDemand } from './permits.ts';
+import { isLeftOver, updatePermitWish } from './permits.ts';
 import { serveReaders } from './stream-readers.ts';
 
 /**
@@ -27,7 +27,7 @@ import { serveReaders } from './stream-readers.ts';
  * - `gate.ts` has all reasons for which a consumer gets nothing.
  * - In a queue with `x-group-header`, only the first message of each message group is ready
  *   (`queue/state/grouped-list.ts`). If message groups have several messages out or take turns,
- *   `queue/state/turn-list.ts` counts these, and `queue/state/turn-order.ts` sorts the ready messages by when their
+ *   `queue/state/turn-list.ts` counts these, and `queue/state/ready-by-turn.ts` sorts the ready messages by when their
  *   message groups were served.
  * - A suspect is a possible poison message. It goes only to a consumer that holds no other suspect (`failing/isolation.ts`).
  *
@@ -44,7 +44,7 @@ function checkoutTouched(state: ShardState): void {
     const queue = touched[done]!;
     const before = state.deliveriesLeft;
     if (queue.isRegrouping) {
-      noteDeadline(state, queue);
+      scheduleDeadline(state, queue);
       queue.isTouched = false;
       continue;
     }
@@ -52,12 +52,12 @@ function checkoutTouched(state: ShardState): void {
     // Deliveries to the others make room for a release with a small share, which may take a suspect.
     if (isDone && !queue.isDeleted && queue.canary !== undefined && queue.messages.suspects > 0)
       isDone = serve(state, queue);
-    if (isDone && !queue.isDeleted && queue.canary !== undefined) noteCanaryWait(state, queue);
+    if (isDone && !queue.isDeleted && queue.canary !== undefined) startCanaryWait(state, queue);
     if (queue.waitsUntilMs === WAIT_OVER && isDone && !queue.isDeleted) {
       state.tracker.touch(queue);
       queue.totals!.waitsUntilMs = 0;
     }
-    noteDeadline(state, queue);
+    scheduleDeadline(state, queue);
     if (!isDone) {
       // A queue that has used its share comes after the others the next time.
       const others = touched.slice(done + 1);
@@ -75,13 +75,13 @@ function checkoutTouched(state: ShardState): void {
     const isHeldUp = state.version >= VERSIONS.overflowWhileBlocked && !mayExpire(queue);
     const isDone = dropSurplus(state, queue);
     if (!isDone || (isHeldUp && state.expiriesLeft < before)) state.pending.touch(queue);
-    noteDeadline(state, queue);
+    scheduleDeadline(state, queue);
   }
 }
 
 /** Returns false if this `apply` reaches its limit before the queue has run out of messages or credit. */
 const serve = (state: ShardState, queue: QueueState): boolean =>
-  queue.permits === undefined ? checkout(state, queue) : notePermitDemand(state, queue, () => checkout(state, queue));
+  queue.permits === undefined ? checkout(state, queue) : updatePermitWish(state, queue, () => checkout(state, queue));
 
 function checkout(state: ShardState, queue: QueueState): boolean {
   const standstill = blockedReasonOf(state, queue);
@@ -164,9 +164,9 @@ function serveProbe(state: ShardState, queue: QueueState, isReady: boolean): boo
 }
 
 /** Called when the consumers of a queue with a canary deployment have taken what they can, or a getter has got nothing. */
-export function noteCanaryWait(state: ShardState, queue: QueueState, getter?: QueueConsumer): void {
+export function startCanaryWait(state: ShardState, queue: QueueState, getter?: QueueConsumer): void {
   const { canary, messages } = queue;
-  if (state.version < VERSIONS.v0_4_0) legacyNoteCanaryWait(state, queue);
+  if (state.version < VERSIONS.v0_4_0) legacyStartCanaryWait(state, queue);
   else if (canary!.waitsUntilMs === NEVER && messages.waiting > 0) {
     const isHeld = (one: QueueConsumer): boolean =>
       canary!.of(one)?.share !== 0 &&

@@ -11,14 +11,14 @@ import { type ConsumerOptions, NO_CURSOR, offer, QueueConsumer } from '../../sta
 import { Wish } from '../../state/permits.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteRelease } from '../failing/canary.ts';
+import { registerRelease } from '../failing/canary.ts';
 import { failureRulesOf } from '../failing/failure-rules.ts';
 import { hasReady } from '../leaving/expiry.ts';
 import { stopConsumer } from '../managing/deletion.ts';
-import { noteDeadline, noteUse } from '../next-deadline.ts';
+import { restartIdleTime, scheduleDeadline } from '../next-deadline.ts';
 import { closeConsumer, withdrawRange } from '../settling/settlement.ts';
 import { wake } from '../waiting/delayed-messages.ts';
-import { noteCanaryWait } from './checkout.ts';
+import { startCanaryWait } from './checkout.ts';
 import { deliverChosen } from './delivery.ts';
 import { admit, blockedReasonOf, deliverAdmitted, isExempt, kindFor, waitFor } from './gate.ts';
 import { isOnlyLate, rateAllows } from './pace.ts';
@@ -36,7 +36,7 @@ export function consume(state: ShardState, session: ClientSession, command: Comm
     known.following = 'asked';
     known.tag = command.tag;
     known.setWorker(command.worker ?? '', state.version);
-    noteRelease(state, queue, known);
+    registerRelease(state, queue, known);
     known.setCredit(command);
     offer(state, known);
     skipSuspended(state, queue);
@@ -60,7 +60,7 @@ export function consume(state: ShardState, session: ClientSession, command: Comm
     cursor,
     credit: command,
   });
-  noteRelease(state, queue, consumer);
+  registerRelease(state, queue, consumer);
   offer(state, consumer);
   skipSuspended(state, queue);
   return isReader && state.version >= VERSIONS.streamOffsets ? { kind: 'reading', offset: cursor } : undefined;
@@ -78,7 +78,7 @@ function beginConsumer(
   const consumer = newConsumer(state, session, queue, { ...added, state: waits ? 'waiting' : 'active' });
   addConsumer(state, consumer);
   queue.consumerCount++;
-  noteUse(state, queue);
+  restartIdleTime(state, queue);
   if (added.isExclusive) queue.exclusiveConsumer = consumer;
   if (singleActive) joinSingleActive(queue, consumer);
   return consumer;
@@ -181,7 +181,7 @@ export function close(state: ShardState, session: ClientSession, command: Comman
 
 export function get(state: ShardState, queue: QueueState, session: ClientSession, command: CommandOf<'get'>): Outcome {
   if (queue.isStream) return { kind: 'no-get' };
-  noteUse(state, queue);
+  restartIdleTime(state, queue);
   const known = session.consumers.get(command.consumer);
   if (known && (known.queue !== queue || !known.isPseudo || known.isLeaving)) return { kind: 'consumer-exists' };
   const { consumer: id, position, worker, autoSettle } = command;
@@ -201,7 +201,7 @@ export function get(state: ShardState, queue: QueueState, session: ClientSession
     deliverChosen(state, queue, getter, position, list, restsUntilMs);
     state.totalsOf(queue).got++;
   }
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   const message = { number: list.numbers[0]!, body: list.bodyAt(0), deliveryCount: list.deliveryCounts[0]! };
   const left = { readyLeft: queue.messages.waiting, ...(restsUntilMs !== undefined && { restsUntilMs }) };
   return { kind: 'message', consumer: id, ...message, ...left, autoSettle };
@@ -217,7 +217,7 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
   if (hasShare) {
     // A worker that polls counts for the canary deployment even if it gets nothing. Its message may make room for a consumer.
     addConsumer(state, getter);
-    noteRelease(state, queue, getter);
+    registerRelease(state, queue, getter);
     state.pending.touch(queue);
   }
   if (blockedReasonOf(state, queue, getter) !== undefined) return 'empty';
@@ -231,9 +231,9 @@ function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, li
   const isProbe = !isSuspect && (wait === 'trials' || wait === 'outage' || wait === 'recovering');
   const kind = isSuspect ? 'suspects' : kindFor(state, queue, getter, isReady, isProbe);
   const refusal = admit(state, queue, getter, kind, isProbe);
-  if (refusal !== undefined && hasShare) noteCanaryWait(state, queue, getter);
+  if (refusal !== undefined && hasShare) startCanaryWait(state, queue, getter);
   if (refusal !== undefined) {
-    noteDeadline(state, queue);
+    scheduleDeadline(state, queue);
     const isPaced = !rateAllows(state, queue) && leftFor(state, queue, getter) > 0 && state.version >= VERSIONS.v0_4_0;
     return refusal === 'shared-limit' ? 'late' : isPaced ? 'not-empty' : 'empty';
   }

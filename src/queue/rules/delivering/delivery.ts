@@ -4,7 +4,7 @@ import { isWebhookTag } from '../../../message/shovel-tags.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
 import { countOf, NEVER_FAILED } from '../../commands/limits.ts';
 import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
-import { noteBytes } from '../../pages/notes.ts';
+import { bytesOfNotes } from '../../pages/notes.ts';
 import { LARGE, type ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -76,7 +76,7 @@ function checkOut(
   if (storage.messageGroupOf(i) !== 0 || storage.tracked !== undefined) storage.setHeldSinceMs(i, state.timeMs);
   const size = storage.sizeAt(i);
   const number = ++consumer.lastDelivery;
-  consumer.bytesDelivered += storage.lengths[i]! + noteBytes(storage.notes?.get(i));
+  consumer.bytesDelivered += storage.lengths[i]! + bytesOfNotes(storage.notes?.get(i));
   consumer.unsettled.add(state, number, position);
   messages.unacked++;
   messages.readyBytes -= size;

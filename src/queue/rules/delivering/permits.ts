@@ -6,7 +6,7 @@ import { EARLIER_PERMIT_KEPT_MS } from '../../commands/limits.ts';
 import { Wish } from '../../state/permits.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 
 /** The part of its shared limit that a queue uses (R36). */
 export interface LimitUse {
@@ -79,7 +79,7 @@ export function takePermitForGet(state: ShardState, queue: QueueState): boolean 
 }
 
 /** Checks a queue with a shared limit, which shows whether it waits for a permit. */
-export function notePermitDemand<Result>(state: ShardState, queue: QueueState, check: () => Result): Result {
+export function updatePermitWish<Result>(state: ShardState, queue: QueueState, check: () => Result): Result {
   const { id } = queue;
   const permits = queue.permits!;
   const before = permits.wish;
@@ -101,7 +101,7 @@ export function dropPermits(state: ShardState, queue: QueueState): void {
   reached('shard.unused-permits-dropped');
   permits.left = kept;
   state.effects.addLimited(id);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 /** Returns whether the queue has got permits. Then it must be checked, and `dropPermits` follows. */

@@ -10,7 +10,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 /** Canary deployments before `VERSIONS.v0_4_0`. Only logs of earlier releases need these rules. */
 
 /** Workers without a release, and consumers without a name, count as older than all others. */
-export function legacyNoteRelease(
+export function legacyRegisterRelease(
   canary: CanaryDeployment,
   consumer: QueueConsumer,
   start: number,
@@ -34,7 +34,7 @@ export function wasAboveCanaryShare({ canary, consumers }: QueueState, consumer:
   return false;
 }
 
-export function legacyNoteCanaryWait(state: ShardState, queue: QueueState): void {
+export function legacyStartCanaryWait(state: ShardState, queue: QueueState): void {
   const { canary, messages } = queue;
   if (canary!.waitsUntilMs === WAITED || state.version < VERSIONS.hangingWorkers) return;
   const takers = consumersInOrder(queue).filter(one => canary!.of(one)?.share !== 0);

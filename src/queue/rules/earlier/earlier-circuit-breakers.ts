@@ -69,7 +69,7 @@ export function classifyOutcome(
 ): Settlement {
   const queue = consumer.queue!;
   const circuit = queue.circuit!;
-  if (how === Settlement.settle) noteSuccess(state, queue, consumer);
+  if (how === Settlement.settle) countSuccess(state, queue, consumer);
   // A probe without a result tells nothing, so the next one follows at once.
   if (how === Settlement.neutral && chunk.positionAt(i) === circuit.lastTried) circuit.nextProbeMs = 0;
   if (!hasFailed(how)) {
@@ -109,7 +109,7 @@ export function classifyOutcome(
     resetProbes(circuit, state.timeMs);
   }
   if (!circuit.isOpen || state.version < VERSIONS.v0_5_0) return isTooEarly ? Settlement.released : how;
-  changeRow(state, queue, (storage, slot) => storage.noteOpenedCircuit(slot));
+  changeRow(state, queue, (storage, slot) => storage.markOpenedCircuit(slot));
   // The probes may still confirm an outage, so no message is given up meanwhile, also if it is not in the row.
   return isLast ? Settlement.released : how;
 }
@@ -156,7 +156,7 @@ function resetProbes(circuit: Circuit, nextProbeMs: number): void {
   circuit.nextProbeMs = nextProbeMs;
 }
 
-function noteSuccess({ version, timeMs }: ShardState, queue: QueueState, { serial }: QueueConsumer): void {
+function countSuccess({ version, timeMs }: ShardState, queue: QueueState, { serial }: QueueConsumer): void {
   const circuit = queue.circuit!;
   const wasOutage = circuit.isOpen && circuit.row.size === 0;
   circuit.failures.delete(serial);

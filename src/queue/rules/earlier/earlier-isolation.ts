@@ -8,7 +8,7 @@ import { Deadline } from '../../state/deadlines.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { hasRoomInGroup } from '../failing/isolation.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 
 /** The isolation of a queue's suspects ends this time after one was last isolated or delivered alone. */
 const SUSPECT_WAIT_MS = 60_000;
@@ -74,7 +74,7 @@ function extendIsolation(state: ShardState, queue: QueueState, holder: number): 
   state.totalsOf(queue);
   queue.isolation = { untilMs: state.timeMs + SUSPECT_WAIT_MS, holder };
   queue.deadline ??= new Deadline(queue);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 export const isFreeForSuspect = ({ unsettled }: QueueConsumer): boolean => unsettled.count === 0;
@@ -86,7 +86,7 @@ export const flagsOf = ({ version }: ShardState, { isAlone }: QueueConsumer): nu
   isAlone && version >= VERSIONS.v0_5_0 ? ISOLATED : 0;
 
 /** Called when a consumer has settled its suspect. The next one may follow. The queue's page must have been touched. */
-export function noteSuspectSettled(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
+export function admitNextSuspect(state: ShardState, queue: QueueState, consumer: QueueConsumer): void {
   consumer.isAlone = false;
   if (queue.isolation === undefined) return;
   queue.isolation.holder = 0;
@@ -98,7 +98,7 @@ export function releaseHolders(state: ShardState, queue: QueueState): void {
   for (const consumer of queue.consumers?.values() ?? []) {
     if (!consumer.isAlone) continue;
     state.tracker.touch(queue);
-    noteSuspectSettled(state, queue, consumer);
+    admitNextSuspect(state, queue, consumer);
     offer(state, consumer);
   }
 }

@@ -3,7 +3,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import type { FailureRules } from '../failing/failure-rules.ts';
 import { adoptHeldSuspects } from '../failing/isolation.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import {
   beforeJoiningGroup,
   holdsBack,
@@ -55,5 +55,5 @@ export function leaveEarlierRules(state: ShardState, queue: QueueState): void {
   }
   for (const consumer of consumers?.values() ?? []) offer(state, consumer);
   state.pending.touch(queue);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }

@@ -7,13 +7,13 @@ import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { isExempt } from '../delivering/gate.ts';
-import { noteWork } from '../failing/canary.ts';
+import { countWork } from '../failing/canary.ts';
 import { attemptOf } from '../failing/failures.ts';
 import { maySuspect } from '../failing/isolation.ts';
 import { hasFailed } from '../failing/retry-pause.ts';
 import { type Fate, kindOfReturn, reachesLimit, track } from '../settling/fate.ts';
 import { classifyOutcome } from './earlier-circuit-breakers.ts';
-import { noteSuspectSettled } from './earlier-isolation.ts';
+import { admitNextSuspect } from './earlier-isolation.ts';
 
 /** The end of a delivery before `v0_6_0`. Only logs of earlier releases need these rules. */
 
@@ -31,7 +31,7 @@ export function concludeEarlierDelivery(
 ): Fate {
   const queue = consumer.queue!;
   const storage = chunk.storage!;
-  if (consumer.isAlone && consumer.unsettled.count === 0) noteSuspectSettled(state, queue, consumer);
+  if (consumer.isAlone && consumer.unsettled.count === 0) admitNextSuspect(state, queue, consumer);
   const isAcknowledged = isDone(asked);
   const told = asked === Settlement.ended ? endOf(consumer, storage, i) : asked;
   const isOfOne = hasFailed(told) && consumer.tag === SHARED_WEBHOOK_TAG && state.version >= VERSIONS.v0_4_0;
@@ -44,7 +44,7 @@ export function concludeEarlierDelivery(
   const isLast = !isAcknowledged && reachesLimit(queue, chunk, i, told);
   const judged = isJudged ? classifyOutcome(state, consumer, chunk, i, outcome, isLast, isAcknowledged) : told;
   const countsAs = isAcknowledged ? told : judged;
-  if (queue.canary !== undefined && !isExempt(state, consumer)) noteWork(state, queue, consumer, outcome);
+  if (queue.canary !== undefined && !isExempt(state, consumer)) countWork(state, queue, consumer, outcome);
   const kind = isAcknowledged ? 'acknowledged' : kindOfReturn(queue, chunk, i, countsAs);
   const failure = isAcknowledged ? toldFailure : attemptOf(state, consumer, countsAs, terms.attempt);
   const fate: Fate = { consumer, chunk, i, outcome, isAcknowledged, isLast, kind, countsAs, failure };

@@ -1,7 +1,7 @@
 import { releaseOf } from '../../../message/worker-release.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { reserveAgain, wake } from '../waiting/delayed-messages.ts';
 import { updateOffersAt } from '../waiting/message-group-turns.ts';
 import { releaseHolders } from './earlier-isolation.ts';
@@ -21,6 +21,6 @@ export function endIsolation(state: ShardState, queue: QueueState): boolean {
     reserveAgain(state, queue, position);
   }
   queue.isolation = messages.suspects === 0 ? undefined : { untilMs: state.timeMs, holder: 0 };
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   return queue.isolation === undefined;
 }

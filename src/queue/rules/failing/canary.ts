@@ -17,7 +17,7 @@ import { consumersInOrder } from '../../state/consumer-rings.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { legacyNoteRelease, legacyVerdict } from '../earlier/earlier-canaries.ts';
+import { legacyRegisterRelease, legacyVerdict } from '../earlier/earlier-canaries.ts';
 import { isHalfOpen } from './circuit-breaker.ts';
 
 /**
@@ -26,10 +26,11 @@ import { isHalfOpen } from './circuit-breaker.ts';
  */
 
 /** Called for each new consumer and getter. The first release gets all messages, like workers without a release. */
-export function noteRelease(state: ShardState, queue: QueueState, taker: QueueConsumer, start?: number): void {
+export function registerRelease(state: ShardState, queue: QueueState, taker: QueueConsumer, start?: number): void {
   const { canary, config } = queue;
   if (canary === undefined || canary.of(taker) !== undefined) return;
-  if (state.version < VERSIONS.v0_4_0) legacyNoteRelease(canary, taker, start ?? config.releaseStart!, state.timeMs);
+  if (state.version < VERSIONS.v0_4_0)
+    legacyRegisterRelease(canary, taker, start ?? config.releaseStart!, state.timeMs);
   else if (taker.isWorker) {
     const isFirst = taker.releaseName === '' || [...canary.known.values()].every(({ share }) => share === 0);
     canary.add(taker.releaseName, start ?? (isFirst ? WHOLE : config.releaseStart!), state.timeMs);
@@ -94,7 +95,7 @@ const { failed, postponed, discard, lost, settle, taken } = Settlement;
 const FAILURES: ReadonlySet<Settlement> = new Set([failed, postponed, Settlement.return, discard, lost]);
 
 /** Called when a worker has ended its work on a message. Failures during an outage do not count, nor does the loss of its node. */
-export function noteWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
+export function countWork(state: ShardState, queue: QueueState, taker: QueueConsumer, how: Settlement): void {
   const canary = queue.canary!;
   const own = canary.of(taker);
   const isNew = state.version >= VERSIONS.v0_4_0;

@@ -31,7 +31,7 @@ export const attemptOf = (
     : told;
 
 /** Records a failed attempt at a message that stays in its queue. */
-export function noteFailure(
+export function storeFailure(
   state: ShardState,
   queue: QueueState,
   chunk: ReferenceChunk,

@@ -5,7 +5,7 @@ import { DeadLetterEnd } from '../../commands/commands.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { closeDeadLetterBox } from '../managing/deletion.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { releaseDeadLetter } from './drop-reference.ts';
 
 /** Removes the dead letters whose end the leader has learned. An earlier leader may have reported some of them before. */
@@ -39,7 +39,7 @@ export function deadLettersDone(state: ShardState, { queue: id, how, numbers }: 
 
 /** Called when there is new room for dead letters: expired and surplus messages can leave, and those after them are delivered. */
 function onDeadLetterRoom(state: ShardState, queue: QueueState): void {
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   const hasSurplus = state.version >= VERSIONS.liveSettings && queue.config.length !== undefined;
   const mayServe = queue.messages.ready > 0 && queue.ringFront !== undefined;
   if (mayServe || hasSurplus) state.pending.touch(queue);

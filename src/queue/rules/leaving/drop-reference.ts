@@ -7,9 +7,9 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { forgetWaitingIds } from '../arriving/deduplication.ts';
 import { forgetFailure } from '../failing/failures.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { releaseNotes, takeNotes } from '../remembering/notes.ts';
-import { noteEnd } from '../remembering/tracking.ts';
+import { trackEnd } from '../remembering/tracking.ts';
 import { leaveMessageGroup, regroupHeld } from '../waiting/message-groups.ts';
 import { forgetId } from '../waiting/waiting.ts';
 
@@ -80,7 +80,7 @@ export function dropPurged(state: ShardState, queue: QueueState, chunk: Referenc
   for (let i = 0; i < chunk.slots; i++) {
     const slot = chunk.storage!.states[i];
     if (slot !== ReferenceState.ready && !isAside(slot!)) continue;
-    if (chunk.storage!.tracked !== undefined) noteEnd(state, queue, chunk, i, 'purged');
+    if (chunk.storage!.tracked !== undefined) trackEnd(state, queue, chunk, i, 'purged');
     chunk.storage!.messageGroups?.leave(i);
     drop(state, queue, chunk, i);
   }
@@ -144,13 +144,13 @@ export function purge(state: ShardState, queue: QueueState): number {
   const messages = waiting + delayed;
   forgetWaitingIds(state, queue);
   if (messages === 0) {
-    noteDeadline(state, queue);
+    scheduleDeadline(state, queue);
     return 0;
   }
   state.tracker.touch(queue);
   queue.messages.startGeneration();
   regroupHeld(state, queue);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   state.counters.ready -= waiting;
   state.counters.resting -= delayed;
   state.counters.purged += messages;

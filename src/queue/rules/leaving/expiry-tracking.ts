@@ -3,14 +3,14 @@ import { VERSIONS } from '../../../lib/versions.ts';
 import { EXPIRY_ORDER_SPARE } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
 import { ReferenceState } from '../../pages/chunk-storage.ts';
-import { TimeOrder } from '../../pages/time-order.ts';
+import { TimeHeap } from '../../pages/time-heap.ts';
 import type { MessageList } from '../../state/message-list.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { readNames } from '../earlier/earlier-canaries.ts';
 import { releaseHolders } from '../earlier/earlier-isolation.ts';
 import { leaveEarlierRules } from '../earlier/earlier-rules.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 
 /**
  * The `latestExpiryMs` of an empty queue. With priorities or fair turns, messages are not delivered in the order of their arrival, so all
@@ -22,7 +22,7 @@ const initialLatestExpiryMs = ({ overtakes }: MessageList): number => (overtakes
  * Called when a message that expires at `timeMs` was added at `position`. Only messages that expire before an earlier one are listed:
  * without them, the first ready message is the first to expire.
  */
-export function noteExpiry(state: ShardState, messages: MessageList, position: number, timeMs: number): void {
+export function scheduleExpiry(state: ShardState, messages: MessageList, position: number, timeMs: number): void {
   if (messages.waiting + messages.unacked + messages.delayed === 1) {
     messages.expiries = undefined;
     messages.latestExpiryMs = initialLatestExpiryMs(messages);
@@ -32,21 +32,21 @@ export function noteExpiry(state: ShardState, messages: MessageList, position: n
 }
 
 /** Called when the message at `position` is ready again. */
-export function noteReturn(messages: MessageList, position: number, timeMs: number): void {
+export function rescheduleExpiry(messages: MessageList, position: number, timeMs: number): void {
   if (timeMs !== NEVER && (messages.expiries !== undefined || messages.overtakes))
     indexExpiry(messages, position, timeMs);
 }
 
 function indexExpiry(messages: MessageList, position: number, timeMs: number): void {
   if (messages.expiries === undefined) reached('shard.expiries-out-of-order');
-  messages.expiries ??= new TimeOrder();
+  messages.expiries ??= new TimeHeap();
   messages.expiries.push(timeMs, position);
   if (messages.expiries.size > (messages.waiting + messages.delayed) * 2 + EXPIRY_ORDER_SPARE) orderExpiries(messages);
 }
 
 /** Lists the expiries of all messages again. Messages that consumers hold are listed when they are returned. */
 function orderExpiries(messages: MessageList): void {
-  let order: TimeOrder | undefined;
+  let order: TimeHeap | undefined;
   let latestMs = initialLatestExpiryMs(messages);
   for (const chunk of messages.chunks?.values() ?? []) {
     for (let i = 0; i < chunk.slots; i++) {
@@ -54,7 +54,7 @@ function orderExpiries(messages: MessageList): void {
       if (state === ReferenceState.gone) continue;
       const timeMs = chunk.storage!.times?.[i] ?? NEVER;
       if (timeMs < latestMs) {
-        order ??= new TimeOrder();
+        order ??= new TimeHeap();
         const isReady = state === ReferenceState.ready && chunk.generation === messages.generation;
         if (isReady) order.push(timeMs, chunk.positionAt(i));
       }
@@ -93,6 +93,6 @@ export function raiseVersion(state: ShardState, version: number): void {
   for (const queue of state.queues.values()) {
     if (queue.deadline === undefined) continue;
     restoreExpiries(state, queue);
-    noteDeadline(state, queue);
+    scheduleDeadline(state, queue);
   }
 }

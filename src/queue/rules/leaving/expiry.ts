@@ -14,8 +14,8 @@ import {
   heldUntilMs,
   idsEndMs,
   mayExpire,
-  noteDeadline,
-  noteUse,
+  restartIdleTime,
+  scheduleDeadline,
   unusedUntilMs,
 } from '../next-deadline.ts';
 import { wakeDueMessages } from '../waiting/delayed-messages.ts';
@@ -63,12 +63,12 @@ export function expireReady(state: ShardState, queue: QueueState): boolean {
   while (mayExpire(queue) && firstExpiryMs(queue) <= state.timeMs) {
     if (state.expiriesLeft === 0) {
       reached('shard.expiries-left-over');
-      noteDeadline(state, queue);
+      scheduleDeadline(state, queue);
       return false;
     }
     expireFirst(state, queue);
   }
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   return true;
 }
 
@@ -108,18 +108,18 @@ export function expireDue(state: ShardState): void {
       if (!wakeDueMessages(state, queue)) return;
     } else if (heldUntilMs(queue) <= state.timeMs) {
       endRateHold(state, queue);
-      noteDeadline(state, queue);
+      scheduleDeadline(state, queue);
     } else if (idsEndMs(queue) <= state.timeMs) {
       forgetAllIds(state, queue);
-      noteDeadline(state, queue);
+      scheduleDeadline(state, queue);
     } else if (endsOverMs(queue) <= state.timeMs) {
       queue.tracking!.clear(state.tracker);
-      noteDeadline(state, queue);
+      scheduleDeadline(state, queue);
       // Messages that expired before their queue count as expired, not as deleted.
     } else if (firstExpiryMs(queue) <= state.timeMs) {
       if (!expireReady(state, queue)) return;
     } else if (queue.usedMs < 0) {
-      noteUse(state, queue);
+      restartIdleTime(state, queue);
     } else {
       assert(
         unusedUntilMs(queue) <= state.timeMs,

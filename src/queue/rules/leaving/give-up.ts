@@ -10,9 +10,9 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { QueueTotals } from '../../state/queue-totals.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { failureOfDeadLetter, forgetFailure } from '../failing/failures.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { takeNotes } from '../remembering/notes.ts';
-import { noteEnd } from '../remembering/tracking.ts';
+import { trackEnd } from '../remembering/tracking.ts';
 import { leaveMessageGroup } from '../waiting/message-groups.ts';
 import { forgetId } from '../waiting/waiting.ts';
 import { drop, dropReference } from './drop-reference.ts';
@@ -33,14 +33,14 @@ export function giveUp(
   const totals = state.totalsOf(queue);
   if (queue.isStream) {
     totals.truncated++;
-    if (isHistory(queue.id)) noteCut(state, queue, totals, chunk.storage!.times![i]!);
+    if (isHistory(queue.id)) setCutTime(state, queue, totals, chunk.storage!.times![i]!);
   } else {
     totals.giveUp(reason);
     if (!isKept) totals.dropped++;
     if (!isHistory(queue.id)) state.effects.addGivenUp(queue, reason, isKept);
   }
   if (chunk.storage!.tracked !== undefined) {
-    noteEnd(state, queue, chunk, i, reason, attempt, isKept ? queue.config.deadLetter : undefined);
+    trackEnd(state, queue, chunk, i, reason, attempt, isKept ? queue.config.deadLetter : undefined);
   }
   if (isKept) moveToDeadLetters(state, queue, chunk, i, reason, attempt);
   else drop(state, queue, chunk, i);
@@ -49,7 +49,7 @@ export function giveUp(
 }
 
 /** Records that a history has dropped a message, which arrived at `timeMs`, before its maximum age. */
-function noteCut({ timeMs: nowMs }: ShardState, { config }: QueueState, totals: QueueTotals, timeMs: number): void {
+function setCutTime({ timeMs: nowMs }: ShardState, { config }: QueueState, totals: QueueTotals, timeMs: number): void {
   if (timeMs + (config.stream!.maxAgeMs ?? NEVER) > nowMs) totals.cutMs = Math.floor(timeMs);
 }
 
@@ -75,7 +75,7 @@ export function removeReady(
   how: 'purged' | 'cancelled' = 'purged',
 ): void {
   const chunk = leaveReady(state, queue, position);
-  if (chunk.storage!.tracked !== undefined) noteEnd(state, queue, chunk, chunk.slotOf(position), how);
+  if (chunk.storage!.tracked !== undefined) trackEnd(state, queue, chunk, chunk.slotOf(position), how);
   dropReference(state, chunk, chunk.slotOf(position));
   if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
   countRemoved(state, queue, how === 'cancelled');
@@ -94,7 +94,7 @@ function leaveReady(state: ShardState, queue: QueueState, position: number): Ref
 function afterRemoval(state: ShardState, queue: QueueState, chunk: ReferenceChunk, position: number): void {
   queue.messages.passOver(position, chunk.priority);
   if (queue.messages.isWholeBehindHead(chunk)) chunk.pack(state.pool);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 /** Whether no message can be given up, because there is no room for dead letters and none may be lost. */

@@ -8,10 +8,10 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { changeDeduplication } from '../arriving/deduplication.ts';
 import { changeLimit } from '../delivering/permits.ts';
 import { endIsolation } from '../earlier/isolation-deadline.ts';
-import { noteRelease } from '../failing/canary.ts';
+import { registerRelease } from '../failing/canary.ts';
 import { restoreExpiries } from '../leaving/expiry-tracking.ts';
 import { useOwnRepeats } from '../moving/partition-changes.ts';
-import { noteDeadline, noteUse } from '../next-deadline.ts';
+import { restartIdleTime, scheduleDeadline } from '../next-deadline.ts';
 import { changeTracking } from '../remembering/change-tracking.ts';
 import { changeHistory } from '../remembering/history.ts';
 import { endPauses } from '../waiting/delayed-messages.ts';
@@ -46,7 +46,7 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
   queue.configure(withSetRate(queue, { ...settings, ...kept, ...(queue.isSealed && SEALED) }));
   if (isRegrouped) regroup(state, queue);
   if (settings.isPart === true) useOwnRepeats(state, queue, state.repeats);
-  if (settings.expiresMs !== config.expiresMs) noteUse(state, queue);
+  if (settings.expiresMs !== config.expiresMs) restartIdleTime(state, queue);
   changeDeduplication(state, queue, config.deduplication);
   // Messages may overtake others now, or no longer, so their expiries are listed again.
   if (keepsLast(config) !== keepsLast(queue.config)) restoreExpiries(state, queue);
@@ -59,11 +59,11 @@ export function changeSettings(state: ShardState, queue: QueueState, settings: Q
     for (const consumer of queue.consumers?.values() ?? []) joinRing(queue, consumer);
   }
   if (config.releaseStart === undefined)
-    for (const consumer of queue.consumers?.values() ?? []) noteRelease(state, queue, consumer, WHOLE);
+    for (const consumer of queue.consumers?.values() ?? []) registerRelease(state, queue, consumer, WHOLE);
   if (config.sharedLimit !== settings.sharedLimit) changeLimit(state, queue);
   redirectDeadLetters(state, queue);
   changeHistory(state, queue);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   state.pending.touch(queue);
   state.hash.mixWide(revision);
 }

@@ -11,8 +11,8 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { closeWindow } from '../arriving/deduplication.ts';
 import { handOverFrom } from '../delivering/single-active.ts';
 import { continueDrops } from '../leaving/drop-reference.ts';
-import { noteFollower } from '../moving/following.ts';
-import { noteUse } from '../next-deadline.ts';
+import { endWaitIfAllFollowed } from '../moving/following.ts';
+import { restartIdleTime } from '../next-deadline.ts';
 
 /** Deletes a queue with its messages, and leaves its tombstone (R3). Returns the number of messages that waited in it. */
 export function deleteQueue(state: ShardState, queue: QueueState): number {
@@ -110,7 +110,7 @@ export function stopConsumer(state: ShardState, consumer: QueueConsumer, mayDele
   queue.consumerCount--;
   // The remaining consumers may get more.
   if (queue.canary !== undefined) state.pending.touch(queue);
-  noteUse(state, queue);
+  restartIdleTime(state, queue);
   if (queue.exclusiveConsumer === consumer) queue.exclusiveConsumer = undefined;
   if (mayDelete && queue.consumerCount === 0 && queue.config.autoDelete) deleteQueue(state, queue);
 }
@@ -139,7 +139,7 @@ export function forgetConsumer(state: ShardState, consumer: QueueConsumer): void
   if (queue.canary !== undefined && state.version >= VERSIONS.v0_4_0) state.pending.touch(queue);
   if (queue.consumers!.size === 0) queue.consumers = undefined;
   handOverFrom(state, queue, consumer);
-  noteFollower(state, queue);
+  endWaitIfAllFollowed(state, queue);
 }
 
 /** Retires deleted and moved queues when every client session has seen that they are gone. */

@@ -6,7 +6,7 @@ import type { ClientSession } from '../../state/client-sessions.ts';
 import { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { useOwnRepeats } from '../moving/partition-changes.ts';
-import { noteUse } from '../next-deadline.ts';
+import { restartIdleTime } from '../next-deadline.ts';
 import { changeTracking } from '../remembering/change-tracking.ts';
 import { changeHistory } from '../remembering/history.ts';
 import { changeSettings } from './change-settings.ts';
@@ -56,7 +56,7 @@ export function ensureQueue(
   if (command.config.isPart === true) useOwnRepeats(state, queue);
   changeHistory(state, queue);
   changeTracking(state, queue, undefined);
-  noteUse(state, queue);
+  restartIdleTime(state, queue);
   return undefined;
 }
 
@@ -74,7 +74,7 @@ export function pauseQueue(state: ShardState, queue: QueueState, isPaused: boole
 export function countQueue(state: ShardState, command: CommandOf<'count'>): Outcome {
   const queue = state.readable(command.queue);
   if (!queue) return { kind: 'no-such-queue' };
-  noteUse(state, queue);
+  restartIdleTime(state, queue);
   return { kind: 'counted', ready: queue.messages.waiting, consumers: queue.consumerCount };
 }
 

@@ -5,7 +5,7 @@ import { NEVER } from '../../commands/shard-time.ts';
 import { stepMsOf } from '../../state/pace.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 
 /** Sets the rate of a queue, whatever its settings say, or restores the rate of the settings. */
 export function setRate(state: ShardState, queue: QueueState, perSecond: number): undefined {
@@ -22,7 +22,7 @@ export function setRate(state: ShardState, queue: QueueState, perSecond: number)
     pace.nextMs = Math.min(pace.nextMs, state.timeMs + stepMsOf(config.rate.perSecond));
     pace.heldUntilMs = NEVER;
   }
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   state.pending.touch(queue);
   state.hash.mixWide(queue.id);
 }

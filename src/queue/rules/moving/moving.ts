@@ -24,10 +24,10 @@ import { raiseVersion } from '../leaving/expiry-tracking.ts';
 import { SEALED } from '../managing/change-settings.ts';
 import { forgetConsumer, pruneTombstones, remove } from '../managing/deletion.ts';
 import { queueCounts } from '../managing/queue-counts.ts';
-import { noteDeadline, noteUse } from '../next-deadline.ts';
+import { restartIdleTime, scheduleDeadline } from '../next-deadline.ts';
 import { reviveQueue } from '../restore.ts';
 import { hasManyDelayedGroups } from './delayed-groups.ts';
-import { noteFollower } from './following.ts';
+import { endWaitIfAllFollowed } from './following.ts';
 import { groupsLeft, holdMessageGroups } from './held-message-groups.ts';
 import { useOwnRepeats } from './partition-changes.ts';
 import { allIds, rememberIds, withShiftedTimes } from './remembered-ids.ts';
@@ -100,7 +100,7 @@ function seal(state: ShardState, queue: QueueState): void {
   state.departures.sealed.set(queue.id, moves + 1);
   queue.totals = Object.assign(new QueueTotals(isKept), { waitsUntilMs, lettersBefore });
   queue.configure({ ...queue.config, ...SEALED });
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 /** The queue without its messages. Each of these may still become a dead letter, so the new shard uses higher numbers. */
@@ -130,7 +130,10 @@ function successorOf(state: ShardState, queue: QueueState): QueueState {
 }
 
 /** Called regularly while the queue has messages in its old shard, and when the last one has left. */
-export function notePartition(state: ShardState, { queue: id, move, numbers }: CommandOf<'part-numbers'>): void {
+export function storePartitionNumbers(
+  state: ShardState,
+  { queue: id, move, numbers }: CommandOf<'part-numbers'>,
+): void {
   const queue = state.queues.get(id);
   if (queue?.totals === undefined) return;
   const { moves, elsewhere } = queue.totals;
@@ -145,7 +148,7 @@ export function notePartition(state: ShardState, { queue: id, move, numbers }: C
   if (config.rate !== undefined && given > 0 && state.version >= VERSIONS.v0_4_0)
     asserted(pace, 'a queue with a rate limit has a pace').stepElsewhere(state.timeMs, config.rate, given);
   // The client that got it uses the whole queue.
-  if (numbers.got > elsewhere.got) noteUse(state, queue);
+  if (numbers.got > elsewhere.got) restartIdleTime(state, queue);
 }
 
 /** Called when the last message of a sealed queue has left, or when the queue was deleted in its new shard. */
@@ -337,7 +340,7 @@ export function followed(state: ShardState, session: ClientSession, { queue: id 
     if (consumer.following === 'expected') forgetConsumer(state, consumer);
     else consumer.following = undefined;
   }
-  noteFollower(state, queue);
+  endWaitIfAllFollowed(state, queue);
 }
 
 /** A leader repeats this if it does not know whether an earlier attempt succeeded. The queue may be here, or may have left again. */
@@ -383,7 +386,7 @@ export function adopt(state: ShardState, session: ClientSession, command: Comman
   if (ids.length > 0) rememberIds(state, queue, withShiftedTimes(ids, aheadMs));
   state.effects.queuesCreated.push(id);
   queue.usedMs = state.timeMs;
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   state.hash.mixWide(id);
   return undefined;
 }

@@ -7,7 +7,7 @@ import { KnownPublishes } from '../../pages/known-publishes.ts';
 import type { KnownRepeats, QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { windowOf } from '../arriving/deduplication.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { holdMessageGroups } from './held-message-groups.ts';
 import { allIds, withShiftedTimes } from './remembered-ids.ts';
 
@@ -26,7 +26,7 @@ export function takeOver(state: ShardState, queue: QueueState, command: CommandO
     totals.heldFrom ??= new Map();
     if (groups?.length === 0) totals.heldFrom.delete(from);
     else totals.heldFrom.set(from, { step, entry, partCount, groups });
-    noteHolder(state, queue);
+    updateHolders(state, queue);
     holdMessageGroups(state, queue);
   }
   if (repeats.length > 0) learnRepeats(state, queue, repeats);
@@ -36,7 +36,7 @@ export function takeOver(state: ShardState, queue: QueueState, command: CommandO
 }
 
 /** Called when the list of message groups has changed, or was restored. */
-export function noteHolder(state: ShardState, queue: QueueState): void {
+export function updateHolders(state: ShardState, queue: QueueState): void {
   if ((queue.totals?.heldFrom?.size ?? 0) > 0) state.holders.add(queue);
   else state.holders.delete(queue);
 }
@@ -87,5 +87,5 @@ function learnIds(state: ShardState, queue: QueueState, ids: readonly KnownId[])
   for (const { digest, cameMs } of all.sort((a, b) => a.cameMs - b.cameMs)) {
     if (cameMs + window.ms > state.timeMs) known.add(state.tracker, digest, Math.min(cameMs, state.timeMs), window);
   }
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }

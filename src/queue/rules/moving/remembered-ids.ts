@@ -4,7 +4,7 @@ import type { KnownIdPage } from '../../state/id-window.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { windowOf } from '../arriving/deduplication.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 
 /** For a backup: the ids that a queue remembers, from a place on. */
 export function knownIds(state: ShardState, id: QueueId, from: number): KnownIdPage {
@@ -40,6 +40,6 @@ export function rememberIds(state: ShardState, queue: QueueState, ids: readonly 
     // Ids are in the order of their arrival.
     known.add(state.tracker, digest, Math.min(state.timeMs, Math.max(known.lastMs, cameMs)), window);
   }
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   state.hash.mixWide(known.end);
 }

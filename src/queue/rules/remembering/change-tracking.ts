@@ -6,7 +6,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { Tracking } from '../../state/tracking.ts';
 import { purge } from '../leaving/drop-reference.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { resultsConfig } from './results.ts';
 
 /** Begins or ends the tracking of messages, according to the settings of the queue. */
@@ -42,5 +42,5 @@ function changeResults(state: ShardState, { id, config }: QueueState): void {
   state.tracker.touch(results);
   if (config.track === undefined) purge(state, results);
   else results.configure(resultsConfig(config));
-  noteDeadline(state, results);
+  scheduleDeadline(state, results);
 }

@@ -7,7 +7,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { purge } from '../leaving/drop-reference.ts';
 import { giveUpReady } from '../leaving/give-up.ts';
 import { stopConsumer } from '../managing/deletion.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { firstEntryOf } from './history-copies.ts';
 
 /** Begins, changes or ends the history of a queue, according to its settings. */
@@ -27,7 +27,7 @@ function keepHistory(state: ShardState, queue: QueueState, stream: Retention): v
   state.histories.set(id, history);
   queue.history = history;
   history.configure(config);
-  noteDeadline(state, history);
+  scheduleDeadline(state, history);
 }
 
 /** Notifies the readers. Messages that they hold stay until they settle them. */

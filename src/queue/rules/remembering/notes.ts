@@ -50,11 +50,11 @@ export function addNote(
   // Progress without a percentage, such as the result of a step, keeps the last percentage.
   const { entry, position, length } = body;
   const progress = { entry, position, length, timeMs: state.timeMs, percent: percent ?? saved?.percent };
-  chunk.storage!.noteTable().set(slot, {
+  chunk.storage!.tableOfNotes().set(slot, {
     progress: isProgress ? progress : saved,
     annotations: isProgress ? earlier?.annotations : body,
   });
-  if (isProgress && state.version >= VERSIONS.longJobs) chunk.storage!.noteProgress(slot);
+  if (isProgress && state.version >= VERSIONS.longJobs) chunk.storage!.markProgress(slot);
   if (earlier === undefined) state.noted++;
   state.hash.mix(body.position ^ number);
   return true;

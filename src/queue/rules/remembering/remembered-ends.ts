@@ -7,7 +7,7 @@ import { ReferenceState } from '../../pages/chunk-storage.ts';
 import { idAt } from '../../state/id-window.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { openAttempts } from './tracking.ts';
 
 /** The ends and the failed attempts that a queue with `x-track` remembers, on their way into a backup and out of it. */
@@ -81,5 +81,5 @@ export function rememberEnds(
     if (!areAttempts) tracking.sinceMs = Math.min(tracking.sinceMs, atMs);
     state.hash.mixWide(known.end);
   }
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }

@@ -23,7 +23,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { Tracking } from '../../state/tracking.ts';
 import { restoredByQueue } from '../arriving/deduplication.ts';
 import { lastFailure } from '../failing/failures.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { offsetOfCopy } from './history-copies.ts';
 import { attemptAt, GAVE_WAY, publishedRetries } from './published-retries.ts';
 import { resultPosition } from './result-positions.ts';
@@ -34,7 +34,7 @@ import { resultPosition } from './result-positions.ts';
  */
 
 /** A new message has the id of a stored one. */
-function noteReusedId(state: ShardState, { messages, tracking }: QueueState, id: Digest): void {
+function supersedeTrackedId(state: ShardState, { messages, tracking }: QueueState, id: Digest): void {
   const { living, earlier } = tracking!;
   const position = living.find(id);
   if (position === NOT_FOUND) return;
@@ -44,7 +44,7 @@ function noteReusedId(state: ShardState, { messages, tracking }: QueueState, id:
   state.tracker.touch(chunk);
   living.remove(chunk, slot);
   if (state.version >= VERSIONS.finalResults && earlier.size < EARLIER_MAX) {
-    chunk.storage!.noteLater(slot);
+    chunk.storage!.markEarlier(slot);
     earlier.set(position, id.join());
   } else chunk.storage!.tracked!.fill(0, slot * 3, slot * 3 + 3);
 }
@@ -54,7 +54,7 @@ export function trackArriving(state: ShardState, queue: QueueState, position: nu
   if (queue.config.track === undefined) return;
   const id = state.arriving.ids?.find(({ header }) => header === TRACKED_ID)?.digest;
   if (id === undefined) return;
-  noteReusedId(state, queue, id);
+  supersedeTrackedId(state, queue, id);
   queue.tracking!.living.add(id, position);
 }
 
@@ -65,7 +65,7 @@ export function trackArriving(state: ShardState, queue: QueueState, position: nu
 export const earlierKey = (id: Digest, offset: number): Digest => digestOf(`${id.join()} ${offset}`);
 
 /** Records how a message ends. Must be called before its reference is dropped, and only if its chunk has tracked ids. */
-export function noteEnd(
+export function trackEnd(
   state: ShardState,
   queue: QueueState,
   chunk: ReferenceChunk,
@@ -105,8 +105,8 @@ export function noteEnd(
     exchange: target?.exchange,
     routingKey: target?.routingKey,
   });
-  if (offset !== undefined) page.noteOffset(offset);
-  noteDeadline(state, queue);
+  if (offset !== undefined) page.addOffset(offset);
+  scheduleDeadline(state, queue);
 }
 
 /** The failed attempts of a queue with `x-track`, which are created when the first one needs them. `pages`: those of a checkpoint. */
@@ -119,7 +119,7 @@ export function openAttempts({ id, tracking }: QueueState, pages?: readonly EndP
  * Records a failed attempt at a message that stays in its queue, or that has given way to a retry with the id `retried`. Must be called
  * before the message returns or leaves.
  */
-export function noteFailedAttempt(
+export function trackFailedAttempt(
   state: ShardState,
   queue: QueueState,
   { storage }: ReferenceChunk,
@@ -169,7 +169,7 @@ function runtimeOf({ version, timeMs }: ShardState, sinceMs: number, how: Messag
 }
 
 /** Records the end of a message that a consumer had. */
-export function noteDeparture(
+export function trackDeparture(
   state: ShardState,
   consumer: QueueConsumer,
   chunk: ReferenceChunk,
@@ -178,7 +178,7 @@ export function noteDeparture(
 ): void {
   const end = typeof how === 'string' ? how : (ENDS[how] ?? 'done');
   // The consumer of a moved message belongs to the operator.
-  noteEnd(
+  trackEnd(
     state,
     consumer.queue!,
     chunk,

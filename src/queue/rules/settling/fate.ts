@@ -9,12 +9,12 @@ import type { QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { isOutdated } from '../arriving/last-messages.ts';
-import { noteWork } from '../failing/canary.ts';
+import { countWork } from '../failing/canary.ts';
 import { type Attempt, excused, learnForCircuit } from '../failing/circuit-breaker.ts';
 import { attemptOf } from '../failing/failures.ts';
 import { isLastAttempt, shutdownOf, suspectSettled } from '../failing/isolation.ts';
 import { countsAsAttempt, hasFailed } from '../failing/retry-pause.ts';
-import { noteDeparture, noteEnd, noteFailedAttempt } from '../remembering/tracking.ts';
+import { trackDeparture, trackEnd, trackFailedAttempt } from '../remembering/tracking.ts';
 
 /** The fate of a message whose delivery has ended. */
 export interface Fate extends Attempt {
@@ -103,16 +103,16 @@ export function learn(state: ShardState, fate: Fate, terms: SettleTerms): void {
     if (queue.permits !== undefined) queue.permits.returned++;
   }
   if (isWatchedByCircuit(fate)) learnForCircuit(state, fate);
-  if (queue.canary !== undefined && consumer.state !== 'taker') noteWork(state, queue, consumer, outcome);
+  if (queue.canary !== undefined && consumer.state !== 'taker') countWork(state, queue, consumer, outcome);
   if (chunk.storage!.tracked !== undefined) track(state, fate);
 }
 
 /** Records the fate for clients that ask for the state of the message. `giveUp` records dead letters, whatever their cause. */
 export function track(state: ShardState, { kind, consumer, chunk, i, countsAs, failure, retried }: Fate): void {
   const queue = consumer.queue!;
-  if (retried !== undefined) noteFailedAttempt(state, queue, chunk, i, failure!, retried);
-  if (kind === 'cancelled' || kind === 'replaced') noteDeparture(state, consumer, chunk, i, kind);
-  else if (kind === 'requeued' && failure !== undefined) noteFailedAttempt(state, queue, chunk, i, failure);
-  else if (kind === 'acknowledged' && failure !== undefined) noteEnd(state, queue, chunk, i, 'rejected', failure);
-  else if (kind === 'acknowledged') noteDeparture(state, consumer, chunk, i, countsAs);
+  if (retried !== undefined) trackFailedAttempt(state, queue, chunk, i, failure!, retried);
+  if (kind === 'cancelled' || kind === 'replaced') trackDeparture(state, consumer, chunk, i, kind);
+  else if (kind === 'requeued' && failure !== undefined) trackFailedAttempt(state, queue, chunk, i, failure);
+  else if (kind === 'acknowledged' && failure !== undefined) trackEnd(state, queue, chunk, i, 'rejected', failure);
+  else if (kind === 'acknowledged') trackDeparture(state, consumer, chunk, i, countsAs);
 }

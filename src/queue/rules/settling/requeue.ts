@@ -6,15 +6,15 @@ import { NEVER } from '../../commands/shard-time.ts';
 import { type ChunkStorage, ReferenceState } from '../../pages/chunk-storage.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { failureRulesOf } from '../failing/failure-rules.ts';
-import { noteFailure } from '../failing/failures.ts';
+import { storeFailure } from '../failing/failures.ts';
 import { countCrash } from '../failing/isolation.ts';
 import { countsAsAttempt, pauseMsOf } from '../failing/retry-pause.ts';
 import { dropPurged } from '../leaving/drop-reference.ts';
-import { noteReturn } from '../leaving/expiry-tracking.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { rescheduleExpiry } from '../leaving/expiry-tracking.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { forgetResult } from '../remembering/results.ts';
 import { delay, markSuspect } from '../waiting/delayed-messages.ts';
-import { noteReadiness, reserve, turnMs, waitBehindGroup } from '../waiting/waiting.ts';
+import { reserve, stampReadySince, turnMs, waitBehindGroup } from '../waiting/waiting.ts';
 import type { Fate } from './fate.ts';
 
 /** Returns the message to its place, or delays it first. It carries `redelivered` from now on if a client may have seen it. */
@@ -29,7 +29,7 @@ export function requeue(state: ShardState, fate: Fate, askedMs: number): void {
   storage.endProgress(i);
   const delayMs = delayLeftMs(state, storage, i);
   const pauseMs = Math.max(countsAs === Settlement.unseen ? 0 : countAttempt(state, fate, askedMs), delayMs);
-  if (failure !== undefined) noteFailure(state, queue, chunk, i, failure);
+  if (failure !== undefined) storeFailure(state, queue, chunk, i, failure);
   if (storage.tracked !== undefined) forgetResult(state, queue, storage.idOf(i, 'tracked'));
   const timeMs = storage.times?.[i] ?? NEVER;
   // An expired message is not delayed.
@@ -50,9 +50,9 @@ export function requeue(state: ShardState, fate: Fate, askedMs: number): void {
   storage.states[i] = ReferenceState.ready;
   messages.readyBytes += storage.sizeAt(i);
   messages.putBack(position);
-  noteReadiness(state, chunk, i);
-  noteReturn(messages, position, timeMs);
-  noteDeadline(state, queue);
+  stampReadySince(state, chunk, i);
+  rescheduleExpiry(messages, position, timeMs);
+  scheduleDeadline(state, queue);
   state.counters.ready++;
   state.pending.touch(queue);
   reserve(state, queue, chunk, i);

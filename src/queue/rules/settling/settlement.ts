@@ -7,7 +7,7 @@ import { isShovelTag } from '../../../message/shovel-tags.ts';
 import { isDone, Settlement } from '../../commands/commands.ts';
 import { NO_TERMS, readTerms, type SettleTerms, settlementOf } from '../../commands/settle-terms.ts';
 import type { ChunkStorage } from '../../pages/chunk-storage.ts';
-import { noteBytes } from '../../pages/notes.ts';
+import { bytesOfNotes } from '../../pages/notes.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { ClientSession } from '../../state/client-sessions.ts';
 import { offer, type QueueConsumer } from '../../state/consumers.ts';
@@ -19,7 +19,7 @@ import { failureRulesOf } from '../failing/failure-rules.ts';
 import { dropReference, releaseFromReader } from '../leaving/drop-reference.ts';
 import { countRemoved, giveUp } from '../leaving/give-up.ts';
 import { forgetConsumer } from '../managing/deletion.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { comeBackToMessageGroup } from '../waiting/message-group-turns.ts';
 import { cancelAll } from './cancellation.ts';
 import { type Fate, fateOf, learn } from './fate.ts';
@@ -229,7 +229,8 @@ function carryOut(state: ShardState, fate: Fate, pauseMs: number): void {
   const queue = queueOf(consumer);
   const storage = storageOf(chunk);
   queue.messages.unackedBytes -= storage.sizeAt(i);
-  if (countsAs === Settlement.unseen) consumer.bytesDelivered -= storage.lengths[i]! + noteBytes(storage.notes?.get(i));
+  if (countsAs === Settlement.unseen)
+    consumer.bytesDelivered -= storage.lengths[i]! + bytesOfNotes(storage.notes?.get(i));
   switch (kind) {
     case 'acknowledged': {
       const isRetryCancelled = retried !== undefined && storage.cancelled?.[i] === 1;
@@ -252,7 +253,7 @@ function carryOut(state: ShardState, fate: Fate, pauseMs: number): void {
       const reason = countsAs === Settlement.discard ? 'rejected' : 'delivery_limit';
       if (!giveUp(state, queue, chunk, i, reason, failure)) state.counters.discarded++;
       // Another dead letter leaves less room for expired messages.
-      else noteDeadline(state, queue);
+      else scheduleDeadline(state, queue);
       break;
     }
     default:

@@ -7,7 +7,7 @@ import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { dropPurgedAtTail } from '../leaving/drop-reference.ts';
-import { noteExpiry } from '../leaving/expiry-tracking.ts';
+import { scheduleExpiry } from '../leaving/expiry-tracking.ts';
 import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
 
 /**
@@ -51,7 +51,7 @@ export function endDeferral(state: ShardState, queue: QueueState): void {
   const isOver = (times?.[slot] ?? NEVER) <= state.timeMs;
   // A message that waits for an earlier one with its id keeps its position.
   const mayBeDropped = queue.config.length?.overflow === 'drop-head' && !queue.queuedIds?.isFollower(position);
-  if ((messageGroup === undefined && !mayBeDropped) || isOver || queue.isSealed) messages.noteAside(chunk, slot);
+  if ((messageGroup === undefined && !mayBeDropped) || isOver || queue.isSealed) messages.countAside(chunk, slot);
   else moveToEnd(state, queue, chunk, slot, messageGroup);
 }
 
@@ -75,9 +75,9 @@ function moveToEnd(state: ShardState, queue: QueueState, from: ReferenceChunk, i
   from.alive--;
   if (queue.grouped !== undefined)
     joinMessageGroup(state, queue, position, messageGroup, storage.barriers?.[slot] === 1);
-  messages.noteAside(chunk, slot);
+  messages.countAside(chunk, slot);
   messages.passOver(position, priority);
-  noteExpiry(state, messages, position, storage.times?.[slot] ?? NEVER);
+  scheduleExpiry(state, messages, position, storage.times?.[slot] ?? NEVER);
   if (from.alive === 0) messages.chunkEmptied(state.tracker, state.pool, from);
   else from.packOnce(state.pool);
 }

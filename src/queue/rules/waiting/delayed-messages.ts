@@ -7,12 +7,12 @@ import { Deadline } from '../../state/deadlines.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { failureRulesOf } from '../failing/failure-rules.ts';
-import { noteReturn } from '../leaving/expiry-tracking.ts';
+import { rescheduleExpiry } from '../leaving/expiry-tracking.ts';
 import { giveUpReady } from '../leaving/give-up.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { endDeferral } from './deferred-messages.ts';
 import { comeBackToMessageGroup, findTurn, rejoin, updateOffersAt } from './message-group-turns.ts';
-import { noteReadiness, reserve, turnMs, waitBehindGroup } from './waiting.ts';
+import { reserve, stampReadySince, turnMs, waitBehindGroup } from './waiting.ts';
 
 /** Delays the message at `position`, which no consumer has and which does not count as ready, until `untilMs`. */
 export function delay(state: ShardState, queue: QueueState, position: number, untilMs: number): void {
@@ -23,7 +23,7 @@ export function delay(state: ShardState, queue: QueueState, position: number, un
   // Delayed messages count towards the length limit.
   if (queue.config.length !== undefined) state.pending.touch(queue);
   queue.deadline ??= new Deadline(queue);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 /** Makes a message a suspect: it may have ended its consumers. No consumer may have it, and it must not count as ready. */
@@ -34,7 +34,7 @@ export function markSuspect(state: ShardState, queue: QueueState, position: numb
   failureRulesOf(state).isolate(state, queue, chunk, chunk.slotOf(position));
   state.counters.ready++;
   queue.deadline ??= new Deadline(queue);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   state.pending.touch(queue);
 }
 
@@ -54,7 +54,7 @@ export function delayNew(
   state.counters.ready--;
   delay(state, queue, position, untilMs);
   messages.passOver(position, chunk.priority);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 /** Makes a message that has just arrived wait for others of its group, if it must. */
@@ -67,7 +67,7 @@ export function waitForTurn(state: ShardState, queue: QueueState, position: numb
   messages.readyBytes -= chunk.storage!.sizeAt(i);
   waitBehindGroup(state, queue, chunk, i);
   messages.passOver(position, chunk.priority);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 function expireIfDue(state: ShardState, queue: QueueState, position: number, expiryMs: number): boolean {
@@ -92,8 +92,8 @@ export function wake(state: ShardState, queue: QueueState, position: number): vo
     state.counters.ready++;
   }
   messages.wake(chunk, slot);
-  noteReadiness(state, chunk, slot);
-  noteReturn(messages, position, storage.times?.[slot] ?? NEVER);
+  stampReadySince(state, chunk, slot);
+  rescheduleExpiry(messages, position, storage.times?.[slot] ?? NEVER);
   if (queue.turns !== undefined && (wasSuspect || wasDelayed)) rejoin(queue.turns, chunk, slot, wasSuspect);
 }
 
@@ -117,7 +117,7 @@ export function wakeDueMessages(state: ShardState, queue: QueueState): boolean {
   while (messages.firstDueMs <= state.timeMs) {
     if (state.expiriesLeft === 0) {
       reached('shard.rests-left-over');
-      noteDeadline(state, queue);
+      scheduleDeadline(state, queue);
       return false;
     }
     state.expiriesLeft--;
@@ -130,7 +130,7 @@ export function wakeDueMessages(state: ShardState, queue: QueueState): boolean {
     updateOffersAt(state, queue, position);
     reserveAgain(state, queue, position);
   }
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   return true;
 }
 

@@ -6,8 +6,8 @@ import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { type MessageGroupTurn, type TurnList, withdraw } from '../../state/turn-list.ts';
-import { noteDeadline } from '../next-deadline.ts';
-import { makeReady, noteReadiness, waitBehindGroup } from './waiting.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
+import { makeReady, stampReadySince, waitBehindGroup } from './waiting.ts';
 
 /**
  * The rules for groups that have several unacknowledged messages, or take turns. The first waiting messages of a group may be delivered, as
@@ -95,7 +95,7 @@ export function findTurn(state: ShardState, queue: QueueState, chunk: ReferenceC
   if (turn === undefined) return true;
   updateOffers(state, queue, turn);
   if (turn.offered.at(-1) !== chunk.positionAt(i)) return false;
-  noteReadiness(state, chunk, i);
+  stampReadySince(state, chunk, i);
   const mayWait = (chunk.storage!.times?.[i] ?? NEVER) > state.timeMs;
   return mayWait || (queue.pace?.pauseEndMs(turn.messageGroup) ?? 0) <= state.timeMs;
 }
@@ -166,5 +166,5 @@ export function setReadyTime(state: ShardState, queue: QueueState, position: num
   else messages.leaveAside(chunk, i);
   waitBehindGroup(state, queue, chunk, i, untilMs);
   if (isReady) messages.passOver(position, chunk.priority);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }

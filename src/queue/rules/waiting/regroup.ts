@@ -5,8 +5,8 @@ import { ReferenceState } from '../../pages/chunk-storage.ts';
 import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteReturn } from '../leaving/expiry-tracking.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { rescheduleExpiry } from '../leaving/expiry-tracking.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 import { wake } from './delayed-messages.ts';
 import { setReadyTime, updateOffers } from './message-group-turns.ts';
 import { takeTurnOf } from './waiting.ts';
@@ -40,7 +40,7 @@ export function continueRegroups(state: ShardState): void {
     list.endRegrouping();
     state.pending.regroups.delete(queue);
     state.pending.touch(queue);
-    noteDeadline(state, queue);
+    scheduleDeadline(state, queue);
   }
 }
 
@@ -55,7 +55,7 @@ function lineUpAnother(state: ShardState, queue: QueueState, chunk: ReferenceChu
   const isOffered = now === ReferenceState.ready || now === ReferenceState.paced || now === ReferenceState.reserved;
   state.tracker.touch(chunk);
   if (isOffered && messageGroup !== 0 && isCurrent) setReadyTime(state, queue, position, NEVER);
-  if (list.isReady(position)) noteReturn(list, position, storage.times?.[i] ?? NEVER);
+  if (list.isReady(position)) rescheduleExpiry(list, position, storage.times?.[i] ?? NEVER);
   list.adopt(chunk, i);
   if (list.hasTurns) updateOffers(state, queue, list.turnOf(messageGroup));
   else if (messageGroup !== 0 && list.frontOf(messageGroup) === position) takeTurnOf(state, queue, position);

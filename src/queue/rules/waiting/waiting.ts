@@ -7,8 +7,8 @@ import type { ReferenceChunk } from '../../pages/reference-chunks.ts';
 import { Deadline } from '../../state/deadlines.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
-import { noteReturn } from '../leaving/expiry-tracking.ts';
-import { noteDeadline } from '../next-deadline.ts';
+import { rescheduleExpiry } from '../leaving/expiry-tracking.ts';
+import { scheduleDeadline } from '../next-deadline.ts';
 
 /** When a waiting message may be delivered; `NEVER`: others of its group, or with its id, come first, here or in another shard. */
 export function turnMs({ grouped, turns, pace, queuedIds }: QueueState, chunk: ReferenceChunk, i: number): number {
@@ -34,7 +34,7 @@ export function waitBehindGroup(
   if (queue.config.length !== undefined) state.pending.touch(queue);
   if (chunk.storage!.waitEndMs(i) === NEVER) return;
   queue.deadline ??= new Deadline(queue);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
 }
 
 /** Called when a message leaves its queue for any reason. */
@@ -64,9 +64,9 @@ export function takeTurnOf(state: ShardState, queue: QueueState, position: numbe
 export function makeReady(state: ShardState, queue: QueueState, chunk: ReferenceChunk, i: number): void {
   const { messages } = queue;
   messages.wake(chunk, i);
-  noteReadiness(state, chunk, i);
-  noteReturn(messages, chunk.positionAt(i), chunk.storage!.times?.[i] ?? NEVER);
-  noteDeadline(state, queue);
+  stampReadySince(state, chunk, i);
+  rescheduleExpiry(messages, chunk.positionAt(i), chunk.storage!.times?.[i] ?? NEVER);
+  scheduleDeadline(state, queue);
   state.pending.touch(queue);
   reserve(state, queue, chunk, i);
 }
@@ -79,12 +79,12 @@ export function reserve(state: ShardState, queue: QueueState, chunk: ReferenceCh
   messages.readyBytes -= storage.sizeAt(i);
   messages.setAside(chunk, i, NEVER, ReferenceState.reserved);
   messages.passOver(chunk.positionAt(i), chunk.priority);
-  noteDeadline(state, queue);
+  scheduleDeadline(state, queue);
   state.pending.touch(queue);
 }
 
 /** Records since when a message of a group is ready, for operators. */
-export function noteReadiness({ version, timeMs }: ShardState, { storage }: ReferenceChunk, i: number): void {
+export function stampReadySince({ version, timeMs }: ShardState, { storage }: ReferenceChunk, i: number): void {
   const isReady = storage!.states[i] === ReferenceState.ready;
   if (isReady && version >= VERSIONS.groupTurns && storage!.messageGroupOf(i) !== 0)
     storage!.setReadySinceMs(i, timeMs);

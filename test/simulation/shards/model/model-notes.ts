@@ -29,5 +29,5 @@ export const placesOf = ({ progress, annotations }: Notes = {}): readonly number
   [progress, annotations].flatMap(piece => (piece === undefined ? [0] : [piece.entry, piece.position, piece.length]));
 
 /** By how much a delivery is larger than its message. */
-export const noteBytes = ({ progress, annotations }: Notes): number =>
+export const bytesOfNotes = ({ progress, annotations }: Notes): number =>
   (progress?.length ?? 0) + (annotations?.length ?? 0);

@@ -17,7 +17,7 @@ import { ModelEndings } from './model-endings.ts';
 import { forgetPurgedIds, isOutdated } from './model-ids.ts';
 import { available, beginTurns, isInTime, noteRates, noteTurn } from './model-message-groups.ts';
 import { nextFor } from './model-needs.ts';
-import { noteBytes } from './model-notes.ts';
+import { bytesOfNotes } from './model-notes.ts';
 import { hasPermit, usePermit } from './model-permits.ts';
 import { ModelPublishers } from './model-publishers.ts';
 import { ModelPublishes } from './model-publishes.ts';
@@ -175,7 +175,7 @@ export class ModelQueues {
 
   handOutMessage(queue: ModelQueue, consumer: ModelConsumer, message: ModelMessage): number {
     const number = ++consumer.last;
-    consumer.bytes += message.bytes + noteBytes(message.notes);
+    consumer.bytes += message.bytes + bytesOfNotes(message.notes);
     consumer.held.set(number, message);
     message.handedOutMs = this.timeMs;
     queue.totals[isPseudo(consumer) ? 'got' : 'delivered']++;
@@ -235,7 +235,7 @@ export class ModelQueues {
     const { timeMs } = this;
     const isReplaced = isReturned && isOutdated(consumer.queue!, message);
     if ((message.isCancelled && !isDone) || isReplaced) {
-      if (how === Settlement.unseen) consumer.bytes -= message.bytes + noteBytes(message.notes);
+      if (how === Settlement.unseen) consumer.bytes -= message.bytes + bytesOfNotes(message.notes);
       this.counters.purged++;
       countRemoved(consumer.queue!, 1, message.isCancelled, this.version);
       endTracked(consumer.queue!, message, message.isCancelled ? 'cancelled' : 'replaced', timeMs, {
@@ -246,7 +246,7 @@ export class ModelQueues {
       return;
     }
     if (isReturned && (!hasFailed || message.attempts - message.pardons < deliveryLimit)) {
-      if (how === Settlement.unseen) consumer.bytes -= message.bytes + noteBytes(message.notes);
+      if (how === Settlement.unseen) consumer.bytes -= message.bytes + bytesOfNotes(message.notes);
       else {
         message.attempts++;
         if (!hasFailed) message.pardons++;

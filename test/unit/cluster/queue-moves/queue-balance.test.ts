@@ -1,10 +1,10 @@
 import { expect, it } from 'vitest';
 import type { GroupReport } from '../../../../src/cluster/membership/member-overview.ts';
-import { nextMoveOrders, queueFor } from '../../../../src/cluster/queue-moves/queue-balance.ts';
+import { nextMoveRequests, queueFor } from '../../../../src/cluster/queue-moves/queue-balance.ts';
 import { groupId, nodeId, queueId } from '../../../../src/lib/ids.ts';
 
 /** Each shard has a leader of its own, unless `leaders` names them. */
-function moveOrders(
+function moveRequests(
   loads: readonly number[],
   leaders?: readonly number[],
   change: Partial<GroupReport> = {},
@@ -18,7 +18,7 @@ function moveOrders(
       { group, leader, term: 1, voters: [leader], others: [], ready: [], isSettled: true, load, ...change },
     ] as const;
   });
-  return nextMoveOrders(new Map(reports), groups, 100);
+  return nextMoveRequests(new Map(reports), groups, 100);
 }
 
 it.each([
@@ -34,19 +34,19 @@ it.each([
     [{ giver: 1, to: 4, gap: 750 }],
   ],
 ])('%s', (_what, loads, leaders, expected) => {
-  expect(moveOrders(loads, leaders)).toEqual(expected);
+  expect(moveRequests(loads, leaders)).toEqual(expected);
 });
 
 it('several busy nodes give at the same time, each to another one', () => {
-  expect(moveOrders([800, 10, 900, 0, 300])).toEqual([
+  expect(moveRequests([800, 10, 900, 0, 300])).toEqual([
     { giver: 3, to: 4, gap: 900 },
     { giver: 1, to: 2, gap: 790 },
   ]);
 });
 
 it('waits for shards that change their replicas, or have no leader', () => {
-  expect(moveOrders([900, 0, 300], undefined, { isSettled: false })).toEqual([]);
-  expect(moveOrders([900, 0], undefined, {}, 3)).toEqual([]);
+  expect(moveRequests([900, 0, 300], undefined, { isSettled: false })).toEqual([]);
+  expect(moveRequests([900, 0], undefined, {}, 3)).toEqual([]);
 });
 
 it('chooses the queue that evens two nodes best, and none that would only change their roles', () => {

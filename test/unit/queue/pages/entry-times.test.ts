@@ -12,7 +12,7 @@ const entryAt = (timeMs: number): number => timeMs / 1_000;
 
 function lived(): EntryTimes {
   const [times, tracker] = [new EntryTimes(), new PageTracker()];
-  for (let timeMs = 0; timeMs <= NOW_MS; timeMs += 1_000) times.note(tracker, entryAt(timeMs) as LogIndex, timeMs);
+  for (let timeMs = 0; timeMs <= NOW_MS; timeMs += 1_000) times.add(tracker, entryAt(timeMs) as LogIndex, timeMs);
   return times;
 }
 
@@ -44,7 +44,7 @@ describe('when an entry came', () => {
   it('is the first known time for what was there before', () => {
     const times = new EntryTimes();
     expect(times.timeOf(5)).toBeUndefined();
-    times.note(new PageTracker(), 100 as LogIndex, 7_000);
+    times.add(new PageTracker(), 100 as LogIndex, 7_000);
     expect([times.timeOf(5), times.timeOf(100), times.timeOf(101)]).toEqual([7_000, 7_000, 7_000]);
   });
 });

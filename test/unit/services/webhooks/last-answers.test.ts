@@ -3,10 +3,10 @@ import { ANSWERS_MAX, LastAnswers } from '../../../../src/services/webhooks/last
 
 it('has the last answer of each endpoint', () => {
   const answers = new LastAnswers();
-  answers.note('a', '500 Internal Server Error', 1);
-  answers.note('a', 204, 2);
-  answers.note('b', 200, 3);
-  answers.note('b', 'no answer within 20 s', 4);
+  answers.add('a', '500 Internal Server Error', 1);
+  answers.add('a', 204, 2);
+  answers.add('b', 200, 3);
+  answers.add('b', 'no answer within 20 s', 4);
   expect(answers.all()).toEqual([
     { endpoint: 'b', atMs: 4, isAccepted: false, text: 'no answer within 20 s' },
     { endpoint: 'a', atMs: 2, isAccepted: true, text: '204 No Content' },
@@ -15,8 +15,8 @@ it('has the last answer of each endpoint', () => {
 
 it('forgets the oldest answers, but no failure because of successes', () => {
   const answers = new LastAnswers();
-  answers.note('failing', '404 Not Found', 0);
-  for (let i = 0; i < 100; i++) answers.note(`working ${i}`, 200, i);
+  answers.add('failing', '404 Not Found', 0);
+  for (let i = 0; i < 100; i++) answers.add(`working ${i}`, 200, i);
   const names = answers.all().map(({ endpoint }) => endpoint);
   expect(names).toEqual([
     'failing',

@@ -4,7 +4,7 @@ const INITIAL_CAPACITY = 16;
  * Messages of one queue by a time, the earliest first; by position if the times are equal. A binary heap. Messages that have left the queue
  * stay in the heap, and callers skip them.
  */
-export class TimeOrder {
+export class TimeHeap {
   #times = new Float64Array(INITIAL_CAPACITY);
   #positions = new Float64Array(INITIAL_CAPACITY);
   #size = 0;

@@ -1,4 +1,4 @@
-import { TimeOrder } from '../pages/time-order.ts';
+import { TimeHeap } from '../pages/time-heap.ts';
 import { ReadyList } from './ready-list.ts';
 
 /** Tells whether messages are ready, and the turns of their groups. */
@@ -14,9 +14,9 @@ const NOTHING = -1;
  * The ready messages of a queue whose groups take turns. The group that was served longest ago comes first. Messages are sorted by the
  * turns that were known at their last check, so each is checked again when it comes to the front.
  */
-export class TurnOrder extends ReadyList {
+export class ReadyByTurn extends ReadyList {
   readonly #turns: Turns;
-  #order = new TimeOrder();
+  #order = new TimeHeap();
   #size: number;
   /** The message that arrived last. It is not in the order yet. If it must wait for its group, it enters when it is ready. */
   #latest = NOTHING;
@@ -80,7 +80,7 @@ export class TurnOrder extends ReadyList {
 
   override clear(): void {
     super.clear();
-    this.#order = new TimeOrder();
+    this.#order = new TimeHeap();
     this.#size = 0;
     this.#latest = NOTHING;
   }

@@ -6,7 +6,7 @@ import type { ReferenceChunk } from '../pages/reference-chunks.ts';
  * Finds the messages of a queue that wait for others: those of the lowest priority first, then by position. A lowered length limit drops
  * thousands of them at once, so each search begins where the last one ended.
  */
-export class BehindOrder {
+export class BehindCursor {
   /** No message of a lower priority, or before this position of this priority, waits for others. */
   #priority = 0;
   #position = 0;
