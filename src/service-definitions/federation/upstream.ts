@@ -43,8 +43,6 @@ export interface SetMember {
   readonly fields: JsonObject;
 }
 
-export type Parsed<Value> = Result<Value, readonly string[]>;
-
 const HOPS_MAX = 100;
 const SECOND_MS = 1_000;
 /** Settings of RabbitMQ for its way of declaring bindings, its channels, and mirrors of classic queues. */
@@ -54,7 +52,7 @@ const WITHOUT_EFFECT = ['bind-nowait', 'channel-use-mode', 'ha-policy'] as const
  * Reads the value of a parameter of component `federation-upstream`. Links connect to the virtual host of their own exchange or queue, `vhost`,
  * if the URI names none, as in RabbitMQ.
  */
-export function parseUpstream(name: string, value: JsonValue, vhost: string): Parsed<Upstream> {
+export function parseUpstream(name: string, value: JsonValue, vhost: string): Result<Upstream, readonly string[]> {
   if (!isJsonObject(value)) return failed([`${name} not a list ${jsonTerm(value)}`]);
   const fields = new ParameterFields(name, value);
   const addresses = fields.addresses('uri', 'amqp091', vhost).map(asRemote);
@@ -64,7 +62,7 @@ export function parseUpstream(name: string, value: JsonValue, vhost: string): Pa
 }
 
 /** Reads the value of a parameter of component `federation-upstream-set`. */
-export function parseUpstreamSet(name: string, value: JsonValue): Parsed<readonly SetMember[]> {
+export function parseUpstreamSet(name: string, value: JsonValue): Result<readonly SetMember[], readonly string[]> {
   if (!Array.isArray(value)) return failed([`${name} should be list, actually was ${jsonTerm(value)}`]);
   const problems: string[] = [];
   const members = value.flatMap(member => {

@@ -18,8 +18,6 @@ type CallName = Exclude<NameOf<'unary'>, 'getStatus'>;
 export type Calls = { readonly [Name in CallName]: AdminCalls<Run> };
 export type Streams = { readonly [Name in StreamName]: AdminCalls<StreamRun> };
 
-type CallResult<Value> = Result<Value, BrokerError | CallError>;
-
 export type Ended = Result<object, CallError>;
 export type Run = (management: Management, request: never, user: string) => Promise<Ended>;
 export type StreamRun = (management: Management, request: never, identity: Identity) => AsyncIterable<object>;
@@ -34,7 +32,11 @@ export const MONITORING = ['monitoring'];
 
 export function call<Name extends CallName>(
   name: Name,
-  run: (management: Management, request: Input<Name>, user: string) => Promise<CallResult<Output<Name>>>,
+  run: (
+    management: Management,
+    request: Input<Name>,
+    user: string,
+  ) => Promise<Result<Output<Name>, BrokerError | CallError>>,
   tags: readonly string[] = [],
 ): AdminCalls<Run> {
   const method: DescMethod = AdminService.method[name];
