@@ -18,6 +18,9 @@ import { connectionStart } from '../../../src/protocols/amqp/handshake.ts';
 import { mechanismsFor } from '../../../src/protocols/amqp/mechanisms.ts';
 import { METHODS, REPLIES } from '../../../src/protocols/amqp/spec.ts';
 
+/** The records of releases have the configuration under `config`. */
+const asRecorded = (read: ReturnType<typeof parseConfig>) => (read.ok ? { ok: true, config: read.value } : read);
+
 /** The promises to programs, as names with their meanings. Further offers are not checked. */
 export interface Surface {
   readonly [name: string]: Surface | string | number | boolean;
@@ -41,7 +44,7 @@ export const surface = (): Surface => ({
     path,
     { environment: environmentName(path), default: fallback, accepts: accepted(SETTINGS, parse) },
   ]),
-  document: plain(parseConfig(DOCUMENT, VARIABLES)),
+  document: plain(asRecorded(parseConfig(DOCUMENT, VARIABLES))),
   status: plain(toJson(create(GetStatusResponseSchema, STATUS), [create(QueueSchema, { vhost: '/', name: 'q' })])),
   queueNumbers: named(Object.values(QUEUE_NUMBERS), ({ json, metric }) => [
     json,
