@@ -84,7 +84,9 @@ export class PastStatuses {
     if (isRetried(status)) return { status, isRepeated: true };
     // A page of ends has limited room for reasons, so this may be a message whose retry has arrived during its attempt.
     const mayBeRetried = status.state === 'rejected' && status.reason === undefined && status.exchange === undefined;
-    const sinceMs = mayBeRetried ? status.atMs - (status.tookMs ?? 0) - 1 : status.atMs;
+    // A message that has arrived together with this one is not its retry.
+    const attemptMs = Math.max(status.atMs - (status.tookMs ?? 0) - 1, arrivalMs(messages, offset));
+    const sinceMs = mayBeRetried ? attemptMs : status.atMs;
     const hasLater = lastOffset > offset && lastOffset < messages.tail && arrivalMs(messages, lastOffset) > sinceMs;
     return { status, isRepeated: hasLater || (replay !== undefined && endMs(replay) > endMs(known) && !isReplayed) };
   }
