@@ -42,6 +42,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'messages search': ['order-17'],
   'messages status': ['order-17 --attempts'],
   'messages watch': ['order-17'],
+  'messages workflow': ['order-17'],
   'messages cancel': ['order-17 --queue jobs'],
   'messages failures': ['jobs.dlq'],
   'messages history': ['jobs --since 2h'],
