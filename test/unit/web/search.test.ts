@@ -33,8 +33,13 @@ it.each([
   expect(searchText(search)).toBe(text);
 });
 
-it('asks a history for the same', () => {
-  expect(keptOf({ value: '4711', since: '5', until: '' })).toEqual({ where: { '': '4711' }, match: 'part', since: 5 });
+it('asks a history for the same, without the polls of chords', () => {
+  expect(keptOf({ value: '4711', since: '5', until: '' })).toEqual({
+    where: { '': '4711' },
+    match: 'part',
+    since: 5,
+    without_polls: true,
+  });
 });
 
 it('says which parts were not searched yet', () => {
