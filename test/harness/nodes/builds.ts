@@ -45,7 +45,10 @@ export function makeBuild(directory: string, patches: readonly BuildPatch[]): st
   return build(directory);
 }
 
-/** Builds a commit of the repository's history in `directory`; returns the program to start. */
+/**
+ * Builds a commit of the repository's history in `directory`; returns the program to start. It uses the packages of this checkout, so
+ * those that only earlier releases need, such as Fastify, are development dependencies.
+ */
 export function buildCommit(directory: string, commit: string): string {
   mkdirSync(directory, { recursive: true });
   execFileSync('git', ['archive', '-o', join(directory, 'sources.tar'), commit, ...BUILT_FROM], { cwd: ROOT });
