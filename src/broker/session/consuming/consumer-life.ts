@@ -3,7 +3,10 @@ import { releasesIn } from '../../../queue/commands/limits.ts';
 
 /** A graceful shutdown within this time after the start of a consumer counts as a crash. */
 const SHORT_LIFE_MS = 3_000;
-/** The same for a consumer that has received a message with this number of returns without a failure. */
+/**
+ * A graceful shutdown within this time after the start of a consumer counts as a crash, if the consumer has received a message with
+ * `LOOPING_RETURNS` returns without a failure.
+ */
 const LOOPING_LIFE_MS = 120_000;
 const LOOPING_RETURNS = 30;
 
