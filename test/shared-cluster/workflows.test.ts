@@ -84,15 +84,15 @@ it('finds all jobs of a workflow from each of them, with many other messages bet
   await worker.finish(pack);
   await worker.giveUp(await worker.take('slow'), 'mailbox is full');
   await eventually('the dead letter', async () => (await worker.channel.checkQueue('failed')).messageCount === 1);
-  for (const id of ['charge', 'mail', 'ship']) {
-    expect(await treeOf(id)).toEqual(['charge done', '-pack done', '--ship waiting', '-mail failed']);
-  }
+  // The times of shards differ, so jobs that arrive in two queues at almost the same time have no certain order.
+  const branches = [['-pack done', '--ship waiting'], ['-mail failed']];
+  const trees = [branches, branches.toReversed()].map(order => ['charge done', ...order.flat()]);
+  for (const id of ['charge', 'mail', 'ship']) expect(await treeOf(id)).toBeOneOf(trees);
   expect(await workflowOf('ship')).toMatchObject({ complete: true, gaps: [] });
 
   const { out, error } = await runWarren(cluster, 'messages', 'workflow', 'ship');
-  expect(out).toMatch(
-    /> +└ shop.ship +busy +waiting +0 +ship +-\n! +└ shop.mail +slow +failed +1 +mail +mailbox is full/,
-  );
+  expect(out).toMatch(/^> +└ shop.ship +busy +waiting +0 +ship +-$/m);
+  expect(out).toMatch(/^! +└ shop.mail +slow +failed +1 +mail +mailbox is full/m);
   const command = /To send shop.mail back: warren (.*)/.exec(error)![1]!;
   await runWarren(cluster, ...command.split(' '));
   await worker.finish(await worker.take('slow'));
@@ -117,7 +117,7 @@ it('joins jobs by their correlation id, and names the queues without a history',
     await worker.publish(queue, `17/${step}`, { correlationId: '17', type: step });
   }
   await worker.finish(await worker.take('jobs'));
-  for (const id of ['17/ship', '17']) expect(await treeOf(id)).toEqual(['17/charge done', '17/ship waiting']);
+  for (const id of ['17/ship', '17']) expect((await treeOf(id)).sort()).toEqual(['17/charge done', '17/ship waiting']);
   expect((await workflowOf('17/ship')).gaps).toContain('Jobs may be missing: no history in queue plain.');
 
   await http.ask('PUT', '/api/users/clerk', { password: 'clerk', tags: 'management' });
