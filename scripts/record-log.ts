@@ -114,8 +114,8 @@ function written(log: readonly Entry[]): SimFiles {
     deadBytesReserve: 1 << 30,
   };
   const recovery = recoverJournal(segments, options);
-  assert(recovery.recovered, 'an empty directory is no journal');
-  const { journal } = recovery;
+  assert(recovery.ok, 'an empty directory is no journal');
+  const { journal } = recovery.value;
   for (let at = 0; at < log.length; at += ENTRIES_PER_WORK) {
     const some = log.slice(at, at + ENTRIES_PER_WORK);
     const hardState = { term: some.at(-1)!.term, vote: undefined, commit: at };

@@ -1,6 +1,7 @@
 import type { AccessAdministration, UserChange } from '../broker/access/administration.ts';
 import type { Result } from '../broker/port/broker.ts';
-import { failed, invalid } from '../broker/port/broker-error.ts';
+import { invalid } from '../broker/port/broker-error.ts';
+import { failed } from '../lib/result.ts';
 
 type Administered = { readonly administration: AccessAdministration };
 

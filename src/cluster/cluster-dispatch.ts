@@ -184,10 +184,10 @@ export class ClusterDispatch {
     }
     if (leader !== undefined) {
       const check = checkBatch(payload, this.#options.replica.entryBytesMax - PAYLOAD_HEADER_BYTES);
-      if (check.ok && check.header.node === from && this.#propose(leader, from, payload)) return;
+      if (check.ok && check.value.node === from && this.#propose(leader, from, payload)) return;
       if (!check.ok) {
         this.#deps.logger.error(
-          { peer: link.peer.nodeName, problem: check.problem },
+          { peer: link.peer.nodeName, problem: check.error },
           'received a malformed batch from another node',
         );
         leader.expel(from);

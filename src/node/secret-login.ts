@@ -1,9 +1,9 @@
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { IdentitySource } from '../broker/access/identity-source.ts';
 import type { Result } from '../broker/port/broker.ts';
-import { failed } from '../broker/port/broker-error.ts';
 import type { Credentials, Identity, Permission } from '../broker/port/identity.ts';
 import type { Clock } from '../lib/clock.ts';
+import { failed } from '../lib/result.ts';
 
 /** How long a login is valid. The clocks of both sides must differ by less. */
 const LIFE_MS = 60_000;

@@ -13,9 +13,7 @@ import { checkedHost } from './tls/peer-check.ts';
 import { readAuthorities } from './tls/pem.ts';
 
 /** Whether a node would start with this configuration. The check changes nothing, and contacts no other machine. */
-export type StartCheck = Result<readonly string[], string>;
-
-export async function checkStart(config: Config, logger: Logger): Promise<StartCheck> {
+export async function checkStart(config: Config, logger: Logger): Promise<Result<readonly string[], string>> {
   const stored = readStoredFormation(config);
   if (!stored.ok) return stored;
   const definitions = givenDefinitions(config);
@@ -72,7 +70,10 @@ async function authorityFault(option: string, path: string): Promise<string | un
 }
 
 /** A port in use is only a warning, because the node with this configuration may be running. */
-async function checkPorts({ listen, tls }: Config, { all, amqp, cluster }: ListenAddresses): Promise<StartCheck> {
+async function checkPorts(
+  { listen, tls }: Config,
+  { all, amqp, cluster }: ListenAddresses,
+): Promise<Result<readonly string[], string>> {
   const names = PORT_NAMES.filter(name => tls.certificateFile !== '' || !name.endsWith('Tls'));
   const places = [
     ...cluster.map(host => ({ host, port: listen.clusterPort })),

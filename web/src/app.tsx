@@ -56,22 +56,22 @@ export function App() {
       try {
         enter(await api<User>('GET', 'warren/session'));
       } catch (error) {
-        const isNobody = error instanceof ApiError && error.status === 401 && keptToken() === undefined;
-        if (!isNobody) setProblem(refused || textOf(error));
+        const isAnonymous = error instanceof ApiError && error.status === 401 && keptToken() === undefined;
+        if (!isAnonymous) setProblem(refused || textOf(error));
       }
       setAsked(true);
     };
     void begin();
     return onSignedOut(() => void lookWhoIsThere());
   }, []);
-  const isNobodyHere = isAsked && (user === undefined || isOver);
+  const isLoggedOut = isAsked && (user === undefined || isOver);
   useEffect(() => {
-    if (!isNobodyHere) return;
+    if (!isLoggedOut) return;
     const timer = setInterval(() => {
       if (!document.hidden) void lookWhoIsThere();
     }, EVERY_MS);
     return () => clearInterval(timer);
-  }, [isNobodyHere]);
+  }, [isLoggedOut]);
 
   if (!isAsked) return null;
   if (user === undefined) return <SignIn problem={problem} onUser={enter} />;

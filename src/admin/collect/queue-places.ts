@@ -1,7 +1,7 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { policyPartitions } from '../../broker/policies/effective-settings.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import { described } from '../../broker/port/names.ts';
 import { arePartitionsChanging, isInFormerShard, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { partitionsRefusal } from '../../broker/topology/partition-refusals.ts';
@@ -9,6 +9,7 @@ import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import { MOVE_REFUSALS, type MoveRefusal } from '../../cluster/membership/refusals.ts';
 import type { PartitionChanges } from '../../cluster/queue-moves/partition-changes.ts';
 import type { QueueMoves } from '../../cluster/queue-moves/queue-moves.ts';
+import { failed } from '../../lib/result.ts';
 
 /** Moves a queue to the shard with the least work, for an operator. */
 export async function relocateQueue(

@@ -9,7 +9,7 @@ import {
   standbyAlarmText,
 } from '../../broker/operators/standby-row.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, INTERRUPTED, NOT_SERVING } from '../../broker/port/broker-error.ts';
+import { INTERRUPTED, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { isReplicatedJobQueue } from '../../broker/session/consuming/suspended-workers.ts';
 import type { ClusterNode } from '../../cluster/cluster-node.ts';
 import type { CommandOf } from '../../cluster/metadata/metadata-commands.ts';
@@ -20,6 +20,7 @@ import type { StandbyState } from '../../cluster/standby/recovery-point-maker.ts
 import type { Offer, OfferAnswer } from '../../cluster/standby/succession.ts';
 import { type Clock, pause, until } from '../../lib/clock.ts';
 import type { NodeId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 
 const CHECK_MS = 250;
 /** The time for each of: the end of a preparation, the disconnection of all clients, and the next recovery point on the standby. */
@@ -40,7 +41,7 @@ export interface SwitchoverDependencies {
 }
 
 const DONE: Result<void> = { ok: true, value: undefined };
-const refusal = (text: string) => failed({ code: 'unavailable', text });
+const refusal = (text: string) => failed({ code: 'unavailable', text } as const);
 
 /**
  * A switchover, on the node of the primary that an operator has asked (R35). `begin` lets clients finish, and commits the switchover

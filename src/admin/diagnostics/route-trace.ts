@@ -1,7 +1,7 @@
 import { RouteCollector } from '../../broker/exchange-types/route-collector.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { type BrokerError, failed } from '../../broker/port/broker-error.ts';
+import type { BrokerError } from '../../broker/port/broker-error.ts';
 import { DEFAULT_EXCHANGE } from '../../broker/port/names.ts';
 import type { Routable } from '../../broker/port/routable.ts';
 import { tableToJson } from '../../broker/records/json-arguments.ts';
@@ -14,6 +14,7 @@ import {
 import type { RouteHop } from '../../broker/routing/tracing-collector.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { failed } from '../../lib/result.ts';
 import { copiesOf, delayMsOf } from '../../message/delay-header.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 

@@ -1,9 +1,10 @@
 import type { Actor } from '../../broker/audit/audit-trail.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import { described } from '../../broker/port/names.ts';
 import { type GroupId, groupId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { cancelDelayed, type DelayedCursor, type DelayedPage, type DelayedRow } from '../rows/delayed-messages.ts';
 

@@ -7,7 +7,7 @@ import {
   storeResult,
 } from '../../broker/operators/message-status.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { attempt } from '../../lib/attempt.ts';
 import type { Clock } from '../../lib/clock.ts';
@@ -26,6 +26,7 @@ import {
   type ValueOf,
   Variants,
 } from '../../lib/layout.ts';
+import { failed } from '../../lib/result.ts';
 import { ResultMode } from '../../message/message-block.ts';
 import { REMEMBERED_MAX, RESULT_BYTES_MAX } from '../../queue/commands/limits.ts';
 import { storedEnds } from '../../queue/commands/message-status.ts';
@@ -89,7 +90,10 @@ export async function storeJobStates(
   if (page === undefined || !PAGES.isSound(page)) return invalid('the request does not contain valid job states');
   if (gateway.settings.of(queue).track === undefined) return { ok: true, value: undefined };
   const home = gateway.home(queue.home);
-  const unanswered = failed({ code: 'unavailable', text: `no answer from the leader of queue '${queue.name}'` });
+  const unanswered = failed({
+    code: 'unavailable',
+    text: `no answer from the leader of queue '${queue.name}'`,
+  } as const);
   if (home === undefined) return unanswered;
   if (page.kind === 'ends') {
     const aheadMs = gateway.aheadMs(queue.home);

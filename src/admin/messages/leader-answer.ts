@@ -1,8 +1,8 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { AnswerOf, Asked, LeaderQuestion, RequestOf } from '../../broker/operators/leader-questions.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed } from '../../broker/port/broker-error.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
+import { failed } from '../../lib/result.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 
 /** About three seconds, because a client waits for the answer. An election takes one, and longer on a busy machine. */

@@ -1,10 +1,10 @@
 import type { Actor } from '../../broker/audit/audit-trail.ts';
 import type { LeftDeadLetterPage, LeftDeadLetterRow } from '../../broker/operators/left-dead-letters.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed } from '../../broker/port/broker-error.ts';
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { pause } from '../../lib/clock.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import type { ClusterQuestions } from '../rows/cluster-questions.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { TRIES_MAX } from './stored-piece.ts';

@@ -10,7 +10,7 @@ import type {
   WaitingDeadLetterRow,
 } from '../../broker/operators/waiting-dead-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import { placesOf, type QueueRecord } from '../../broker/records/topology-records.ts';
 import { seemsToNeedRelease } from '../../broker/session/publishing/needed-release.ts';
 import { delayQueue } from '../../broker/topology/delay-queues.ts';
@@ -18,6 +18,7 @@ import { isRestoredQueue } from '../../broker/topology/restored-dead-letters.ts'
 import { ByteWriter, utf8Decode, utf8Encode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { queueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { deadLetterOf } from '../../message/death-headers.ts';

@@ -2,13 +2,15 @@
  * The offsets that readers have stored in a stream, in a backup. A restore numbers the messages of such a stream from 1, so that the offset
  * 0 is free for readers that are before all of them.
  */
+
 import { ask } from '../../broker/gateway/ask-home.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { attempt } from '../../lib/attempt.ts';
 import { decoded, encoded, map, number, text } from '../../lib/layout.ts';
+import { failed } from '../../lib/result.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { STREAM_NAME_LENGTH_MAX } from '../../queue/commands/limits.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';

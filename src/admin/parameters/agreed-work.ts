@@ -3,8 +3,9 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { type JsonValue, jsonText } from '../../broker/policies/json-value.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, noSuch } from '../../broker/port/broker-error.ts';
+import { noSuch } from '../../broker/port/broker-error.ts';
 import type { Identity } from '../../broker/port/identity.ts';
+import { failed } from '../../lib/result.ts';
 import type { Consent, NameInVhost } from '../../service-definitions/consent/consent.ts';
 
 /** The user who sets or resumes an `AgreedWork`. */

@@ -4,8 +4,9 @@ import { checkParameterCommand } from '../../broker/policies/parameter-commands.
 import { ADDITIVE_POLICY, type Parameter, POLICY } from '../../broker/policies/parameter-records.ts';
 import { isAmong } from '../../broker/policies/policies.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { type BrokerError, failed } from '../../broker/port/broker-error.ts';
+import type { BrokerError } from '../../broker/port/broker-error.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { failed } from '../../lib/result.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 import { turnsOf } from '../lists/loop-share.ts';
 import { isSameValue } from './explained-settings.ts';

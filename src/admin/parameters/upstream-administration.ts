@@ -1,7 +1,8 @@
 import { parseJson } from '../../broker/policies/json-value.ts';
 import type { Parameter } from '../../broker/policies/parameter-records.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
+import { failed } from '../../lib/result.ts';
 import { parseUpstream, UPSTREAM, upstreamConsent } from '../../service-definitions/federation/upstream.ts';
 import { UNLIMITED } from '../../service-definitions/shovel/amqp-address.ts';
 import { AgreedWork, type AgreedWorkDependencies, type Setter } from './agreed-work.ts';

@@ -1,10 +1,11 @@
 import type { ClusterGateway, Decision, Home } from '../../broker/gateway/gateway.ts';
 import type { DeadLetterSource } from '../../broker/operators/waiting-dead-letter.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, INTERRUPTED } from '../../broker/port/broker-error.ts';
+import { INTERRUPTED } from '../../broker/port/broker-error.ts';
 import { restoredQueueConfig, restoredQueueId } from '../../broker/topology/restored-dead-letters.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { GroupId, QueueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import { type MessageFields, messageBlockBytes } from '../../message/message-block.ts';
 import type { QueueConfig } from '../../queue/commands/queue-config.ts';
 

@@ -2,9 +2,10 @@ import { ask } from '../../broker/gateway/ask-home.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { removedBy, removeMessages } from '../../broker/operators/remove-messages.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, INTERRUPTED } from '../../broker/port/broker-error.ts';
+import { INTERRUPTED } from '../../broker/port/broker-error.ts';
 import { delayQueueId } from '../../broker/topology/delay-queues.ts';
 import type { GroupId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 
 /** A message that waits in a delayed exchange. */
 export interface DelayedRow {

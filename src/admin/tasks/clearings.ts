@@ -1,8 +1,9 @@
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import type { JsonObject } from '../../broker/policies/json-value.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import { checkNotStream } from '../../broker/topology/stream-requests.ts';
+import { failed } from '../../lib/result.ts';
 import { type ClearingKind, clearingRequest } from '../../service-definitions/requests/clearing-request.ts';
 import type { TaskKey } from '../../service-definitions/task.ts';
 import type { TaskAdministration } from './task-administration.ts';

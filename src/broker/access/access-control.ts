@@ -1,9 +1,9 @@
 import { assert, unreachable } from '../../lib/assert.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { failed } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
 import { Pattern } from '../policies/pattern.ts';
 import type { Result } from '../port/broker.ts';
-import { failed } from '../port/broker-error.ts';
 import { BUCKETS, bucketOf } from '../records/buckets.ts';
 import type { AccessCommand, AccessCommandOf } from './access-commands.ts';
 import {

@@ -1,7 +1,7 @@
+import { failed } from '../../lib/result.ts';
 import type { ParametersView } from '../policies/parameters.ts';
 import { protectionSetting } from '../policies/vhost-settings.ts';
 import type { Result } from '../port/broker.ts';
-import { failed } from '../port/broker-error.ts';
 import type { AccessCommand, AccessCommandOf } from './access-commands.ts';
 import type { AccessView } from './access-control.ts';
 import {

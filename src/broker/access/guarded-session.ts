@@ -1,3 +1,4 @@
+import { failed } from '../../lib/result.ts';
 import type {
   BrokerSession,
   ConsumerHandle,
@@ -9,7 +10,7 @@ import type {
   Result,
   SettleHow,
 } from '../port/broker.ts';
-import { type BrokerError, failed } from '../port/broker-error.ts';
+import type { BrokerError } from '../port/broker-error.ts';
 import type { SessionAccess } from './session-access.ts';
 
 /** Observes the publishes and gets of a client while its virtual host is traced. */

@@ -1,5 +1,6 @@
+import { failed } from '../../lib/result.ts';
 import type { Result } from '../port/broker.ts';
-import { type BrokerError, brokerErrorText, failed } from '../port/broker-error.ts';
+import { type BrokerError, brokerErrorText } from '../port/broker-error.ts';
 import { CERTIFIED, type Credentials, type Identity } from '../port/identity.ts';
 
 /** One step of a login, for operators who want to know why a user cannot log in. */

@@ -1,3 +1,4 @@
+import { failed } from '../../lib/result.ts';
 import {
   type Author,
   type BrokerConnection,
@@ -17,7 +18,7 @@ import {
   type SessionListener,
   type Successor,
 } from '../port/broker.ts';
-import { type BrokerError, failed, INTERRUPTED, NOT_SERVING } from '../port/broker-error.ts';
+import { type BrokerError, INTERRUPTED, NOT_SERVING } from '../port/broker-error.ts';
 
 /** `safe`: every queue has stored the message. `gone`: its queue does not exist any more. */
 export type Published = 'safe' | 'gone' | BrokerError;

@@ -1,7 +1,8 @@
+import { failed } from '../../lib/result.ts';
 import { isStream } from '../arguments/queue-type.ts';
 import type { ClusterGateway } from '../gateway/gateway.ts';
 import type { Result } from '../port/broker.ts';
-import { failed, invalid } from '../port/broker-error.ts';
+import { invalid } from '../port/broker-error.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import { queueNameOfHistory } from '../topology/history-queues.ts';
 

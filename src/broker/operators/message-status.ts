@@ -1,5 +1,6 @@
 import { type Digest, digestOf } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import { ResultMode, TRACKED_ID } from '../../message/message-block.ts';
 import { encodeProperties } from '../../message/properties.ts';
 import { RESULT_BYTES_MAX } from '../../queue/commands/limits.ts';
@@ -7,7 +8,6 @@ import type { KnownEnd, MessageStatus } from '../../queue/commands/message-statu
 import { ask } from '../gateway/ask-home.ts';
 import type { ClusterGateway, Decision } from '../gateway/gateway.ts';
 import type { Result } from '../port/broker.ts';
-import { failed } from '../port/broker-error.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 
 export {

@@ -1,5 +1,5 @@
 import { unreachable } from '../../lib/assert.ts';
-import type { Failure } from '../../lib/result.ts';
+import { failed } from '../../lib/result.ts';
 
 /**
  * The errors of a request, without the numbers of any protocol. Adapters translate them: AMQP into reply codes and RabbitMQ's texts, gRPC
@@ -47,9 +47,7 @@ export type BrokerError =
   /** The operation needs a majority or a node that does not answer. It may or may not have happened. */
   | { readonly code: 'unavailable'; readonly text: string };
 
-export const failed = (error: BrokerError): Failure<BrokerError> => ({ ok: false, error });
-
-export const invalid = (text: string) => failed({ code: 'invalid', text });
+export const invalid = (text: string) => failed<BrokerError>({ code: 'invalid', text });
 
 /** The error for a missing object that has no code of its own. */
 export const noSuch = (kind: string, place: { readonly vhost: string; readonly name: string }): BrokerError => ({

@@ -1,8 +1,9 @@
 import { pause } from '../../lib/clock.ts';
+import { failed } from '../../lib/result.ts';
 import { type IdentitySource, identify, type LoginExplanation } from '../access/identity-source.ts';
 import { LoginBrakes } from '../access/login-brakes.ts';
 import type { Result } from '../port/broker.ts';
-import { brokerErrorText, failed } from '../port/broker-error.ts';
+import { brokerErrorText } from '../port/broker-error.ts';
 import type { Credentials, Identity, NoCredentials } from '../port/identity.ts';
 
 export interface LoginDependencies {

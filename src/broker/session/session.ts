@@ -1,4 +1,5 @@
 import type { QueueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
 import type { Decision, Home } from '../gateway/gateway.ts';
 import type {
@@ -15,7 +16,7 @@ import type {
   Result,
   SettleHow,
 } from '../port/broker.ts';
-import { type BrokerError, failed } from '../port/broker-error.ts';
+import type { BrokerError } from '../port/broker-error.ts';
 import { replyQueueName } from '../port/names.ts';
 import type { QueueRecord } from '../records/topology-records.ts';
 import type { Route } from '../routing/router.ts';

@@ -1,5 +1,6 @@
+import { failed } from '../../lib/result.ts';
 import type { Result } from '../port/broker.ts';
-import { type BrokerError, failed } from '../port/broker-error.ts';
+import type { BrokerError } from '../port/broker-error.ts';
 import { DEFAULT_EXCHANGE, withoutLineBreaks } from '../port/names.ts';
 import {
   type Destination,

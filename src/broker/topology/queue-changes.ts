@@ -1,9 +1,9 @@
 import { type QueueId, queueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { withoutPartitions, withPartitions } from '../arguments/partition-arguments.ts';
 import type { Result } from '../port/broker.ts';
-import { failed } from '../port/broker-error.ts';
 import {
   isInFormerShard,
   type PartitionEnded,

@@ -1,10 +1,10 @@
 import { assert } from '../../lib/assert.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import { NEWEST_VERSION } from '../../lib/versions.ts';
 import { isKnownExchange } from '../exchange-types/exchange-type.ts';
 import { isClaim } from '../internal/claim-names.ts';
 import type { Result } from '../port/broker.ts';
-import { failed } from '../port/broker-error.ts';
 import { checkNameLength, checkNotReserved, DEFAULT_EXCHANGE, withoutLineBreaks } from '../port/names.ts';
 import type {
   BindingRecord,

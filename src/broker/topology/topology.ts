@@ -1,12 +1,12 @@
 import { assert } from '../../lib/assert.ts';
 import { type GroupId, type QueueId, queueId } from '../../lib/ids.ts';
+import { failed } from '../../lib/result.ts';
 import { NEWEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
 import { splitArguments } from '../arguments/ignored-arguments.ts';
 import { hasQuorumPriorities } from '../arguments/quorum-priorities.ts';
 import { exchangeType } from '../exchange-types/exchange-type.ts';
 import type { Result } from '../port/broker.ts';
-import { failed } from '../port/broker-error.ts';
 import {
   checkNameLength,
   checkNotReserved,

@@ -2,7 +2,7 @@ import type { OnChange } from '../../broker/access/state-change.ts';
 import { PARTITIONS } from '../../broker/arguments/partition-arguments.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
+import { NOT_SERVING } from '../../broker/port/broker-error.ts';
 import {
   arePartitionsChanging,
   isInFormerShard,
@@ -15,6 +15,7 @@ import { shardsAfter } from '../../broker/topology/queue-partitions.ts';
 import { type Clock, pause } from '../../lib/clock.ts';
 import { type GroupId, incarnation, type QueueId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed } from '../../lib/result.ts';
 import type { SessionPosition } from '../../queue/commands/command-table.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { PartitionState } from '../../queue/views/partition-view.ts';

@@ -1,10 +1,11 @@
 import type { LostShard, ShardRecovery, ShardRecoveryRequest } from '../../broker/operators/shard-recovery.ts';
 import type { Result } from '../../broker/port/broker.ts';
-import { failed, NOT_SERVING } from '../../broker/port/broker-error.ts';
+import { invalid, NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { shardOf } from '../../broker/records/topology-records.ts';
 import { type Clock, until } from '../../lib/clock.ts';
 import { type GroupId, groupId, type LogIndex, type NodeId, type QueueId, type Term } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { failed } from '../../lib/result.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import { EPOCH_MAX, epochOf, firstTermOf } from '../../raft/epochs.ts';
 import { NO_MEMBERS } from '../../raft/membership.ts';
@@ -153,7 +154,7 @@ export class LostShards {
     const { replicas, logger } = this.#deps;
     const { lastEpoch } = replicas.metadata.machine.shards;
     const epoch = 1 + Math.max(lastEpoch, ...found.value.map(({ term }) => epochOf(term)));
-    if (epoch > EPOCH_MAX) return refused(`a cluster can recover shards at most ${EPOCH_MAX} times`);
+    if (epoch > EPOCH_MAX) return invalid(`a cluster can recover shards at most ${EPOCH_MAX} times`);
     const recovery = await this.#describe(group, found.value);
     const { node: survivor, durable: lastIndex } = bestOf(found.value);
     const running = found.value.map(({ node }) => node);
@@ -224,15 +225,15 @@ export class LostShards {
     const { machine, driver } = replicas.metadata;
     if (driver.leader === undefined)
       return unavailable('the cluster itself has no majority; start its nodes, or see docs/operate/recovery.md');
-    if (machine.shards.get(group) === undefined) return refused(`there is no shard ${group}; warren status lists them`);
+    if (machine.shards.get(group) === undefined) return invalid(`there is no shard ${group}; warren status lists them`);
     const answers = await calls.all<ReplicaFacts>(REPLICA, group);
     const found = answers.flatMap(({ answer }) => answer ?? []).filter(one => !isFenced || one.isFenced === true);
     if (hasMajority(found, machine.shards.epochOf(group)))
-      return refused(`shard ${group} has a majority of its replicas, and needs no recovery`);
+      return invalid(`shard ${group} has a majority of its replicas, and needs no recovery`);
     // Another choice now would lose what the survivor confirms until it hears of that.
     const next = found.find(one => isUsable(one) && this.#mustBeginEpoch(group, one));
     if (next !== undefined)
-      return refused(
+      return invalid(
         `${machine.members.get(next.node)!.name} is about to lead shard ${group}, after an earlier recovery`,
       );
     const isRunning = (id: NodeId): boolean =>
@@ -241,9 +242,8 @@ export class LostShards {
     if (silent !== undefined)
       return unavailable(`${silent.name} counts as running, but does not answer; try again in 10 seconds, or stop it`);
     if (found.some(isUsable)) return { ok: true, value: found };
-    return refused(`all replicas of shard ${group} are damaged; stop the nodes, and run the command without --shard`);
+    return invalid(`all replicas of shard ${group} are damaged; stop the nodes, and run the command without --shard`);
   }
 }
 
-const refused = (text: string) => failed({ code: 'invalid', text });
-const unavailable = (text: string) => failed({ code: 'unavailable', text });
+const unavailable = (text: string) => failed({ code: 'unavailable', text } as const);

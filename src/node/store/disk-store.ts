@@ -1,6 +1,6 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { type Failure, type Result, succeeded } from '../../lib/result.ts';
+import { type Failure, failed, type Result, succeeded } from '../../lib/result.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import { openLevel } from '../../storage/checkpoints/level-directory.ts';
 import type { LevelStore } from '../../storage/checkpoints/level-store.ts';
@@ -36,10 +36,8 @@ export interface DiskStoreDependencies {
   readonly failed: (reason: string) => void;
 }
 
-export type OpenedStore = Result<DiskStore, string>;
-
 /** `error` is a text for operators. */
-export type Refusal = Failure<string>;
+export type OpenedStore = Result<DiskStore, string>;
 
 const RETRY_MS = 500;
 const IDLE_MS = 250;
@@ -107,17 +105,17 @@ export class DiskStore extends GroupStore {
       after: (delayMs, callback) => clock.after(delayMs, callback),
       failed,
     });
-    if ('error' in opened) {
+    if (!opened.ok) {
       room.close();
       await level.close();
       return opened;
     }
     // Only now the journal says by itself what it lacks.
     directory.noteOwner('running');
-    const { segments, tornBytes, damages } = opened.report;
-    logger.info({ segments, tornBytes, groups: opened.groups.length }, 'journal recovered');
+    const { journal, groups, lost, report } = opened.value;
+    const { segments, tornBytes, damages } = report;
+    logger.info({ segments, tornBytes, groups: groups.length }, 'journal recovered');
     if (damages.length > 0) logger.error({ places: damages.length }, `the journal is damaged: ${listed(damages)}`);
-    const { journal, groups, lost } = opened;
     const parts = { directory, level, journal, room, groups, lost, isOffline };
     return succeeded(new DiskStore(parts, { clock, logger, failed }));
   }
@@ -183,7 +181,7 @@ export async function openJournal(
   directory: DataDirectory,
   deps: Parameters<typeof openDiskJournal>[1],
   mode: { readonly isUnchanged?: boolean } = {},
-): Promise<Extract<OpenedJournal, { opened: true }> | Refusal> {
+): Promise<Result<OpenedJournal, string>> {
   try {
     const mustExist = directory.readFormation() !== undefined;
     const options = {
@@ -195,29 +193,27 @@ export async function openJournal(
       isOutdated: directory.isOutdated,
     };
     const opened = await openDiskJournal(options, deps);
-    return opened.opened ? opened : { ok: false, error: journalSentence(directory.path, opened.reason) };
+    return opened.ok ? opened : failed(journalSentence(directory.path, opened.error));
   } catch (error) {
     return journalRefusal(directory.path, error as Error);
   }
 }
 
 /** An error of the operating system says nothing about the stored data. Other errors are thrown again. */
-export function journalRefusal(directory: string, error: NodeJS.ErrnoException): Refusal {
+export function journalRefusal(directory: string, error: NodeJS.ErrnoException): Failure<string> {
   if (error.code === undefined) throw error;
   return refusal(`the journal in ${directory} could not be read: ${error.message}`, error);
 }
 
-const refusal = (sentence: string, error: Error): Refusal => ({
-  ok: false,
-  error: isReadError(error) ? `${sentence}; ${READ_ERROR_ADVICE}` : sentence,
-});
+const refusal = (sentence: string, error: Error): Failure<string> =>
+  failed(isReadError(error) ? `${sentence}; ${READ_ERROR_ADVICE}` : sentence);
 
 /** LevelDB reports `LEVEL_LOCKED` for any error with its lock file. */
-export function levelRefusal(directory: string, error: Error): Refusal {
+export function levelRefusal(directory: string, error: Error): Failure<string> {
   const { code, message } = (error.cause ?? error) as { code?: string; message: string };
   if (code === 'LEVEL_LOCKED' && /temporarily unavailable|already held/i.test(message)) {
     const advice = 'stop it, or give this node a directory of its own';
-    return { ok: false, error: `the data directory ${directory} is in use by another process; ${advice}` };
+    return failed(`the data directory ${directory} is in use by another process; ${advice}`);
   }
   return refusal(`the key-value store in ${directory} cannot be opened: ${message}`, error);
 }

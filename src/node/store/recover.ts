@@ -5,7 +5,7 @@ import { type LastEntry, lastEntries, newestMs } from '../../cluster/recovery/la
 import { becomeSoleVoter, inspectSurvivor, type Survivor } from '../../cluster/recovery/sole-survivor.ts';
 import { type Clock, SystemClock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
-import { failed, type Result, succeeded } from '../../lib/result.ts';
+import { type Failure, failed, type Result, succeeded } from '../../lib/result.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import { DataDirectory, journalOf } from '../../storage/files/data-directory.ts';
 import { checkReadable } from '../../storage/files/read-bytes.ts';
@@ -13,7 +13,7 @@ import { directoryFiles } from '../../storage/journal/disk-journal.ts';
 import { parseFileName } from '../../storage/journal/journal-work.ts';
 import type { Config } from '../config/config.ts';
 import type { RootLogger } from '../log/logging.ts';
-import { DiskStore, journalRefusal, type Refusal } from './disk-store.ts';
+import { DiskStore, journalRefusal } from './disk-store.ts';
 import { type DirectoryUser, readStoredFormation } from './stored-formation.ts';
 import { UnchangedStore } from './unchanged-store.ts';
 
@@ -65,10 +65,10 @@ export async function workOnDisk<Report extends object>(
   const refused = (why: string) => failed(`the data directory ${config.dataDir} ${why}`);
   if (stored.value.formation === undefined) return refused('belongs to no cluster');
   const clock = new SystemClock();
-  let failure: Refusal | undefined;
+  let failure: Failure<string> | undefined;
   let diskFailed!: (reason: string) => void;
   // After a failure of the disk, the store answers nothing more.
-  const hasFailed = new Promise<Refusal>(resolve => {
+  const hasFailed = new Promise<Failure<string>>(resolve => {
     diskFailed = error => {
       failure ??= { ok: false, error };
       resolve(failure);
@@ -118,7 +118,7 @@ export async function recoverCluster(
 }
 
 /** A recovery reads few of the messages. An operator must know that the disk cannot read the others before choosing it. */
-function unreadableSegment(path: string): Refusal | undefined {
+function unreadableSegment(path: string): Failure<string> | undefined {
   try {
     const journal = journalOf(path);
     for (const { name } of directoryFiles(journal).list()) {

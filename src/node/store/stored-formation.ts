@@ -5,7 +5,7 @@ import {
   type Formation,
 } from '../../cluster/metadata/formation.ts';
 import { TruncatedError } from '../../lib/bytes.ts';
-import { type Result, succeeded } from '../../lib/result.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { NEWEST_VERSION } from '../../lib/versions.ts';
 import { DataDirectory } from '../../storage/files/data-directory.ts';
 import type { Config } from '../config/config.ts';
@@ -39,10 +39,7 @@ export const unusableDirectory = (dataDir: string, { message }: Error): string =
  * belong to a later release or another node. `asCopy`: the data will not meet its cluster again, so it may be superseded.
  */
 export function readStoredFormation(config: DirectoryUser, { asCopy = false } = {}): StoredFormation {
-  const refused = (why: string): StoredFormation => ({
-    ok: false,
-    error: `the data directory ${config.dataDir} ${why}`,
-  });
+  const refused = (why: string): StoredFormation => failed(`the data directory ${config.dataDir} ${why}`);
   let stored: ReturnType<typeof DataDirectory.read>;
   try {
     stored = DataDirectory.read(config.dataDir);

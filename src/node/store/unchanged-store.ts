@@ -52,12 +52,12 @@ export class UnchangedStore extends GroupStore {
       { after: (delayMs, callback) => clock.after(delayMs, callback), failed },
       { isUnchanged: true },
     );
-    if ('error' in opened) {
+    if (!opened.ok) {
       await level.close();
       view.remove();
       return opened;
     }
-    const { journal, groups, lost } = opened;
+    const { journal, groups, lost } = opened.value;
     const parts = { level, journal, remove: view.remove, isOffline: true };
     return succeeded(
       new UnchangedStore({ ...DataDirectory.read(path), id }, { ...parts, groups, lost, logger, failed }),

@@ -248,7 +248,7 @@ async function refuse({ request: { headers }, response }: Serving, refusal: Refu
   const isLong = Number(headers['content-length'] ?? 0) > UNREAD_BYTES_MAX || 'transfer-encoding' in headers;
   if (isLong) response.setHeader('connection', 'close');
   const challenge = refusal instanceof Unauthenticated && !isOfPage(headers) ? CHALLENGE : {};
-  if (refusal instanceof Unauthenticated && refusal.isNobody) return sendBytes(response, 401, challenge);
+  if (refusal instanceof Unauthenticated && refusal.isAnonymous) return sendBytes(response, 401, challenge);
   return sendAnswer(response, { status: refusal.status, body: JSON.stringify(refusal.body), headers: challenge });
 }
 

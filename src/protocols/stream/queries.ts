@@ -1,8 +1,9 @@
 /** The answers to requests that change nothing. */
 
 import type { BrokerSession, Result } from '../../broker/port/broker.ts';
-import { failed, invalid } from '../../broker/port/broker-error.ts';
+import { invalid } from '../../broker/port/broker-error.ts';
 import { STREAM_NAME_LENGTH_MAX, type StreamState } from '../../broker/port/stream.ts';
+import { failed } from '../../lib/result.ts';
 import type { Answer } from './frame-writer.ts';
 import { type RequestOf, VERSIONS_MAX } from './requests.ts';
 import { Code, codeOf } from './spec.ts';

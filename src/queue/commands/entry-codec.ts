@@ -1,6 +1,7 @@
 import { assert } from '../../lib/assert.ts';
 import { ByteReader, type ByteWriter, TruncatedError, UINT48_MAX } from '../../lib/bytes.ts';
 import { type Incarnation, incarnation, type NodeId, nodeId } from '../../lib/ids.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { ENSURE_QUEUE, isCommandValid, isKnownKind, LEADER_KIND_MIN, readCommand } from './command-table.ts';
 import { InPlaceKind, Settlement } from './commands.ts';
 import { isEnqueueValid } from './enqueue-fields.ts';
@@ -87,42 +88,35 @@ export type BatchProblem =
   | 'leader-command'
   | 'bad-command';
 
-/** The result of checking a batch from another node. Only a batch that is `ok` may become part of an entry. */
-export type BatchCheck =
-  | { readonly ok: true; readonly header: BatchHeader }
-  | { readonly ok: false; readonly problem: BatchProblem };
-
-const refused = (problem: BatchProblem): BatchCheck => ({ ok: false, problem });
-
 /**
  * Checks every length, flag and id of a batch from another node. The machine relies on this check, and treats damage in a committed entry
  * as a broken invariant. The caller must check that the header names the peer itself. `bytesMax`: the room in an entry.
  */
-export function checkBatch(bytes: Uint8Array, bytesMax = Number.POSITIVE_INFINITY): BatchCheck {
-  if (bytes.length > bytesMax) return refused('too-large');
+export function checkBatch(bytes: Uint8Array, bytesMax = Number.POSITIVE_INFINITY): Result<BatchHeader, BatchProblem> {
+  if (bytes.length > bytesMax) return failed('too-large');
   try {
     return checkBatchBytes(bytes);
   } catch (error) {
-    if (error instanceof TruncatedError) return refused('truncated');
+    if (error instanceof TruncatedError) return failed('truncated');
     throw error;
   }
 }
 
-function checkBatchBytes(bytes: Uint8Array): BatchCheck {
+function checkBatchBytes(bytes: Uint8Array): Result<BatchHeader, BatchProblem> {
   const reader = new ByteReader(bytes);
-  if (reader.u32() !== bytes.length - 4) return refused('wrong-length');
+  if (reader.u32() !== bytes.length - 4) return failed('wrong-length');
   const header = readBatchHeader(reader);
-  if (!isHeaderValid(header)) return refused('bad-header');
+  if (!isHeaderValid(header)) return failed('bad-header');
   for (let i = 0; i < header.commandCount; i++) {
     const end = reader.u32() + reader.position;
-    if (end > bytes.length || end === reader.position) return refused('truncated');
+    if (end > bytes.length || end === reader.position) return failed('truncated');
     const kind = reader.u8();
-    if (kind >= LEADER_KIND_MIN) return refused('leader-command');
-    if (!isKnownKind(kind)) return refused('unknown-command');
-    if (!isWellFormed(reader, bytes, kind, end) || reader.position !== end) return refused('bad-command');
+    if (kind >= LEADER_KIND_MIN) return failed('leader-command');
+    if (!isKnownKind(kind)) return failed('unknown-command');
+    if (!isWellFormed(reader, bytes, kind, end) || reader.position !== end) return failed('bad-command');
   }
-  if (reader.remaining > 0) return refused('wrong-length');
-  return { ok: true, header };
+  if (reader.remaining > 0) return failed('wrong-length');
+  return succeeded(header);
 }
 
 function isHeaderValid(header: BatchHeader): boolean {

@@ -51,28 +51,31 @@ interface Waiting {
   readonly release: string;
   readonly number: ReleaseNumber;
   readonly priority: number;
-  order: SortedPositions;
+  positions: SortedPositions;
   count: number;
 }
 
 /** Messages that wait for consumers, by the release that these must have. */
 export class PositionsByRelease {
-  readonly #newOrder: (release: string) => SortedPositions;
+  readonly #newPositions: (release: string) => SortedPositions;
   readonly #precedes: (position: number, other: number) => boolean;
   readonly #waiting: Waiting[] = [];
 
-  constructor(newOrder: (release: string) => SortedPositions, precedes: (position: number, other: number) => boolean) {
-    this.#newOrder = newOrder;
+  constructor(
+    newPositions: (release: string) => SortedPositions,
+    precedes: (position: number, other: number) => boolean,
+  ) {
+    this.#newPositions = newPositions;
     this.#precedes = precedes;
   }
 
   add(release: string, priority: number, position: number): void {
     let waiting = this.#find(release, priority);
     if (waiting === undefined) {
-      waiting = { release, number: numberOf(release), priority, order: this.#newOrder(release), count: 0 };
+      waiting = { release, number: numberOf(release), priority, positions: this.#newPositions(release), count: 0 };
       this.#waiting.push(waiting);
     }
-    waiting.order.putBack(position);
+    waiting.positions.putBack(position);
     waiting.count++;
   }
 
@@ -85,17 +88,17 @@ export class PositionsByRelease {
   /** The position of the next message for a consumer with this release, except those with certain needs. Undefined: there is none. */
   firstFor(release: ReleaseNumber, isExcepted?: (need: ReleaseNumber) => boolean): number | undefined {
     let first: number | undefined;
-    for (const { number, order } of this.#waiting) {
+    for (const { number, positions } of this.#waiting) {
       if (!isAtLeast(release, number) || isExcepted?.(number)) continue;
-      const next = order.first;
+      const next = positions.first;
       if (first === undefined || this.#precedes(next, first)) first = next;
     }
     return first;
   }
 
   /** Forgets the order of the messages, but not their number. Each of them must leave and be added again before `firstFor`. */
-  renewOrders(): void {
-    for (const waiting of this.#waiting) waiting.order = this.#newOrder(waiting.release);
+  renewPositions(): void {
+    for (const waiting of this.#waiting) waiting.positions = this.#newPositions(waiting.release);
   }
 
   countFor(release: ReleaseNumber): number {

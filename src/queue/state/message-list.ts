@@ -203,7 +203,7 @@ export class MessageList {
     this.countAside(chunk, slot);
   }
 
-  /** Counts a message that waits aside, and notes when it must be checked. */
+  /** Counts a message that waits aside, and records when it must be checked. */
   countAside(chunk: ReferenceChunk, slot: number): void {
     const { states } = chunk.storage!;
     const position = chunk.positionAt(slot);

@@ -16,9 +16,9 @@ const NOTHING = -1;
  */
 export class ReadyByTurn extends ReadyList {
   readonly #turns: Turns;
-  #order = new TimeHeap();
+  #heap = new TimeHeap();
   #size: number;
-  /** The message that arrived last. It is not in the order yet. If it must wait for its group, it enters when it is ready. */
+  /** The message that arrived last. It is not in the heap yet. If it must wait for its group, it enters when it is ready. */
   #latest = NOTHING;
 
   /** `size`: the number of ready messages for which `relist` follows. */
@@ -35,19 +35,19 @@ export class ReadyByTurn extends ReadyList {
   /** -1: no message is ready. */
   override get first(): number {
     this.#pushLatest();
-    while (this.#order.size > 0) {
-      const [position, turn] = [this.#order.firstPosition, this.#order.firstMs];
+    while (this.#heap.size > 0) {
+      const [position, turn] = [this.#heap.firstPosition, this.#heap.firstMs];
       const isReady = this.#turns.isReady(position);
       if (isReady && this.#turns.turnAt(position) === turn) return position;
-      this.#order.pop();
-      if (isReady) this.#order.push(this.#turns.turnAt(position), position);
+      this.#heap.pop();
+      if (isReady) this.#heap.push(this.#turns.turnAt(position), position);
     }
     return NOTHING;
   }
 
   override take(): number {
     const position = this.first;
-    this.#order.pop();
+    this.#heap.pop();
     this.#size--;
     return position;
   }
@@ -60,11 +60,11 @@ export class ReadyByTurn extends ReadyList {
   override putBack(position: number): void {
     this.#pushLatest();
     this.#size++;
-    this.#order.push(0, position);
+    this.#heap.push(0, position);
   }
 
   override relist(position: number): void {
-    this.#order.push(0, position);
+    this.#heap.push(0, position);
   }
 
   override standAside(): void {
@@ -80,7 +80,7 @@ export class ReadyByTurn extends ReadyList {
 
   override clear(): void {
     super.clear();
-    this.#order = new TimeHeap();
+    this.#heap = new TimeHeap();
     this.#size = 0;
     this.#latest = NOTHING;
   }
@@ -92,7 +92,7 @@ export class ReadyByTurn extends ReadyList {
   override restoreGaps(): void {}
 
   #pushLatest(): void {
-    if (this.#latest !== NOTHING) this.#order.push(0, this.#latest);
+    if (this.#latest !== NOTHING) this.#heap.push(0, this.#latest);
     this.#latest = NOTHING;
   }
 }

@@ -67,7 +67,7 @@ export class TurnList extends GroupedList {
     this.regroupFrom = 0;
     this.#turns = new Map();
     this.replaceOrder(new ReadyByTurn({ isReady: at => this.isReady(at), turnAt: at => this.turnAt(at) }, this.ready));
-    this.kept?.reserved.renewOrders();
+    this.kept?.reserved.renewPositions();
     this.expiries = new TimeHeap();
     this.latestExpiryMs = NEVER;
   }

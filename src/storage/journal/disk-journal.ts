@@ -4,16 +4,15 @@ import { Worker } from 'node:worker_threads';
 import { Arena } from '../../lib/arena.ts';
 import { assert } from '../../lib/assert.ts';
 import { INSTALLATION } from '../../lib/installation.ts';
-import type { RecoveredGroup } from '../../raft/log-store.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { readBytes, withFile } from '../files/read-bytes.ts';
-import type { Location } from './group-log.ts';
 import {
   JournalDriver,
   type JournalDriverDependencies,
   type JournalDriverOptions,
   type JournalThread,
 } from './journal-driver.ts';
-import { type RecoveryReport, recoverJournal } from './journal-recovery.ts';
+import { type JournalRecovery, recoverJournal } from './journal-recovery.ts';
 import type { DiskReply, DiskRequest, DiskThreadData, FileOperation, JournalOptions } from './journal-work.ts';
 import type { JournalFiles } from './segment-scan.ts';
 import { ThreadMailbox } from './thread-mailbox.ts';
@@ -45,44 +44,34 @@ interface DiskJournalOptions extends JournalDriverOptions {
   readonly isUnchanged?: boolean;
 }
 
-export type OpenedJournal =
-  | {
-      readonly opened: true;
-      readonly journal: JournalDriver;
-      readonly groups: readonly RecoveredGroup[];
-      /** Entries whose payloads are damaged, see `JournalRecovery`. */
-      readonly lost: readonly Location[];
-      readonly report: RecoveryReport;
-    }
-  | { readonly opened: false; readonly reason: string };
+export type OpenedJournal = Omit<JournalRecovery, 'journal'> & { readonly journal: JournalDriver };
 
 /** Recovers the journal in the directory. Resolves when the recovered data is durable. */
 export async function openDiskJournal(
   options: DiskJournalOptions,
   deps: Pick<JournalDriverDependencies, 'after' | 'failed'>,
-): Promise<OpenedJournal> {
+): Promise<Result<OpenedJournal, string>> {
   const isThere = statSync(options.directory, { throwIfNoEntry: false }) !== undefined;
-  if (options.mustExist && !isThere) return { opened: false, reason: 'there is none' };
+  if (options.mustExist && !isThere) return failed('there is none');
   const arena = new Arena();
   const { isOutdated = false } = options;
   const files = directoryFiles(options.directory);
   const recovery = recoverJournal(files, { ...options.journal, isOutdated }, bytes => arena.allocate(bytes));
-  if (!recovery.recovered) return { opened: false, reason: recovery.reason };
-  if (options.mustExist && recovery.report.segments === 0) return { opened: false, reason: 'there is none' };
-  const journal = new JournalDriver(options, recovery.journal, {
+  if (!recovery.ok) return recovery;
+  if (options.mustExist && recovery.value.report.segments === 0) return failed('there is none');
+  const journal = new JournalDriver(options, recovery.value.journal, {
     ...deps,
     defer: callback => setImmediate(callback),
     thread: (role, replied) => {
-      const failed = (error: Error): void => deps.failed(`the journal's ${role} thread failed: ${error.message}`);
+      const report = (error: Error): void => deps.failed(`the journal's ${role} thread failed: ${error.message}`);
       const { directory } = options;
-      if (role === 'read') return new ReadThread(directory, { replied, failed });
+      if (role === 'read') return new ReadThread(directory, { replied, failed: report });
       if (options.isUnchanged) return new NoThread(replied);
-      return new WriteThread(directory, arena, { replied, failed });
+      return new WriteThread(directory, arena, { replied, failed: report });
     },
   });
   await new Promise<void>(resolve => journal.whenSettled(resolve));
-  const { groups, lost, report } = recovery;
-  return { opened: true, journal, groups, lost, report };
+  return succeeded({ ...recovery.value, journal });
 }
 
 /** Takes the place of the writing thread and writes nothing. */

@@ -1,6 +1,7 @@
 import { asserted } from '../../lib/assert.ts';
 import type { LogIndex } from '../../lib/ids.ts';
 import { reached } from '../../lib/reached.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import type { RecoveredGroup } from '../../raft/log-store.ts';
 import { decodeMembership, membersOf } from '../../raft/membership.ts';
 import type { Entry, EntryKind, Membership } from '../../raft/messages.ts';
@@ -57,20 +58,13 @@ export interface RecoveryReport {
   readonly damages: readonly string[];
 }
 
-/**
- * `lost`: not even the state of the groups was found. The replicas in this directory have forgotten their votes, so it must not be used
- * again under its id (R16).
- */
-export type JournalRecovery =
-  | {
-      readonly recovered: true;
-      readonly journal: Journal;
-      readonly groups: readonly RecoveredGroup[];
-      /** Entries with damaged payloads, while all other data is known. */
-      readonly lost: readonly Location[];
-      readonly report: RecoveryReport;
-    }
-  | { readonly recovered: false; readonly reason: string };
+export interface JournalRecovery {
+  readonly journal: Journal;
+  readonly groups: readonly RecoveredGroup[];
+  /** Entries with damaged payloads, while all other data is known. */
+  readonly lost: readonly Location[];
+  readonly report: RecoveryReport;
+}
 
 interface RecoveryOptions {
   /** The journal is an older copy: it may lack what the node has told others (R16). */
@@ -83,8 +77,8 @@ interface FoundSegment {
 }
 
 /**
- * The journal's files as they were read. `unused` means that nothing was written yet, and `lost` is explained at
- * `JournalRecovery`.
+ * The journal's files as they were read. `unused`: nothing was written yet. `lost`: not even the state of the groups was found. The replicas
+ * in this directory have forgotten their votes, so it must not be used again under its id (R16).
  */
 type JournalReading =
   | { readonly found: 'unused'; readonly spares: Spares }
@@ -110,9 +104,9 @@ export function recoverJournal(
   files: JournalFiles,
   options: JournalOptions & RecoveryOptions,
   allocate?: Allocate,
-): JournalRecovery {
+): Result<JournalRecovery, string> {
   const reading = readJournal(files, options);
-  if (reading.found === 'lost') return { recovered: false, reason: 'no segment of the journal has a readable head' };
+  if (reading.found === 'lost') return failed('no segment of the journal has a readable head');
   if (reading.found === 'unused') return start(options, allocate, reading.spares);
   const { replay, tail, end, lastBatch, groups, spares } = reading;
   const isIntact = replay.damages.length === 0;
@@ -141,7 +135,7 @@ export function recoverJournal(
     tornBytes: isIntact ? tornBytes(files, tail, end) : 0,
     damages: replay.damages,
   };
-  return { recovered: true, journal, groups, lost: replay.lost, report };
+  return succeeded({ journal, groups, lost: replay.lost, report });
 }
 
 /** Whether other nodes may have a replica of the group. */
@@ -211,11 +205,15 @@ function isUnused(files: JournalFiles, segments: readonly FoundSegment[]): boole
   return segments.length === 1 && first.number === 1 && !readerOf(files, first).hasLaterBatch(0, 1);
 }
 
-function start(options: JournalOptions, allocate: Allocate | undefined, spares: Spares): JournalRecovery {
+function start(
+  options: JournalOptions,
+  allocate: Allocate | undefined,
+  spares: Spares,
+): Result<JournalRecovery, string> {
   const state = { segments: [], open: false, groups: [], batch: 0, segmentNumber: 0, spares, repairs: [] };
   const journal = new Journal({ ...state, mayMissGroups: false, lacksSegments: false }, options, allocate);
   const report = { segments: 0, tornBytes: 0, damages: [] };
-  return { recovered: true, journal, groups: [], lost: [], report };
+  return succeeded({ journal, groups: [], lost: [], report });
 }
 
 function listFiles(files: JournalFiles): {

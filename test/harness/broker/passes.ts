@@ -1,7 +1,8 @@
 import type { IdentitySource } from '../../../src/broker/access/identity-source.ts';
 import type { Result } from '../../../src/broker/port/broker.ts';
-import { type BrokerError, failed } from '../../../src/broker/port/broker-error.ts';
+import type { BrokerError } from '../../../src/broker/port/broker-error.ts';
 import type { Credentials, Identity, Permission } from '../../../src/broker/port/identity.ts';
+import { failed } from '../../../src/lib/result.ts';
 
 /** The content of a pass: its holder, its validity, and the prefix of the names that it allows. */
 export interface Pass {

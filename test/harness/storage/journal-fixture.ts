@@ -38,10 +38,10 @@ export const basing = (group: GroupWrite['group'], index: number, term = 1): Gro
   base: { last: { term, index }, membership: MEMBERSHIP, generation: 0 },
 });
 
-export function recovered(files: SimulatedFiles, options = OPTIONS): Extract<JournalRecovery, { recovered: true }> {
+export function recovered(files: SimulatedFiles, options = OPTIONS): JournalRecovery {
   const recovery = recoverJournal(files, options);
-  if (!recovery.recovered) throw new Error(recovery.reason);
-  return recovery;
+  if (!recovery.ok) throw new Error(recovery.error);
+  return recovery.value;
 }
 
 /** A recovered journal whose first work is done. */

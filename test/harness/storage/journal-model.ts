@@ -22,8 +22,6 @@ class DiskFailure extends Error {}
 /** The loss at the end of a process. `nothing`: it stops in order. */
 export type Ending = 'process' | 'power' | 'nothing';
 
-type Recovered = Extract<JournalRecovery, { recovered: true }>;
-
 /** A group without data of its own, to fill segments. */
 const FILLER = groupId(999);
 const MEMBERSHIP = { voters: [nodeId(1), nodeId(2)], outgoing: [], learners: [] };
@@ -300,7 +298,7 @@ export class JournalModel {
   }
 
   /** Undefined: the start has ended with a read error. */
-  #tryRecover(): Recovered | undefined {
+  #tryRecover(): JournalRecovery | undefined {
     try {
       return this.#recover();
     } catch (error) {
@@ -310,7 +308,7 @@ export class JournalModel {
     }
   }
 
-  #continue(recovery: Recovered): void {
+  #continue(recovery: JournalRecovery): void {
     const newest = this.#segments().at(-1);
     if (newest !== undefined && hasOldRecords(this.files, newest.name)) this.counts.startsBeforeOldRecords++;
     this.#journal = recovery.journal;
@@ -357,17 +355,20 @@ export class JournalModel {
     const expected = new Set(this.groups.values());
     for (let restarts = 3; restarts > 0; restarts--) {
       const recovery = recoverJournal(this.files, this.#options);
-      if (!recovery.recovered) return;
-      this.#journal = recovery.journal;
+      if (!recovery.ok) return;
+      this.#journal = recovery.value.journal;
       const stillHeld = new Set(this.#heldRecords());
       const gone = held.filter(record => !stillHeld.has(record));
       assert(gone.length === 0, () => `records were there, and are not any more: ${gone}`);
       this.complete();
-      this.#checkDamaged(expected, recovery);
+      this.#checkDamaged(expected, recovery.value);
       const isWhole = ({ group, damaged }: RecoveredGroup): boolean => this.groups.has(group) && !damaged;
-      const found = new Set(recovery.groups.filter(isWhole).map(({ group }) => group));
+      const found = new Set(recovery.value.groups.filter(isWhole).map(({ group }) => group));
       const worse = [...(whole ?? [])].filter(id => !found.has(id));
-      assert(worse.length === 0, () => `group ${worse} was whole, and is not any more: ${recovery.report.damages}`);
+      assert(
+        worse.length === 0,
+        () => `group ${worse} was whole, and is not any more: ${recovery.value.report.damages}`,
+      );
       whole = found;
       this.#beginSegment();
       held = this.#heldRecords();
@@ -385,7 +386,7 @@ export class JournalModel {
     );
   }
 
-  #checkDamaged(expected: Set<ModelGroup>, { groups, journal }: Pick<Recovered, 'groups' | 'journal'>): void {
+  #checkDamaged(expected: Set<ModelGroup>, { groups, journal }: Pick<JournalRecovery, 'groups' | 'journal'>): void {
     for (const group of expected) {
       const recovered = groups.find(one => one.group === group.id);
       assert(recovered !== undefined || journal.mayMissGroups, () => `group ${group.id} vanished silently`);
@@ -508,9 +509,9 @@ export class JournalModel {
     return describe({ ...recovered, id: recovered.group, entries, lastIndex });
   }
 
-  #recover(): Recovered {
+  #recover(): JournalRecovery {
     const recovery = recoverJournal(this.files, this.#options);
-    assert(recovery.recovered, () => (recovery.recovered ? '' : recovery.reason));
-    return recovery;
+    assert(recovery.ok, () => (recovery.ok ? '' : recovery.error));
+    return recovery.value;
   }
 }

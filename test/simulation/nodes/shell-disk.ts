@@ -97,9 +97,9 @@ export class ShellStore extends GroupStore {
     const deadBytesReserve = RESERVE_SEGMENTS * segmentBytesMax;
     const options = { ...JOURNAL, segmentBytesMax, deadBytesReserve, isOutdated };
     const recovery = recoverJournal(disk.files, options);
-    if (!recovery.recovered) throw new Error(recovery.reason);
+    if (!recovery.ok) throw new Error(recovery.error);
     const threads: Writer[] = [];
-    const journal = new JournalDriver({ retryMs: RETRY_MS }, recovery.journal, {
+    const journal = new JournalDriver({ retryMs: RETRY_MS }, recovery.value.journal, {
       thread: (_, replied) => {
         const thread = new Writer(disk.files, later, replied);
         threads.push(thread);
@@ -113,8 +113,8 @@ export class ShellStore extends GroupStore {
     super({
       journal,
       level: new SlowValues(disk.values, later),
-      groups: recovery.groups,
-      lost: recovery.lost,
+      groups: recovery.value.groups,
+      lost: recovery.value.lost,
       logger: { info: write, warn: write, error: write },
       failed,
     });

@@ -48,9 +48,9 @@ export function recordedFiles(folder: string): JournalFiles {
 export function readLog(files: JournalFiles, shard = SHARD): Entry[] {
   const options = { segmentBytesMax: 65_536, sparesMax: 0, sparesMin: 0, growthBytes: 0, deadBytesReserve: 1 << 30 };
   const recovery = recoverJournal(files, options);
-  assert(recovery.recovered, 'the journal cannot be recovered');
-  assert(recovery.report.damages.length === 0, () => recovery.report.damages.join('; '));
-  const { journal } = recovery;
+  assert(recovery.ok, 'the journal cannot be recovered');
+  assert(recovery.value.report.damages.length === 0, () => recovery.value.report.damages.join('; '));
+  const { journal } = recovery.value;
   const entries: Entry[] = [];
   for (let index = 1; index <= (journal.group(shard)?.lastIndex ?? 0); index++) {
     const location = journal.locate(shard, index);

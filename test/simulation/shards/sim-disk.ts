@@ -101,15 +101,15 @@ export class SimDisk {
   /** Reads the disk as a starting process does. A sentence: it must not be used. */
   open(): OpenedDisk | string {
     const recovery = recoverJournal(this.files, this.#options);
-    if (!recovery.recovered) {
-      if (!this.#isDamaged) throw new Violation('recovery', `node ${this.#node.id}: ${recovery.reason}`);
-      return recovery.reason;
+    if (!recovery.ok) {
+      if (!this.#isDamaged) throw new Violation('recovery', `node ${this.#node.id}: ${recovery.error}`);
+      return recovery.error;
     }
-    const { damages } = recovery.report;
+    const { damages } = recovery.value.report;
     if (damages.length > 0 && !this.#isDamaged)
       throw new Violation('recovery', `node ${this.#node.id} finds damage: ${damages.join('; ')}`);
     const node = this.#node;
-    const journal = new JournalDriver({ retryMs: RETRY_MS }, recovery.journal, {
+    const journal = new JournalDriver({ retryMs: RETRY_MS }, recovery.value.journal, {
       thread: (_role, replied) =>
         new SimThread(this.#port(), reply =>
           node.enter(() => {
@@ -124,7 +124,7 @@ export class SimDisk {
       defer: callback => node.cluster.world.after(0, node.entry(callback)),
       failed: reason => node.stopOnDiskFailure(reason),
     });
-    const store = new SimStore({ ...recovery, node, journal, values: this.#values });
+    const store = new SimStore({ ...recovery.value, node, journal, values: this.#values });
     return { store, journal };
   }
 

@@ -56,6 +56,6 @@ describe('the version of a shard', () => {
       one => writeCommand(one, { kind: 'require-version', version: NEWEST_VERSION + 1 }),
     ]);
     writeBatch(out, { ...header, commandCount: 1 }, commands);
-    expect(checkBatch(out.finish())).toEqual({ ok: false, problem: 'bad-command' });
+    expect(checkBatch(out.finish())).toEqual({ ok: false, error: 'bad-command' });
   });
 });

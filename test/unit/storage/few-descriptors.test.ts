@@ -36,8 +36,8 @@ describe('a disk that is whole while the system is short of file descriptors', (
       };
       const options = { directory, journal: { ...JOURNAL_DEFAULTS, sparesMin: 0 }, retryMs: 5, mustExist: false };
       const opened = await openDiskJournal(options, { after, failed: expect.fail });
-      if (!opened.opened) throw new Error(opened.reason);
-      return opened.journal;
+      if (!opened.ok) throw new Error(opened.error);
+      return opened.value.journal;
     };
     const payload = new Uint8Array(new SharedArrayBuffer(100)).fill(7);
     const entry: Entry = { kind: 1, index: 1, term: 1, payload };

@@ -1,4 +1,5 @@
 import type { QueueId } from '../../../lib/ids.ts';
+import { failed } from '../../../lib/result.ts';
 import { checkConsumerArguments } from '../../arguments/consumer-arguments.ts';
 import { isStream } from '../../arguments/queue-type.ts';
 import type {
@@ -11,7 +12,7 @@ import type {
   ResultOfDelivery,
   SettleHow,
 } from '../../port/broker.ts';
-import { type BrokerError, failed } from '../../port/broker-error.ts';
+import type { BrokerError } from '../../port/broker-error.ts';
 import { checkNameLength } from '../../port/names.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { checkMessageGroupConsumer } from '../../topology/message-group-requests.ts';

@@ -1,9 +1,10 @@
+import { failed } from '../../../lib/result.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { STREAM_NAME_LENGTH_MAX, STREAM_NAMES_MAX } from '../../../queue/commands/limits.ts';
 import { isStream } from '../../arguments/queue-type.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { Result } from '../../port/broker.ts';
-import { failed, invalid, notBeforeUpgrade } from '../../port/broker-error.ts';
+import { invalid, notBeforeUpgrade } from '../../port/broker-error.ts';
 import type { OpenStream } from '../../port/stream.ts';
 import type { SessionQueues } from './session-queues.ts';
 

@@ -1,10 +1,11 @@
+import { failed } from '../../../lib/result.ts';
 import { shortened } from '../../../message/text.ts';
 import { isRelease, isReleaseNumber, RELEASE_BYTES_MAX } from '../../../message/worker-release.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
 import type { PartitionCommand } from '../../gateway/ask-home.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { QueueOrder, Result } from '../../port/broker.ts';
-import { type BrokerError, failed } from '../../port/broker-error.ts';
+import type { BrokerError } from '../../port/broker-error.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { checkNoHistory } from '../../topology/history-queues.ts';
 import { checkOnePartition } from '../../topology/queue-partitions.ts';

@@ -1,10 +1,10 @@
-import type { Failure } from '../../../lib/result.ts';
+import { type Failure, failed } from '../../../lib/result.ts';
 import type { Command, CommandOf } from '../../../queue/commands/command-table.ts';
 import { isHistory, queueOfHistory } from '../../../queue/commands/histories.ts';
 import { ask, type PartitionCommand } from '../../gateway/ask-home.ts';
 import type { ClusterGateway, Decision, Home, QueueCount } from '../../gateway/gateway.ts';
 import type { QueueDeclared, Result } from '../../port/broker.ts';
-import { type BrokerError, failed } from '../../port/broker-error.ts';
+import type { BrokerError } from '../../port/broker-error.ts';
 import { type ConnectionOwner, partitionsOf, type QueueRecord } from '../../records/topology-records.ts';
 import { queueNameOfHistory } from '../../topology/history-queues.ts';
 import { isReplyQueue } from './session-requests.ts';

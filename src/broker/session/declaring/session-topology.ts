@@ -1,3 +1,4 @@
+import { failed } from '../../../lib/result.ts';
 import { isStream } from '../../arguments/queue-type.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
 import { auditBindings, auditChanges, isTemporary, queueEntry } from '../../audit/change-notes.ts';
@@ -13,7 +14,7 @@ import type {
   QueueOrder,
   Result,
 } from '../../port/broker.ts';
-import { type BrokerError, failed } from '../../port/broker-error.ts';
+import type { BrokerError } from '../../port/broker-error.ts';
 import { checkNotReserved, EVENT_EXCHANGE, LOG_EXCHANGE, withoutLineBreaks } from '../../port/names.ts';
 import type { OpenStream } from '../../port/stream.ts';
 import { destinationQueue, type QueueRecord } from '../../records/topology-records.ts';

@@ -18,7 +18,6 @@ import type { DelayedPage } from '../../../admin/rows/delayed-messages.ts';
 import type { MemberStanding } from '../../../broker/operators/member-row.ts';
 import { jsonText } from '../../../broker/policies/json-value.ts';
 import type { Result } from '../../../broker/port/broker.ts';
-import { failed } from '../../../broker/port/broker-error.ts';
 import { order } from '../../../broker/session/declaring/queue-orders.ts';
 import {
   ChangeMemberRequest_Standing,
@@ -34,6 +33,7 @@ import {
   type ListFindingsRequest,
 } from '../../../gen/warren/v1/admin_pb.ts';
 import { utf8Encode } from '../../../lib/bytes.ts';
+import { failed } from '../../../lib/result.ts';
 import { fromFieldTable } from '../field-mapping.ts';
 import { empty, removed } from '../queue-calls.ts';
 import { callError, fromBrokerError, invalidArgument, RefusedCall } from '../status.ts';
@@ -266,7 +266,7 @@ async function getTopology(management: Management, { vhost, around, depth }: Get
   const kind = around?.kind === 'exchange' ? 'exchange' : 'queue';
   const start = around && idOf(kind, around.name);
   const graph = await management.topologyGraph({ vhost, around: start, depth });
-  if (graph === undefined) return failed({ code: `no-${kind}`, vhost, name: around!.name });
+  if (graph === undefined) return failed({ code: `no-${kind}`, vhost, name: around!.name } as const);
   const nodes = graph.nodes.map(({ messages, ...node }) => ({
     ...node,
     ...(messages === undefined ? {} : { messages: BigInt(messages) }),

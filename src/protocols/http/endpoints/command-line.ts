@@ -3,6 +3,7 @@
  * virtual hosts, replace a whole user, and answer from caches. The routes here call the same functions as the released methods of gRPC,
  * with the same tags. Names travel in the body or the query, where any string is allowed.
  */
+
 import { changeLimits, changeUser, changeVhost } from '../../../admin/access-changes.ts';
 import { COMMAND_LISTS, type ListPage, listed } from '../../../admin/command-lists.ts';
 import { explainToken } from '../../../admin/diagnostics/login-help.ts';
@@ -19,8 +20,8 @@ import {
   type PolicyComponent,
 } from '../../../broker/policies/parameter-records.ts';
 import type { Result } from '../../../broker/port/broker.ts';
-import { failed } from '../../../broker/port/broker-error.ts';
 import { tableToJson } from '../../../broker/records/json-arguments.ts';
+import { failed } from '../../../lib/result.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import { action, type Call, type Endpoints, type HttpResponse, ok } from '../requests/endpoint.ts';
 import {

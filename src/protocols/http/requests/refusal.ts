@@ -18,11 +18,11 @@ export class Refusal extends Error {
 /** The credentials are missing or wrong. */
 export class Unauthenticated extends Refusal {
   /** Whether the request had no credentials at all. */
-  readonly isNobody: boolean;
+  readonly isAnonymous: boolean;
 
   constructor(reason?: string) {
     super(401, 'not_authorized', reason ?? '');
-    this.isNobody = reason === undefined;
+    this.isAnonymous = reason === undefined;
   }
 }
 

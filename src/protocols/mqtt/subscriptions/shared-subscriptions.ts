@@ -1,5 +1,6 @@
 import type { BrokerSession, ConsumerHandle, Result } from '../../../broker/port/broker.ts';
-import { type BrokerError, failed } from '../../../broker/port/broker-error.ts';
+import type { BrokerError } from '../../../broker/port/broker-error.ts';
+import { failed } from '../../../lib/result.ts';
 import { EMPTY_TABLE } from '../../../message/field-table.ts';
 import { nameFor } from '../messages/long-names.ts';
 import { type SharedFilter, toBindingKey } from '../packets/topics.ts';

@@ -46,7 +46,7 @@ function indexExpiry(messages: MessageList, position: number, timeMs: number): v
 
 /** Lists the expiries of all messages again. Messages that consumers hold are listed when they are returned. */
 function orderExpiries(messages: MessageList): void {
-  let order: TimeHeap | undefined;
+  let heap: TimeHeap | undefined;
   let latestMs = initialLatestExpiryMs(messages);
   for (const chunk of messages.chunks?.values() ?? []) {
     for (let i = 0; i < chunk.slots; i++) {
@@ -54,14 +54,14 @@ function orderExpiries(messages: MessageList): void {
       if (state === ReferenceState.gone) continue;
       const timeMs = chunk.storage!.times?.[i] ?? NEVER;
       if (timeMs < latestMs) {
-        order ??= new TimeHeap();
+        heap ??= new TimeHeap();
         const isReady = state === ReferenceState.ready && chunk.generation === messages.generation;
-        if (isReady) order.push(timeMs, chunk.positionAt(i));
+        if (isReady) heap.push(timeMs, chunk.positionAt(i));
       }
       latestMs = Math.max(latestMs, timeMs);
     }
   }
-  messages.expiries = order;
+  messages.expiries = heap;
   messages.latestExpiryMs = latestMs;
 }
 

@@ -2,9 +2,9 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { StoredIdentity } from '../../../../src/broker/access/stored-users.ts';
 import { InternalClient } from '../../../../src/broker/internal/internal-client.ts';
 import { DIRECT } from '../../../../src/broker/port/broker.ts';
-import { failed } from '../../../../src/broker/port/broker-error.ts';
 import { NO_EVENTS } from '../../../../src/broker/port/no-events.ts';
 import { BrokerFacade } from '../../../../src/broker/service/broker-facade.ts';
+import { failed } from '../../../../src/lib/result.ts';
 import { begin, Client, countOf, gateway, SERVER_INFO, service } from '../../../harness/broker/session-client.ts';
 
 beforeEach(() => begin());

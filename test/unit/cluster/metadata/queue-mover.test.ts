@@ -142,7 +142,7 @@ it('the largest state of a queue fits into an entry, whatever else waits for the
   client.sendBuffer.flush({
     batch: (_, batch) => {
       const check = checkBatch(batch);
-      commands += check.ok ? check.header.commandCount : 0;
+      commands += check.ok ? check.value.commandCount : 0;
       return proposals.add(batch);
     },
   });

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { failed } from '../../../../src/broker/port/broker-error.ts';
 import { NO_IDENTITY } from '../../../../src/broker/port/identity.ts';
 import { utf8Encode } from '../../../../src/lib/bytes.ts';
+import { failed } from '../../../../src/lib/result.ts';
 import { PROTOCOL_HEADER } from '../../../../src/protocols/amqp/spec.ts';
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { frameBytes, joined, methodBytes, readAll } from '../../../harness/clients/amqp-client.ts';

@@ -36,7 +36,7 @@ function batchOf(header: Partial<BatchHeader>, ...writes: Write[]): Uint8Array {
 
 const problemOf = (bytes: Uint8Array) => {
   const check = checkBatch(bytes);
-  return check.ok ? 'none' : check.problem;
+  return check.ok ? 'none' : check.error;
 };
 
 describe('the configuration of a queue', () => {
@@ -63,7 +63,7 @@ describe('the configuration of a queue', () => {
 describe('a batch from another node', () => {
   it('tells its header when it is sound', () => {
     const batch = batchOf({}, enqueue('a'), enqueue('b'));
-    expect(checkBatch(batch)).toEqual({ ok: true, header: { ...HEADER, commandCount: 2 } });
+    expect(checkBatch(batch)).toEqual({ ok: true, value: { ...HEADER, commandCount: 2 } });
   });
 
   it('may be empty, to report what was seen', () => {

@@ -24,17 +24,15 @@ describe('the journal on disk', () => {
     await rm(directory, { recursive: true, force: true });
   });
 
-  async function open(
-    failed: (reason: string) => void = expect.fail,
-  ): Promise<Extract<OpenedJournal, { opened: true }>> {
+  async function open(failed: (reason: string) => void = expect.fail): Promise<OpenedJournal> {
     const after = (): (() => void) => expect.fail('nothing is tried again here');
     const opened = await openDiskJournal(
       { directory, journal: JOURNAL, retryMs: 1, mustExist: false },
       { after, failed },
     );
-    if (!opened.opened) throw new Error(opened.reason);
-    journals.push(opened.journal);
-    return opened;
+    if (!opened.ok) throw new Error(opened.error);
+    journals.push(opened.value.journal);
+    return opened.value;
   }
 
   const entry = (index: number, bytes: number): Entry => {

@@ -234,6 +234,6 @@ describe('recovery of the journal', () => {
     fill(journal, A, 4, 5);
     drain(journal, files);
     for (const bit of [1, 2, 3]) files.flipBit('000000000001.segment', 4, bit);
-    expect(recoverJournal(files, OPTIONS).recovered).toBe(false);
+    expect(recoverJournal(files, OPTIONS).ok).toBe(false);
   });
 });

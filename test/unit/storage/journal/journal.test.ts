@@ -83,8 +83,8 @@ describe('Journal', () => {
   it('needs less than 24 bytes of memory to find an entry again', () => {
     const block = new Uint8Array(256 * 1024);
     const recovery = recoverJournal(disk(), { ...OPTIONS, segmentBytesMax: 4 * 1024 * 1024 }, () => block);
-    if (!recovery.recovered) throw new Error(recovery.reason);
-    const { journal } = recovery;
+    if (!recovery.ok) throw new Error(recovery.error);
+    const { journal } = recovery.value;
     const payload = new Uint8Array(0);
     const count = 250_000;
     const before = memoryInBuffers();
