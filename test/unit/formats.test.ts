@@ -31,7 +31,7 @@ const FORMATS: Readonly<Record<string, number>> = {
 /** A version that is not released yet has the release `next`. */
 describe('the table of formats in docs/develop/data-layout.md', () => {
   const text = readFileSync(join(root, 'docs/develop/data-layout.md'), 'utf8');
-  const release = '(\\d+\\.\\d+\\.\\d+|[0-9a-f]{8}|next)';
+  const release = '(\\d+\\.\\d+\\.\\d+|next)';
   const directories = '([0-9a-f]{7,8}|next|none)';
   const row = new RegExp(
     `^\\| ([^|]+?) +\\| [^|]+ \\| (\\w+) +\\| ${release} +\\| ${directories} +\\| [^|]+ \\|$`,
