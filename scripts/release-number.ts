@@ -1,3 +1,5 @@
+import { failed, type Result, succeeded } from '../src/lib/result.ts';
+
 /** Files in which the release's number stands. */
 export const NUMBERED = [
   'package.json',
@@ -28,9 +30,9 @@ export function renumber(file: string, text: string, before: string, version: st
   return [parts.slice(0, places + 1).join(version), ...parts.slice(places + 1)].join(before);
 }
 
-/** The changelog with the unreleased changes under this release. A sentence if it has none. */
-export function withRelease(changelog: string, version: string): { readonly text: string } | string {
-  if (changelog.includes(`\n## ${version}\n`)) return `CHANGELOG.md has ${version} already`;
-  if (!/\n## Unreleased\n+(?!## )\S/.test(changelog)) return 'CHANGELOG.md has nothing unreleased';
-  return { text: changelog.replace('\n## Unreleased\n', `\n## ${version}\n`) };
+/** The changelog with the unreleased changes under this release. */
+export function withRelease(changelog: string, version: string): Result<string, string> {
+  if (changelog.includes(`\n## ${version}\n`)) return failed(`CHANGELOG.md has ${version} already`);
+  if (!/\n## Unreleased\n+(?!## )\S/.test(changelog)) return failed('CHANGELOG.md has nothing unreleased');
+  return succeeded(changelog.replace('\n## Unreleased\n', `\n## ${version}\n`));
 }

@@ -25,10 +25,11 @@ if (!/^\d+\.\d+\.\d+$/.test(version))
 const status = execFileSync('git', ['status', '--porcelain'], { cwd: root, encoding: 'utf8' });
 if (status !== '') refuse('there are changes that are not committed');
 const changelog = withRelease(read('CHANGELOG.md'), version);
-if (typeof changelog === 'string') refuse(changelog);
+if (!changelog.ok) refuse(changelog.error);
 const texts = NUMBERED.map(file => [file, renumber(file, read(file), before, version)] as const);
 
 // Nothing is changed before this line.
-for (const [file, text] of [...texts, ['CHANGELOG.md', changelog.text] as const]) writeFileSync(join(root, file), text);
+for (const [file, text] of [...texts, ['CHANGELOG.md', changelog.value] as const])
+  writeFileSync(join(root, file), text);
 const sums = makePackages(join(root, 'release'));
 console.log(`release/ holds ${version}:\n${sums}Commit the new numbers, and tag them v${version}.`);

@@ -12,6 +12,7 @@ import {
 } from '@grpc/grpc-js';
 import { AdminService, type CallApiRequest, type CallApiResponse } from '../gen/warren/v1/admin_pb.ts';
 import type { Clock } from '../lib/clock.ts';
+import { failed, type Result, succeeded } from '../lib/result.ts';
 import { grpcMethod, METHODS } from '../protocols/grpc/service-methods.ts';
 import { closed, isPassing, toWarrenError, WarrenError } from './errors.ts';
 
@@ -20,6 +21,7 @@ type StreamName = 'publish' | 'consume';
 export type CallName = Exclude<keyof Methods, StreamName>;
 type Input<Name extends keyof Methods> = MessageShape<Methods[Name]['input']>;
 type Output<Name extends keyof Methods> = MessageShape<Methods[Name]['output']>;
+type Asked<Answer> = Result<Answer, ServiceError>;
 export type Stream<Name extends StreamName> = ClientDuplexStream<Input<Name>, Output<Name>>;
 
 export interface TlsOptions {
@@ -165,17 +167,17 @@ export class Link {
   }
 
   /** The first `waitMs` of each attempt do not count towards the timeout. */
-  async #repeat<Answer>(ask: (client: Client) => Promise<Answer | ServiceError>, waitMs = 0): Promise<Answer> {
+  async #repeat<Answer>(ask: (client: Client) => Promise<Asked<Answer>>, waitMs = 0): Promise<Answer> {
     let giveUpMs = this.#clock.monotonicMs() + this.#options.timeoutMs;
     for (let pauseMs = PAUSE_MIN_MS; ; pauseMs = Math.min(pauseMs * 2, PAUSE_MAX_MS)) {
       const client = await this.#withinTime(giveUpMs);
       if (this.#isOutdated(client)) continue;
       const askedMs = this.#clock.monotonicMs();
       const answer = await ask(client);
-      if (!(answer instanceof Error)) return answer;
+      if (answer.ok) return answer.value;
       giveUpMs += Math.min(waitMs, this.#clock.monotonicMs() - askedMs);
-      if (!isPassing(answer) || this.#clock.monotonicMs() + pauseMs > giveUpMs) throw toWarrenError(answer);
-      await this.failed(client, answer);
+      if (!isPassing(answer.error) || this.#clock.monotonicMs() + pauseMs > giveUpMs) throw toWarrenError(answer.error);
+      await this.failed(client, answer.error);
       await this.pause(pauseMs);
     }
   }
@@ -226,7 +228,7 @@ export class Link {
     });
   }
 
-  #ask<Name extends CallName>(client: Client, name: Name, request: Input<Name>): Promise<Output<Name> | ServiceError> {
+  #ask<Name extends CallName>(client: Client, name: Name, request: Input<Name>): Promise<Asked<Output<Name>>> {
     const { path, requestSerialize, responseDeserialize } = grpcMethod<Methods[Name]>(METHODS[name]);
     const deadline = new Date(this.#clock.wallMs() + CALL_TIMEOUT_MS);
     return new Promise(resolve =>
@@ -237,19 +239,19 @@ export class Link {
         request,
         this.#metadata,
         { deadline },
-        (error, response) => resolve(error ?? response!),
+        (error, response) => resolve(error ? failed(error) : succeeded(response!)),
       ),
     );
   }
 
-  async #askApi(client: Client, request: CallApiRequest, waitMs: number): Promise<string | ServiceError> {
+  async #askApi(client: Client, request: CallApiRequest, waitMs: number): Promise<Asked<string>> {
     const deadline = new Date(this.#clock.wallMs() + CALL_TIMEOUT_MS + waitMs);
     const parts: Uint8Array[] = [];
     try {
       for await (const part of this.#callApi(client, request, { deadline })) parts.push((part as CallApiResponse).body);
-      return Buffer.concat(parts).toString();
+      return succeeded(Buffer.concat(parts).toString());
     } catch (error) {
-      return error as ServiceError;
+      return failed(error as ServiceError);
     }
   }
 

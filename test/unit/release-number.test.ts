@@ -2,6 +2,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { NUMBERED, renumber, withRelease } from '../../scripts/release-number.ts';
+import { failed, succeeded } from '../../src/lib/result.ts';
 import { VERSION } from '../../src/node/config/version.ts';
 
 const read = (file: string): string => readFileSync(join(import.meta.dirname, '../..', file), 'utf8');
@@ -27,10 +28,10 @@ describe('the number of a release', () => {
 
   it('names what was unreleased', () => {
     const changelog = '# Changelog\n\n## Unreleased\n\n- a\n\n## 0.1.0\n\n- b\n';
-    expect(withRelease(changelog, '0.2.0')).toEqual({ text: changelog.replace('Unreleased', '0.2.0') });
-    expect(withRelease(changelog, '0.1.0')).toBe('CHANGELOG.md has 0.1.0 already');
+    expect(withRelease(changelog, '0.2.0')).toEqual(succeeded(changelog.replace('Unreleased', '0.2.0')));
+    expect(withRelease(changelog, '0.1.0')).toEqual(failed('CHANGELOG.md has 0.1.0 already'));
     for (const nothing of ['# Changelog\n', '# Changelog\n\n## Unreleased\n\n## 0.1.0\n\n- b\n'])
-      expect(withRelease(nothing, '0.2.0')).toBe('CHANGELOG.md has nothing unreleased');
+      expect(withRelease(nothing, '0.2.0')).toEqual(failed('CHANGELOG.md has nothing unreleased'));
   });
 });
 

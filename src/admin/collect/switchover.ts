@@ -20,7 +20,7 @@ import type { StandbyState } from '../../cluster/standby/recovery-point-maker.ts
 import type { Offer, OfferAnswer } from '../../cluster/standby/succession.ts';
 import { type Clock, pause, until } from '../../lib/clock.ts';
 import type { NodeId } from '../../lib/ids.ts';
-import { failed } from '../../lib/result.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 
 const CHECK_MS = 250;
 /** The time for each of: the end of a preparation, the disconnection of all clients, and the next recovery point on the standby. */
@@ -114,10 +114,7 @@ export class SwitchoverCoordinator {
     }
     const lifted = await this.#commit(answer === 'no' ? 'decline' : 'revoke', switchover);
     if (!lifted.ok) return lifted;
-    return {
-      ok: true,
-      value: { standby, isInDoubt: this.#machine.switchovers.revoked.includes(switchover.clusterId) },
-    };
+    return succeeded({ standby, isInDoubt: this.#machine.switchovers.revoked.includes(switchover.clusterId) });
   }
 
   /** Returns the queues whose settings drop or dead-letter messages while their deliveries are stopped. */

@@ -14,7 +14,7 @@ import {
 import type { RouteHop } from '../../broker/routing/tracing-collector.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
 import { getOrCreate } from '../../lib/maps.ts';
-import { failed } from '../../lib/result.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { copiesOf, delayMsOf } from '../../message/delay-header.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 
@@ -73,13 +73,8 @@ export function traceRoute(gateway: Gateway, request: TraceRequest): Result<Rout
   const hops = router.trace(exchange, message);
   const steps = new Explainer(gateway, message, hops).steps(exchange);
   const queues = new Set(hops.flatMap(({ to }) => destinationQueue(to) ?? []));
-  return {
-    ok: true,
-    value: traceOf(
-      steps,
-      Array.from(queues, id => topology.queueById(id)!.name),
-    ),
-  };
+  const names = Array.from(queues, id => topology.queueById(id)!.name);
+  return succeeded(traceOf(steps, names));
 }
 
 function byDefault({ router }: Gateway, vhost: string, message: Routable): RouteTrace {

@@ -4,6 +4,7 @@ import type { Result } from '../../broker/port/broker.ts';
 import { invalid } from '../../broker/port/broker-error.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Clock } from '../../lib/clock.ts';
+import { succeeded } from '../../lib/result.ts';
 import type { KeptMessages } from './kept-messages.ts';
 import type { Messages } from './messages.ts';
 import {
@@ -71,10 +72,8 @@ export class SearchEverywhere {
     const isOver = (): boolean => found.length >= countMax || clock.monotonicMs() >= endMs;
     const found: FoundMessage[] = [];
     let [looked, silent] = [0, 0];
-    const upTo = (next: SearchCursor | undefined): Result<FoundEverywhere> => ({
-      ok: true,
-      value: { found, looked, silent, next },
-    });
+    const upTo = (next: SearchCursor | undefined): Result<FoundEverywhere> =>
+      succeeded({ found, looked, silent, next });
     for await (const target of searchCourse(this.#deps, start, vhost, maySee)) {
       const { place } = target;
       // Each answer makes progress, even on a slow node.
@@ -117,9 +116,6 @@ export class SearchEverywhere {
     );
     if (!page.ok) return page;
     const { next, ...rest } = page.value;
-    return {
-      ok: true as const,
-      value: { ...rest, next: next === undefined ? undefined : { priority: 0, position: next } },
-    };
+    return succeeded({ ...rest, next: next === undefined ? undefined : { priority: 0, position: next } });
   }
 }

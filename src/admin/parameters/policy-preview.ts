@@ -6,7 +6,7 @@ import { isAmong } from '../../broker/policies/policies.ts';
 import type { Result } from '../../broker/port/broker.ts';
 import type { BrokerError } from '../../broker/port/broker-error.ts';
 import { getOrCreate } from '../../lib/maps.ts';
-import { failed } from '../../lib/result.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { FieldValue } from '../../message/field-table.ts';
 import { turnsOf } from '../lists/loop-share.ts';
 import { isSameValue } from './explained-settings.ts';
@@ -99,19 +99,16 @@ export class PolicyPreviews {
     const goingIn = ({ losses, surplus }: QueueChange): number => Math.max(messagesIn(losses, ['deleted']), surplus);
     changed.sort((a, b) => goingIn(b) - goingIn(a) || (a.queue < b.queue ? -1 : 1));
     const warnings = await this.#warningsOn(effects);
-    return {
-      ok: true,
-      value: {
-        queues,
-        outranked: Math.max(0, matching.length - queues),
-        exchanges: held.length - queues,
-        changed: changed.length,
-        surplus: changed.reduce((sum, { surplus }) => sum + surplus, 0),
-        losses: totalsOf(changed.flatMap(({ losses }) => losses)),
-        first: changed.slice(0, SHOWN_MAX),
-        remarks: firstTexts(warnings.filter(({ topic }) => topic === 'lost-setting' || topic === 'no-effect')),
-      },
-    };
+    return succeeded({
+      queues,
+      outranked: Math.max(0, matching.length - queues),
+      exchanges: held.length - queues,
+      changed: changed.length,
+      surplus: changed.reduce((sum, { surplus }) => sum + surplus, 0),
+      losses: totalsOf(changed.flatMap(({ losses }) => losses)),
+      first: changed.slice(0, SHOWN_MAX),
+      remarks: firstTexts(warnings.filter(({ topic }) => topic === 'lost-setting' || topic === 'no-effect')),
+    });
   }
 
   /** Invalid policies cause no warnings, because they are refused. */

@@ -1,3 +1,4 @@
+import type { Failure } from '../../lib/result.ts';
 import type { BrokerError } from './broker-error.ts';
 
 export type Operation = 'configure' | 'write' | 'read';
@@ -21,10 +22,8 @@ export interface Credentials {
   readonly origin?: Origin | undefined;
 }
 
-/** The reason why a client has no usable credentials. */
-export interface NoCredentials {
-  readonly fault: string;
-}
+/** The reason why a client has no usable credentials. The broker gets it, too, because it logs and audits each refused login. */
+export type NoCredentials = Failure<string>;
 
 /** The result of a client's certificate; undefined without one. */
 export type CertificateLogin = Credentials | NoCredentials | undefined;

@@ -1,3 +1,4 @@
+import { failed } from '../../lib/result.ts';
 import type { CertificateLogin, Credentials, NoCredentials } from './identity.ts';
 import { DEFAULT_VHOST } from './names.ts';
 
@@ -22,4 +23,4 @@ export const anonymousLogin = (
   { anonymous, hasCertificateLogin }: LoginDefaults,
   certificate: CertificateLogin,
 ): Credentials | NoCredentials =>
-  (hasCertificateLogin ? certificate : undefined) ?? anonymous ?? { fault: 'clients without a user name are refused' };
+  (hasCertificateLogin ? certificate : undefined) ?? anonymous ?? failed('clients without a user name are refused');

@@ -49,7 +49,7 @@ export class Logins {
     const known = await this.#identify(credentials, peerAddress);
     if (known.ok) return known;
     this.#deps.loginRefused(peerAddress, brokerErrorText(known.error));
-    if ((known.error.code === 'login-refused' && known.error.isProven) || 'fault' in credentials) return known;
+    if ((known.error.code === 'login-refused' && known.error.isProven) || 'error' in credentials) return known;
     const address = peerAddress.replace(/^ipv[46]:/, '').replace(/:\d+$/, '');
     const delayMs = this.#brakes.refuse(credentials.user ?? '', address, this.#deps.monotonicMs());
     if (delayMs === 0) return known;
@@ -59,7 +59,7 @@ export class Logins {
   }
 
   async #identify(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
-    if ('fault' in credentials) return failed({ code: 'login-refused', text: credentials.fault });
+    if ('error' in credentials) return failed({ code: 'login-refused', text: credentials.error });
     const known = await identify(this.#deps.sources, credentials);
     if (!known.ok) return known;
     const { name } = known.value;

@@ -1,3 +1,4 @@
+import { failed, succeeded } from '../../lib/result.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
 import { type Given, wholeNumber } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
@@ -51,10 +52,11 @@ async function runPerf({ flags }: Given): Promise<number> {
   const { runLoad } = await import('../perf/load.ts');
   let second = 0;
   const live = process.stderr.isTTY && !flags.has('json');
-  const result = await runLoad(target.value, workload, last => {
+  const run = await runLoad(target.value, workload, last => {
     if (live) process.stderr.write(`${String(++second).padStart(4)} s  ${lineOf(last, 1)}\n`);
-  }).catch(error => String((error as Error).message || (error as NodeJS.ErrnoException).code));
-  if (typeof result === 'string') return complain(result);
+  }).then(succeeded, failed<NodeJS.ErrnoException>);
+  if (!run.ok) return complain(String(run.error.message || run.error.code));
+  const result = run.value;
   print(flags.has('json') ? `${JSON.stringify(reportOf(result))}\n` : summaryOf(result));
   if (result.problem !== undefined) return complain(result.problem);
   if (result.lost !== null && result.lost > 0) return complain(`${result.lost} confirmed messages did not arrive`);

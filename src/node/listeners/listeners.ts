@@ -226,7 +226,7 @@ export class Listeners {
             room,
             certificateLogin: socket =>
               this.#asksForCertificates && userFrom !== 'none' && socket instanceof TLSSocket
-                ? (certificateLogin(socket) ?? { fault: 'the client sent no certificate' })
+                ? (certificateLogin(socket) ?? failed('the client sent no certificate'))
                 : undefined,
             openNewer,
           },

@@ -2,6 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { CERTIFIED, type CertificateLogin, type Credentials, type NoCredentials } from '../../broker/port/identity.ts';
+import { failed } from '../../lib/result.ts';
 import type { UserSource } from '../config/tls-options.ts';
 
 /** Names of attributes in RabbitMQ's form (RFC 4514), where OpenSSL's differ. */
@@ -25,7 +26,7 @@ export function certificateLogin(socket: Socket, source: UserSource): Certificat
 
 export function loginOf(certificate: X509Certificate, source: UserSource): Credentials | NoCredentials {
   const user = userOf(certificate, source);
-  return user === undefined ? { fault: `the client's certificate has no ${source}` } : { user, proof: CERTIFIED };
+  return user === undefined ? failed(`the client's certificate has no ${source}`) : { user, proof: CERTIFIED };
 }
 
 /** Returns undefined if the certificate does not contain this name. */

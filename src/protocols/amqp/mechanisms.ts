@@ -1,5 +1,6 @@
 import type { Credentials, NoCredentials } from '../../broker/port/identity.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { failed } from '../../lib/result.ts';
 import { readFields } from '../../message/field-table-wire.ts';
 import { AmqpReader } from '../../message/primitives.ts';
 import { decodeText } from '../../message/text.ts';
@@ -10,7 +11,7 @@ export interface Mechanism {
   read(response: Uint8Array): Credentials | NoCredentials;
 }
 
-const NOBODY = { fault: 'the response names no user' };
+const NO_USER = failed('the response names no user');
 
 /** RFC 4616: [authorization id] NUL user NUL password. */
 const PLAIN: Mechanism = {
@@ -18,7 +19,7 @@ const PLAIN: Mechanism = {
   read(response) {
     const first = response.indexOf(0);
     const second = response.indexOf(0, first + 1);
-    if (first < 0 || second < 0) return NOBODY;
+    if (first < 0 || second < 0) return NO_USER;
     return {
       user: decodeText(response, first + 1, second),
       proof: decodeText(response, second + 1, response.length),
@@ -35,7 +36,7 @@ const AMQPLAIN: Mechanism = {
     const fields = readFields(reader, response.length);
     const login = fields.get('LOGIN');
     const password = fields.get('PASSWORD');
-    if (reader.failed || login?.type !== 'string' || password?.type !== 'string') return NOBODY;
+    if (reader.failed || login?.type !== 'string' || password?.type !== 'string') return NO_USER;
     return { user: login.value, proof: password.value };
   },
 };

@@ -19,7 +19,7 @@ import type { AdminCalls, Ended, Run, StreamRun } from './released/call.ts';
 import { CALLS, CONVERSATIONS, STREAMS } from './released/calls.ts';
 import { getStatus, type StatusSource } from './released/status-call.ts';
 import { grpcMethod } from './service-methods.ts';
-import { type CallError, callError, isCallError, RefusedCall, toServiceError } from './status.ts';
+import { type CallError, callError, RefusedCall, toServiceError } from './status.ts';
 
 export const adminServiceDefinition: ServiceDefinition = Object.fromEntries(
   Object.entries(AdminService.method).map(([name, method]) => [name, grpcMethod(method)]),
@@ -45,20 +45,17 @@ interface Outgoing {
 }
 type Callback = (error: object | null, response?: object) => void;
 
+const answerTo = (callback: Callback) => (ended: Ended) =>
+  ended.ok ? callback(null, ended.value) : callback(toServiceError(ended.error));
+
 export function adminServiceImplementation(deps: AdminServiceDependencies): UntypedServiceImplementation {
   const implementation: UntypedServiceImplementation = {
     getStatus: (call: IncomingCall, callback: Callback) => {
       const asked = deps.login.authenticate(call).then(identity => getStatus(deps.status, deps.management, identity));
-      asked.then(
-        answer => {
-          if (isCallError(answer)) callback(toServiceError(answer));
-          else callback(null, answer);
-        },
-        (error: Error) => callback({ code: status.INTERNAL, details: error.message }),
-      );
+      asked.then(answerTo(callback), (error: Error) => callback({ code: status.INTERNAL, details: error.message }));
     },
   };
-  const failed = (name: string, err: Error): object => {
+  const internalError = (name: string, err: Error): object => {
     deps.logger.error({ err, call: name }, 'an administrative request failed');
     return { code: status.INTERNAL, details: err.message };
   };
@@ -72,20 +69,14 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
       );
     };
     const handle: handleUnaryCall<never, object> = (call, callback) => {
-      answer(call).then(
-        ended => {
-          if (ended.ok) callback(null, ended.value);
-          else callback(toServiceError(ended.error));
-        },
-        (err: Error) => callback(failed(name, err)),
-      );
+      answer(call).then(answerTo(callback), (err: Error) => callback(internalError(name, err)));
     };
     implementation[name] = handle as UntypedHandleCall;
   }
   const streaming = <Call extends Failing>(name: string, answer: (call: Call) => Promise<void>): void => {
     const handle = (call: Call): void => {
       answer(call).catch((err: Error) => {
-        call.emit('error', err instanceof RefusedCall ? toServiceError(err.error) : failed(name, err));
+        call.emit('error', err instanceof RefusedCall ? toServiceError(err.error) : internalError(name, err));
       });
     };
     implementation[name] = handle as unknown as UntypedHandleCall;
@@ -121,7 +112,7 @@ const READING = /^(browse|check|count|explain|find|get|list|trace)[A-Z]/;
 
 function refusalOf(name: string, { refusal }: Management): Ended | undefined {
   if (refusal === undefined || READING.test(name)) return undefined;
-  return { ok: false, error: callError(status.UNAVAILABLE, 'UNAVAILABLE', refusal) };
+  return failed(callError(status.UNAVAILABLE, 'UNAVAILABLE', refusal));
 }
 
 async function enterManagement(

@@ -16,7 +16,7 @@ import { answerUnary, UNARY_NAMES, type UnaryInput, type UnaryName, type UnaryOu
 import { addReflection } from './reflection.ts';
 import type { StatusSource } from './released/status-call.ts';
 import { grpcMethod, METHODS } from './service-methods.ts';
-import { isCallError, toServiceError } from './status.ts';
+import { toServiceError } from './status.ts';
 
 const MIB = 1024 * 1024;
 /** The size of a request in addition to a body of the maximum size. */
@@ -148,8 +148,8 @@ export class GrpcServer {
     const { path, responseSerialize, requestDeserialize } = grpcMethod<(typeof METHODS)[Name]>(METHODS[name]);
     const handle: handleUnaryCall<UnaryInput<Name>, UnaryOutput<Name>> = (call, callback) => {
       void answerUnary(name, this.#login, call).then(answer => {
-        if (isCallError(answer)) callback(toServiceError(answer));
-        else callback(null, answer);
+        if (answer.ok) callback(null, answer.value);
+        else callback(toServiceError(answer.error));
       });
     };
     this.#server.register(path, handle, responseSerialize, requestDeserialize, 'unary');

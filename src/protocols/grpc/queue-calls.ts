@@ -3,6 +3,7 @@ import type { BrokerSession, QueueDeclareRequest, Result } from '../../broker/po
 import { invalid } from '../../broker/port/broker-error.ts';
 import { NO_EVENTS } from '../../broker/port/no-events.ts';
 import type { BindQueueRequest, UnbindQueueRequest } from '../../gen/warren/v1/broker_pb.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { EMPTY_TABLE } from '../../message/field-table.ts';
 import { toFieldTable } from './field-mapping.ts';
 import type { CallerLogin, IncomingCall } from './login.ts';
@@ -68,32 +69,30 @@ export async function answerUnary<Name extends UnaryName>(
   name: Name,
   login: CallerLogin,
   call: IncomingCall & { readonly request: UnaryInput<Name> },
-): Promise<UnaryOutput<Name> | CallError> {
+): Promise<Result<UnaryOutput<Name>, CallError>> {
   const connection = await login.connect(call, NO_EVENTS);
-  if (!connection.ok) return connection.error;
+  if (!connection.ok) return connection;
   const session = connection.value.openSession(NO_EVENTS);
   const result = await RUNS[name](session, call.request);
   await connection.value.close();
-  if (!result.ok) return fromBrokerError(result.error);
+  if (!result.ok) return failed(fromBrokerError(result.error));
   const output: (typeof METHODS)[Name]['output'] = METHODS[name].output;
-  return create(output, result.value as MessageInitShape<typeof output>);
+  return succeeded(create(output, result.value as MessageInitShape<typeof output>));
 }
 
 function toBinding({ queue, exchange, routingKey, arguments: fields }: BindQueueRequest | UnbindQueueRequest) {
   const table = toFieldTable(fields);
-  return table.ok ? { ok: true as const, value: { queue, exchange, routingKey, arguments: table.value } } : table;
+  return table.ok ? succeeded({ queue, exchange, routingKey, arguments: table.value }) : table;
 }
 
 type Counts = { readonly name: string; readonly messageCount: number; readonly consumerCount: number };
 
 const counted = (result: Result<Counts>) =>
-  result.ok
-    ? { ok: true as const, value: { ...result.value, messageCount: BigInt(result.value.messageCount) } }
-    : result;
+  result.ok ? succeeded({ ...result.value, messageCount: BigInt(result.value.messageCount) }) : result;
 
 /** The result of a call that removes messages. */
 export const removed = (result: Result<{ readonly messageCount: number }>) =>
-  result.ok ? { ok: true as const, value: { messageCount: BigInt(result.value.messageCount) } } : result;
+  result.ok ? succeeded({ messageCount: BigInt(result.value.messageCount) }) : result;
 
 /** The result of a call whose response has no fields. */
-export const empty = (result: Result<void>) => (result.ok ? { ok: true as const, value: {} } : result);
+export const empty = (result: Result<void>) => (result.ok ? succeeded({}) : result);

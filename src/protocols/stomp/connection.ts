@@ -416,6 +416,6 @@ async function logIn(
   // A client with the right password gets the exact reason.
   if (error.code !== 'login-refused' || error.isProven)
     return failed({ ...fromBrokerError(error), message: BAD_CONNECT });
-  const reason = 'fault' in credentials ? credentials.fault : `Access refused for user '${credentials.user}'`;
+  const reason = 'error' in credentials ? credentials.error : `Access refused for user '${credentials.user}'`;
   return failed(stompError(BAD_CONNECT, reason));
 }

@@ -38,9 +38,9 @@ export async function tlsOptions({
     ['key', tls.keyFile],
   ] as const) {
     if (path === undefined) continue;
-    const bytes = await readFile(path).catch((error: NodeJS.ErrnoException) => error.code ?? error.message);
-    if (typeof bytes === 'string') return failed(`cannot read '${path}': ${bytes}`);
-    files[option] = bytes;
+    const bytes = await readFile(path).then(succeeded, failed<NodeJS.ErrnoException>);
+    if (!bytes.ok) return failed(`cannot read '${path}': ${bytes.error.code ?? bytes.error.message}`);
+    files[option] = bytes.value;
   }
   const passphrase = tls.keyPassword;
   try {

@@ -36,10 +36,11 @@ async function connectTo(
   deps: AmqpConnectionDependencies,
   address: RemoteAddress,
 ): Promise<Result<AmqpConnection, string>> {
-  const socket = await dial(address, { timeoutMs: address.connectTimeoutMs }).catch((error: Error) => error.message);
-  if (typeof socket === 'string') return failed(socket);
-  if (address.needsProxyHeader === true) socket.write('PROXY UNKNOWN\r\n');
-  const connection = new AmqpConnection(socket, address, deps);
+  const options = { timeoutMs: address.connectTimeoutMs };
+  const socket = await dial(address, options).then(succeeded, (error: Error) => failed(error.message));
+  if (!socket.ok) return socket;
+  if (address.needsProxyHeader === true) socket.value.write('PROXY UNKNOWN\r\n');
+  const connection = new AmqpConnection(socket.value, address, deps);
   const refusal = await connection.enter();
   return refusal === undefined ? succeeded(connection) : failed(refusal);
 }

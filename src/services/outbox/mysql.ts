@@ -53,14 +53,16 @@ export async function openMysql(
   const options = tls === undefined ? succeeded(undefined) : await tlsOptions({ host, tls });
   if (!options.ok) return options;
   const { createConnection } = await import('mysql2/promise');
-  const socket = await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
-  if (typeof socket === 'string') return failed(socket);
+  const dialed = await dial({ host, port }, { timeoutMs: connectTimeoutMs }).then(succeeded, error =>
+    failed(reasonOf(error)),
+  );
+  if (!dialed.ok) return dialed;
   const name = options.value?.servername ?? host;
   let connection: Connection | undefined;
   try {
     connection = await createConnection({
       // The library gives TLS no name for an IP address. Node.js then checks the certificate against `_host`, or else against "localhost".
-      stream: Object.assign(socket, { _host: name }),
+      stream: Object.assign(dialed.value, { _host: name }),
       host: name,
       port,
       database,
@@ -98,7 +100,7 @@ export async function openMysql(
     });
   } catch (error) {
     connection?.destroy();
-    socket.destroy();
+    dialed.value.destroy();
     if ((error as NodeJS.ErrnoException).code === NEEDS_TLS)
       return failed('this user needs TLS: add ?sslmode=require to the URI');
     return failed(reasonOf(error));

@@ -45,10 +45,11 @@ export async function openPostgresql(
   const { Client, types } = await import('pg');
   const bytes = types.getTypeParser(BYTEA);
   // As in libpq, a host that begins with a slash is the directory of a Unix-domain socket. The library opens that one.
-  const socket = host.startsWith('/')
-    ? undefined
-    : await dial({ host, port }, { timeoutMs: connectTimeoutMs }).catch(reasonOf);
-  if (typeof socket === 'string') return failed(socket);
+  const dialed = host.startsWith('/')
+    ? succeeded(undefined)
+    : await dial({ host, port }, { timeoutMs: connectTimeoutMs }).then(succeeded, error => failed(reasonOf(error)));
+  if (!dialed.ok) return dialed;
+  const socket = dialed.value;
   const client = new Client({
     // The library expects to open the socket itself, and uses the host only for the certificate.
     ...(socket && {

@@ -1,4 +1,5 @@
 import { STATUS_CODES } from 'node:http';
+import type { Result } from '../../lib/result.ts';
 import { shortened } from '../../message/text.ts';
 
 /** The answer of an endpoint. */
@@ -15,16 +16,18 @@ export interface EndpointAnswer {
  * host was made. `call`: the call failed on a connection.
  */
 export interface NoAnswer {
-  readonly fault: string;
+  readonly reason: string;
   readonly stage: 'refused' | 'connection' | 'call';
 }
+
+export type CallResult = Result<EndpointAnswer, NoAnswer>;
 
 /**
  * The effect of an answer on the message. `down`: the host or the URL could not do its work, whatever the message was. `later`: the endpoint
  * wants no calls, for `pauseMs` if it has named a time.
  */
 export type Verdict =
-  | { readonly how: 'settle' }
+  | { readonly how: 'settle'; readonly status: number }
   | { readonly how: 'later'; readonly pauseMs: number | undefined; readonly reason: string }
   | { readonly how: 'discard'; readonly reason: string }
   | { readonly how: 'fail'; readonly reason: string; readonly down: 'host' | 'url' | undefined };
@@ -38,14 +41,14 @@ const [PAUSE_MS_MIN, PAUSE_MS_MAX] = [1_000, 86_400_000];
 /** The statuses with which an endpoint refuses one message, and may accept others (RFC 9110, 15.5). */
 const OF_MESSAGE: ReadonlySet<number> = new Set([400, 409, GONE, 413, 415, 422]);
 
-export const blamesMessage = (answer: EndpointAnswer | NoAnswer): boolean =>
-  'status' in answer && OF_MESSAGE.has(answer.status);
+export const blamesMessage = (answer: CallResult): boolean => answer.ok && OF_MESSAGE.has(answer.value.status);
 
 /** Only 2xx acknowledges a message. The reason leaves out `path`, which may be a secret, and which many servers repeat in their errors. */
-export function verdictOf(answer: EndpointAnswer | NoAnswer, path: string, nowMs: number): Verdict {
-  if ('fault' in answer) return { how: 'fail', reason: answer.fault, down: answer.stage === 'call' ? 'url' : 'host' };
-  const { status, text, retryAfter } = answer;
-  if (status >= 200 && status < 300) return { how: 'settle' };
+export function verdictOf(answer: CallResult, path: string, nowMs: number): Verdict {
+  if (!answer.ok)
+    return { how: 'fail', reason: answer.error.reason, down: answer.error.stage === 'call' ? 'url' : 'host' };
+  const { status, text, retryAfter } = answer.value;
+  if (status >= 200 && status < 300) return { how: 'settle', status };
   const secrets = [path, ...path.split('?', 1)].filter(({ length }) => length >= SECRET_PATH_LENGTH);
   const open = secrets.reduce((left, secret) => left.replaceAll(secret, '/...'), text);
   const said = shortened(open.replace(/[\s\p{Cc}]+/gu, ' ').trim(), TEXT_BYTES);

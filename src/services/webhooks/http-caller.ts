@@ -8,9 +8,10 @@ import {
 } from 'node:http';
 import { isIP, type Socket } from 'node:net';
 import type { Clock } from '../../lib/clock.ts';
+import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { basicAuthorization, type HttpAddress } from '../../service-definitions/shovel/http-address.ts';
 import { agentOf, checkedWith, type DialOptions, dial } from '../dial/dial.ts';
-import type { EndpointAnswer, NoAnswer } from './answers.ts';
+import type { CallResult, EndpointAnswer, NoAnswer } from './answers.ts';
 import type { NameResolver } from './name-resolver.ts';
 import type { WebhookHosts } from './webhook-hosts.ts';
 import { type ProxySettings, proxyFor } from './webhook-proxy.ts';
@@ -73,9 +74,9 @@ export class HttpCaller {
     this.#fresh = agents({ keepAlive: false });
   }
 
-  call(call: Call): Promise<EndpointAnswer | NoAnswer> {
+  call(call: Call): Promise<CallResult> {
     const refusal = this.#deps.hosts.refusalOf(call.address);
-    if (refusal !== undefined) return Promise.resolve({ fault: refusal, stage: 'refused' });
+    if (refusal !== undefined) return Promise.resolve(failed({ reason: refusal, stage: 'refused' }));
     return new Promise(resolve => {
       const attempt: Attempt = { request: undefined, isConnected: false, hasAnswer: false };
       let isOver = false;
@@ -85,16 +86,16 @@ export class HttpCaller {
         // An answer that breaks off still has its status.
         if (attempt.hasAnswer) return;
         const [what, stage] = attempt.isConnected ? ['answer', 'call' as const] : ['connection', 'connection' as const];
-        resolve({ fault: `no ${what} ${why}`, stage });
+        resolve(failed({ reason: `no ${what} ${why}`, stage }));
       });
-      const run = async (): Promise<EndpointAnswer | NoAnswer> => {
+      const run = async (): Promise<CallResult> => {
         let result = await this.#request(call, this.#keeping, attempt);
-        if ('isStale' in result && result.isStale && !isOver) result = await this.#request(call, this.#fresh, attempt);
-        return 'isStale' in result ? { fault: result.fault, stage: result.stage } : result;
+        if (!result.ok && result.error.isStale && !isOver) result = await this.#request(call, this.#fresh, attempt);
+        return result.ok ? result : failed({ reason: result.error.reason, stage: result.error.stage });
       };
       void run()
         // Node.js refuses to send it.
-        .catch((error: Error): NoAnswer => ({ fault: error.message, stage: 'call' }))
+        .catch((error: Error): CallResult => failed({ reason: error.message, stage: 'call' }))
         .then(result => {
           finish();
           resolve(result);
@@ -124,7 +125,7 @@ export class HttpCaller {
     return finish;
   }
 
-  #request(call: Call, agents: readonly Agent[], attempt: Attempt): Promise<EndpointAnswer | Failed> {
+  #request(call: Call, agents: readonly Agent[], attempt: Attempt): Promise<Result<EndpointAnswer, Failed>> {
     return new Promise(resolve => {
       const { isSecured, options, isForwarded } = this.#nextHopOf(call);
       const agent = agents[isSecured ? 1 : 0]!;
@@ -143,16 +144,20 @@ export class HttpCaller {
         attempt.hasAnswer = true;
         const isOfProxy = isForwarded && response.statusCode === PROXY_LOGIN_REQUIRED;
         void answerOf(response).then(answer =>
-          resolve(isOfProxy ? { fault: proxyFault(response), stage: 'connection', isStale: false } : answer),
+          resolve(
+            isOfProxy
+              ? failed({ reason: proxyFault(response), stage: 'connection', isStale: false })
+              : succeeded(answer),
+          ),
         );
       });
-      const failed = (failure?: Error): void => {
+      const ended = (failure?: Error): void => {
         if (attempt.hasAnswer) return;
-        const fault = failure?.message ?? 'the connection was closed without an answer';
+        const reason = failure?.message ?? 'the connection was closed without an answer';
         const stage = failure instanceof Refused ? 'refused' : attempt.isConnected ? 'call' : 'connection';
-        resolve({ fault, stage, isStale: request.reusedSocket && isUnanswered() });
+        resolve(failed({ reason, stage, isStale: request.reusedSocket && isUnanswered() }));
       };
-      request.on('error', failed).on('close', failed);
+      request.on('error', ended).on('close', ended);
       for (const piece of call.body.slice(0, -1)) request.write(piece);
       request.end(call.body.at(-1));
     });

@@ -23,7 +23,7 @@ import type { Opened, TakenMessage } from '../pump/ends.ts';
 import { Line } from '../pump/line.ts';
 import type { PumpState } from '../pump/pump-options.ts';
 import { type ShovelDependencies, type ShovelProgress, STOP_WAIT_MS } from '../pump/work.ts';
-import { blamesMessage, type EndpointAnswer, type NoAnswer, verdictOf } from './answers.ts';
+import { blamesMessage, type CallResult, verdictOf } from './answers.ts';
 import { callHeaders, customerKeyIn, textOf } from './call-headers.ts';
 import { BYTES_MAX, type Callable, CallSlots } from './call-slots.ts';
 import { Deferrals, RETRY_MS_MAX, retryDelayMs } from './delays.ts';
@@ -447,20 +447,16 @@ export class Webhook {
 
   // ---- From an answer to the queue ----
 
-  #end(job: Job, call: EndpointCall, beganMs: number, answer: EndpointAnswer | NoAnswer): void {
+  #end(job: Job, call: EndpointCall, beganMs: number, answer: CallResult): void {
     const { clock } = this.#deps;
     const nowMs = clock.monotonicMs();
     const wallMs = clock.wallMs();
     const isShared = this.#slots !== undefined;
     const verdict =
-      isShared && 'fault' in answer && answer.stage === 'refused'
-        ? ({ how: 'discard', reason: answer.fault } as const)
+      isShared && !answer.ok && answer.error.stage === 'refused'
+        ? ({ how: 'discard', reason: answer.error.reason } as const)
         : verdictOf(answer, job.address.target, wallMs);
-    this.#answers.add(
-      job.endpoint.shown,
-      'reason' in verdict ? verdict.reason : (answer as EndpointAnswer).status,
-      wallMs,
-    );
+    this.#answers.add(job.endpoint.shown, verdict.how === 'settle' ? verdict.status : verdict.reason, wallMs);
     const counts = this.#endpoints.end(call, verdict, nowMs);
     if (verdict.how === 'settle') {
       this.#forwarded++;

@@ -8,6 +8,7 @@ import { declaredArguments } from '../../../broker/records/topology-records.ts';
 import { queueKind } from '../../../broker/session/listing/traffic.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
 import { crc32 } from '../../../lib/crc32.ts';
+import { failed, type Result, succeeded } from '../../../lib/result.ts';
 import { EMPTY_TABLE, type FieldTable } from '../../../message/field-table.ts';
 import { toAmqpError } from '../../amqp/error-text.ts';
 import { array, boolean, type Entry, list, map, string, textOf, uint, ulong, type Value } from '../codec/value.ts';
@@ -79,23 +80,21 @@ type Fields<Known extends Defaults> = {
       : FieldTable;
 };
 
-/** Reads the body of a request, or returns the refusal. */
-function readFields<Known extends Defaults>(body: Value, defaults: Known): Fields<Known> | Response {
-  if (body.type !== 'map') return refusal(400, 'the body must be a map');
+/** Reads the body of a request. */
+function readFields<Known extends Defaults>(body: Value, defaults: Known): Result<Fields<Known>, Response> {
+  if (body.type !== 'map') return failed(refusal(400, 'the body must be a map'));
   const fields: Record<string, boolean | string | FieldTable> = { ...defaults };
   for (const [key, value] of body.value) {
     const name = textOf(key) ?? '';
     const known = Object.hasOwn(defaults, name) ? defaults[name] : undefined;
     const given = value.type === 'map' ? toTable(value.value) : value.type === 'boolean' ? value.value : textOf(value);
-    if (known === undefined) return refusal(400, `there is no field '${name}'`);
+    if (known === undefined) return failed(refusal(400, `there is no field '${name}'`));
     if (given === undefined || typeof given !== typeof known)
-      return refusal(400, `the field '${name}' has a wrong type`);
+      return failed(refusal(400, `the field '${name}' has a wrong type`));
     fields[name] = given;
   }
-  return fields as Fields<Known>;
+  return succeeded(fields as Fields<Known>);
 }
-
-const isFields = <Known extends object>(read: Known | Response): read is Known => !('status' in read);
 
 /** Methods and paths; `*` stands for a name. */
 const HANDLERS: Readonly<Record<string, Handler>> = {
@@ -191,9 +190,9 @@ async function putQueue({ body }: Request, context: ManagementContext, path = ''
   const name = decoded(path);
   if (name === '') return refusal(400, 'a queue must have a name');
   const fields = readFields(body, QUEUE_FIELDS);
-  if (!isFields(fields)) return fields;
+  if (!fields.ok) return fields.error;
   const isKnown = context.management.topology.queue(context.vhost, name) !== undefined;
-  const { durable, exclusive, auto_delete: autoDelete, arguments: table } = fields;
+  const { durable, exclusive, auto_delete: autoDelete, arguments: table } = fields.value;
   const request = { name, passive: false, durable, exclusive, autoDelete, arguments: table };
   const declared = await context.session.declareQueue(request);
   return declared.ok ? described(isKnown ? 200 : 201, name, context) : refused(declared.error);
@@ -223,8 +222,8 @@ const EXCHANGE_FIELDS = {
 
 async function putExchange({ body }: Request, { session }: ManagementContext, path = ''): Promise<Response> {
   const fields = readFields(body, EXCHANGE_FIELDS);
-  if (!isFields(fields)) return fields;
-  const { type, durable, auto_delete: autoDelete, internal, arguments: table } = fields;
+  if (!fields.ok) return fields.error;
+  const { type, durable, auto_delete: autoDelete, internal, arguments: table } = fields.value;
   const request = { name: decoded(path), passive: false, type, durable, autoDelete, internal, arguments: table };
   const declared = await session.declareExchange(request);
   return declared.ok ? NO_CONTENT : refused(declared.error);
@@ -247,9 +246,9 @@ const BINDING_FIELDS = {
 
 async function bind({ body }: Request, { session }: ManagementContext): Promise<Response> {
   const fields = readFields(body, BINDING_FIELDS);
-  if (!isFields(fields)) return fields;
-  const { source, destination_queue: queue, destination_exchange: exchange, binding_key: routingKey } = fields;
-  const key = { routingKey, arguments: fields.arguments };
+  if (!fields.ok) return fields.error;
+  const { source, destination_queue: queue, destination_exchange: exchange, binding_key: routingKey } = fields.value;
+  const key = { routingKey, arguments: fields.value.arguments };
   const bound =
     queue !== ''
       ? await session.bindQueue({ queue, exchange: source, ...key })

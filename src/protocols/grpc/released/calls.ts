@@ -33,7 +33,7 @@ import {
   type ListFindingsRequest,
 } from '../../../gen/warren/v1/admin_pb.ts';
 import { utf8Encode } from '../../../lib/bytes.ts';
-import { failed } from '../../../lib/result.ts';
+import { failed, succeeded } from '../../../lib/result.ts';
 import { fromFieldTable } from '../field-mapping.ts';
 import { empty, removed } from '../queue-calls.ts';
 import { callError, fromBrokerError, invalidArgument, RefusedCall } from '../status.ts';
@@ -294,13 +294,10 @@ async function queueSettings(
   const { counts } = (await management.queueRows([queue]))(queue);
   const settings = parameters.settingsOf(queue, counts?.rateLimit);
   const policies = { ...(policy !== undefined && { policy }), ...(operatorPolicy !== undefined && { operatorPolicy }) };
-  return {
-    ok: true,
-    value: {
-      ...policies,
-      policyDefinition: jsonText(definition),
-      settings: fromFieldTable(new Map(settings.map(({ name: key, value }) => [key, value]))),
-      sources: Object.fromEntries(settings.map(({ name: key, source }) => [key, source])),
-    },
-  };
+  return succeeded({
+    ...policies,
+    policyDefinition: jsonText(definition),
+    settings: fromFieldTable(new Map(settings.map(({ name: key, value }) => [key, value]))),
+    sources: Object.fromEntries(settings.map(({ name: key, source }) => [key, source])),
+  });
 }

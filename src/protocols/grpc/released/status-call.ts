@@ -6,7 +6,7 @@ import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
 import { isOfCluster, nextStepText, type Problem } from '../../../broker/operators/problem.ts';
 import { hasTag, type Identity, NO_IDENTITY } from '../../../broker/port/identity.ts';
 import { Concern_Level, type GetStatusResponse, GetStatusResponseSchema } from '../../../gen/warren/v1/admin_pb.ts';
-import type { Result } from '../../../lib/result.ts';
+import { failed, type Result, succeeded } from '../../../lib/result.ts';
 import { type CallError, callError } from '../status.ts';
 
 /** The source of `warren status`. */
@@ -23,7 +23,7 @@ export async function getStatus(
   identity: Result<Identity, CallError>,
 ) {
   // A node without a place in the cluster knows no users, so it reports its state to all callers.
-  if (!identity.ok && identity.error.code !== status.UNAVAILABLE) return identity.error;
+  if (!identity.ok && identity.error.code !== status.UNAVAILABLE) return identity;
   const report = await source.status();
   if (report !== undefined) {
     const mayKnow = identity.ok && hasTag(identity.value, 'monitoring');
@@ -31,9 +31,11 @@ export async function getStatus(
     const sight = management?.sightOf(identity.ok ? identity.value : NO_IDENTITY);
     const found = (await management?.concerns.all(report)) ?? problemsOf(report, []);
     const all = found.map(problem => sight?.problem(problem) ?? problem);
-    return responseOf(report, mayKnow ? all : all.filter(isOfCluster), mayKnow);
+    return succeeded(responseOf(report, mayKnow ? all : all.filter(isOfCluster), mayKnow));
   }
-  return callError(status.UNAVAILABLE, 'UNAVAILABLE', `this node waits for ${source.unformed ?? 'its cluster'}`);
+  return failed(
+    callError(status.UNAVAILABLE, 'UNAVAILABLE', `this node waits for ${source.unformed ?? 'its cluster'}`),
+  );
 }
 
 const LEVELS = { error: Concern_Level.ERROR, warning: Concern_Level.WARNING, note: Concern_Level.NOTE } as const;

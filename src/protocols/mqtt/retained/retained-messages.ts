@@ -1,7 +1,6 @@
 import { InternalClient } from '../../../broker/internal/internal-client.ts';
 import { LONG_RETAINED_PREFIX, RETAINED_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
-import type { BrokerSession, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
-import type { BrokerError } from '../../../broker/port/broker-error.ts';
+import type { BrokerSession, Delivery, InternalBroker, Result } from '../../../broker/port/broker.ts';
 import { concatBytes } from '../../../lib/bytes.ts';
 import type { FieldTable, FieldValue } from '../../../message/field-table.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
@@ -58,7 +57,7 @@ export interface RetainedMessagesDependencies {
 export class RetainedMessages {
   readonly #options: RetainedMessagesOptions;
   readonly #deps: RetainedMessagesDependencies;
-  #opening: Promise<InternalClient | BrokerError> | undefined;
+  #opening: Promise<Result<InternalClient>> | undefined;
   readonly #changes = new Map<string, Change>();
   #newTopics = 0;
 
@@ -94,11 +93,11 @@ export class RetainedMessages {
     const coming = [...this.#changes].filter(([topic]) => matches(filter, topic));
     await Promise.all(coming.map(([, { waiting }]) => new Promise(resolve => waiting.push(resolve))));
     const opened = await this.#open();
-    if (!(opened instanceof InternalClient)) return 0;
-    const streams = findStreams(opened.session, filter);
+    if (!opened.ok) return 0;
+    const streams = findStreams(opened.value.session, filter);
     let sent = 0;
     for (let at = 0; at < streams.length; at += READ_TOGETHER) {
-      const some = streams.slice(at, at + READ_TOGETHER).map(stream => this.#copy(opened, stream, request));
+      const some = streams.slice(at, at + READ_TOGETHER).map(stream => this.#copy(opened.value, stream, request));
       sent += (await Promise.all(some)).filter(isSent => isSent).length;
     }
     return sent;
@@ -110,8 +109,7 @@ export class RetainedMessages {
       change.message = undefined;
       change.waiting = [];
       const opened = await this.#open();
-      const error =
-        opened instanceof InternalClient ? await this.#store(opened, topic, message) : fromBrokerError(opened);
+      const error = opened.ok ? await this.#store(opened.value, topic, message) : fromBrokerError(opened.error);
       for (const resolve of waiting) resolve(error);
     }
     this.#changes.delete(topic);
@@ -169,13 +167,12 @@ export class RetainedMessages {
     return copy !== undefined && (await opened.publish(copy)) === 'safe';
   }
 
-  async #open(): Promise<InternalClient | BrokerError> {
+  async #open(): Promise<Result<InternalClient>> {
     this.#opening ??= InternalClient.open(this.#deps.broker, { vhost: this.#options.vhost }, () => {
       this.#opening = undefined;
     }).then(opened => {
-      if (opened.ok) return opened.value;
-      this.#opening = undefined;
-      return opened.error;
+      if (!opened.ok) this.#opening = undefined;
+      return opened;
     });
     return this.#opening;
   }

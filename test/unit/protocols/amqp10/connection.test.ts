@@ -3,6 +3,7 @@ import { connect as connectSocket } from 'node:net';
 import type { Message } from 'rhea';
 import { expect, it, onTestFinished } from 'vitest';
 import { CERTIFIED, type CertificateLogin } from '../../../../src/broker/port/identity.ts';
+import { failed } from '../../../../src/lib/result.ts';
 import { AmqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
 import { amqp10Connections } from '../../../../src/protocols/amqp10/amqp10-server.ts';
 import { Protocol } from '../../../../src/protocols/amqp10/codec/frame-parser.ts';
@@ -129,7 +130,7 @@ it.each([
 
 it.each([
   ['a certificate', { user: 'worker', proof: CERTIFIED }, true],
-  ['no certificate', { fault: 'the client sent no certificate' }, false],
+  ['no certificate', failed('the client sent no certificate'), false],
 ] as const)('offers EXTERNAL to a client with %s: %s', async (_, certificate, isOffered) => {
   const port = await serve(new MemoryBroker(), { certificate, places: 0 });
   expect((await converse(port, hello)).includes('EXTERNAL')).toBe(isOffered);

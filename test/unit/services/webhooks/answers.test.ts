@@ -1,4 +1,5 @@
 import { afterEach, expect, it, vi } from 'vitest';
+import { failed, succeeded } from '../../../../src/lib/result.ts';
 import { verdictOf } from '../../../../src/services/webhooks/answers.ts';
 
 const NOW_MS = Date.UTC(2026, 0, 1);
@@ -6,8 +7,8 @@ const NOW_MS = Date.UTC(2026, 0, 1);
 afterEach(() => void vi.unstubAllEnvs());
 
 it.each([
-  [200, undefined, { how: 'settle' }],
-  [204, '5', { how: 'settle' }],
+  [200, undefined, { how: 'settle', status: 200 }],
+  [204, '5', { how: 'settle', status: 204 }],
   [301, undefined, { how: 'fail', reason: '301 Moved Permanently: no entry' }],
   [404, '5', { how: 'fail', reason: '404 Not Found: no entry' }],
   [410, undefined, { how: 'discard', reason: '410 Gone: no entry' }],
@@ -18,7 +19,7 @@ it.each([
   [500, '5', { how: 'fail', reason: '500 Internal Server Error: no entry', down: 'url' }],
   [599, undefined, { how: 'fail', reason: '599 Unknown Status: no entry', down: 'url' }],
 ])('%i with retry-after %s', (status, retryAfter, verdict) => {
-  expect(verdictOf({ status, text: ' no\r\n\0 entry\n', retryAfter }, '/', NOW_MS)).toEqual(verdict);
+  expect(verdictOf(succeeded({ status, text: ' no\r\n\0 entry\n', retryAfter }), '/', NOW_MS)).toEqual(verdict);
 });
 
 it.each([
@@ -34,7 +35,7 @@ it.each([
 ])('retry-after %s is a pause of %s ms, in any time zone', (retryAfter, pauseMs) => {
   for (const zone of ['UTC', 'America/New_York', 'Asia/Tokyo']) {
     vi.stubEnv('TZ', zone);
-    expect(verdictOf({ status: 429, text: '', retryAfter }, '/', NOW_MS)).toMatchObject({ pauseMs });
+    expect(verdictOf(succeeded({ status: 429, text: '', retryAfter }), '/', NOW_MS)).toMatchObject({ pauseMs });
   }
 });
 
@@ -44,12 +45,14 @@ it.each([
   ['é'.repeat(300), `404 Not Found: ${'é'.repeat(100)}`],
   ['Cannot POST /services/T0/secret', '404 Not Found: Cannot POST /...'],
 ])('the reason for the answer %s', (text, reason) => {
-  expect(verdictOf({ status: 404, text, retryAfter: undefined }, '/services/T0/secret?a=b', NOW_MS)).toMatchObject({
+  expect(
+    verdictOf(succeeded({ status: 404, text, retryAfter: undefined }), '/services/T0/secret?a=b', NOW_MS),
+  ).toMatchObject({
     reason,
   });
 });
 
 it('only a failed connection counts against the host', () => {
-  expect(verdictOf({ fault: 'x', stage: 'connection' }, '/', NOW_MS)).toMatchObject({ down: 'host' });
-  expect(verdictOf({ fault: 'x', stage: 'call' }, '/', NOW_MS)).toMatchObject({ down: 'url' });
+  expect(verdictOf(failed({ reason: 'x', stage: 'connection' }), '/', NOW_MS)).toMatchObject({ down: 'host' });
+  expect(verdictOf(failed({ reason: 'x', stage: 'call' }), '/', NOW_MS)).toMatchObject({ down: 'url' });
 });

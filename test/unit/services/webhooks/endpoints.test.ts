@@ -7,7 +7,7 @@ const [A, NEIGHBOUR] = [at('/a'), at('/b')];
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
-const ACCEPTED: Verdict = { how: 'settle' };
+const ACCEPTED: Verdict = { how: 'settle', status: 200 };
 const BROKEN: Verdict = { how: 'fail', reason: 'down', down: 'url' };
 const UNREACHABLE: Verdict = { how: 'fail', reason: 'down', down: 'host' };
 const later = (pauseMs?: number): Verdict => ({ how: 'later', pauseMs, reason: '429' });

@@ -35,11 +35,13 @@ function callerOf(entries: readonly string[], more: Partial<HttpCallerDependenci
   });
   callers.push(caller);
   return (url: string, headers = {}) =>
-    caller.call({
-      address: addressOf(url),
-      headers: { 'content-length': '1', ...headers },
-      body: [new Uint8Array([97])],
-    });
+    caller
+      .call({
+        address: addressOf(url),
+        headers: { 'content-length': '1', ...headers },
+        body: [new Uint8Array([97])],
+      })
+      .then(answer => (answer.ok ? answer.value : answer.error));
 }
 
 function addressOf(url: string): HttpAddress {
@@ -82,7 +84,7 @@ function recorder() {
 it('reports a call that Node.js refuses to send', async () => {
   const url = await serve((_, response) => response.end());
   const answer = await callerOf(['127.0.0.1'])(url, { 'x-a': 'two\nlines' });
-  expect(answer).toEqual({ fault: 'Invalid character in header content ["x-a"]', stage: 'call' });
+  expect(answer).toEqual({ reason: 'Invalid character in header content ["x-a"]', stage: 'call' });
 });
 
 describe('a name that leads to a private address', () => {
@@ -92,7 +94,7 @@ describe('a name that leads to a private address', () => {
       const { tried, open } = recorder();
       const answer = await callerOf(['*'], { open, names: answering(address) })('http://hooks.example.com/');
       expect(answer).toEqual({
-        fault: `hooks.example.com has the address ${address}, which 'push.hosts' does not allow`,
+        reason: `hooks.example.com has the address ${address}, which 'push.hosts' does not allow`,
         stage: 'refused',
       });
       expect(tried).toEqual([]);
@@ -102,7 +104,7 @@ describe('a name that leads to a private address', () => {
   it('gets no connection if it had another address before', async () => {
     const { tried, open } = recorder();
     const call = callerOf(['*'], { open, names: answering('8.8.8.8', '127.0.0.1') });
-    expect(await call('https://hooks.example.com/')).toEqual({ fault: 'noted', stage: 'connection' });
+    expect(await call('https://hooks.example.com/')).toEqual({ reason: 'noted', stage: 'connection' });
     expect(await call('https://hooks.example.com/')).toMatchObject({ stage: 'refused' });
     expect(tried).toEqual(['8.8.8.8']);
   });
@@ -173,9 +175,9 @@ it('tells a failed connection from a call without an answer', async () => {
   const call = callerOf(['127.0.0.1', 'slow.test'], { timeoutMs: 1_000, names: { find: () => new Promise(() => {}) } });
   const answers = [url, url.replace('http:', 'https:'), url.replace('127.0.0.1', 'slow.test')].map(one => call(one));
   expect(await Promise.all(answers)).toMatchObject([
-    { stage: 'call', fault: 'no answer within 1 s' },
+    { stage: 'call', reason: 'no answer within 1 s' },
     { stage: 'connection' },
-    { stage: 'connection', fault: 'no connection within 1 s' },
+    { stage: 'connection', reason: 'no connection within 1 s' },
   ]);
 });
 
@@ -183,7 +185,7 @@ it('uses an address that comes late, and checks it like the others', async () =>
   const { tried, open } = recorder();
   const names = { find: async () => ({ first: ['127.0.0.2'], later: Promise.resolve(['127.0.0.3', '127.0.0.1']) }) };
   const answer = await callerOf(['*', '127.0.0.1'], { open, names })('http://hooks.test/');
-  expect([answer, tried]).toEqual([{ fault: 'noted', stage: 'connection' }, ['127.0.0.1']]);
+  expect([answer, tried]).toEqual([{ reason: 'noted', stage: 'connection' }, ['127.0.0.1']]);
 });
 
 it('sends the query as it was typed', async () => {
@@ -227,7 +229,7 @@ describe('a proxy', () => {
     const call = callerOf(['127.0.0.1', 'other.test'], { proxy });
     for (let i = 0; i < 3; i++) expect(await call(url)).toMatchObject({ status: 200, text: 'undefined' });
     const wrong = await call(`https://other.test:${port}`);
-    expect(wrong).toMatchObject({ stage: 'connection', fault: expect.stringMatching(/altnames/) });
+    expect(wrong).toMatchObject({ stage: 'connection', reason: expect.stringMatching(/altnames/) });
     expect(seen).toEqual([`CONNECT 127.0.0.1:${port}`, `CONNECT other.test:${port}`]);
   });
 
@@ -256,7 +258,7 @@ describe('a proxy', () => {
   it.each([false, true])('that refuses the login is a failed connection (TLS: %s)', async isSecured => {
     const { proxy } = await proxyOf('');
     const answer = await callerOf(['127.0.0.1'], { proxy })(await endpointOf(isSecured));
-    expect(answer).toMatchObject({ stage: 'connection', fault: expect.stringMatching(/proxy has answered 407/) });
+    expect(answer).toMatchObject({ stage: 'connection', reason: expect.stringMatching(/proxy has answered 407/) });
   });
 
   it.each([false, true])('is no way around push.hosts, and gets the checked address (TLS: %s)', async isSecured => {
