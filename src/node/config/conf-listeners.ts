@@ -2,7 +2,7 @@ import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { ADDRESSES, CLIENT_PORTS, type ListenerName, type PortName, portOption } from './client-ports.ts';
 import type { ConfLine } from './conf-lines.ts';
-import { type ConfSettings, refuse } from './conf-settings.ts';
+import { type ConfSettings, isOn, refuse } from './conf-settings.ts';
 import { OFF } from './option-kinds.ts';
 
 const hasNewerAddresses = Object.values(networkInterfaces()).some(all => all?.some(({ family }) => family === 'IPv6'));
@@ -105,8 +105,12 @@ export function convertStreamListeners(conf: ConfSettings): void {
 /** RabbitMQ demands the header from all addresses, at the ports of single protocols. */
 function convertProxies(conf: ConfSettings): void {
   const proxied = PROXIED.flatMap(([key, listener]) => {
-    const flag = conf.takeFlag(key);
-    return flag?.isOn === true ? { listener, line: flag.line } : [];
+    const line = conf.take(key);
+    if (line === undefined) return [];
+    // Release 0.5.0 starts with any value of the key for streams.
+    if (listener !== 'stream' || /^(true|false)$/.test(line.value)) return isOn(line) ? { listener, line } : [];
+    conf.warn(line, 'it has no effect; it must be true or false');
+    return [];
   });
   const line = proxied[0]?.line;
   if (line === undefined || conf.isGiven('listen.proxies')) return;

@@ -1,6 +1,7 @@
 import { setNearest } from './conf-limits.ts';
 import type { ConfSettings } from './conf-settings.ts';
 import { OPTIONS } from './config.ts';
+import { unresolvedReference } from './environment.ts';
 
 /** Keys whose values are used as they are, and the paths of Warren's settings. */
 const SAME: Readonly<Record<string, string>> = {
@@ -43,6 +44,7 @@ export function convertProtocols(conf: ConfSettings): void {
     // A type of queues may be named by its module.
     const value = path === 'defaultQueueType' ? text.replace(/^rabbit_(\w+)_queue$/, '$1') : text;
     if (parse(value) === undefined) conf.warn(line, `it has no effect; it must be ${wanted}`);
+    else if (unresolvedReference(value)) conf.warn(line, 'it has no effect; a variable is written as $(NAME)');
     else conf.set(path, value, line);
   }
   for (const [key, path, factor] of NUMBERS) {

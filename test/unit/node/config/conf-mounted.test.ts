@@ -68,6 +68,15 @@ describe('the stream protocol and the event exchange', () => {
     expect([config!.listen.streamPort, config!.listen.streamTlsPort]).toEqual([undefined, undefined]);
     expect(warnings).toEqual([expect.stringMatching(/must be a port/), expect.stringMatching(/without ssl_options/)]);
   });
+
+  it.each(['stream.proxy_protocol = yes', `stream.advertised_host = \${HOST}.shop`, 'event_exchange.vhost = $VHOST'])(
+    'only warn of %s, which 0.5.0 ignored',
+    line => {
+      const { config, warnings } = read({ 'own.conf': line }, { variables: { RABBITMQ_CONFIG_FILE: 'DIR/own.conf' } });
+      expect(config?.listen.proxies).toEqual([]);
+      expect(warnings).toEqual([expect.stringContaining(`${line}: it has no effect`)]);
+    },
+  );
 });
 
 describe('files that are mounted for RabbitMQ', () => {

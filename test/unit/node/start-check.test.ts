@@ -1,0 +1,24 @@
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { PORT_NAMES } from '../../../src/node/config/client-ports.ts';
+import { parseConfig } from '../../../src/node/config/config.ts';
+import { checkStart } from '../../../src/node/start-check.ts';
+
+const SILENT = { info: () => {}, warn: () => {}, error: () => {} };
+/** No machine has this address, which is reserved for documentation. */
+const FOREIGN = '192.0.2.1';
+
+function checkWithForeign(name: string) {
+  const ports = Object.fromEntries([...PORT_NAMES, 'cluster'].map(one => [`${one}Port`, 0]));
+  const listen = { ...ports, addresses: { [name]: `${FOREIGN}:5552` } };
+  const config = parseConfig({ dataDir: join(tmpdir(), 'warren-never-started'), listen }, {});
+  if (!config.ok) throw new Error(config.error);
+  return checkStart(config.value, SILENT);
+}
+
+it('only warns of an address for streams that the machine lacks, because 0.5.0 accepts it', async () => {
+  const fault = `the node cannot listen on port 5552 of ${FOREIGN}: EADDRNOTAVAIL`;
+  expect(await checkWithForeign('stream')).toEqual({ ok: true, value: [fault] });
+  expect(await checkWithForeign('amqp')).toEqual({ ok: false, error: fault });
+});
