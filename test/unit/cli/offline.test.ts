@@ -49,7 +49,17 @@ describe('a failover while the environment overrides the file', () => {
 
   it('refuses such a copy if the environment gives it a second secret', async () => {
     vi.stubEnv('WARREN_SECOND_SECRET', 'the-secret-of-the-primary');
-    expect((await run(SECRET, `${EARLIER} --old-site-is-cut-off`)).error).toContain('WARREN_SECOND_SECRET overrides');
+    expect((await run(SECRET, `${EARLIER} --old-site-is-cut-off`)).error).toMatch(
+      /WARREN_SECOND_SECRET adds to .* move the variable into the file as "secondSecret"/,
+    );
+  });
+
+  it('accepts a second secret in the file, or with a variable that repeats the first', async () => {
+    const command = `${EARLIER} --old-site-is-cut-off`;
+    expect((await run(`${SECRET}\nsecondSecret: the-next-secret-of-all`, command)).error).toContain('not a standby');
+    vi.stubEnv('WARREN_SECRET', 'the-secret-of-the-file');
+    vi.stubEnv('WARREN_SECOND_SECRET', 'the-next-secret-of-all');
+    expect((await run(SECRET, command)).error).toContain('not a standby');
   });
 
   it.each([

@@ -12,7 +12,7 @@ import { OBJECT_FLAG } from '../../lib/list-command.ts';
 import { isReachable } from '../../lib/reachable.ts';
 import { printable } from '../../lib/table.ts';
 import { TIME_HELP, timeMs } from '../../lib/time-flag.ts';
-import { beginOffline, COPY_IS_PAUSED, checkCopy, overridingSecret } from './offline.ts';
+import { beginOffline, COPY_IS_PAUSED, checkCopy, checkSecret } from './offline.ts';
 import { knownStandbys } from './standby.ts';
 
 const ACCEPT_LOSS = 'accept-loss';
@@ -156,11 +156,7 @@ async function cancelSwitchover(flags: Flags): Promise<number> {
 async function failOver(flags: Flags): Promise<number> {
   const [at, asCopy, isForReal] = [flags.get('at'), flags.has(AS_COPY), flags.has(ACCEPT_LOSS)];
   if (asCopy) checkCopy(flags);
-  const variable = !asCopy && at !== undefined && flags.has(CUT_OFF) ? overridingSecret(flags) : undefined;
-  if (variable !== undefined)
-    return complain(
-      `${variable} overrides the different "secret" in ${flags.get('config')}, so this node would make the primary exit: for a copy, add --${AS_COPY}; for a real failover, remove "secret" from the file`,
-    );
+  else if (at !== undefined && flags.has(CUT_OFF)) checkSecret(flags);
   const { config, logger } = beginOffline(flags);
   const untilMs = at === undefined ? undefined : timeMs('at', at);
   const looked = await promoteDataDirectory(config, { isForReal: false, untilMs, asCopy }, logger);

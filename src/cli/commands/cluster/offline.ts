@@ -42,13 +42,24 @@ export function checkCopy(flags: Flags): void {
 export const COPY_IS_PAUSED =
   'It has no links to other nodes, and its schedules, shovels and federation upstreams are paused.';
 
-/** Returns the variable that gives the node a secret other than the one in its file. This shell or the service may start the node. */
-export function overridingSecret(flags: Flags): string | undefined {
+/**
+ * Throws if a variable gives the node a secret other than the one in its file, which may be meant to keep a copy from the primary. This
+ * shell or the service may start the node.
+ */
+export function checkSecret(flags: Flags): void {
+  const [first, second] = [environmentName('secret'), environmentName('secondSecret')];
+  const file = flags.get('config');
+  const refusal = (cause: string, remedy: string) =>
+    new WrongInput(
+      `${cause} "secret" in ${file}, so this node would make the primary exit: for a copy, add --as-copy; for a real failover, ${remedy}`,
+    );
   const environments = [process.env, serviceVariables()];
-  if (environments.some(environment => isOverridden(flags, 'secret', environment))) return environmentName('secret');
-  const second = environmentName('secondSecret');
-  const isInFile = settingInFile(flags.get('config'), 'secret') !== undefined;
-  return isInFile && environments.some(environment => environment[second]) ? second : undefined;
+  if (environments.some(environment => isOverridden(flags, 'secret', environment)))
+    throw refusal(`${first} overrides the different`, 'remove "secret" from the file');
+  // If a variable repeats the secret of the file, that is the cluster's own.
+  const isOnlyInFile = settingInFile(file, 'secret') !== undefined && !environments.some(one => one[first]);
+  if (isOnlyInFile && environments.some(environment => environment[second]))
+    throw refusal(`${second} adds to the`, 'move the variable into the file as "secondSecret"');
 }
 
 /** Reads the settings, and continues as the owner of the data directory, so that the node can open the files that the command writes. */
