@@ -273,10 +273,15 @@ function* ordinaryValues(): Generator<Criterion> {
     const secrets = { 'shop-warren': { secret: '', user: '', password: '' } };
     return environmentOf(nodeContainer(spec), { name: 'pod', machine: 'm1', labels: {}, secrets });
   };
-  const zoneWith = (...pairs: readonly (readonly [string, string])[]): string | undefined =>
-    variablesOf({ env: pairs.map(([name, value]) => ({ name, value })) }).WARREN_ZONE;
-  const zones = [zoneWith(['SITE', 'eu'], ['ZONE', '$(SITE)']), zoneWith(['WARREN_ZONE', 'eu$(WARREN_ZONE)'])];
-  yield fact('a replaced variable keeps its references', zones.join() === 'eu/m1,eu/m1', zones.join());
+  const withEnv = (pairs: Record<string, string>) =>
+    variablesOf({ env: Object.entries(pairs).map(([name, value]) => ({ name, value })) });
+  const references = [
+    withEnv({ SITE: 'eu', WARREN_ZONE: '$(SITE)$(WARREN_ZONE)' }).WARREN_ZONE,
+    withEnv({ WARREN_NODE_NAME: 'eu-$(WARREN_NODE_NAME)' }).WARREN_NODE_NAME,
+    withEnv({ ZONE: 'own' }).WARREN_ZONE,
+    withEnv({ ZONE: 'own', PLACE: '$(ZONE) $(WARREN_ZONE)' }).PLACE,
+  ].join();
+  yield fact('references have the values of 0.5.0', references === 'eu/m1,eu-pod,/m1,own /m1', references);
   const machines = [false, true].map(allowOneMachine => variablesOf({ scheduling: { allowOneMachine } }).POD_MACHINE);
   yield fact('a value silences the warning of a shared machine', machines.join() === 'm1,');
 

@@ -185,30 +185,26 @@ securityContext:
 {{/*
 Merges variables so that each name occurs once, as server-side apply demands.
 Arguments: those of the chart as text, the specification of the installed pod, and the variables that replace those of the chart.
-A reference such as $(ZONE) works only after its variable, so variables of the chart that refer to a replaced one come last.
+A reference such as $(ZONE) means the last variable of that name before it, so a replaced variable with references stays under another name.
 */}}
 {{- define "warren.mergedEnv" -}}
 {{- $own := first . | fromYamlArray -}}
-{{- $given := list -}}
-{{- $names := list -}}
-{{- $values := dict -}}
-{{- range $own }}{{ $_ := set $values .name .value }}{{ end -}}
-{{- range $variable := last . | default list | deepCopy -}}
-  {{- /* A reference to its own name means the value that it replaces. */ -}}
-  {{- if and (get $values .name) (kindIs "string" .value) -}}
-    {{- $_ := set . "value" (replace (printf "$(%s)" .name) (get $values .name) .value) -}}
+{{- $given := last . | default list -}}
+{{- $all := concat $own $given | deepCopy -}}
+{{- $merged := list -}}
+{{- range $i, $variable := $all -}}
+  {{- $reference := printf "$(%s)" .name -}}
+  {{- $isReplaced := false -}}
+  {{- $referring := list -}}
+  {{- range slice $all (add1 $i) -}}
+    {{- if and (not $isReplaced) (contains $reference (toString .value)) }}{{ $referring = append $referring . }}{{ end -}}
+    {{- $isReplaced = or $isReplaced (eq .name $variable.name) -}}
   {{- end -}}
-  {{- $_ := set $values .name .value -}}
-  {{- range $given }}{{ if eq .name $variable.name }}{{ $given = without $given . }}{{ end }}{{ end -}}
-  {{- $given = append $given . -}}
-  {{- $names = append $names .name -}}
-{{- end -}}
-{{- $before := list -}}
-{{- $after := list -}}
-{{- range $variable := $own -}}
-  {{- $refers := false -}}
-  {{- range $names }}{{ $refers = or $refers (contains (printf "$(%s)" .) ($variable.value | default "")) }}{{ end -}}
-  {{- if has .name $names }}{{ else if $refers }}{{ $after = append $after . }}{{ else }}{{ $before = append $before . }}{{ end -}}
+  {{- if $isReplaced -}}
+    {{- $_ := set . "name" (printf "REPLACED_%d_%s" $i .name) -}}
+    {{- range $referring }}{{ $_ := set . "value" (replace $reference (printf "$(%s)" $variable.name) .value) }}{{ end -}}
+  {{- end -}}
+  {{- if or $referring (not $isReplaced) }}{{ $merged = append $merged . }}{{ end -}}
 {{- end -}}
 {{- $installed := list -}}
 {{- range dig "containers" (list dict) (index . 1) | first | dig "env" list }}{{ $installed = append $installed .name }}{{ end -}}
@@ -216,9 +212,9 @@ A reference such as $(ZONE) works only after its variable, so variables of the c
 {{ first . }}
 {{- else if ne (len $installed) (len (uniq $installed)) -}}
 {{- /* The chart of 0.5.0 listed a replaced variable twice. A client-side apply that removes one entry removes both, so they stay. */ -}}
-{{ concat $own (last .) | toYaml }}
+{{ concat $own $given | toYaml }}
 {{- else -}}
-{{ concat $before $given $after | toYaml }}
+{{ toYaml $merged }}
 {{- end }}
 {{- end }}
 
