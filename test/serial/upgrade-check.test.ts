@@ -1,5 +1,7 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { appendFileSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, afterEach, expect, it } from 'vitest';
@@ -77,6 +79,12 @@ it('refuses a secret or a cluster name that the running nodes reject, and a rest
   const allowed = { podCount: 3, allowsUnreadyPods: true };
   expect(await refusalOf({}, {}, allowed)).toBe('');
   expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET }, allowed)).toMatch(/^refused: .*this secret/);
+
+  const withoutMetrics = createServer(({ url, socket }, answer) =>
+    url === '/readyz' ? answer.end() : socket.destroy(),
+  );
+  await once(withoutMetrics.listen(cluster.ports[0]!.metrics, '127.0.0.2'), 'listening');
+  expect(await refusalOf({}, {}, { podCount: 3 }).finally(() => withoutMetrics.close())).toBe('');
 
   await cluster.restart(0, { secondSecret: OTHER_SECRET });
   expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toBe('');

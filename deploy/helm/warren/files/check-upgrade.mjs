@@ -22,6 +22,8 @@ const CLIENT_PORTS = [
 ];
 const UNKNOWN_AUTHORITY = /^(UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED|DEPTH_ZERO|CERT_SIGNATURE_FAILURE)/;
 const REJECTED = { isRejected: true };
+/** The names of the ready pods, including those whose metrics do not arrive. */
+const readyPods = new Set();
 
 function refuse(reason) {
   console.error(reason);
@@ -71,6 +73,7 @@ async function readNode({ name: own, host }, number) {
   // A node is ready only while it has contact with a majority.
   const ready = await get('/readyz');
   if (!ready.ok) throw new Error('not ready');
+  readyPods.add(own);
   const aheadMs = Date.parse(ready.headers.get('date')) - Date.now();
   const metrics = await (await get('/metrics')).text();
   const peers = metrics.matchAll(/^erlang_vm_dist_node_state\{.*peer="rabbit@([^"]+)"/gm);
@@ -103,7 +106,7 @@ function checkMembers(nodes) {
 function checkOrder(nodes) {
   const first = nodes.findLast(node => node.number < replicas && node.template !== template);
   const below = pods.slice(0, first?.number ?? 0).map(pod => pod.name);
-  const unready = below.filter(pod => nodes.every(node => node.name !== pod));
+  const unready = below.filter(pod => !readyPods.has(pod));
   if (unready.length === 0) return;
   refuse(
     `These values would restart the ready pod ${first.name} while these pods are not ready: ${unready.join(', ')}. ` +
