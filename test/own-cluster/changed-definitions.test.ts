@@ -204,6 +204,21 @@ it('keeps a paused schedule paused when its entry changes', async () => {
   expect(await http().get('/api/schedules')).toMatchObject([{ state: 'active' }, { state: 'paused' }]);
 });
 
+it('does not begin a migration again from a file that was exported during it', async () => {
+  const ends = { 'src-uri': 'amqp://127.0.0.1:1', 'src-queue': 'jobs', 'dest-uri': 'amqp://', 'dest-queue': 'jobs' };
+  const exported = {
+    queues: [queue('jobs')],
+    parameters: [{ vhost: '/', component: 'shovel', name: 'bridge-of-jobs', value: { bridge: 'on-demand', ...ends } }],
+    global_parameters: [{ name: 'warren-migration', value: { management: 'http://127.0.0.1:1', to: 'here' } }],
+  };
+  cluster = await RunningCluster.start(1, settings({}));
+  await cluster.restart(0, settings(exported));
+  expect(await names('queues')).toEqual(['jobs']);
+  expect(await names('shovels')).toEqual([]);
+  expect(await names('global-parameters')).not.toContain('warren-migration');
+  expect(await problems()).toEqual([]);
+});
+
 it('only records the first file of an existing cluster, and starts with an invalid one', async () => {
   cluster = await RunningCluster.start(1);
   const first = { users: [user('ada')], queues: [queue('first')] };

@@ -12,6 +12,7 @@ import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts'
 import { formatCount } from '../../broker/operators/problem.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
+import { isSetByMove } from '../../service-definitions/shovel/move.ts';
 import type { Config } from '../config/config.ts';
 import { type DefinitionsFile, type FileEntry, hashOfJson } from './definitions-file.ts';
 import { checkEntries, type EntryImportDependencies, importHarmless, isImported, isUnchanged } from './entry-import.ts';
@@ -111,7 +112,9 @@ export class ChangedDefinitions {
 
   async #import(deps: EntryImportDependencies): Promise<LeftOut[]> {
     if (this.#file?.ok !== true) return [];
-    const { entries: all, isEmptyDirectory } = this.#file.value;
+    const { entries: given, isEmptyDirectory } = this.#file.value;
+    // A file that was exported during a migration would begin it again, or change its direction.
+    const all = given.filter(({ definition }) => definition.kind !== 'parameter' || !isSetByMove(definition));
     const { logger } = this.#deps;
     const { definitionsFile: path, importChangedDefinitions } = this.#config;
     const { management } = deps;

@@ -14,6 +14,12 @@ export const isOfMove = (name: string): boolean => name === MOVE.name || name.st
 /** The prefix of shovels that connect two queues during a move. */
 export const BRIDGE_PREFIX = 'bridge-of-';
 
+const isBridge = ({ component, name }: ParameterKey): boolean => component === SHOVEL && name.startsWith(BRIDGE_PREFIX);
+
+/** Whether `warren migrate` sets this parameter. */
+export const isSetByMove = (key: ParameterKey): boolean =>
+  key.vhost === undefined ? isOfMove(key.name) : isBridge(key);
+
 /** The value of the parameter `MOVE`. It contains no login. */
 export interface KeptMove {
   /** The address of the other broker, for operators. Undefined if an earlier release began the move. */
@@ -48,8 +54,5 @@ export interface MoveInProgress extends KeptMove {
 export function moveIn(parameters: Pick<ParametersView, 'get' | 'list'>): MoveInProgress | undefined {
   const move = parseMove(parameters.get(MOVE)?.value ?? '');
   if (move === undefined) return undefined;
-  const bridges = parameters
-    .list()
-    .filter(({ component, name }) => component === SHOVEL && name.startsWith(BRIDGE_PREFIX));
-  return { ...move, queues: bridges.length };
+  return { ...move, queues: parameters.list().filter(isBridge).length };
 }
