@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { createReadStream, fstatSync, lstatSync, statSync } from 'node:fs';
-import { type FileHandle, open, readdir, realpath, rename, rm, stat } from 'node:fs/promises';
+import { type FileHandle, open, readdir, readlink, realpath, rename, rm, stat } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 import { SystemClock } from '../../lib/clock.ts';
@@ -104,15 +104,20 @@ async function writeStream(path: string, write: (append: Append) => Promise<void
   await write(bytes => new Promise((done, fail) => stdout.write(bytes, error => (error ? fail(error) : done()))));
 }
 
+/** Follows links, also to a file that does not exist yet. */
+async function withoutLinks(path: string): Promise<string> {
+  if (lstatSync(path, { throwIfNoEntry: false })?.isSymbolicLink() !== true) return path;
+  return realpath(path).catch(async () => withoutLinks(resolve(await realpath(dirname(path)), await readlink(path))));
+}
+
 /**
  * The file gets its name only when it is complete; until then, each backup has a name of its own. Only its owner can read it, because it
  * contains passwords. A link stays, and the file that it names is replaced.
  */
 async function writeFile(given: string, write: (append: Append) => Promise<void>): Promise<void> {
-  const isThere = lstatSync(given, { throwIfNoEntry: false }) !== undefined;
-  if (isThere && statSync(given, { throwIfNoEntry: false })?.isFile() !== true)
+  if (statSync(given, { throwIfNoEntry: false })?.isFile() === false)
     throw new WrongInput(`${given} is neither a regular file nor a pipe, and is not replaced`);
-  const path = isThere ? await realpath(given) : given;
+  const path = await withoutLinks(given);
   await removeAbandoned(path).catch(() => {});
   const unfinished = `${path}.${randomBytes(4).toString('hex')}.part`;
   const file = await open(unfinished, 'wx', 0o600);

@@ -69,7 +69,12 @@ it('keeps a link, and replaces nothing but a regular file', async () => {
   const target = join(directory, 'target');
   const write = () => writeBackup(path, add => add('messages', Buffer.from('linked')));
   symlinkSync(target, path);
-  await expect(write()).rejects.toThrow('is not replaced');
+  await write();
+  expect([await records(), lstatSync(target).isFile()]).toEqual([['linked'], true]);
+  rmSync(target);
+  symlinkSync(path, target);
+  await expect(write()).rejects.toThrow('ELOOP');
+  rmSync(target);
   mkdirSync(target);
   await expect(write()).rejects.toThrow('is not replaced');
   rmSync(target, { recursive: true });
