@@ -1,5 +1,6 @@
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { RetryingWorker } from '../harness/clients/retrying-worker.ts';
 import { failedOrder } from '../harness/page/celery-order.ts';
 import { go, PageTest } from '../harness/page/page-test.ts';
 
@@ -58,3 +59,23 @@ it('opens an order from the id of its last task, and completes it by sending its
   await page.getByLabel('Chord polls').check();
   await page.getByText('celery.chord_unlock').first().waitFor();
 }, 120_000);
+
+it('sends back the dead letter of the chosen row if a job has failed in two queues', async () => {
+  const queues = ['invoices', 'labels'];
+  const ready = (queue: string) => test.asClient(async channel => (await channel.checkQueue(queue)).messageCount);
+  await test.asClient(async channel => {
+    const worker = new RetryingWorker(channel);
+    await channel.assertQueue('shared.failed');
+    for (const queue of queues) {
+      const deadLetter = { deadLetterExchange: '', deadLetterRoutingKey: 'shared.failed' };
+      await channel.assertQueue(queue, { ...deadLetter, arguments: { 'x-track': '1h', 'x-history-max-age': '1h' } });
+      await worker.publish(queue, 'print-17', { correlationId: 'order-17' });
+      await worker.giveUp(await worker.take(queue), 'no paper');
+      await expect.poll(() => ready('shared.failed')).toBe(queues.indexOf(queue) + 1);
+    }
+  });
+  const page = await test.open('/search?text=print-17');
+  await page.locator('.workflow tr', { hasText: 'labels' }).getByRole('button', { name: 'Send back…' }).click();
+  await page.getByRole('button', { name: 'Send 1 back' }).click();
+  await expect.poll(() => Promise.all(queues.map(ready))).toEqual([0, 1]);
+});

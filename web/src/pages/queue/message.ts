@@ -122,6 +122,9 @@ export const headersOf = ({ properties }: Pick<Message, 'properties'>): Headers 
 
 const deathsIn = (headers: Headers): readonly Death[] => listIn(headers, 'x-death');
 
+export const hasDiedIn = (message: Pick<Message, 'properties'>, queue: string): boolean =>
+  deathsIn(headersOf(message)).some(death => death.queue === queue);
+
 /** The reason, queue and time of the last death. */
 export const diedText = ({ queue, reason, at }: Died): string =>
   `${DIED[reason] ?? `${reason} in`} ${queue}${at === undefined ? '' : `, ${roughly(now() - at)} ago`}`;

@@ -7,7 +7,7 @@ import { href } from '../../lib/route.ts';
 import { complain } from '../../parts/notices.tsx';
 import { ActionsTitle, Mark, Outdated } from '../../parts/small.tsx';
 import type { Browsed } from '../queue/found-messages.ts';
-import { idOf } from '../queue/message.ts';
+import { hasDiedIn, idOf } from '../queue/message.ts';
 import { RedriveMessages } from '../queue/message-tasks.tsx';
 import { isFree } from '../queue/wanted.ts';
 import type { Copy } from './events.ts';
@@ -131,30 +131,31 @@ function StepRow({ vhost, step, isOwn, onSent }: StepProps) {
       </td>
       <td>{reason ?? step.failed_attempts?.at(-1)?.reason}</td>
       <td class="id">{id}</td>
-      <td>{step.sent_to !== undefined && <SendBack vhost={vhost} id={id} onSent={onSent} />}</td>
+      <td>{step.sent_to !== undefined && <SendBack vhost={vhost} step={step} onSent={onSent} />}</td>
     </tr>
   );
 }
 
-/** Searches the queues for the dead letter of a job. */
-async function deadLetterOf(vhost: string, id: string): Promise<Copy> {
+/** Searches the queues for the dead letter of a step. A job that was routed to several queues can have one from each. */
+async function deadLetterOf(vhost: string, { id, queue }: Step): Promise<Copy> {
   let after: Browsed['next'];
   do {
     const search = { where: { '': id }, after, truncate: 0 };
     const page = await api<Browsed<Copy> & { readonly searching?: string }>('POST', at`warren/find/${vhost}`, search);
-    const found = page.messages.find(one => one.in !== 'past' && idOf(one) === id && one.died && isFree(one));
+    const letters = page.messages.filter(one => one.in !== 'past' && idOf(one) === id && hasDiedIn(one, queue));
+    const found = letters.find(isFree);
     if (found?.queue !== undefined) return found;
     after = page.searching === 'past' ? undefined : page.next;
   } while (after !== undefined);
   throw new Error('The dead letter is in no queue that you may read, or a consumer holds it.');
 }
 
-function SendBack({ vhost, id, onSent }: Pick<StepProps, 'vhost' | 'onSent'> & { readonly id: string }) {
+function SendBack({ vhost, step, onSent }: Omit<StepProps, 'isOwn'>) {
   const [letter, setLetter] = useState<Copy | undefined>();
   if (!useAccess(vhost, 'amq.default').write) return null;
   return (
     <>
-      <button type="button" onClick={() => void deadLetterOf(vhost, id).then(setLetter, complain)}>
+      <button type="button" onClick={() => void deadLetterOf(vhost, step).then(setLetter, complain)}>
         Send back…
       </button>
       {letter !== undefined && (
