@@ -11,5 +11,11 @@ export const jobIdOf = (messageId: string): string =>
 
 export const retryIdOf = (jobId: string, retry: number): string => `${jobId}#retry-${retry}`;
 
+/** The id of the retry that follows the message with this id. */
+export function nextRetryIdOf(messageId: string): string {
+  const jobId = jobIdOf(messageId);
+  return retryIdOf(jobId, Number(messageId.slice(`${jobId}#retry-`.length)) + 1);
+}
+
 /** Whether the reason of a failure says that the worker has published a retry. */
 export const tellsOfRetry = (reason: string | undefined): boolean => reason?.startsWith('retried after ') === true;

@@ -60,9 +60,21 @@ it('gives a job one state and all attempts, also if a retry goes to another queu
   const failed = { queue: 'jobs', reason: RETRIED };
   expect(await statesOf('pay#retry-1', '?attempts=true')).toMatchObject([{ failed_attempts: [failed, failed] }]);
   const replay = await http.ask('POST', '/api/warren/queues/%2F/jobs/replay', { states: ['failed'], dry_run: true });
-  expect(replay.json).toEqual({ messages: 0 });
+  expect(replay.json).toEqual({ messages: 0, undecided: 1 });
   const found = await http.ask('POST', '/api/warren/find/%2F', { where: { '': 'pay' } });
   expect((found.json as { messages: unknown[] }).messages).toHaveLength(3);
+});
+
+it('counts a job whose retry has not arrived among those that a replay by state leaves out', async () => {
+  await worker.channel.assertQueue('lossy', { arguments: RECORDED });
+  await worker.publish('lossy', 'lost');
+  await worker.retry(await worker.take('lossy'));
+  const failed = async (): Promise<unknown> =>
+    (await http.ask('POST', '/api/warren/queues/%2F/lossy/replay', { states: ['failed'], dry_run: true })).json;
+  expect(await failed()).toEqual({ messages: 0 });
+  await worker.retry(await worker.take('lossy'), 'nowhere');
+  await expect.poll(() => statesOf('lost')).toMatchObject([{ state: 'failed', attempts: 2 }]);
+  expect(await failed()).toEqual({ messages: 0, undecided: 1 });
 });
 
 it('cancels the waiting retry of a job', async () => {

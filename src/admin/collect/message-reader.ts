@@ -10,11 +10,12 @@ import { utf8Decode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
 import { digestOf } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import { nextRetryIdOf } from '../../message/job-id.ts';
 import { decodeMessageBlock, type MessageView } from '../../message/message-block.ts';
 import { decodeProperties, messageIdOf, trackedIdOf } from '../../message/properties.ts';
 import { AUDIT_STREAM } from '../../queue/commands/audit-stream-id.ts';
 import { isHistory, queueOfHistory, resultsId } from '../../queue/commands/histories.ts';
-import type { MessageState } from '../../queue/commands/message-status.ts';
+import { isRetried, type MessageState } from '../../queue/commands/message-status.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { QueuedMessage, StreamOffsets } from '../../queue/views/browse.ts';
@@ -68,7 +69,7 @@ export class MessageReader {
         if (known !== undefined && !states!.includes(known.state)) continue;
         if (doneBy !== undefined && known !== undefined && !matches(known.worker ?? '', doneBy)) continue;
         if (!isWanted(soughtIn(message, row.cameMs))) continue;
-        if (states !== undefined && known === undefined) {
+        if (states !== undefined && (known === undefined || isRetried(known))) {
           undecided++;
           continue;
         }
@@ -252,9 +253,12 @@ function pastFinder(
     const id = trackedIdOf(properties);
     if (id === undefined) return undefined;
     const wholeId = messageIdOf(properties) || id;
-    return wholeId === id
-      ? statuses.of(digestOf(id), offset)
-      : statuses.ofRetry(digestOf(id), digestOf(wholeId), offset);
+    const job = digestOf(id);
+    const past = wholeId === id ? statuses.of(job, offset) : statuses.ofRetry(job, digestOf(wholeId), offset);
+    if (past === undefined || !isRetried(past.status)) return past;
+    // The retry may be lost, or in another queue. Release 0.5.0 has tracked it under its whole id.
+    const hasArrived = [job, digestOf(nextRetryIdOf(wholeId))].some(one => (statuses.offsetOf(one) ?? -1) > offset);
+    return { ...past, isRepeated: hasArrived };
   };
 }
 

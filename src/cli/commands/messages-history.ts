@@ -80,7 +80,7 @@ function replay({ positionals: [queue], flags }: Given): Promise<number> {
       undecided += answer.undecided ?? 0;
       after = answer.next;
     } while (after !== undefined);
-    if (undecided > 0) complain(`${numbered(undecided)} left out: the queue no longer knows their outcome`);
+    if (undecided > 0) complain(`${numbered(undecided)} left out: the queue does not know their outcome`);
     print(flags.has('json') ? `{"messages":${count}}\n` : `would replay ${numbered(count)}\n`);
     return EXIT_OK;
   });
