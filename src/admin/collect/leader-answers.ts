@@ -107,7 +107,7 @@ function queueMark(machine: ShardMachine, { queue, after, isPart }: Received<'qu
   const { ready = 0, pausedSinceMs, moved = 0, purged = 0 } = withPartition(counts, other);
   const lastConsumers = machine.lastConsumers(queue);
   const end = machine.browser.partitionEnd(queue);
-  const left = end === undefined ? undefined : { ready, end };
+  const left = end === undefined ? undefined : { end };
   const stoppedReleases = machine.browser.releasesStoppedIn(queue);
   const orders = { isPaused: pausedSinceMs !== undefined, ...(stoppedReleases.length > 0 && { stoppedReleases }) };
   return { entry: machine.applied, ready, ...orders, moved, purged, lastConsumers, left };

@@ -91,10 +91,6 @@ const oncePerQueue = <Found extends { readonly vhost: string; readonly queue: st
   found: readonly Found[],
 ): readonly Found[] => [...new Map(found.map(one => [JSON.stringify([one.vhost, one.queue]), one])).values()];
 
-/** Nodes of 0.4.0 also report outboxes and webhooks that do not start. These are reported as stalled work. */
-const withoutUnstarted = <Found extends { readonly kind: string }>(found: readonly Found[]): readonly Found[] =>
-  found.filter(({ kind }) => kind !== 'unread' && kind !== 'unable');
-
 const queueOf = (vhost: string, name: string) => ({ kind: 'queue', vhost, name }) as const;
 const clientText = (name: string | undefined): string => (name === undefined ? 'a client' : `client ${name}`);
 const deadLettersText = (count: number): string =>
@@ -185,12 +181,10 @@ const PROBLEMS = {
   }),
   outboxes: problemKind({
     find: (_, max, { shovels, wallMs }) => outboxProblems(shovels(), wallMs(), max),
-    join: withoutUnstarted,
     tell: outboxProblem,
   }),
   pushes: problemKind({
     find: (_, max, { shovels, wallMs }) => webhookProblems(shovels(), wallMs(), max),
-    join: withoutUnstarted,
     tell: describeWebhookProblem,
   }),
   unroutableShovels: problemKind({

@@ -24,8 +24,6 @@ export interface QueueMark {
 }
 
 export interface LeftPartition {
-  /** Only nodes of 0.4.0 read it. */
-  readonly ready: number;
   /** The position after its last message. */
   readonly end: number;
 }

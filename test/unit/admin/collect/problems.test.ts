@@ -252,13 +252,10 @@ it('adds up lost messages of an exchange, and says how to find out why', async (
   ]);
 });
 
-it('reports a shovel that does not start once, also if a node of 0.4.0 runs it', async () => {
+it('reports a shovel that does not start once', async () => {
   const shovel = { vhost: 'shop', name: 'hooks', reason: 'connection refused', sinceMs: 0 };
-  const earlier = JSON.parse(
-    JSON.stringify({ pushes: [{ ...shovel, kind: 'unable' }], outboxes: [{ ...shovel, kind: 'unread' }] }),
-  );
   const stalled = { ...shovel, kind: 'shovel' } as const;
-  expect(await textsOf({ ...earlier, stalled: [stalled, stalled] })).toEqual([
+  expect(await textsOf({ stalled: [stalled, stalled] })).toEqual([
     'error: shovel hooks has made no progress since 1970-01-01T00:00:00Z: connection refused',
   ]);
 });
