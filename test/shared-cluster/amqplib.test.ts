@@ -2,7 +2,7 @@ import { connect as connectSocket, type Socket } from 'node:net';
 import { type Channel, type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from 'amqplib';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../src/lib/clock.ts';
-import { AmqpServer } from '../../src/protocols/amqp/amqp-server.ts';
+import { amqpServer } from '../../src/protocols/amqp/amqp-server.ts';
 import type { AmqpLimits } from '../../src/protocols/amqp/limits.ts';
 import { MemoryBroker } from '../harness/broker/memory-broker.ts';
 import { listen } from '../harness/clients/client-port.ts';
@@ -10,7 +10,7 @@ import { connectionRoom } from '../harness/clients/connection-room.ts';
 
 /** A real client over a loopback socket, against the adapter with a broker in memory. */
 let broker: MemoryBroker;
-let server: AmqpServer;
+let server: ReturnType<typeof amqpServer>;
 let port: number;
 let warnings: string[];
 let clients: ChannelModel[];
@@ -25,7 +25,7 @@ async function start(limits: Partial<AmqpLimits> = {}, connectionsMax?: number):
   const logger = { info: warn, warn, error: warn };
   const room = connectionRoom(connectionsMax, text => warn({}, text));
   const deps = { broker, clock: new SystemClock(), logger, room };
-  server = new AmqpServer(limits, deps);
+  server = amqpServer(limits, deps);
   port = await listen(server);
 }
 
@@ -281,7 +281,7 @@ describe('amqplib against the AMQP adapter', () => {
     await server.close();
     const error = await failed;
     expect(error.message).toContain('CONNECTION_FORCED');
-    expect(server.connectionCount).toBe(0);
+    expect(server.size).toBe(0);
   });
 });
 

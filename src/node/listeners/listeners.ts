@@ -15,7 +15,7 @@ import { ConnectionRoom } from '../../lib/connection-room.ts';
 import { INSTALLATION } from '../../lib/installation.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { decodeProperties, encodeProperties } from '../../message/properties.ts';
-import { AmqpServer } from '../../protocols/amqp/amqp-server.ts';
+import { amqpServer } from '../../protocols/amqp/amqp-server.ts';
 import { checkPublished } from '../../protocols/amqp/published-properties.ts';
 import { amqp10Connections } from '../../protocols/amqp10/amqp10-server.ts';
 import { GrpcServer } from '../../protocols/grpc/grpc-server.ts';
@@ -25,7 +25,7 @@ import { MonitorServer } from '../../protocols/monitor/monitor-server.ts';
 import type { MonitorSources } from '../../protocols/monitor/sources.ts';
 import { MqttServer } from '../../protocols/mqtt/mqtt-server.ts';
 import { UploadBudget, uploadLimits } from '../../protocols/socket/upload-budget.ts';
-import { StompServer } from '../../protocols/stomp/stomp-server.ts';
+import { stompServer } from '../../protocols/stomp/stomp-server.ts';
 import { streamServer } from '../../protocols/stream/stream-server.ts';
 import { WebSocketServer } from '../../protocols/websocket/websocket-server.ts';
 import { addressList } from '../config/address-list.ts';
@@ -148,7 +148,7 @@ export class Listeners {
         certificateLogin,
       },
     );
-    const stomp = new StompServer(
+    const stomp = stompServer(
       {
         trailingLineFeed: config.stompTrailingLineFeed,
         login: config.stomp,
@@ -210,7 +210,7 @@ export class Listeners {
         protocol: 'AMQP',
         isNeeded: true,
         hosts: deps.addresses.amqp,
-        server: new AmqpServer(
+        server: amqpServer(
           {
             messageBytesMax,
             channelMax,

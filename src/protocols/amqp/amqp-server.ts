@@ -1,4 +1,3 @@
-import type { Socket } from 'node:net';
 import { assert } from '../../lib/assert.ts';
 import { OutputPool } from '../../lib/memory-pool.ts';
 import { ClientConnections, type OpenConnection, type ServerDeps, withoutRoom } from '../socket/client-connections.ts';
@@ -13,44 +12,32 @@ export interface AmqpServerDeps extends ServerDeps {
 
 const REFUSAL_TIMEOUT_MS = 2_000;
 
-/** Accepts clients of AMQP 0-9-1. */
-export class AmqpServer {
-  readonly #connections: ClientConnections;
-
-  /** `given` overrides `DEFAULT_LIMITS`. Contradictory limits are a programming error (`checkLimits`). */
-  constructor(given: Partial<AmqpLimits>, { room, certificateLogin, openNewer, ...others }: AmqpServerDeps) {
-    const limits = { ...DEFAULT_LIMITS, ...given };
-    const wrong = checkLimits(limits);
-    assert(wrong === undefined, wrong ?? '');
-    const deps: ConnectionDeps = {
-      ...others,
-      limits,
-      pool: new OutputPool(),
-    };
-    const refusing: ConnectionDeps = {
-      ...withoutRoom(deps, room.refusal),
-      limits: { ...limits, handshakeTimeoutMs: REFUSAL_TIMEOUT_MS, closeTimeoutMs: REFUSAL_TIMEOUT_MS },
-    };
-    const open: OpenConnection = (stream, peer, hasRoom, onGone) =>
-      new AmqpConnection(stream, peer, hasRoom ? deps : refusing, onGone);
-    this.#connections = new ClientConnections(
-      { room, certificateLogin },
-      openNewer === undefined ? open : choosing({ ...others, limits }, open, openNewer),
-    );
-  }
-
-  get connectionCount(): number {
-    return this.#connections.size;
-  }
-
-  /** Closes all connections with 320, and resolves when the last one has ended, at the latest after `closeTimeoutMs`. */
-  close(reason?: string): Promise<void> {
-    return this.#connections.close(reason);
-  }
-
-  accept(socket: Socket): void {
-    this.#connections.accept(socket);
-  }
+/**
+ * Returns the server for clients of AMQP 0-9-1. `given` overrides `DEFAULT_LIMITS`. Contradictory limits are a programming error
+ * (`checkLimits`).
+ */
+export function amqpServer(
+  given: Partial<AmqpLimits>,
+  { room, certificateLogin, openNewer, ...others }: AmqpServerDeps,
+): ClientConnections {
+  const limits = { ...DEFAULT_LIMITS, ...given };
+  const wrong = checkLimits(limits);
+  assert(wrong === undefined, wrong ?? '');
+  const deps: ConnectionDeps = {
+    ...others,
+    limits,
+    pool: new OutputPool(),
+  };
+  const refusing: ConnectionDeps = {
+    ...withoutRoom(deps, room.refusal),
+    limits: { ...limits, handshakeTimeoutMs: REFUSAL_TIMEOUT_MS, closeTimeoutMs: REFUSAL_TIMEOUT_MS },
+  };
+  const open: OpenConnection = (stream, peer, hasRoom, onGone) =>
+    new AmqpConnection(stream, peer, hasRoom ? deps : refusing, onGone);
+  return new ClientConnections(
+    { room, certificateLogin },
+    openNewer === undefined ? open : choosing({ ...others, limits }, open, openNewer),
+  );
 }
 
 /** Opens each connection according to the client's protocol header. */

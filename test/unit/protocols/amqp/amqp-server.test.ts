@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { utf8Encode } from '../../../../src/lib/bytes.ts';
 import { encodeProperties } from '../../../../src/message/properties.ts';
-import { AmqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
+import { amqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
 import type { AmqpLimits } from '../../../../src/protocols/amqp/limits.ts';
 import type { Method } from '../../../../src/protocols/amqp/methods.ts';
 import { PROTOCOL_HEADER } from '../../../../src/protocols/amqp/spec.ts';
@@ -16,7 +16,7 @@ import { ManualClock } from '../../../harness/manual-clock.ts';
 /** Sockets are real, time is not. */
 let broker: MemoryBroker;
 let clock: ManualClock;
-let server: AmqpServer;
+let server: ReturnType<typeof amqpServer>;
 let port: number;
 let warnings: string[];
 
@@ -28,7 +28,7 @@ async function start(limits: Partial<AmqpLimits> = {}, connectionsMax?: number):
     warnings.push(text);
   };
   const logger = { info: log, warn: log, error: log };
-  server = new AmqpServer(limits, {
+  server = amqpServer(limits, {
     broker,
     clock,
     logger,
@@ -181,7 +181,7 @@ describe('a server without room', () => {
     expect(broker.connections.size).toBe(1);
     first.socket.destroy();
     second.socket.destroy();
-    await expect.poll(() => server.connectionCount).toBe(0);
+    await expect.poll(() => server.size).toBe(0);
     const third = new RawClient();
     await third.open(0);
     third.socket.destroy();
@@ -255,7 +255,7 @@ describe('heartbeats', () => {
     await expect
       .poll(() => {
         clock.advance(5_000);
-        return server.connectionCount;
+        return server.size;
       })
       .toBe(0);
   });

@@ -4,7 +4,7 @@ import type { Message } from 'rhea';
 import { expect, it, onTestFinished } from 'vitest';
 import { CERTIFIED, type CertificateLogin } from '../../../../src/broker/port/identity.ts';
 import { failed } from '../../../../src/lib/result.ts';
-import { AmqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
+import { amqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
 import { amqp10Connections } from '../../../../src/protocols/amqp10/amqp10-server.ts';
 import { Protocol } from '../../../../src/protocols/amqp10/codec/frame-parser.ts';
 import { Code } from '../../../../src/protocols/amqp10/codec/performatives.ts';
@@ -37,7 +37,7 @@ async function serve(
   );
   const certificateLogin = () => certificate;
   const room = connectionRoom(places);
-  const server = new AmqpServer({}, { broker, clock, logger, room, certificateLogin, openNewer });
+  const server = amqpServer({}, { broker, clock, logger, room, certificateLogin, openNewer });
   onTestFinished(() => server.close());
   return listen(server);
 }

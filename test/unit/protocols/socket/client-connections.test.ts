@@ -4,7 +4,7 @@ import { afterEach, expect, it } from 'vitest';
 import { FullBroker } from '../../../../src/broker/service/full-broker.ts';
 import { MqttServer } from '../../../../src/protocols/mqtt/mqtt-server.ts';
 import { REFUSALS_MAX } from '../../../../src/protocols/socket/client-connections.ts';
-import { StompServer } from '../../../../src/protocols/stomp/stomp-server.ts';
+import { stompServer } from '../../../../src/protocols/stomp/stomp-server.ts';
 import { SERVER_INFO } from '../../../harness/broker/session-client.ts';
 import { connectionRoom } from '../../../harness/clients/connection-room.ts';
 import { CONNECT, RawMqttClient } from '../../../harness/clients/mqtt-client.ts';
@@ -47,7 +47,7 @@ it('ends connections of MQTT clients for which there is no room, a few at a time
 });
 
 it('tells clients of STOMP', async () => {
-  const client = await RawStompClient.open(await serve(new StompServer({ trailingLineFeed: true }, deps)));
+  const client = await RawStompClient.open(await serve(stompServer({ trailingLineFeed: true }, deps)));
   client.send('CONNECT', { 'accept-version': '1.2', host: '/' });
   const { body } = await client.next('ERROR');
   expect(body).toContain('this node has its maximum of 0 connections');
@@ -58,7 +58,7 @@ it.each([
   [true, '\0\n'],
   [false, '\0'],
 ])('ends frames for clients of STOMP as configured: a line feed behind NUL is %s', async (trailingLineFeed, end) => {
-  const socket = connect(await serve(new StompServer({ trailingLineFeed }, deps)), '127.0.0.1');
+  const socket = connect(await serve(stompServer({ trailingLineFeed }, deps)), '127.0.0.1');
   socket.write('CONNECT\naccept-version:1.2\nhost:/\n\n\0');
   const pieces: Buffer[] = [];
   for await (const piece of socket) pieces.push(piece as Buffer);

@@ -4,7 +4,7 @@ import { generate, type Packet } from 'mqtt-packet';
 import { beforeEach, expect, it, onTestFinished } from 'vitest';
 import { DEFAULT_LIMITS } from '../../../../src/protocols/mqtt/limits.ts';
 import { MqttServer } from '../../../../src/protocols/mqtt/mqtt-server.ts';
-import { StompServer } from '../../../../src/protocols/stomp/stomp-server.ts';
+import { stompServer } from '../../../../src/protocols/stomp/stomp-server.ts';
 import { begin, Client, clock, gateway, service } from '../../../harness/broker/session-client.ts';
 import { listen } from '../../../harness/clients/client-port.ts';
 import { connectionRoom } from '../../../harness/clients/connection-room.ts';
@@ -41,7 +41,7 @@ it('answers an MQTT client whose only subscriber has just left, and what it publ
 });
 
 it('answers a STOMP client whose only subscriber has just left, and what it publishes then', async () => {
-  const server = new StompServer({ trailingLineFeed: true }, deps());
+  const server = stompServer({ trailingLineFeed: true }, deps());
   onTestFinished(() => server.close());
   const client = await RawStompClient.enter(await listen(server), '1.2', { login: 'guest', passcode: 'guest' });
   onTestFinished(() => client.drop());

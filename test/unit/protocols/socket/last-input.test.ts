@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, it, onTestFinished } from 'vitest';
-import { AmqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
+import { amqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
 import { LAST_INPUT_MS } from '../../../../src/protocols/socket/last-input.ts';
 import { MemoryBroker } from '../../../harness/broker/memory-broker.ts';
 import { expectTranscript, openConnection } from '../../../harness/clients/amqp-transcript.ts';
@@ -42,7 +42,7 @@ async function workerWithJob() {
   const clock = new ManualClock();
   const warnings: string[] = [];
   const logger = { info() {}, warn: (_: object, text: string) => warnings.push(text), error() {} };
-  const server = new AmqpServer({}, { broker, clock, logger, room: connectionRoom() });
+  const server = amqpServer({}, { broker, clock, logger, room: connectionRoom() });
   const socket = connect(await listen(server), '127.0.0.1').on('error', () => {});
   onTestFinished(() => void socket.destroy());
   let received = '';
@@ -71,7 +71,7 @@ it.each(['close', 'end', 'reset'])('commits a transaction that is followed by a 
   await say(...COMMITTED, ...(how === 'close' ? ['0 connection.close replyCode=200'] : []));
   if (how === 'reset') socket.resetAndDestroy();
   else socket.end();
-  await expect.poll(() => server.connectionCount).toBe(0);
+  await expect.poll(() => server.size).toBe(0);
   expect([ready('jobs'), ready('results')]).toEqual([0, 1]);
 });
 
@@ -83,7 +83,7 @@ it('returns the job of a worker that has gone, if its last input waits for too l
   await expect
     .poll(() => {
       clock.advance(LAST_INPUT_MS.consumer / 3);
-      return server.connectionCount;
+      return server.size;
     })
     .toBe(0);
   expect([ready('jobs'), ready('results')]).toEqual([1, 0]);
