@@ -129,6 +129,14 @@ export class Listeners {
     const { userFrom } = tls;
     const certificateLogin = (socket: Socket): CertificateLogin =>
       userFrom === 'none' ? undefined : loginBehind(socket, userFrom);
+    const serverDeps = (protocol: 'mqtt' | 'stomp' | 'stream') => ({
+      broker: this.#attempts.counting(broker, protocol),
+      clock,
+      logger: logger.child({ component: protocol }),
+      uploads,
+      room,
+      certificateLogin,
+    });
     const mqtt = new MqttServer(
       {
         exchange: config.mqttExchange,
@@ -139,14 +147,7 @@ export class Listeners {
           sessionExpirySeconds: config.mqtt.sessionExpirySeconds,
         },
       },
-      {
-        broker: this.#attempts.counting(broker, 'mqtt'),
-        clock,
-        logger: logger.child({ component: 'mqtt' }),
-        uploads,
-        room,
-        certificateLogin,
-      },
+      serverDeps('mqtt'),
     );
     const stomp = stompServer(
       {
@@ -155,14 +156,7 @@ export class Listeners {
         isNackRequeued: config.stomp.isNackRequeued,
         limits: { messageBytesMax },
       },
-      {
-        broker: this.#attempts.counting(broker, 'stomp'),
-        clock,
-        logger: logger.child({ component: 'stomp' }),
-        uploads,
-        room,
-        certificateLogin,
-      },
+      serverDeps('stomp'),
     );
     const http = new HttpServer({
       broker: this.#attempts.counting(broker, 'http'),
@@ -276,14 +270,7 @@ export class Listeners {
         protocol: 'the stream protocol',
         isNeeded: false,
         hosts: deps.addresses.all,
-        server: streamServer(config.stream, {
-          broker: this.#attempts.counting(broker, 'stream'),
-          clock,
-          logger: logger.child({ component: 'stream' }),
-          uploads,
-          room,
-          certificateLogin,
-        }),
+        server: streamServer(config.stream, serverDeps('stream')),
       },
       {
         name: 'management',
