@@ -16,11 +16,14 @@ it.each([...Array.from({ length: 25 }, (_, i) => i + 1), ...REGRESSIONS])(
   },
 );
 
-it.each([1028, 146200640])('they hold while queues move and lose their leaders, with seed %d', async seed => {
-  const { violation, moves } = await runJobs(seed, true);
-  expect(violation).toBeUndefined();
-  expect(moves).toBeGreaterThan(0);
-});
+it.each([1028, 139378560, 146200640])(
+  'they hold while queues move and lose their leaders, with seed %d',
+  async seed => {
+    const { violation, moves } = await runJobs(seed, true);
+    expect(violation).toBeUndefined();
+    expect(moves).toBeGreaterThan(0);
+  },
+);
 
 /** The good jobs that release 0.5.0 gives up. In the other scenarios, it gives up none. */
 const GIVEN_UP_BY_0_5_0: Readonly<Record<string, number>> = {

@@ -61,6 +61,8 @@ interface CircuitPast {
   isOpen: boolean;
   /** Since when the queue has jobs in its old shard. */
   dividedSince?: number | undefined;
+  /** The first second of each time in which it had such jobs. */
+  readonly divisions: Set<number>;
   /** A second ago, it was open or had half-open workers. */
   wasExcusing: boolean;
   /** Since when a good job waits at it although the service works. */
@@ -86,6 +88,7 @@ export class Promises {
     for (const queue of scenario.queues)
       this.#circuits.set(queue, {
         isOpen: false,
+        divisions: new Set(),
         wasExcusing: false,
         blockedSince: undefined,
         bad: new Set(),
@@ -190,8 +193,11 @@ export class Promises {
     if (!causes.has('outage'))
       return causes.size + shutdowns > 2 || (causes.size > 0 && job.failures.includes('worker'));
     if (causes.size > 1) return true;
-    // circuit-breaker.md: a job that "fails alone".
-    return !this.#of(job.queue).some(other => other !== job && other.failures[0] === 'outage');
+    // circuit-breaker.md: a job that "fails alone". reference/queues.md: of two shards, "each counts its own failures".
+    const divisions = [...this.#circuits.get(job.queue)!.divisions];
+    const isApart = ({ second }: Job): boolean =>
+      divisions.some(since => Math.min(second, job.second) <= since && Math.max(second, job.second) >= since - 1);
+    return !this.#of(job.queue).some(other => other !== job && other.failures[0] === 'outage' && !isApart(other));
   }
 
   /** The circuit also opens for workers that acknowledge their failures. Then an outage takes only the jobs that they hold, and the probes. */
@@ -218,6 +224,7 @@ export class Promises {
     // circuit-breaker.md: the failures of probes "do not count", and earlier ones may be forgiven.
     if (isOpen || hasHalfOpen || circuit.wasExcusing) for (const job of living) job.counted = 0;
     circuit.dividedSince = isDivided ? (circuit.dividedSince ?? this.now) : undefined;
+    if (circuit.dividedSince !== undefined) circuit.divisions.add(circuit.dividedSince);
     circuit.wasExcusing = isOpen || hasHalfOpen;
     // The delay of a retry begins when a leader has the failure.
     if (isDisturbed) for (const job of living) if (job.failures.length > 0) job.due++;
