@@ -35,6 +35,8 @@ export class RecentAttempts {
   last: RecentFailure | undefined = undefined;
   /** The last failures of at most `SEVERAL` different jobs, the newest last. */
   jobs: readonly RecentFailure[] = [];
+  /** The position of the newest message when the last failure was acknowledged as retried. Workers publish the retry just before. */
+  retryPosition: number | undefined = undefined;
   /** The last failure of a job that had failed `REPEATED_MIN` times. */
   repeated: RecentFailure | undefined = undefined;
   /** One job stands for all, until its series ends or it leaves the queue. */

@@ -1,4 +1,5 @@
 import { SEVERAL } from '../../../message/failure-reason.ts';
+import { tellsOfRetry } from '../../../message/job-id.ts';
 import { isShovelTag } from '../../../message/shovel-tags.ts';
 import { Settlement } from '../../commands/commands.ts';
 import { REPEATED_MIN } from '../../commands/limits.ts';
@@ -30,8 +31,12 @@ export function recordAttempt({ timeMs }: ShardState, fate: Fate): void {
   // Shovels and webhooks have reports of their own.
   if (isShovelTag(consumer.tag)) return;
   attempts.last = failure;
-  // The retry that a framework has published is a deferred message, and no further job.
-  if (end === 'acknowledged' && storage.deferrals?.[i] === WAS_DEFERRED) return;
+  if (end === 'acknowledged') {
+    // The retry that a framework has published is no further job. It is deferred, or was the newest message at the last such failure.
+    const isRetry = storage.deferrals?.[i] === WAS_DEFERRED || position === attempts.retryPosition;
+    attempts.retryPosition = tellsOfRetry(attempt?.reason) ? queue.messages.tail - 1 : undefined;
+    if (isRetry) return;
+  }
   attempts.jobs = [...attempts.jobs.filter(job => job.position !== position), failure].slice(-SEVERAL);
 }
 
