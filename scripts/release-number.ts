@@ -24,7 +24,8 @@ const PLACES: Readonly<Record<string, number>> = {
 };
 
 export function renumber(file: string, text: string, before: string, version: string): string {
-  const parts = text.split(before);
+  // In the manual, a number after a space belongs to a sentence about that release.
+  const parts = text.split(file.endsWith('.md') ? new RegExp(`(?<! )${before.replaceAll('.', '\\.')}`) : before);
   const places = PLACES[file] ?? parts.length - 1;
   if (parts.length <= places || places === 0) throw new Error(`${file} does not name ${before}`);
   return [parts.slice(0, places + 1).join(version), ...parts.slice(places + 1)].join(before);

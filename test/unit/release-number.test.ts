@@ -24,6 +24,8 @@ describe('the number of a release', () => {
   it('leaves a sentence about that release alone', () => {
     const manifest = (tag: string) => `image: warren:${tag}\n# Up to release 0.1.0, the command logs in as this user.`;
     expect(renumber('deploy/k8s/backup.yaml', manifest('0.1.0'), '0.1.0', '0.2.0')).toBe(manifest('0.2.0'));
+    const page = (tag: string) => `An upgrade from 0.1.0 imports nothing.\nhelm upgrade --set image.tag=${tag}`;
+    expect(renumber('docs/operate/kubernetes.md', page('0.1.0'), '0.1.0', '0.2.0')).toBe(page('0.2.0'));
   });
 
   it('names what was unreleased', () => {
