@@ -1,7 +1,7 @@
 import { ExpiringCache } from '../../lib/brief-memory.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Result } from '../port/broker.ts';
-import type { Credentials, Identity, NoCredentials } from '../port/identity.ts';
+import type { GivenCredentials, Identity } from '../port/identity.ts';
 import { NAME_BYTES_MAX } from '../port/names.ts';
 import type { AuditTrail } from './audit-trail.ts';
 
@@ -26,13 +26,13 @@ export class LoginAudit {
     this.#clock = clock;
   }
 
-  note(protocol: string, credentials: Credentials | NoCredentials, peerAddress: string, known: Result<Identity>): void {
+  note(protocol: string, credentials: GivenCredentials, peerAddress: string, known: Result<Identity>): void {
     if (known.ok) {
       const by = this.#trail.actor(known.value.name, peerAddress, protocol);
       if (by === undefined || this.#isKnown(protocol, `${protocol} ${by.address} ${by.user}`)) return;
       by.did({ event: 'user.authentication.success' });
     } else if (known.error.code === 'login-refused') {
-      const given = 'user' in credentials ? credentials.user : undefined;
+      const given = credentials.ok ? credentials.value.user : undefined;
       const user = given && withoutTokens(given).slice(0, NAME_BYTES_MAX);
       const reason = withoutTokens(known.error.text);
       this.#trail.actor(user, peerAddress, protocol)?.did({ event: 'user.authentication.failure', reason });

@@ -3,7 +3,7 @@ import type { FieldTable } from '../../message/field-table.ts';
 import type { ProducerSequence, ResultOf, StoredAgain } from '../../message/message-block.ts';
 import type { BrokerError } from './broker-error.ts';
 import type { ConnectionLink } from './connection-link.ts';
-import type { Credentials, Identity, NoCredentials, Operation, Origin } from './identity.ts';
+import type { GivenCredentials, Identity, Operation, Origin } from './identity.ts';
 import type { Routable } from './routable.ts';
 import type { OpenStream, StreamClients, StreamOffset } from './stream.ts';
 
@@ -17,7 +17,7 @@ export { NOTES_BYTES_MAX } from '../../queue/commands/limits.ts';
 export interface Broker {
   readonly serverInfo: ServerInfo;
   /** Checks the credentials, and whether the user may log in from this address. The virtual host is chosen later. */
-  authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>>;
+  authenticate(credentials: GivenCredentials, peerAddress: string): Promise<Result<Identity>>;
   /** Opens a connection to a virtual host. It ends with `close()`, or with `listener.closed` when the node decides so (R24). */
   connect(request: ConnectRequest, listener: ConnectionListener): Promise<Result<BrokerConnection>>;
 }

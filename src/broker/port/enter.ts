@@ -1,14 +1,20 @@
+import { succeeded } from '../../lib/result.ts';
 import type { Broker, BrokerConnection, ConnectionListener, ConnectRequest, Result } from './broker.ts';
-import type { Credentials, NoCredentials } from './identity.ts';
+import type { Credentials, GivenCredentials } from './identity.ts';
+
+type Request = Omit<ConnectRequest, 'identity' | 'hasOneSession'>;
 
 /** Logs a client in and connects it to a virtual host. For protocols with one session on each connection. */
-export async function logInAndConnect(
+export async function enter(
   broker: Broker,
-  credentials: Credentials | NoCredentials,
-  request: Omit<ConnectRequest, 'identity' | 'hasOneSession'>,
+  credentials: GivenCredentials,
+  request: Request,
   listener: ConnectionListener,
 ): Promise<Result<BrokerConnection>> {
   const known = await broker.authenticate(credentials, request.peerAddress);
   if (!known.ok) return known;
   return broker.connect({ ...request, identity: known.value, hasOneSession: true }, listener);
 }
+
+export const logInAndConnect = (broker: Broker, login: Credentials, request: Request, listener: ConnectionListener) =>
+  enter(broker, succeeded(login), request, listener);

@@ -1,4 +1,4 @@
-import type { Failure } from '../../lib/result.ts';
+import type { Result } from '../../lib/result.ts';
 import type { BrokerError } from './broker-error.ts';
 
 export type Operation = 'configure' | 'write' | 'read';
@@ -22,11 +22,11 @@ export interface Credentials {
   readonly origin?: Origin | undefined;
 }
 
-/** The reason why a client has no usable credentials. The broker gets it, too, because it logs and audits each refused login. */
-export type NoCredentials = Failure<string>;
+/** A client's credentials, or the reason why it has none. The broker gets the reason, too, because it logs and audits each refused login. */
+export type GivenCredentials = Result<Credentials, string>;
 
 /** The result of a client's certificate; undefined without one. */
-export type CertificateLogin = Credentials | NoCredentials | undefined;
+export type CertificateLogin = GivenCredentials | undefined;
 
 /**
  * A user and the user's permissions, according to the source that knows the user. Answers use the current rights, so changes apply to the

@@ -1,5 +1,5 @@
-import { failed } from '../../lib/result.ts';
-import type { CertificateLogin, Credentials, NoCredentials } from './identity.ts';
+import { failed, succeeded } from '../../lib/result.ts';
+import type { CertificateLogin, Credentials, GivenCredentials } from './identity.ts';
 import { DEFAULT_VHOST } from './names.ts';
 
 /** What applies to clients of MQTT and STOMP that leave out parts of their login. */
@@ -22,5 +22,6 @@ export const LOGIN_DEFAULTS: LoginDefaults = {
 export const anonymousLogin = (
   { anonymous, hasCertificateLogin }: LoginDefaults,
   certificate: CertificateLogin,
-): Credentials | NoCredentials =>
-  (hasCertificateLogin ? certificate : undefined) ?? anonymous ?? failed('clients without a user name are refused');
+): GivenCredentials =>
+  (hasCertificateLogin ? certificate : undefined) ??
+  (anonymous ? succeeded(anonymous) : failed('clients without a user name are refused'));

@@ -9,7 +9,7 @@ import type {
   ServerInfo,
 } from '../port/broker.ts';
 import { notServing } from '../port/broker-error.ts';
-import type { Credentials, Identity, NoCredentials } from '../port/identity.ts';
+import type { GivenCredentials, Identity } from '../port/identity.ts';
 import type { BrokerService } from './broker-service.ts';
 
 /**
@@ -35,7 +35,7 @@ export class BrokerFacade implements InternalBroker {
     this.#service = service;
   }
 
-  authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
+  authenticate(credentials: GivenCredentials, peerAddress: string): Promise<Result<Identity>> {
     if (this.#service === undefined) return this.#refuse();
     return this.#service.authenticate(credentials, peerAddress);
   }

@@ -21,7 +21,7 @@ import type {
   ServerInfo,
 } from '../port/broker.ts';
 import type { BrokerError } from '../port/broker-error.ts';
-import { CERTIFIED, type Credentials, type Identity, NO_IDENTITY, type NoCredentials } from '../port/identity.ts';
+import { CERTIFIED, type GivenCredentials, type Identity, NO_IDENTITY } from '../port/identity.ts';
 import { generatedQueueName } from '../port/names.ts';
 import { NO_EVENTS } from '../port/no-events.ts';
 import type { ConnectionOwner, TopologyChange } from '../records/topology-records.ts';
@@ -154,7 +154,7 @@ export class BrokerService implements InternalBroker {
     return [...this.#clientConnections()].length;
   }
 
-  authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
+  authenticate(credentials: GivenCredentials, peerAddress: string): Promise<Result<Identity>> {
     return this.logins.authenticate(credentials, peerAddress);
   }
 

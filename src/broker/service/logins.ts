@@ -4,7 +4,7 @@ import { type IdentitySource, identify, type LoginExplanation } from '../access/
 import { LoginBrakes } from '../access/login-brakes.ts';
 import type { Result } from '../port/broker.ts';
 import { brokerErrorText } from '../port/broker-error.ts';
-import type { Credentials, Identity, NoCredentials } from '../port/identity.ts';
+import type { GivenCredentials, Identity } from '../port/identity.ts';
 
 export interface LoginDependencies {
   readonly isLoopback: (address: string) => boolean;
@@ -45,22 +45,22 @@ export class Logins {
     return found.filter(explanation => explanation !== undefined);
   }
 
-  async authenticate(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
+  async authenticate(credentials: GivenCredentials, peerAddress: string): Promise<Result<Identity>> {
     const known = await this.#identify(credentials, peerAddress);
     if (known.ok) return known;
     this.#deps.loginRefused(peerAddress, brokerErrorText(known.error));
-    if ((known.error.code === 'login-refused' && known.error.isProven) || 'error' in credentials) return known;
+    if ((known.error.code === 'login-refused' && known.error.isProven) || !credentials.ok) return known;
     const address = peerAddress.replace(/^ipv[46]:/, '').replace(/:\d+$/, '');
-    const delayMs = this.#brakes.refuse(credentials.user ?? '', address, this.#deps.monotonicMs());
+    const delayMs = this.#brakes.refuse(credentials.value.user ?? '', address, this.#deps.monotonicMs());
     if (delayMs === 0) return known;
     await pause(this.#deps, delayMs);
     this.#brakes.answered();
     return known;
   }
 
-  async #identify(credentials: Credentials | NoCredentials, peerAddress: string): Promise<Result<Identity>> {
-    if ('error' in credentials) return failed({ code: 'login-refused', text: credentials.error });
-    const known = await identify(this.#deps.sources, credentials);
+  async #identify(credentials: GivenCredentials, peerAddress: string): Promise<Result<Identity>> {
+    if (!credentials.ok) return failed({ code: 'login-refused', text: credentials.error });
+    const known = await identify(this.#deps.sources, credentials.value);
     if (!known.ok) return known;
     const { name } = known.value;
     if (!this.#loopbackUsers.includes(name) || this.#deps.isLoopback(peerAddress)) return known;

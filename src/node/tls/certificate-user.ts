@@ -1,8 +1,8 @@
 import type { X509Certificate } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import { CERTIFIED, type CertificateLogin, type Credentials, type NoCredentials } from '../../broker/port/identity.ts';
-import { failed } from '../../lib/result.ts';
+import { CERTIFIED, type CertificateLogin, type GivenCredentials } from '../../broker/port/identity.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import type { UserSource } from '../config/tls-options.ts';
 
 /** Names of attributes in RabbitMQ's form (RFC 4514), where OpenSSL's differ. */
@@ -24,9 +24,11 @@ export function certificateLogin(socket: Socket, source: UserSource): Certificat
   return certificate && loginOf(certificate, source);
 }
 
-export function loginOf(certificate: X509Certificate, source: UserSource): Credentials | NoCredentials {
+export function loginOf(certificate: X509Certificate, source: UserSource): GivenCredentials {
   const user = userOf(certificate, source);
-  return user === undefined ? failed(`the client's certificate has no ${source}`) : { user, proof: CERTIFIED };
+  return user === undefined
+    ? failed(`the client's certificate has no ${source}`)
+    : succeeded({ user, proof: CERTIFIED });
 }
 
 /** Returns undefined if the certificate does not contain this name. */

@@ -1,6 +1,6 @@
-import type { Credentials, NoCredentials } from '../../broker/port/identity.ts';
+import type { GivenCredentials } from '../../broker/port/identity.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
-import { failed } from '../../lib/result.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { readFields } from '../../message/field-table-wire.ts';
 import { AmqpReader } from '../../message/primitives.ts';
 import { decodeText } from '../../message/text.ts';
@@ -8,7 +8,7 @@ import { decodeText } from '../../message/text.ts';
 /** A SASL mechanism with one response and no challenges. The others of the specification are not in use. */
 export interface Mechanism {
   readonly name: string;
-  read(response: Uint8Array): Credentials | NoCredentials;
+  read(response: Uint8Array): GivenCredentials;
 }
 
 const NO_USER = failed('the response names no user');
@@ -20,10 +20,10 @@ const PLAIN: Mechanism = {
     const first = response.indexOf(0);
     const second = response.indexOf(0, first + 1);
     if (first < 0 || second < 0) return NO_USER;
-    return {
+    return succeeded({
       user: decodeText(response, first + 1, second),
       proof: decodeText(response, second + 1, response.length),
-    };
+    });
   },
 };
 
@@ -37,18 +37,18 @@ const AMQPLAIN: Mechanism = {
     const login = fields.get('LOGIN');
     const password = fields.get('PASSWORD');
     if (reader.failed || login?.type !== 'string' || password?.type !== 'string') return NO_USER;
-    return { user: login.value, proof: password.value };
+    return succeeded({ user: login.value, proof: password.value });
   },
 };
 
 /** The response is ignored, because the certificate identifies the client. */
-const external = (certificate: Credentials | NoCredentials): Mechanism => ({
+const external = (certificate: GivenCredentials): Mechanism => ({
   name: 'EXTERNAL',
   read: () => certificate,
 });
 
 /** `certificate` is undefined if clients cannot show one. Otherwise EXTERNAL is always offered, so the log says what is missing. */
-export const mechanismsFor = (certificate: Credentials | NoCredentials | undefined): readonly Mechanism[] =>
+export const mechanismsFor = (certificate: GivenCredentials | undefined): readonly Mechanism[] =>
   certificate === undefined ? [PLAIN, AMQPLAIN] : [PLAIN, AMQPLAIN, external(certificate)];
 
 export const namesOf = (mechanisms: readonly Mechanism[]): Uint8Array =>

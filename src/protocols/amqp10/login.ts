@@ -1,7 +1,8 @@
 import type { Broker } from '../../broker/port/broker.ts';
-import { CERTIFIED, type Credentials, type NoCredentials } from '../../broker/port/identity.ts';
+import { CERTIFIED, type GivenCredentials } from '../../broker/port/identity.ts';
 import { DEFAULT_VHOST } from '../../broker/port/names.ts';
 import { RABBITMQ_VERSION_FOR_AMQP10 } from '../../broker/port/rabbitmq-version.ts';
+import { succeeded } from '../../lib/result.ts';
 import { type Mechanism, mechanismsFor } from '../amqp/mechanisms.ts';
 import { Code, type Open } from './codec/performatives.ts';
 import {
@@ -32,13 +33,11 @@ export const MECHANISM_NEEDS =
  * Returns the offered mechanisms. An empty `anonymousUser` disables ANONYMOUS. EXTERNAL is only offered with a certificate, because Proton
  * without Cyrus SASL prefers it to a password.
  */
-export function mechanisms(
-  certificate: Credentials | NoCredentials | undefined,
-  anonymousUser: string,
-): readonly Mechanism[] {
-  const known = mechanismsFor(certificate && 'user' in certificate ? certificate : undefined);
+export function mechanisms(certificate: GivenCredentials | undefined, anonymousUser: string): readonly Mechanism[] {
+  const known = mechanismsFor(certificate?.ok ? certificate : undefined);
   if (anonymousUser === '') return known;
-  return [...known, { name: 'ANONYMOUS', read: () => ({ user: anonymousUser, proof: CERTIFIED, origin: 'stored' }) }];
+  const anonymous: GivenCredentials = succeeded({ user: anonymousUser, proof: CERTIFIED, origin: 'stored' });
+  return [...known, { name: 'ANONYMOUS', read: () => anonymous }];
 }
 
 export const saslMechanisms = (known: readonly Mechanism[]): Value =>

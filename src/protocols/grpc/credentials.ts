@@ -1,6 +1,6 @@
 import { type Metadata, status } from '@grpc/grpc-js';
 import { readAuthorization } from '../../broker/port/authorization.ts';
-import type { Credentials } from '../../broker/port/identity.ts';
+import type { GivenCredentials } from '../../broker/port/identity.ts';
 import { DEFAULT_VHOST } from '../../broker/port/names.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type CallError, callError } from './status.ts';
@@ -8,10 +8,10 @@ import { type CallError, callError } from './status.ts';
 const AUTHORIZATION = 'authorization';
 export const VHOST = 'warren-vhost';
 
-export function readCredentials(metadata: Metadata): Result<Credentials, CallError> {
+export function readCredentials(metadata: Metadata): Result<GivenCredentials, CallError> {
   const text = `metadata '${AUTHORIZATION}: Basic ...' with user and password is missing`;
-  const credentials = readAuthorization(textOf(metadata, AUTHORIZATION));
-  return credentials ? succeeded(credentials) : failed(callError(status.UNAUTHENTICATED, 'NO_CREDENTIALS', text));
+  const sent = readAuthorization(textOf(metadata, AUTHORIZATION));
+  return sent ? succeeded(succeeded(sent)) : failed(callError(status.UNAUTHENTICATED, 'NO_CREDENTIALS', text));
 }
 
 export const hasAuthorization = (metadata: Metadata): boolean => metadata.get(AUTHORIZATION).length > 0;

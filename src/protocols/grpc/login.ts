@@ -1,7 +1,7 @@
 import type { Metadata, ServerUnaryCall } from '@grpc/grpc-js';
 import type { Broker, BrokerConnection, ConnectionListener } from '../../broker/port/broker.ts';
-import { logInAndConnect } from '../../broker/port/enter.ts';
-import type { CertificateLogin, Credentials, Identity, NoCredentials } from '../../broker/port/identity.ts';
+import { enter } from '../../broker/port/enter.ts';
+import type { CertificateLogin, GivenCredentials, Identity } from '../../broker/port/identity.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { clientNameOf, hasAuthorization, readCredentials, vhostOf } from './credentials.ts';
 import { type CallError, fromBrokerError } from './status.ts';
@@ -40,16 +40,11 @@ export class CallerLogin {
     if (!credentials.ok) return credentials;
     const clientName = clientNameOf(metadata);
     const request = { vhost: vhostOf(metadata), protocol: 'gRPC', peerAddress: call.getPeer(), clientName };
-    const entered = await logInAndConnect(
-      this.#deps.broker,
-      credentials.value,
-      { ...request, sharesSocket: true },
-      listener,
-    );
+    const entered = await enter(this.#deps.broker, credentials.value, { ...request, sharesSocket: true }, listener);
     return entered.ok ? succeeded(entered.value) : failed(fromBrokerError(entered.error));
   }
 
-  #credentialsOf(call: IncomingCall): Result<Credentials | NoCredentials, CallError> {
+  #credentialsOf(call: IncomingCall): Result<GivenCredentials, CallError> {
     const certificate = hasAuthorization(call.metadata) ? undefined : certificateOf(call);
     const certified = certificate && this.#deps.certificateLogin(certificate);
     return certified === undefined ? readCredentials(call.metadata) : succeeded(certified);

@@ -6,6 +6,7 @@ import { readAuthorization } from '../../broker/port/authorization.ts';
 import { CERTIFIED, type CertificateLogin, type Identity, NO_IDENTITY } from '../../broker/port/identity.ts';
 import { attempt } from '../../lib/attempt.ts';
 import type { ConnectionRoom } from '../../lib/connection-room.ts';
+import { succeeded } from '../../lib/result.ts';
 import { HttpConnections } from '../socket/http-connections.ts';
 import { Api, type ApiDependencies, ROUTES } from './api.ts';
 import { PageFiles } from './page-files.ts';
@@ -228,7 +229,7 @@ export class HttpServer {
     if (found === undefined) throw new Unauthenticated('not logged in, or the login has expired');
     if (!isShownTo(found.user, headers)) throw new Unauthenticated(`this browser is now logged in as ${found.user}`);
     const { user, origin } = found;
-    const identity = await authenticate(this.#deps.broker, { user, origin, proof: CERTIFIED }, ip);
+    const identity = await authenticate(this.#deps.broker, succeeded({ user, origin, proof: CERTIFIED }), ip);
     if (found.renewed !== undefined && !isByItself(headers)) {
       serving.response.setHeader('set-cookie', this.api.sessions.cookie(found.renewed, isSecure(serving)));
     }
@@ -237,8 +238,8 @@ export class HttpServer {
 
   async #enterTool({ request: { headers }, socket }: Serving, ip: string): Promise<Identity> {
     const { broker, certificateLogin } = this.#deps;
-    const credentials =
-      headers.authorization === undefined ? certificateLogin?.(socket) : readAuthorization(headers.authorization);
+    const sent = readAuthorization(headers.authorization);
+    const credentials = headers.authorization === undefined ? certificateLogin?.(socket) : sent && succeeded(sent);
     if (credentials === undefined) throw new Unauthenticated();
     return authenticate(broker, credentials, ip);
   }

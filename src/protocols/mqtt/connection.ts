@@ -11,7 +11,7 @@ import {
   type SessionListener,
   type Successor,
 } from '../../broker/port/broker.ts';
-import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/port/identity.ts';
+import type { CertificateLogin, GivenCredentials } from '../../broker/port/identity.ts';
 import { anonymousLogin, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import { pause } from '../../lib/clock.ts';
@@ -343,7 +343,7 @@ const CLIENT_ID_BYTES_MAX = 232;
 
 interface Login {
   readonly vhost: string;
-  readonly credentials: Credentials | NoCredentials;
+  readonly credentials: GivenCredentials;
 }
 
 /**
@@ -358,7 +358,7 @@ function readLogin({ userName, password }: Connect, certificate: CertificateLogi
   const proof = utf8Decode(password ?? new Uint8Array(0));
   return {
     vhost: colon < 0 ? defaults.vhost : userName!.slice(0, colon),
-    credentials: { user: userName?.slice(colon + 1), proof },
+    credentials: succeeded({ user: userName?.slice(colon + 1), proof }),
   };
 }
 

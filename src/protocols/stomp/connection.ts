@@ -8,8 +8,8 @@ import type {
   Delivery,
   SessionListener,
 } from '../../broker/port/broker.ts';
-import { logInAndConnect } from '../../broker/port/enter.ts';
-import type { CertificateLogin, Credentials, NoCredentials } from '../../broker/port/identity.ts';
+import { enter } from '../../broker/port/enter.ts';
+import type { CertificateLogin, GivenCredentials } from '../../broker/port/identity.ts';
 import { anonymousLogin, type LoginDefaults } from '../../broker/port/login-defaults.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
@@ -382,15 +382,12 @@ function vhostOf(headers: Headers, usual: string): string {
 }
 
 /** As in RabbitMQ, the user name and the password each have a default. */
-function readCredentials(
-  headers: Headers,
-  certificate: CertificateLogin,
-  defaults: LoginDefaults,
-): Credentials | NoCredentials {
+function readCredentials(headers: Headers, certificate: CertificateLogin, defaults: LoginDefaults): GivenCredentials {
   const [user, proof] = [headers.get('login'), headers.get('passcode')];
-  if (user !== undefined) return { user, proof: proof ?? defaults.anonymous?.proof ?? '' };
+  if (user !== undefined) return succeeded({ user, proof: proof ?? defaults.anonymous?.proof ?? '' });
   const nameless = anonymousLogin(defaults, certificate);
-  return proof !== undefined && nameless === defaults.anonymous ? { ...nameless, proof } : nameless;
+  const isAnonymous = nameless.ok && nameless.value === defaults.anonymous;
+  return proof !== undefined && isAnonymous ? succeeded({ ...nameless.value, proof }) : nameless;
 }
 
 /** Checks the credentials, and opens a connection to the broker. */
@@ -410,12 +407,12 @@ async function logIn(
     clientName: undefined,
     details,
   };
-  const entered = await logInAndConnect(broker, credentials, request, listener);
+  const entered = await enter(broker, credentials, request, listener);
   if (entered.ok) return succeeded(entered.value);
   const { error } = entered;
   // A client with the right password gets the exact reason.
   if (error.code !== 'login-refused' || error.isProven)
     return failed({ ...fromBrokerError(error), message: BAD_CONNECT });
-  const reason = 'error' in credentials ? credentials.error : `Access refused for user '${credentials.user}'`;
+  const reason = credentials.ok ? `Access refused for user '${credentials.value.user}'` : credentials.error;
   return failed(stompError(BAD_CONNECT, reason));
 }

@@ -151,8 +151,8 @@ export class StreamConnection extends ClientShell<Request, Fault> implements Con
     }
     const { identity, mechanism: first } = this.#login!;
     if (mechanism !== first) return Code.cannotChangeMechanism;
-    if (!('proof' in credentials) || typeof credentials.proof !== 'string') return Code.authenticationFailure;
-    const wrong = await identity.renew(credentials.proof);
+    if (!credentials.ok || typeof credentials.value.proof !== 'string') return Code.authenticationFailure;
+    const wrong = await identity.renew(credentials.value.proof);
     if (wrong !== undefined) return this.#refusal(wrong, Code.authenticationFailure);
     const refused = this.brokerConnection.recheckRights();
     return refused === undefined ? Code.ok : this.#refusal(refused, Code.virtualHostAccessFailure);

@@ -174,7 +174,7 @@ export async function openLocalTarget(
 }
 
 export const logInLocally = (broker: InternalBroker, { user, password }: Login): Promise<Result<Identity>> =>
-  broker.authenticate({ user, proof: password }, LOOPBACK);
+  broker.authenticate(succeeded({ user, proof: password }), LOOPBACK);
 
 async function enter(
   { broker, name }: LocalEndContext,

@@ -11,7 +11,7 @@ import type {
   SessionListener,
 } from '../../../src/broker/port/broker.ts';
 import type { BrokerError } from '../../../src/broker/port/broker-error.ts';
-import { type Credentials, type Identity, NO_IDENTITY } from '../../../src/broker/port/identity.ts';
+import { type GivenCredentials, type Identity, NO_IDENTITY } from '../../../src/broker/port/identity.ts';
 import type { MemoryQueue } from './memory-queue.ts';
 import { bad, good, MemorySession, noExchange, VHOST } from './memory-session.ts';
 
@@ -59,7 +59,9 @@ export class MemoryBroker implements Broker {
   #delayed: (() => void)[] | undefined;
   #generated = 0;
 
-  async authenticate({ user, proof }: Credentials): Promise<Result<Identity>> {
+  async authenticate(credentials: GivenCredentials): Promise<Result<Identity>> {
+    if (!credentials.ok) return bad({ code: 'login-refused', text: credentials.error });
+    const { user, proof } = credentials.value;
     if (user === 'guest' && proof === 'guest') return good(this.guest);
     return bad({ code: 'login-refused', text: `user '${user}' refused` });
   }

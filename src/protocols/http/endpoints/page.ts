@@ -4,6 +4,7 @@ import { hasEffect, isEffective } from '../../../broker/arguments/argument.ts';
 import { QUEUE_ARGUMENTS } from '../../../broker/arguments/queue-arguments.ts';
 import { policyKeyOf } from '../../../broker/policies/policy-keys.ts';
 import type { Broker } from '../../../broker/port/broker.ts';
+import { succeeded } from '../../../lib/result.ts';
 import { authenticate, isOfPage } from '../requests/authentication.ts';
 import { Caller } from '../requests/caller.ts';
 import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
@@ -26,7 +27,8 @@ const who = ({ user, tags, identity: { endsAtMs } }: Caller, { traceLink }: Pick
   });
 
 async function callerOf(broker: Broker, { username, password }: Login, peerAddress: string): Promise<Caller> {
-  const caller = new Caller(await authenticate(broker, { user: username, proof: password }, peerAddress), peerAddress);
+  const credentials = succeeded({ user: username, proof: password });
+  const caller = new Caller(await authenticate(broker, credentials, peerAddress), peerAddress);
   caller.require('management');
   return caller;
 }

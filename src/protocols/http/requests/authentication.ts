@@ -1,5 +1,5 @@
 import type { Broker } from '../../../broker/port/broker.ts';
-import type { Credentials, Identity, NoCredentials } from '../../../broker/port/identity.ts';
+import type { GivenCredentials, Identity } from '../../../broker/port/identity.ts';
 import { refusalOf } from './refusal.ts';
 
 type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
@@ -26,7 +26,7 @@ export const isShownTo = (user: string, headers: Headers): boolean =>
 /** Returns the identity of the client. Throws a `Refusal` if the user may not log in to this node. */
 export async function authenticate(
   broker: Broker,
-  credentials: Credentials | NoCredentials,
+  credentials: GivenCredentials,
   peerAddress: string,
 ): Promise<Identity> {
   const known = await broker.authenticate(credentials, peerAddress);

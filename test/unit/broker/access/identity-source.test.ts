@@ -8,6 +8,7 @@ import {
   NO_IDENTITY,
   type Permission,
 } from '../../../../src/broker/port/identity.ts';
+import { succeeded } from '../../../../src/lib/result.ts';
 import { Passes } from '../../../harness/broker/passes.ts';
 import { begin, Client, clock, countOf, gateway, service } from '../../../harness/broker/session-client.ts';
 
@@ -22,14 +23,14 @@ beforeEach(() => {
 
 /** Connects a client with a pass. */
 async function connected(secret: string): Promise<Client> {
-  const known = await service.authenticate({ user: undefined, proof: secret }, HERE);
+  const known = await service.authenticate(succeeded({ user: undefined, proof: secret }), HERE);
   if (!known.ok) throw new Error(known.error.code);
   return Client.connect(service, known.value);
 }
 
 it('asks one source after the other, and the first one that knows the user decides', async () => {
   const nameOf = async (user: string | undefined, proof: string | typeof CERTIFIED): Promise<string> => {
-    const known = await service.authenticate({ user, proof }, HERE);
+    const known = await service.authenticate(succeeded({ user, proof }), HERE);
     if (known.ok) return known.value.name;
     return known.error.code === 'login-refused' ? known.error.text : known.error.code;
   };
@@ -46,7 +47,7 @@ it('lets others than stored users do what their source says', async () => {
   expect(await carla.declare('a1')).toMatchObject({ ok: true });
   const text = "access to queue 'b1' in vhost '/' refused for user 'carla'";
   expect(await carla.declare('b1')).toEqual({ ok: false, error: { code: 'access-refused', text } });
-  const known = await service.authenticate({ user: '', proof: 'p1' }, HERE);
+  const known = await service.authenticate(succeeded({ user: '', proof: 'p1' }), HERE);
   expect(known.ok && [hasTag(known.value, 'monitoring'), hasTag(known.value, 'management')]).toEqual([true, false]);
 });
 

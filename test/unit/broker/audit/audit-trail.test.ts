@@ -3,6 +3,7 @@ import { AuditTrail, WAITING_MAX } from '../../../../src/broker/audit/audit-trai
 import type { AuditEvent } from '../../../../src/broker/audit/events.ts';
 import { LoginAudit } from '../../../../src/broker/audit/login-notes.ts';
 import { NO_IDENTITY } from '../../../../src/broker/port/identity.ts';
+import { succeeded } from '../../../../src/lib/result.ts';
 import { ManualClock } from '../../../harness/manual-clock.ts';
 
 let clock: ManualClock;
@@ -100,7 +101,7 @@ const known = { ok: true, value: { ...NO_IDENTITY, name: 'ada' } } as const;
 
 it('has one login of a client that logs in with each request, until it is silent', () => {
   const notes = new LoginAudit(trail, clock);
-  const logIn = (protocol: string) => notes.note(protocol, { user: 'ada', proof: 'x' }, '::1', known);
+  const logIn = (protocol: string) => notes.note(protocol, succeeded({ user: 'ada', proof: 'x' }), '::1', known);
   for (let i = 0; i < 100; i++) {
     logIn('HTTP');
     clock.advance(60_000);
@@ -119,7 +120,7 @@ it('hides tokens that clients send as their user name', () => {
   const token = 'eyJhbGciOiJSUzI1NiJ9.eyJzdWIiOiJhZGEifQ.c2lnbmF0dXJl';
   const text = `user '${token}' - invalid credentials`;
   const error = { code: 'login-refused', text } as const;
-  new LoginAudit(trail, clock).note('MQTT', { user: token, proof: '' }, '10.0.0.1:1', { ok: false, error });
+  new LoginAudit(trail, clock).note('MQTT', succeeded({ user: token, proof: '' }), '10.0.0.1:1', { ok: false, error });
   clock.advance(1_000);
   expect(taken()).toMatchObject([{ user: '(token)', reason: "user '(token)' - invalid credentials" }]);
 });

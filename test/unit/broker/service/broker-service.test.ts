@@ -4,7 +4,7 @@ import { InternalClient } from '../../../../src/broker/internal/internal-client.
 import { DIRECT } from '../../../../src/broker/port/broker.ts';
 import { NO_EVENTS } from '../../../../src/broker/port/no-events.ts';
 import { BrokerFacade } from '../../../../src/broker/service/broker-facade.ts';
-import { failed } from '../../../../src/lib/result.ts';
+import { failed, succeeded } from '../../../../src/lib/result.ts';
 import { begin, Client, countOf, gateway, SERVER_INFO, service } from '../../../harness/broker/session-client.ts';
 
 beforeEach(() => begin());
@@ -55,7 +55,7 @@ describe('the end of a connection', () => {
 
 describe('the broker of a node', () => {
   it('lets guest in from the machine itself, and tells the one who knows the password what to do elsewhere', async () => {
-    const logIn = (proof: string, from: string) => service.authenticate({ user: 'guest', proof }, from);
+    const logIn = (proof: string, from: string) => service.authenticate(succeeded({ user: 'guest', proof }), from);
     expect(await logIn('guest', '127.0.0.1')).toMatchObject({ ok: true, value: { name: 'guest' } });
     const text = expect.stringMatching(
       /^user 'guest' can only connect via localhost: .*warren users add.*loopbackUsers/,
@@ -126,7 +126,7 @@ describe('the broker of a node', () => {
     facade.serve(undefined);
     service.expel('this node has lost its lease');
     expect(client.closedReason).toBe('this node has lost its lease');
-    const known = await facade.authenticate({ user: 'guest', proof: 'guest' }, '127.0.0.1');
+    const known = await facade.authenticate(succeeded({ user: 'guest', proof: 'guest' }), '127.0.0.1');
     const text = 'the node waits for n2; the request had no effect';
     expect(known).toEqual({ ok: false, error: { code: 'unavailable', text } });
   });

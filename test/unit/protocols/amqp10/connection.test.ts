@@ -3,7 +3,7 @@ import { connect as connectSocket } from 'node:net';
 import type { Message } from 'rhea';
 import { expect, it, onTestFinished } from 'vitest';
 import { CERTIFIED, type CertificateLogin } from '../../../../src/broker/port/identity.ts';
-import { failed } from '../../../../src/lib/result.ts';
+import { failed, succeeded } from '../../../../src/lib/result.ts';
 import { amqpServer } from '../../../../src/protocols/amqp/amqp-server.ts';
 import { amqp10Connections } from '../../../../src/protocols/amqp10/amqp10-server.ts';
 import { Protocol } from '../../../../src/protocols/amqp10/codec/frame-parser.ts';
@@ -51,8 +51,8 @@ async function newQueue(client: RheaClient): Promise<string> {
 it('lets clients in that do not say who they are, if the configuration names their user', async () => {
   const broker = new MemoryBroker();
   const users: unknown[] = [];
-  broker.authenticate = async ({ user, origin }) => {
-    users.push([user, origin]);
+  broker.authenticate = async given => {
+    users.push(given.ok && [given.value.user, given.value.origin]);
     return { ok: true, value: broker.guest };
   };
   const port = await serve(broker, { anonymousUser: 'visitor' });
@@ -129,7 +129,7 @@ it.each([
 });
 
 it.each([
-  ['a certificate', { user: 'worker', proof: CERTIFIED }, true],
+  ['a certificate', succeeded({ user: 'worker', proof: CERTIFIED } as const), true],
   ['no certificate', failed('the client sent no certificate'), false],
 ] as const)('offers EXTERNAL to a client with %s: %s', async (_, certificate, isOffered) => {
   const port = await serve(new MemoryBroker(), { certificate, places: 0 });

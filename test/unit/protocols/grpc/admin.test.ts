@@ -28,7 +28,7 @@ beforeEach(async () => {
   management = local.management;
   const users = new StoredUsers(local.gateway.access, new SystemPasswordHasher());
   const broker = new MemoryBroker();
-  broker.authenticate = credentials => identify([users], credentials);
+  broker.authenticate = given => (given.ok ? identify([users], given.value) : expect.unreachable());
   server = new GrpcServer(
     {},
     {
