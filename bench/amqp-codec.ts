@@ -7,8 +7,10 @@ import type {
   PublishResult,
   SessionListener,
 } from '../src/broker/port/broker.ts';
+import { NO_IDENTITY } from '../src/broker/port/identity.ts';
 import { ByteWriter, utf8Encode } from '../src/lib/bytes.ts';
 import { OutputPool } from '../src/lib/memory-pool.ts';
+import { succeeded } from '../src/lib/result.ts';
 import { encodeProperties } from '../src/message/properties.ts';
 import { type ConnectionHost, ConnectionMachine } from '../src/protocols/amqp/connection-machine.ts';
 import { FrameParser } from '../src/protocols/amqp/frame-parser.ts';
@@ -49,6 +51,7 @@ class NullSession {
 const session = new NullSession();
 const connection = {
   mayPublish: true,
+  mayFinish: true,
   mayOpenSession: () => undefined,
   openSession: (listener: SessionListener) => {
     session.listener = listener;
@@ -56,10 +59,10 @@ const connection = {
   },
 } as unknown as BrokerConnection;
 const broker = {
-  identity: { clusterName: 'bench', nodeName: 'bench', version: '0' },
-  authenticate: () => undefined,
-  connect: () => Promise.resolve({ ok: true, value: connection }),
-} as unknown as Broker;
+  serverInfo: { clusterName: 'bench', uniqueName: 'bench', clusterId: undefined, nodeName: 'bench', version: '0' },
+  authenticate: () => Promise.resolve(succeeded(NO_IDENTITY)),
+  connect: () => Promise.resolve(succeeded(connection)),
+} satisfies Broker;
 
 const host: ConnectionHost = {
   wait: (answer, then) => void answer.then(then),
