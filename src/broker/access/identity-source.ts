@@ -40,8 +40,8 @@ export async function identify(
   credentials: Credentials,
 ): Promise<Result<Identity>> {
   const found = await ask(sources, credentials);
-  if ('identity' in found) return { ok: true, value: found.identity };
-  const { refusals } = found;
+  if (found.ok) return found;
+  const refusals = found.error;
   // If a source did not answer, the client must try again; a client with the right password may get the exact reason.
   const decisive =
     refusals.find(({ code }) => code !== 'login-refused') ??
@@ -51,21 +51,21 @@ export async function identify(
   return failed({ code: 'login-refused', text });
 }
 
-type Answers = { readonly identity: Identity } | { readonly refusals: readonly BrokerError[] };
+type Answers = Result<Identity, readonly BrokerError[]>;
 
 /** A source that is late decides only if no later one accepts the credentials, so that other users do not wait for it. */
 async function ask([source, ...others]: readonly IdentitySource[], credentials: Credentials): Promise<Answers> {
-  if (source === undefined) return { refusals: [] };
+  if (source === undefined) return failed([]);
   const answer = source.identify(credentials);
   const late = source.late?.().then(() => undefined);
   const first = await (late === undefined ? answer : Promise.race([answer, late]));
-  if (first?.ok) return { identity: first.value };
+  if (first?.ok) return first;
   if (first?.error.code === 'login-refused' && first.error.isLocked && credentials.proof === CERTIFIED) {
-    return { refusals: [first.error] };
+    return failed([first.error]);
   }
   const later = await ask(others, credentials);
-  if ('identity' in later) return later;
+  if (later.ok) return later;
   const found = await answer;
   if (found === undefined) return later;
-  return found.ok ? { identity: found.value } : { refusals: [found.error, ...later.refusals] };
+  return found.ok ? found : failed([found.error, ...later.error]);
 }
