@@ -60,10 +60,11 @@ try {
   const stored = await import('../test/harness/nodes/stored-data.ts');
   const { DIRECTORIES, EARLIER_RELEASES, FIRST_RELEASE, WITHOUT_PARTITIONS, WITHOUT_STANDBY, WITHOUT_TURNS, warren } =
     stored;
+  const { readersPortOf, storeReaders, WITHOUT_READERS } = await import('../test/harness/nodes/stored-readers.ts');
   const cluster = await ServerCluster.start({
+    ...readersPortOf(commit),
     nodesMax: 4,
     directory: scratch,
-
     environment: stored.WEBHOOK_HOSTS,
   });
   const names = cluster.nodes.map(({ name }) => name);
@@ -84,6 +85,7 @@ try {
         await stored.storeWebhooks(cluster);
       }
       if (!stored.WITHOUT_ADDITIONS.includes(commit)) await stored.storeAdditions(cluster);
+      if (!WITHOUT_READERS.includes(commit)) await storeReaders(cluster);
       if (!WITHOUT_STANDBY.includes(commit)) names.push(await stored.storeStandby(cluster));
     }
     writeFileSync(join(DIRECTORIES, `${commit}.json`), await warren(cluster, 'definitions', 'export'));

@@ -8,6 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConsumeMessage, Message } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { Code, Key } from '../../src/protocols/stream/spec.ts';
+import { RETRIED } from '../harness/clients/retrying-worker.ts';
+import { StreamClient } from '../harness/clients/stream-client.ts';
 import { runHere, runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import {
@@ -41,6 +44,8 @@ import {
   warren,
   work,
 } from '../harness/nodes/stored-data.ts';
+import { readersPortOf, WITHOUT_READERS } from '../harness/nodes/stored-readers.ts';
+import { streamPortOf } from '../harness/nodes/stream-ports.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -102,7 +107,7 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
     // A node that finds this file takes its directory for a copy that may lack data, and waits for another node.
     const withoutOwners = ['-C', directory, '--exclude=owner'];
     execFileSync('tar', [...withoutOwners, '-xzf', join(DIRECTORIES, `${release}.tar.gz`)]);
-    cluster = await ServerCluster.start({ ...clockOf(directory), nodesMax: 4, directory });
+    cluster = await ServerCluster.start({ ...clockOf(directory), ...readersPortOf(release), nodesMax: 4, directory });
     if (upgrade === 'finished') {
       const names = cluster.nodes.map(({ name }) => name);
       // An upgrade is finished only when the standby has the new release, too.
@@ -472,6 +477,20 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
     const { client, channel } = await open(cluster, 0);
     expect((await drain(channel, (await queueOfWebhook(cluster))!)).map(({ body }) => body)).toEqual(['an invoice']);
     await client.close();
+  });
+
+  if (WITHOUT_READERS.includes(release)) return;
+
+  it('have the offset of a reader and the last id of a named publisher', async () => {
+    const client = await StreamClient.open(streamPortOf(cluster.nodes[0]!));
+    expect(await client.query(Key.queryOffset, 'ledger', 'auditor')).toEqual({ code: Code.ok, value: 1 });
+    expect(await client.query(Key.queryPublisherSequence, 'ledger', 'till')).toEqual({ code: Code.ok, value: 8 });
+    client.socket.destroy();
+  });
+
+  it('have the attempts of a job whose retries were published', async () => {
+    const { states } = await cluster.ask(client => client.api<States>('GET', 'warren/messages/%2F/charge'));
+    expect(states).toMatchObject([{ queue: 'tasks', state: 'waiting', attempts: 2, reason: RETRIED }]);
   });
 }
 
