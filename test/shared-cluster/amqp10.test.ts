@@ -46,10 +46,10 @@ describe('a connection', () => {
     const operator = new HttpTestClient(cluster.ports[0]!.management);
     expect(await operator.ask('PUT', '/api/vhosts/other')).toMatchObject({ status: 201 });
     const guest = await RheaClient.connect(port, { hostname: 'vhost:other', container_id: 'in-other' } as object);
-    const rows = await operator.get<{ vhost: string }[]>('/api/connections');
-    expect(rows.filter(({ vhost }) => vhost === 'other')).toMatchObject([
-      { protocol: 'AMQP 1-0', user: 'guest', channels: 0, container_id: 'in-other' },
-    ]);
+    const rows = () => operator.get<{ vhost: string }[]>('/api/connections');
+    await expect
+      .poll(async () => (await rows()).filter(({ vhost }) => vhost === 'other'))
+      .toMatchObject([{ protocol: 'AMQP 1-0', user: 'guest', channels: 0, container_id: 'in-other' }]);
     await guest.close();
   });
 
@@ -66,8 +66,11 @@ describe('a connection', () => {
     const reader = await RheaClient.connect(port, { container_id: 'reader' } as object);
     await reader.receiver(`/queues/${queue}`);
     const operator = new HttpTestClient(cluster.ports[0]!.management);
-    const rows = await operator.get<{ name: string; container_id?: string }[]>('/api/connections');
-    const { name } = rows.find(row => row.container_id === 'reader')!;
+    // A node caches the list for a moment.
+    const { name } = await eventually('the connection in the list', async () => {
+      const rows = await operator.get<{ name: string; container_id?: string }[]>('/api/connections');
+      return rows.find(row => row.container_id === 'reader');
+    });
     await expect
       .poll(() => operator.get(`/api/connections/${encodeURIComponent(name)}/sessions`))
       .toMatchObject([{ outgoing_links: [{ queue_name: queue }] }]);
