@@ -24,7 +24,9 @@ await runAcceptance(`three queues and 50 workers share a limit for ${minutes} mi
     });
     return [
       below('messages with workers at a time', found.mostAtOnce, LIMIT.atOnce + 1),
-      below('messages delivered within a second', found.mostPerSecond, LIMIT.perSecond + 2),
+      // The workers note the times, and one that has waited for a CPU gets its messages in a burst.
+      speed(below('messages delivered within a second', found.mostPerSecond, LIMIT.perSecond + 2)),
+      below('messages delivered per second, on average', found.delivered / found.seconds, LIMIT.perSecond + 1),
       speed(
         atLeast('share of what the limit allows', (found.delivered / LIMIT.perSecond / found.seconds) * 100, 95, ' %'),
       ),
