@@ -46,6 +46,7 @@ await runAcceptance(`${messages} jobs of ${groups} groups`, async () => {
     const faults = await runGroupedJobs(cluster, { messages, groups, workers: 20, prefetch: 50, kills: 5, progress });
     const found = Object.entries(faults).map(([name, times]) => none(name, times));
     found.push(note('memory of a node, MiB', memory.stop()));
+    await cluster.allServing();
     // This part measures only speed.
     if (!IS_BUSY_MACHINE) found.push(...(await besideLongGroup(cluster)));
     return [...found, ...(await rates(cluster))];
