@@ -57,8 +57,7 @@ export function checkSecret(flags: Flags): void {
   if (environments.some(environment => isOverridden(flags, 'secret', environment)))
     throw refusal(`${first} overrides the different`, 'remove "secret" from the file');
   // If a variable repeats the secret of the file, that is the cluster's own.
-  const isOnlyInFile = settingInFile(file, 'secret') !== undefined && !environments.some(one => one[first]);
-  if (isOnlyInFile && environments.some(environment => environment[second]))
+  if (settingInFile(file, 'secret') !== undefined && environments.some(one => one[second] && !one[first]))
     throw refusal(`${second} adds to the`, 'move the variable into the file as "secondSecret"');
 }
 
