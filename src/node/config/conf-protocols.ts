@@ -44,7 +44,9 @@ export function convertProtocols(conf: ConfSettings): void {
     // A type of queues may be named by its module.
     const value = path === 'defaultQueueType' ? text.replace(/^rabbit_(\w+)_queue$/, '$1') : text;
     if (parse(value) === undefined) conf.warn(line, `it has no effect; it must be ${wanted}`);
-    else if (unresolvedReference(value)) conf.warn(line, 'it has no effect; a variable is written as $(NAME)');
+    // Release 0.5.0 starts with any value of these keys.
+    else if (/^(stream|event_exchange)\./.test(key) && unresolvedReference(value))
+      conf.warn(line, 'it has no effect; a variable is written as $(NAME)');
     else conf.set(path, value, line);
   }
   for (const [key, path, factor] of NUMBERS) {

@@ -6,8 +6,8 @@ import { parseConfig } from '../../../src/node/config/config.ts';
 import { checkStart } from '../../../src/node/start-check.ts';
 
 const SILENT = { info: () => {}, warn: () => {}, error: () => {} };
-/** No machine has this address, which is reserved for documentation. */
-const FOREIGN = '192.0.2.1';
+/** This address is reserved for documentation. The check only tries to listen on it. */
+const FOREIGN = '203.0.113.1';
 
 function checkWithForeign(name: string) {
   const ports = Object.fromEntries([...PORT_NAMES, 'cluster'].map(one => [`${one}Port`, 0]));

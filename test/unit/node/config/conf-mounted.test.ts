@@ -77,6 +77,11 @@ describe('the stream protocol and the event exchange', () => {
       expect(warnings).toEqual([expect.stringContaining(`${line}: it has no effect`)]);
     },
   );
+
+  it('refuse such a reference in other keys, as 0.5.0 does', () => {
+    const files = { 'own.conf': 'mqtt.vhost = $VHOST' };
+    expect(read(files, { variables: { RABBITMQ_CONFIG_FILE: 'DIR/own.conf' } }).config).toBeUndefined();
+  });
 });
 
 describe('files that are mounted for RabbitMQ', () => {
