@@ -103,7 +103,9 @@ it('runs the commands of docs/operate/upgrade.md and docs/operate/nodes.md on a 
   const second = cluster.addNode('standby: true');
   await followed(second);
   await warren(`cluster remove ${second}`);
-  expect((await cluster.ask(listedStandbys, 'warren-0')).map(({ name }) => name)).toEqual([standby]);
+  // A node caches the state of the cluster for a moment.
+  const standbys = async () => (await cluster.ask(listedStandbys, 'warren-0')).map(({ name }) => name);
+  await expect.poll(standbys).toEqual([standby]);
 
   await followed(standby);
   expect(await warren('cluster take-over --cancel')).toContain('nothing was changed');
