@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { runs } from './runs.ts';
+import { FIRST_SEED, runs } from './runs.ts';
 
 // A failed property prints its seed, and `SEED` repeats it.
-fc.configureGlobal({ numRuns: runs(100), ...(process.env.SEED && { seed: Number(process.env.SEED) }) });
+fc.configureGlobal({ numRuns: runs(100), seed: FIRST_SEED });

@@ -13,8 +13,11 @@ export const runsAfter = <Example>(examples: Example[], usual: number) => ({
   numRuns: examples.length + runs(usual),
 });
 
-/** The seed of a test's first run: `SEED`, or a new one. A failure must print the seed of its run. */
-export const FIRST_SEED = Number(process.env.SEED ?? Date.now() % 1_000_000_000);
+/**
+ * The seed of a test's first run; the soak sets a fresh one. A failure must print the seed of its run.
+ * The default is fixed, because tests also check that their runs have reached certain cases, which a few runs can miss by chance.
+ */
+export const FIRST_SEED = Number(process.env.SEED ?? 1);
 
 /** The seeds for `runs(usual)` runs. */
 export const seeds = (usual: number): number[] => Array.from({ length: runs(usual) }, (_, i) => FIRST_SEED + i);
