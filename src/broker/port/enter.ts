@@ -1,6 +1,5 @@
-import { succeeded } from '../../lib/result.ts';
 import type { Broker, BrokerConnection, ConnectionListener, ConnectRequest, Result } from './broker.ts';
-import type { Credentials, GivenCredentials } from './identity.ts';
+import type { GivenCredentials } from './identity.ts';
 
 type Request = Omit<ConnectRequest, 'identity' | 'hasOneSession'>;
 
@@ -15,6 +14,3 @@ export async function enter(
   if (!known.ok) return known;
   return broker.connect({ ...request, identity: known.value, hasOneSession: true }, listener);
 }
-
-export const logInAndConnect = (broker: Broker, login: Credentials, request: Request, listener: ConnectionListener) =>
-  enter(broker, succeeded(login), request, listener);

@@ -1,7 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import type { BrokerConnection, ConnectionListener } from '../../../src/broker/port/broker.ts';
-import { logInAndConnect } from '../../../src/broker/port/enter.ts';
+import { enter } from '../../../src/broker/port/enter.ts';
 import type { NodeSession } from '../../../src/cluster/node-session/node-session.ts';
+import { succeeded } from '../../../src/lib/result.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { shardOverview } from '../../harness/queue/shard-views.ts';
 import { ShellCluster } from './shell-cluster.ts';
@@ -31,7 +32,7 @@ async function withVhost(cluster: ShellCluster, vhost: string, queues: number): 
 /** The connection, or the code of the refusal. */
 async function connectTo(cluster: ShellCluster, node: string, vhost: string): Promise<BrokerConnection | string> {
   const request = { vhost, protocol: 'shell', peerAddress: '', clientName: undefined };
-  const connecting = logInAndConnect(cluster.node(node).broker, { user: 'guest', proof: 'guest' }, request, LISTENER);
+  const connecting = enter(cluster.node(node).broker, succeeded({ user: 'guest', proof: 'guest' }), request, LISTENER);
   const connected = await cluster.world.answer('connect', connecting);
   return connected.ok ? connected.value : connected.error.code;
 }

@@ -1,6 +1,6 @@
 import { StoredUsers } from '../../../src/broker/access/stored-users.ts';
 import type { BrokerConnection, HoldReason } from '../../../src/broker/port/broker.ts';
-import { logInAndConnect } from '../../../src/broker/port/enter.ts';
+import { enter } from '../../../src/broker/port/enter.ts';
 import { BrokerFacade } from '../../../src/broker/service/broker-facade.ts';
 import { BrokerService } from '../../../src/broker/service/broker-service.ts';
 import { ClusterNode } from '../../../src/cluster/cluster-node.ts';
@@ -11,6 +11,7 @@ import { lastEntries, newestMs } from '../../../src/cluster/recovery/last-entrie
 import { finishPromotion } from '../../../src/cluster/standby/promotion.ts';
 import { Pulse } from '../../../src/lib/pulse.ts';
 import type { Random } from '../../../src/lib/random.ts';
+import { succeeded } from '../../../src/lib/result.ts';
 import { linkControllerOptions, pulseOptions } from '../../../src/node/cluster-options.ts';
 import { LoopLoad } from '../../../src/node/health/loop-load.ts';
 import { SystemPasswordHasher } from '../../../src/node/password-hasher.ts';
@@ -188,7 +189,7 @@ export class ShellNode {
   ): Promise<BrokerConnection | undefined> {
     const request = { vhost: '/', protocol: 'shell', peerAddress: '', clientName };
     const { held = () => {}, resumed = () => {}, closed } = listener;
-    const connected = await logInAndConnect(this.broker, { user: 'guest', proof: 'guest' }, request, {
+    const connected = await enter(this.broker, succeeded({ user: 'guest', proof: 'guest' }), request, {
       held,
       resumed,
       closed,
