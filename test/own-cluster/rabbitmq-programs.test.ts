@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { runProgram } from '../../src/cli/rabbitmq/programs.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
@@ -174,4 +175,25 @@ it('writes enabled_plugins without a node, as in the build of an image', async (
   expect((await plugins('disable rabbitmq_stream')).status).toBe(0);
   expect(written()).toBe('[rabbitmq_event_exchange].\n');
   expect((await run('rabbitmq-plugins enable rabbitmq_stream')).err).toContain('add listen.streamPort: 5552');
+});
+
+it('succeeds with a warning if it cannot remove a plugin from a read-only enabled_plugins', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'warren-plugins-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  chmodSync(directory, 0o755);
+  writeFileSync(join(directory, 'enabled_plugins'), '[rabbitmq_stream].', { mode: 0o444 });
+  // Root could write the file.
+  if (process.geteuid?.() === 0) {
+    process.seteuid!('nobody');
+    onTestFinished(() => process.seteuid!(0));
+  }
+  const complaints: string[] = [];
+  const environment = {
+    WARREN_RABBITMQ_DIRECTORY: directory,
+    WARREN_LISTEN_MANAGEMENT_PORT: String(cluster.ports[0]!.management),
+  };
+  const context = { environment, print: () => {}, complain: (text: string) => complaints.push(text) };
+  expect(await runProgram('rabbitmq-plugins', ['disable', 'rabbitmq_stream'], context)).toBe(0);
+  expect(complaints).toEqual([expect.stringContaining('Warning: still enabled: rabbitmq_stream (EACCES')]);
+  expect(await runProgram('rabbitmq-plugins', ['enable', 'rabbitmq_event_exchange'], context)).toBe(70);
 });

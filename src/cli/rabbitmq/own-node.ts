@@ -52,7 +52,7 @@ export class OwnNode {
   readonly config: Config;
   readonly #environment: Environment;
   readonly #named: SocketAddress | undefined;
-  /** The warnings about policies so far, such as what a change has deleted. */
+  /** The warnings so far, such as what a change of a policy has deleted. */
   readonly warnings: string[] = [];
 
   private constructor(config: Config, environment: Environment, named: SocketAddress | undefined) {

@@ -33,8 +33,8 @@ async function enableOnly(node: OwnNode, names: readonly string[], before: reado
 const present = ({ config }: OwnNode): readonly string[] => [...BUILT_IN_PLUGINS, ...activePlugins(config)].sort();
 
 /** Writes the optional plugins to `enabled_plugins`, and returns whether they have changed. `active` are those that are on now. */
-function writeOptional({ config }: OwnNode, wanted: readonly string[], active: readonly string[]): boolean {
-  const path = pluginsFile(config);
+function writeOptional(node: OwnNode, wanted: readonly string[], active: readonly string[]): boolean {
+  const path = pluginsFile(node.config);
   const before = (path === undefined ? undefined : pluginsIn(path)) ?? [];
   const added = wanted.filter(name => !active.includes(name) && !before.includes(name));
   const kept = before.filter(name => !active.includes(name) || wanted.includes(name));
@@ -45,7 +45,11 @@ function writeOptional({ config }: OwnNode, wanted: readonly string[], active: r
   try {
     writeFileSync(path, `[${[...kept, ...added].join(',')}].\n`);
   } catch (error) {
-    throw new Fault(EXIT.software, `${(error as Error).message}${remedy}`);
+    const { message } = error as Error;
+    if (added.length > 0) throw new Fault(EXIT.software, `${message}${remedy}`);
+    // Scripts for 0.5.0 disable these plugins with a read-only file, and expect success.
+    node.warnings.push(`still enabled: ${before.filter(name => !kept.includes(name)).join(', ')} (${message})`);
+    return false;
   }
   return true;
 }
