@@ -208,13 +208,16 @@ it('does not begin a migration again from a file that was exported during it', a
   const ends = { 'src-uri': 'amqp://127.0.0.1:1', 'src-queue': 'jobs', 'dest-uri': 'amqp://', 'dest-queue': 'jobs' };
   const exported = {
     queues: [queue('jobs')],
-    parameters: [{ vhost: '/', component: 'shovel', name: 'bridge-of-jobs', value: { bridge: 'on-demand', ...ends } }],
+    parameters: [
+      { vhost: '/', component: 'shovel', name: 'bridge-of-jobs', value: { bridge: 'on-demand', ...ends } },
+      { vhost: '/', component: 'shovel', name: 'bridge-of-our-own', value: ends },
+    ],
     global_parameters: [{ name: 'warren-migration', value: { management: 'http://127.0.0.1:1', to: 'here' } }],
   };
   cluster = await RunningCluster.start(1, settings({}));
   await cluster.restart(0, settings(exported));
   expect(await names('queues')).toEqual(['jobs']);
-  expect(await names('shovels')).toEqual([]);
+  expect(await names('parameters/shovel')).toEqual(['bridge-of-our-own']);
   expect(await names('global-parameters')).not.toContain('warren-migration');
   expect(await problems()).toEqual([]);
 });

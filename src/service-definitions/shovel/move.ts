@@ -1,5 +1,5 @@
 import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
-import type { ParameterKey } from '../../broker/policies/parameter-records.ts';
+import type { Parameter, ParameterKey } from '../../broker/policies/parameter-records.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import { SHOVEL } from './consent.ts';
 
@@ -14,11 +14,14 @@ export const isOfMove = (name: string): boolean => name === MOVE.name || name.st
 /** The prefix of shovels that connect two queues during a move. */
 export const BRIDGE_PREFIX = 'bridge-of-';
 
-const isBridge = ({ component, name }: ParameterKey): boolean => component === SHOVEL && name.startsWith(BRIDGE_PREFIX);
+function isBridge({ component, name, value }: Parameter): boolean {
+  const fields = component === SHOVEL && name.startsWith(BRIDGE_PREFIX) ? parseJson(value) : undefined;
+  return isJsonObject(fields) && fields.bridge !== undefined;
+}
 
 /** Whether `warren migrate` sets this parameter. */
-export const isSetByMove = (key: ParameterKey): boolean =>
-  key.vhost === undefined ? isOfMove(key.name) : isBridge(key);
+export const isSetByMove = (parameter: Parameter): boolean =>
+  parameter.vhost === undefined ? isOfMove(parameter.name) : isBridge(parameter);
 
 /** The value of the parameter `MOVE`. It contains no login. */
 export interface KeptMove {
