@@ -24,8 +24,11 @@ afterAll(() => {
   rmSync(folder, { recursive: true });
 });
 
+type UpgradeFields = { podCount?: number; [field: string]: unknown };
+
 /** Runs the chart's check against the first node, which stands for the last of `podCount` pods. Returns the output if it refuses. */
-function refusalOf(settings: object, variables: object = {}, { podCount = 1, ...more } = {}): Promise<string> {
+function refusalOf(settings: object, variables: object = {}, upgradeFields: UpgradeFields = {}): Promise<string> {
+  const { podCount = 1, ...more } = upgradeFields;
   const file = join(folder, 'warren.yaml');
   writeFileSync(file, JSON.stringify({ dataDir: join(folder, 'data'), ...settings }));
   const { grpcTls = 1, managementTls = 1, grpc = 1, management = 1, metrics } = cluster.ports[0]!;
@@ -88,6 +91,23 @@ it('refuses a secret or a cluster name that the running nodes reject, and a rest
 
   await cluster.restart(0, { secondSecret: OTHER_SECRET });
   expect(await refusalOf({}, { WARREN_SECRET: OTHER_SECRET })).toBe('');
+}, 120_000);
+
+it('takes a pod with an outdated address for ready while its node is linked', async () => {
+  cluster = await RunningCluster.start(3);
+  const pods = [
+    { name: 'node-1', host: '127.0.0.2' },
+    { name: 'node-0', host: '127.0.0.1' },
+  ];
+  const refusal = () => refusalOf({}, {}, { pods });
+  expect(await refusal()).toBe('');
+
+  const unready = createServer((_, answer) => answer.writeHead(503).end());
+  await once(unready.listen(cluster.ports[0]!.metrics, '127.0.0.2'), 'listening');
+  expect(await refusal().finally(() => unready.close())).toMatch(/^refused: .*kubectl delete pod node-1/);
+
+  await cluster.nodes[1]!.stop();
+  await expect.poll(refusal).toMatch(/^refused: .*kubectl delete pod node-1/);
 }, 120_000);
 
 it('checks over the HTTP API without gRPC, and refuses nothing without an answer', async () => {

@@ -21,9 +21,10 @@ const CLIENT_PORTS = [
   { port: 15_672, isTls: false, ask: askByHttp },
 ];
 const UNKNOWN_AUTHORITY = /^(UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|SELF_SIGNED|DEPTH_ZERO|CERT_SIGNATURE_FAILURE)/;
+const LINK_IS_UP = '3';
 const REJECTED = { isRejected: true };
-/** The names of the ready pods, including those whose metrics do not arrive. */
-const readyPods = new Set();
+/** Whether a pod is ready, by its name. It has all pods that have answered, including those whose metrics do not arrive. */
+const readiness = new Map();
 
 function refuse(reason) {
   console.error(reason);
@@ -72,18 +73,19 @@ async function readNode({ name: own, host }, number) {
   const get = path => fetch(`http://${host}:15692${path}`, { signal: AbortSignal.timeout(TIMEOUT_MS) });
   // A node is ready only while it has contact with a majority.
   const ready = await get('/readyz');
+  readiness.set(own, ready.ok);
   if (!ready.ok) throw new Error('not ready');
-  readyPods.add(own);
   const aheadMs = Date.parse(ready.headers.get('date')) - Date.now();
   const metrics = await (await get('/metrics')).text();
-  const peers = metrics.matchAll(/^erlang_vm_dist_node_state\{.*peer="rabbit@([^"]+)"/gm);
-  const members = [own, ...Array.from(peers, ([, peer]) => peer)];
+  const peers = [...metrics.matchAll(/^erlang_vm_dist_node_state\{.*peer="rabbit@([^"]+)".* (\d)$/gm)];
+  const members = [own, ...peers.map(([, peer]) => peer)];
   return {
     name: own,
     host,
     number,
     aheadMs,
     members,
+    linked: peers.filter(([, , state]) => state === LINK_IS_UP).map(([, peer]) => peer),
     hasLinks: members.length > 1 || /^warren_standby_behind_seconds\{/m.test(metrics),
     clusterName: /^rabbitmq_identity_info\{.*rabbitmq_cluster="([^"]+)"/m.exec(metrics)?.[1],
     // Undefined in release 0.5.0.
@@ -106,7 +108,8 @@ function checkMembers(nodes) {
 function checkOrder(nodes) {
   const first = nodes.findLast(node => node.number < replicas && node.template !== template);
   const below = pods.slice(0, first?.number ?? 0).map(pod => pod.name);
-  const unready = below.filter(pod => !readyPods.has(pod));
+  // For half a minute after a pod was replaced, DNS can return its old address. The links of the other nodes show that it runs.
+  const unready = below.filter(pod => !(readiness.get(pod) ?? first.linked.includes(pod)));
   if (unready.length === 0) return;
   refuse(
     `These values would restart the ready pod ${first.name} while these pods are not ready: ${unready.join(', ')}. ` +
