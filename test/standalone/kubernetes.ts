@@ -261,8 +261,7 @@ async function operate(): Promise<void> {
 async function withTwoReady(name: string, act: () => Promise<void>): Promise<void> {
   const watch = `kubectl -n warren get statefulset warren --watch -o jsonpath='{.status.readyReplicas}{"\\n"}'`;
   const pid = await sh(`${watch} >~/ready.log 2>&1 &\necho $!`);
-  await act();
-  await sh(`kill ${pid}`);
+  await act().finally(() => sh(`kill ${pid}`));
   const counts = readFileSync(join(WORK, '../ready.log'), 'utf8').split('\n').slice(0, -1).map(Number);
   check(`${name}: at most one pod is unready at a time`, Math.min(...counts) === 2);
 }
