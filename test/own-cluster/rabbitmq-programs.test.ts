@@ -177,6 +177,26 @@ it('writes enabled_plugins without a node, as in the build of an image', async (
   expect((await run('rabbitmq-plugins enable rabbitmq_stream')).err).toContain('add listen.streamPort: 5552');
 });
 
+it('closes the port for streams when their plugin is disabled, or says what keeps it open', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'warren-plugins-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'enabled_plugins');
+  const disable = async (words: string, more = {}) => {
+    writeFileSync(file, '[rabbitmq_stream,rabbitmq_stream_management,rabbitmq_event_exchange].');
+    const { status, err } = await run(`rabbitmq-plugins disable ${words}`, {
+      WARREN_RABBITMQ_DIRECTORY: directory,
+      ...more,
+    });
+    return { status, err, written: readFileSync(file, 'utf8') };
+  };
+  expect(await disable('rabbitmq_stream')).toEqual({ status: 0, err: '', written: '[rabbitmq_event_exchange].\n' });
+  expect(await disable('--all')).toMatchObject({ written: '[].\n' });
+  expect(await disable('rabbitmq_stream', { WARREN_LISTEN_STREAM_PORT: '5552' })).toMatchObject({
+    status: 0,
+    err: 'Warning: still enabled: rabbitmq_stream, rabbitmq_stream_management (by the settings of the node)\n',
+  });
+});
+
 it('succeeds with a warning if it cannot remove a plugin from a read-only enabled_plugins', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'warren-plugins-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));

@@ -54,20 +54,33 @@ function writeOptional(node: OwnNode, wanted: readonly string[], active: readonl
   return true;
 }
 
+/** Returns the plugins that are not wanted, but stay on whatever `enabled_plugins` says. */
+function keptBySettings({ config }: OwnNode, wanted: readonly string[]): readonly string[] {
+  const wantedSettings = wanted.map(name => OPTIONAL_PLUGINS.get(name));
+  return activePlugins(config).filter(name => {
+    const setting = OPTIONAL_PLUGINS.get(name)!;
+    return !wantedSettings.includes(setting) && !config.settings.includes(setting);
+  });
+}
+
+/** `all` are the plugins that `--all` stands for. */
 function change(
   verb: string,
   changed: (before: readonly string[], named: readonly string[]) => readonly string[],
+  all: readonly string[] = BUILT_IN_PLUGINS,
 ): Tool {
   return {
     usage: '[<plugin> ...]',
     options: ['online', 'offline', 'all'],
     run: async (node, words) => {
-      const named = words.options.has('all') ? BUILT_IN_PLUGINS : words.rest;
+      const named = words.options.has('all') ? all : words.rest;
       const before = await enabledByName(node);
       const active = activePlugins(node.config);
       const after = changed([...before, ...active], named);
       const isOptional = (name: string): boolean => OPTIONAL_PLUGINS.has(name);
       const isWritten = writeOptional(node, after.filter(isOptional), active);
+      const kept = keptBySettings(node, after);
+      if (kept.length > 0) node.warnings.push(`still enabled: ${kept.join(', ')} (by the settings of the node)`);
       await enableOnly(
         node,
         after.filter(name => !isOptional(name)),
@@ -87,6 +100,9 @@ function change(
     },
   };
 }
+
+const withDependents = (names: readonly string[]): readonly string[] =>
+  names.includes('rabbitmq_stream') ? [...names, 'rabbitmq_stream_management'] : names;
 
 function checkKnown(names: readonly string[]): readonly string[] {
   const unknown = names.filter(name => !KNOWN.includes(name));
@@ -139,7 +155,7 @@ export const PLUGIN_TOOLS: Tools = {
     const wanted = checkKnown(named);
     return KNOWN.filter(name => before.includes(name) || wanted.includes(name));
   }),
-  disable: change('Disabling', (before, named) => before.filter(name => !named.includes(name))),
+  disable: change('Disabling', (before, named) => before.filter(name => !withDependents(named).includes(name)), KNOWN),
   set: change('Enabling', (_before, named) => checkKnown(named)),
   is_enabled: {
     usage: '<plugin> [<plugin> ...]',
