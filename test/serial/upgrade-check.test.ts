@@ -106,7 +106,7 @@ it('takes a pod with an outdated address for ready while its node is linked', as
   await once(unready.listen(cluster.ports[0]!.metrics, '127.0.0.2'), 'listening');
   expect(await refusal().finally(() => unready.close())).toMatch(/^refused: .*kubectl delete pod node-1/);
 
-  await cluster.nodes[1]!.stop();
+  await cluster.nodes[1]!.end();
   await expect.poll(refusal).toMatch(/^refused: .*kubectl delete pod node-1/);
 }, 120_000);
 
