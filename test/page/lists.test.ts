@@ -1,3 +1,4 @@
+import type { Socket } from 'node:net';
 import { type ConfirmChannel, connect } from 'amqplib';
 import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -117,17 +118,20 @@ it('names the client that has a message alone, and says why it gets no more', as
     for (let i = 0; i < 20; i++) channel.sendToQueue('parcels', Buffer.from('x'));
     await channel.waitForConfirms();
   });
-  const take = async (name: string): Promise<void> => {
-    await client(name, async channel => {
-      await channel.prefetch(10);
-      await new Promise<void>(resolve => void channel.consume('parcels', () => resolve()));
-    });
+  const take = async (channel: ConfirmChannel): Promise<void> => {
+    await channel.prefetch(10);
+    await new Promise<void>(resolve => void channel.consume('parcels', () => resolve()));
   };
   for (let i = 0; i < 2; i++) {
-    await take('lost');
-    await leave.pop()!();
+    const crashing = await connect(test.cluster.url('warren-0'));
+    crashing.on('error', () => {});
+    await take(await crashing.createConfirmChannel());
+    (crashing.connection as unknown as { stream: Socket }).stream.destroy(new Error('crash'));
+    await eventually('the messages to return', () =>
+      test.asClient(async channel => (await channel.checkQueue('parcels')).messageCount === 20),
+    );
   }
-  await take('careful');
+  await client('careful', take);
   const page = await test.open('/queues/%2F/parcels');
   await letTimePass(page);
   await page.getByText(/^careful has held a possible poison message for \d+ min/).waitFor();
