@@ -204,7 +204,7 @@ it('succeeds with a warning if it cannot remove a plugin from a read-only enable
   writeFileSync(join(directory, 'enabled_plugins'), '[rabbitmq_stream].', { mode: 0o444 });
   // Root could write the file.
   if (process.geteuid?.() === 0) {
-    process.seteuid!('nobody');
+    process.seteuid!(65_534);
     onTestFinished(() => process.seteuid!(0));
   }
   const complaints: string[] = [];
