@@ -193,7 +193,7 @@ it('closes the port for streams when their plugin is disabled, or says what keep
   expect(await disable('--all')).toMatchObject({ written: '[].\n' });
   expect(await disable('rabbitmq_stream', { WARREN_LISTEN_STREAM_PORT: '5552' })).toMatchObject({
     status: 0,
-    err: 'Warning: still enabled: rabbitmq_stream, rabbitmq_stream_management (by the settings of the node)\n',
+    err: 'Warning: still enabled: rabbitmq_stream (by the settings of the node)\n',
   });
 });
 

@@ -79,7 +79,7 @@ function change(
       const after = changed([...before, ...active], named);
       const isOptional = (name: string): boolean => OPTIONAL_PLUGINS.has(name);
       const isWritten = writeOptional(node, after.filter(isOptional), active);
-      const kept = keptBySettings(node, after);
+      const kept = keptBySettings(node, after).filter(name => named.includes(name));
       if (kept.length > 0) node.warnings.push(`still enabled: ${kept.join(', ')} (by the settings of the node)`);
       await enableOnly(
         node,
