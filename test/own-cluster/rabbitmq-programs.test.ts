@@ -3,11 +3,18 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
-import { runProgram } from '../../src/cli/rabbitmq/programs.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
 const BIN = join(import.meta.dirname, '../../bin');
+const TYPESCRIPT = new URL('../../scripts/typescript.mjs', import.meta.url).href;
+
+/** Root can write any file. The program gives up root after loading, because other users may be unable to read the checkout. */
+const AS_USER = `
+  const { runProgram } = await import('${new URL('../../src/cli/rabbitmq/programs.ts', import.meta.url)}');
+  if (process.geteuid() === 0) process.seteuid(65_534);
+  process.exitCode = await runProgram(process.argv[1], process.argv.slice(2));
+`;
 
 let cluster: RunningCluster;
 
@@ -15,6 +22,7 @@ let cluster: RunningCluster;
 function run(
   line: string,
   more: Readonly<Record<string, string>> = {},
+  { asUser = false } = {},
 ): Promise<{ readonly status: number; readonly out: string; readonly err: string }> {
   const [program, ...args] = line.split(' ');
   const { amqp, management, metrics, mqtt } = cluster.ports[0]!;
@@ -27,8 +35,11 @@ function run(
     WARREN_LISTEN_METRICS_PORT: String(metrics),
     ...more,
   };
+  const [file, ...first] = asUser
+    ? [process.execPath, '--import', TYPESCRIPT, '--input-type=module', '--eval', AS_USER, program!]
+    : [join(BIN, program!)];
   return new Promise(resolve => {
-    execFile(join(BIN, program!), args, { env }, (error, out, err) => {
+    execFile(file!, [...first, ...args], { env }, (error, out, err) => {
       resolve({ status: error === null ? 0 : Number(error.code), out, err });
     });
   });
@@ -202,18 +213,13 @@ it('succeeds with a warning if it cannot remove a plugin from a read-only enable
   onTestFinished(() => rmSync(directory, { recursive: true }));
   chmodSync(directory, 0o755);
   writeFileSync(join(directory, 'enabled_plugins'), '[rabbitmq_stream].', { mode: 0o444 });
-  // Root could write the file.
-  if (process.geteuid?.() === 0) {
-    process.seteuid!(65_534);
-    onTestFinished(() => process.seteuid!(0));
-  }
-  const complaints: string[] = [];
-  const environment = {
-    WARREN_RABBITMQ_DIRECTORY: directory,
-    WARREN_LISTEN_MANAGEMENT_PORT: String(cluster.ports[0]!.management),
-  };
-  const context = { environment, print: () => {}, complain: (text: string) => complaints.push(text) };
-  expect(await runProgram('rabbitmq-plugins', ['disable', 'rabbitmq_stream'], context)).toBe(0);
-  expect(complaints).toEqual([expect.stringContaining('Warning: still enabled: rabbitmq_stream (EACCES')]);
-  expect(await runProgram('rabbitmq-plugins', ['enable', 'rabbitmq_event_exchange'], context)).toBe(70);
+  const env = { WARREN_RABBITMQ_DIRECTORY: directory };
+  expect(await run('rabbitmq-plugins disable rabbitmq_stream', env, { asUser: true })).toMatchObject({
+    status: 0,
+    err: expect.stringContaining('Warning: still enabled: rabbitmq_stream (EACCES'),
+  });
+  expect(await run('rabbitmq-plugins enable rabbitmq_event_exchange', env, { asUser: true })).toMatchObject({
+    status: 70,
+    err: expect.stringContaining('EACCES'),
+  });
 });
