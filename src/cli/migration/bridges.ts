@@ -1,10 +1,10 @@
-import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
+import { parseJson } from '../../broker/policies/json-value.ts';
 import { type Result, succeeded } from '../../lib/result.ts';
 import { isSame } from '../../lib/same.ts';
 import { nameOrDigest } from '../../service-definitions/name-or-digest.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import type { BridgeMode } from '../../service-definitions/shovel/definition.ts';
-import { BRIDGE_PREFIX, type KeptMove, MOVE, parseMove } from '../../service-definitions/shovel/move.ts';
+import { BRIDGE_PREFIX, bridgeOfMove, type KeptMove, MOVE, parseMove } from '../../service-definitions/shovel/move.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import { sendChange } from '../lib/change-command.ts';
 import { rowsOf } from '../lib/node-lists.ts';
@@ -61,10 +61,10 @@ export async function readMove(client: AdminClient): Promise<Result<Move | undef
   const paused = new Set((await rowsOf(client, 'shovels')).filter(({ state }) => state === 'paused').map(keyOf));
   const bridges: StoredBridge[] = [];
   let uri: string | undefined;
-  for (const { vhost, component, name, value } of await rowsOf(client, 'parameters')) {
-    const fields = component === SHOVEL ? parseJson(value) : undefined;
-    if (vhost === undefined || !isJsonObject(fields) || fields.bridge === undefined) continue;
-    if (!name.startsWith(BRIDGE_PREFIX) || typeof fields['src-uri'] !== 'string') continue;
+  for (const parameter of await rowsOf(client, 'parameters')) {
+    const { vhost, name, value } = parameter;
+    const fields = bridgeOfMove(parameter);
+    if (vhost === undefined || typeof fields?.['src-uri'] !== 'string') continue;
     uri ??= fields['src-uri'];
     const isPaused = paused.has(keyOf({ vhost, name }));
     bridges.push({ vhost, name, queue: String(fields['dest-queue']), value, isPaused });

@@ -1,4 +1,4 @@
-import { isJsonObject, parseJson } from '../../broker/policies/json-value.ts';
+import { isJsonObject, type JsonObject, parseJson } from '../../broker/policies/json-value.ts';
 import type { Parameter, ParameterKey } from '../../broker/policies/parameter-records.ts';
 import type { ParametersView } from '../../broker/policies/parameters.ts';
 import { SHOVEL } from './consent.ts';
@@ -14,14 +14,15 @@ export const isOfMove = (name: string): boolean => name === MOVE.name || name.st
 /** The prefix of shovels that connect two queues during a move. */
 export const BRIDGE_PREFIX = 'bridge-of-';
 
-function isBridge({ component, name, value }: Parameter): boolean {
+/** Returns the fields of a shovel that `warren migrate` has made. Undefined for other parameters, and for the bridges of users. */
+export function bridgeOfMove({ component, name, value }: Parameter): JsonObject | undefined {
   const fields = component === SHOVEL && name.startsWith(BRIDGE_PREFIX) ? parseJson(value) : undefined;
-  return isJsonObject(fields) && fields.bridge !== undefined;
+  return isJsonObject(fields) && fields.bridge !== undefined ? fields : undefined;
 }
 
 /** Whether `warren migrate` sets this parameter. */
 export const isSetByMove = (parameter: Parameter): boolean =>
-  parameter.vhost === undefined ? isOfMove(parameter.name) : isBridge(parameter);
+  parameter.vhost === undefined ? isOfMove(parameter.name) : bridgeOfMove(parameter) !== undefined;
 
 /** The value of the parameter `MOVE`. It contains no login. */
 export interface KeptMove {
@@ -57,5 +58,5 @@ export interface MoveInProgress extends KeptMove {
 export function moveIn(parameters: Pick<ParametersView, 'get' | 'list'>): MoveInProgress | undefined {
   const move = parseMove(parameters.get(MOVE)?.value ?? '');
   if (move === undefined) return undefined;
-  return { ...move, queues: parameters.list().filter(isBridge).length };
+  return { ...move, queues: parameters.list().filter(bridgeOfMove).length };
 }
