@@ -325,6 +325,19 @@ async function returnToEarlierTime(primary: Machine, standby: Machine): Promise<
   }
 }
 
+/** Only the service has the second secret, and the shell repeats the secret of the copy. */
+async function refuseCopyWithSecondSecret(machine: Machine): Promise<void> {
+  const secret = 'the-secret-of-the-copy';
+  const lines = `cp /etc/warren/environment variables
+sed -i s/WARREN_SECRET=/WARREN_SECOND_SECRET=/ /etc/warren/environment
+echo 'secret: ${secret}' >second-secret.yaml
+warren cluster failover --config second-secret.yaml --at ${TIME} --old-site-is-cut-off
+cp variables /etc/warren/environment
+`;
+  const expected = { says: /WARREN_SECOND_SECRET adds to/, refused: 1, variables: { WARREN_SECRET: secret } };
+  await type('a copy with a second secret', machine, lines, expected);
+}
+
 async function recover(site: readonly Machine[], dataDir: string): Promise<void> {
   const [survivor, ...others] = site as [Machine, ...Machine[]];
   const startEmpty = () =>
@@ -394,6 +407,7 @@ await runAcceptance('disaster-day', async () => {
     await followed(first);
     outbox = await startOutbox(first);
     await outbox.during('rehearsals', first, () => rehearse(first, madrid));
+    await refuseCopyWithSecondSecret(madrid);
     await recoverQueue(first, madrid, outbox);
     const paid = await pay(first);
     await switchOver('switchover', first, madrid);
