@@ -1,16 +1,15 @@
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync } from 'node:fs';
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { type ConfirmChannel, connect as connectAmqp } from 'amqplib';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { connect } from '../../src/client/client.ts';
 import { startBroker, type TestBroker } from '../../src/client/testing.ts';
 import { eventually } from '../harness/waiting.ts';
 
 /** The broker for other people's tests, `warren/testing`. */
 const HOUR_MS = 3_600_000;
-const directories = () => readdirSync(tmpdir()).filter(name => name.startsWith('warren-testing-'));
-const before = new Set(directories());
 let broker: TestBroker;
 let channel: ConfirmChannel;
 
@@ -65,19 +64,18 @@ it('says what is wrong with a time', async () => {
   await expect(broker.advance('soon')).rejects.toThrow('"advance soon" is not known');
 });
 
-it('keeps a program running until it has answered and stopped', () => {
-  const program = `import { startBroker } from '${new URL('../../dist/client/testing.js', import.meta.url)}';
+it('keeps a program running until it has answered and stopped, and leaves nothing behind', () => {
+  // Other test files start brokers, too.
+  const TMPDIR = mkdtempSync(join(tmpdir(), 'warren-own-'));
+  onTestFinished(() => rmSync(TMPDIR, { recursive: true }));
+  const program = `import { readdirSync } from 'node:fs';
+    import { startBroker } from '${new URL('../../dist/client/testing.js', import.meta.url)}';
     const broker = await startBroker();
     await broker.advance('6s');
+    const running = readdirSync(process.env.TMPDIR);
     await broker.stop();
-    console.log('stopped');`;
+    console.log(JSON.stringify({ running, stopped: readdirSync(process.env.TMPDIR) }));`;
   const options = ['--input-type=module', '--eval', program];
-  expect(execFileSync(process.execPath, options, { encoding: 'utf8' })).toBe('stopped\n');
-});
-
-it('leaves nothing behind', async () => {
-  const [directory] = directories().filter(name => !before.has(name));
-  expect(directory).toBeDefined();
-  await broker.stop();
-  expect(existsSync(`${tmpdir()}/${directory}`)).toBe(false);
+  const output = execFileSync(process.execPath, options, { encoding: 'utf8', env: { ...process.env, TMPDIR } });
+  expect(JSON.parse(output)).toEqual({ running: [expect.stringMatching(/^warren-testing-/)], stopped: [] });
 });
