@@ -209,10 +209,13 @@ it('closes the port for streams when their plugin is disabled, or says what keep
 });
 
 it('succeeds with a warning if it cannot remove a plugin from a read-only enabled_plugins', async () => {
-  const directory = mkdtempSync(join(tmpdir(), 'warren-plugins-'));
+  // Another user must read the file, whatever TMPDIR and the umask are.
+  const directory = mkdtempSync('/tmp/warren-plugins-');
   onTestFinished(() => rmSync(directory, { recursive: true }));
+  const file = join(directory, 'enabled_plugins');
+  writeFileSync(file, '[rabbitmq_stream].');
   chmodSync(directory, 0o755);
-  writeFileSync(join(directory, 'enabled_plugins'), '[rabbitmq_stream].', { mode: 0o444 });
+  chmodSync(file, 0o444);
   const env = { WARREN_RABBITMQ_DIRECTORY: directory };
   expect(await run('rabbitmq-plugins disable rabbitmq_stream', env, { asUser: true })).toMatchObject({
     status: 0,

@@ -7,6 +7,7 @@ import { runHere } from '../../harness/nodes/run-warren.ts';
 import { DIRECTORIES } from '../../harness/nodes/stored-data.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'warren-offline-'));
+// With files of another owner, the commands would change the user of this process.
 execFileSync('tar', ['--no-same-owner', '-xzf', join(DIRECTORIES, '59e303f2.tar.gz'), '-C', directory]);
 afterAll(() => rmSync(directory, { recursive: true }));
 afterEach(() => vi.unstubAllEnvs());
