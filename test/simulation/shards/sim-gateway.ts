@@ -21,6 +21,19 @@ const SEND_BUFFER_COMMANDS_MAX = 1_000;
 /** The maximum size of an entry apart from the commands of one batch, with a reserve. */
 const BATCH_HEAD_BYTES = 128;
 const QUEUED_BYTES_MAX = 1024 * 1024;
+/** Group 0 accepts the arguments of these features only after an upgrade, and nodes then ask the shards for that version. */
+const LATER_FEATURES = [
+  'letters',
+  'maxPriority',
+  'policyMs',
+  'doubles',
+  'rests',
+  'accounts',
+  'histories',
+  'progress',
+  'outages',
+  'poisonLimit',
+] as const;
 
 interface Stream {
   readonly client: ShardClient;
@@ -100,14 +113,8 @@ export class SimGateway {
         fenced: () => this.#fenced(),
       },
     );
-    // Group 0 takes arguments for these from a version on that nodes then ask the shards for.
-    const { letters, maxPriority, policyMs, doubles, rests, accounts, histories, progress } =
-      node.cluster.swarm.workload;
-    if (
-      [letters, maxPriority, policyMs, doubles, rests, accounts, histories, progress].some(asked => asked !== undefined)
-    ) {
+    if (LATER_FEATURES.some(feature => node.cluster.swarm.workload[feature] !== undefined))
       client.request(out => writeCommand(out, { kind: 'require-version', version: NEWEST_VERSION }), undefined);
-    }
     return client;
   }
 
