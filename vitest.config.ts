@@ -11,6 +11,9 @@ const PROTOCOLS = ['test/shared-cluster/{amqplib,every-protocol}.test.ts'];
 /** It counts turns of event loops, and nodes that wait for a core take more of them. */
 const WORK = ['test/own-cluster/work-per-message.test.ts'];
 
+/** It measures the memory of its process, in which other files would leave their modules and buffers. */
+const MEMORY = ['test/unit/node/health/process-memory.test.ts'];
+
 /** They run a second time, with three parts in each queue that can have them. */
 const IN_PARTS = [
   'test/shared-cluster/{amqp10,amqp10-behaviour,annotations,browsing,deduplication,failure-reasons,frameworks}.test.ts',
@@ -58,9 +61,10 @@ export default defineConfig({
     projects: [
       // `npm test`
       project('units', ['test/*.test.ts', 'test/{contract,paper,property,scenario,unit}/**/*.test.ts'], {
-        exclude: INSTALLATION,
+        exclude: [...INSTALLATION, ...MEMORY],
       }),
       project('protocols', PROTOCOLS),
+      project('memory', MEMORY, { isAlone: true }),
       // `npm run test:ci`
       project('installation', INSTALLATION),
       project('simulation', ['test/simulation/**/*.test.ts']),

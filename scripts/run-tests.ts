@@ -29,7 +29,7 @@ const PARTS: Readonly<Record<string, Part>> = {
         { name: 'types', command: 'tsc -p tsconfig.json' },
         { name: 'types of the web UI', command: 'tsc -p web/tsconfig.json' },
       ],
-      [{ name: 'tests', command: 'vitest run --project protocols --project units' }],
+      [{ name: 'tests', command: 'vitest run --project protocols --project units --project memory' }],
     ],
     checked: 'linter, types, all code without nodes, and a cluster with a client of each protocol.',
   },

@@ -16,18 +16,27 @@ it('compares what the process holds with what it may use', () => {
 });
 
 it('has garbage collected by V8 when it presses, in a process that does nothing else', async () => {
-  const fill = (): number => Array.from({ length: 2_000 }, () => new Uint8Array(100_000)).length;
-  expect(fill()).toBe(2_000);
+  // Only a collection of the whole heap frees buffers that have survived one.
+  const buffers = Array.from({ length: 1_024 }, () => new Uint8Array(MIB));
+  collectGarbage('all');
+  collectGarbage('all');
+  const before = process.memoryUsage().arrayBuffers;
+  buffers.length = 0;
   const memory = new ProcessMemory(0);
+  let presses = 0;
   await expect
     .poll(
       () => {
+        presses++;
         memory.press();
         return process.memoryUsage().arrayBuffers;
       },
       { interval: 100 },
     )
-    .toBeLessThan(150 * MIB);
+    // The buffers of the last few calls are counted, too.
+    .toBeLessThan(before / 2);
+  // V8 collects an idle heap by itself, but much later.
+  expect(presses).toBeLessThan(50);
 });
 
 it('collects the young generation when the buffers have grown, and only then', () => {
