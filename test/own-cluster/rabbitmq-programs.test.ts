@@ -186,6 +186,14 @@ it('writes enabled_plugins without a node, as in the build of an image', async (
   expect((await plugins('disable rabbitmq_stream')).status).toBe(0);
   expect(written()).toBe('[rabbitmq_event_exchange].\n');
   expect((await run('rabbitmq-plugins enable rabbitmq_stream')).err).toContain('add listen.streamPort: 5552');
+  expect((await plugins('disable --online --all')).status).toBe(69);
+  expect(written()).toBe('[rabbitmq_event_exchange].\n');
+  expect(await plugins('disable --offline rabbitmq_mqtt')).toMatchObject({
+    status: 0,
+    err: 'Warning: still enabled: rabbitmq_mqtt (built in)\n',
+  });
+  expect((await plugins('set rabbitmq_management rabbitmq_stream')).status).toBe(0);
+  expect(written()).toBe('[rabbitmq_stream].\n');
 });
 
 it('closes the port for streams when their plugin is disabled, or says what keeps it open', async () => {
@@ -201,7 +209,7 @@ it('closes the port for streams when their plugin is disabled, or says what keep
     return { status, err, written: readFileSync(file, 'utf8') };
   };
   expect(await disable('rabbitmq_stream')).toEqual({ status: 0, err: '', written: '[rabbitmq_event_exchange].\n' });
-  expect(await disable('--all')).toMatchObject({ written: '[].\n' });
+  expect(await disable('--all')).toMatchObject({ status: 0, written: '[].\n' });
   expect(await disable('rabbitmq_stream', { WARREN_LISTEN_STREAM_PORT: '5552' })).toMatchObject({
     status: 0,
     err: 'Warning: still enabled: rabbitmq_stream (by the settings of the node)\n',

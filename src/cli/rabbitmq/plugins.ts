@@ -24,9 +24,22 @@ async function enabledByName(node: OwnNode): Promise<readonly string[]> {
   }
 }
 
-async function enableOnly(node: OwnNode, names: readonly string[], before: readonly string[]): Promise<void> {
+/** As with RabbitMQ, the local node need not run, unless the command has `--online`. */
+async function enableOnly(
+  node: OwnNode,
+  names: readonly string[],
+  before: readonly string[],
+  words: Words,
+): Promise<void> {
   if (names.length === before.length && names.every(name => before.includes(name))) return;
-  await node.ask('PUT', ENABLED, { body: { value: names } });
+  try {
+    await node.ask('PUT', ENABLED, { body: { value: names } });
+  } catch (error) {
+    // `fetch` has the error of the socket as its cause.
+    const { code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
+    if (code !== 'ECONNREFUSED' || node.dataDir === undefined || words.options.has('online')) throw error;
+    node.warnings.push(`still enabled: ${before.filter(name => !names.includes(name)).join(', ')} (built in)`);
+  }
 }
 
 /** The built-in plugins, and the optional ones that are on. */
@@ -78,14 +91,11 @@ function change(
       const active = activePlugins(node.config);
       const after = changed([...before, ...active], named);
       const isOptional = (name: string): boolean => OPTIONAL_PLUGINS.has(name);
+      const builtIn = after.filter(name => !isOptional(name));
+      await enableOnly(node, builtIn, before, words);
       const isWritten = writeOptional(node, after.filter(isOptional), active);
       const kept = keptBySettings(node, after).filter(name => named.includes(name));
       if (kept.length > 0) node.warnings.push(`still enabled: ${kept.join(', ')} (by the settings of the node)`);
-      await enableOnly(
-        node,
-        after.filter(name => !isOptional(name)),
-        before,
-      );
       return unlessQuiet(
         words,
         [
