@@ -3,7 +3,9 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { PORTS } from '../../src/cli/server/dev-nodes.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { freePortOffset, releasePorts } from '../harness/nodes/free-ports.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
 const BIN = join(import.meta.dirname, '../../bin');
@@ -17,6 +19,7 @@ const AS_USER = `
 `;
 
 let cluster: RunningCluster;
+let offset: number;
 
 /** As in a container: with the environment of its node. */
 function run(
@@ -46,14 +49,20 @@ function run(
 }
 
 beforeAll(async () => {
-  cluster = await RunningCluster.start(1, { secret: 'a secret of tests' });
+  // No other test may listen on these ports after the node has stopped.
+  offset = await freePortOffset();
+  const listen = { managementPort: PORTS.management + offset, metricsPort: PORTS.management + offset + 1 };
+  cluster = await RunningCluster.start(1, { secret: 'a secret of tests', listen });
   const channel = await (await cluster.connect('guest')).createChannel();
   await channel.assertQueue('jobs');
   channel.sendToQueue('jobs', Buffer.from('x'));
   await channel.checkQueue('jobs');
 });
 
-afterAll(() => cluster.stop());
+afterAll(async () => {
+  await cluster.stop();
+  releasePorts(offset);
+});
 
 it.each([
   ['rabbitmq-diagnostics -q ping', 'Ping succeeded\n'],
@@ -190,9 +199,12 @@ it('writes enabled_plugins without a node, as in the build of an image', async (
   expect(written()).toBe('[rabbitmq_event_exchange].\n');
   expect(await plugins('disable --offline rabbitmq_mqtt')).toMatchObject({
     status: 0,
-    err: 'Warning: still enabled: rabbitmq_mqtt (built in)\n',
+    err: 'Warning: still enabled: rabbitmq_mqtt (the node does not answer)\n',
   });
-  expect((await plugins('set rabbitmq_management rabbitmq_stream')).status).toBe(0);
+  expect((await run('rabbitmq-plugins disable rabbitmq_mqtt', { WARREN_LISTEN_MANAGEMENT_PORT: 'off' })).status).toBe(
+    0,
+  );
+  expect(await plugins('set rabbitmq_management rabbitmq_stream')).toMatchObject({ status: 0, err: '' });
   expect(written()).toBe('[rabbitmq_stream].\n');
 });
 

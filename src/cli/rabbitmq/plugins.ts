@@ -3,7 +3,7 @@ import { BUILT_IN_PLUGINS } from '../../broker/port/rabbitmq-plugins.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
 import { activePlugins, OPTIONAL_PLUGINS, pluginsFile, pluginsIn } from '../../node/config/enabled-plugins.ts';
 import { unlessQuiet } from './output.ts';
-import type { OwnNode } from './own-node.ts';
+import { ApiFault, type OwnNode } from './own-node.ts';
 import { EXIT, Fault, type Tool, type Tools } from './tool.ts';
 import type { Words } from './words.ts';
 
@@ -24,21 +24,20 @@ async function enabledByName(node: OwnNode): Promise<readonly string[]> {
   }
 }
 
-/** As with RabbitMQ, the local node need not run, unless the command has `--online`. */
+/** Returns false if the local node does not answer. As with RabbitMQ, that is an error only with `--online`. */
 async function enableOnly(
   node: OwnNode,
   names: readonly string[],
   before: readonly string[],
   words: Words,
-): Promise<void> {
-  if (names.length === before.length && names.every(name => before.includes(name))) return;
+): Promise<boolean> {
+  if (names.length === before.length && names.every(name => before.includes(name))) return true;
   try {
     await node.ask('PUT', ENABLED, { body: { value: names } });
+    return true;
   } catch (error) {
-    // `fetch` has the error of the socket as its cause.
-    const { code } = ((error as Error).cause ?? error) as NodeJS.ErrnoException;
-    if (code !== 'ECONNREFUSED' || node.dataDir === undefined || words.options.has('online')) throw error;
-    node.warnings.push(`still enabled: ${before.filter(name => !names.includes(name)).join(', ')} (built in)`);
+    if (error instanceof ApiFault || node.dataDir === undefined || words.options.has('online')) throw error;
+    return false;
   }
 }
 
@@ -92,7 +91,10 @@ function change(
       const after = changed([...before, ...active], named);
       const isOptional = (name: string): boolean => OPTIONAL_PLUGINS.has(name);
       const builtIn = after.filter(name => !isOptional(name));
-      await enableOnly(node, builtIn, before, words);
+      if (!(await enableOnly(node, builtIn, before, words))) {
+        const left = before.filter(name => named.includes(name) && !builtIn.includes(name));
+        if (left.length > 0) node.warnings.push(`still enabled: ${left.join(', ')} (the node does not answer)`);
+      }
       const isWritten = writeOptional(node, after.filter(isOptional), active);
       const kept = keptBySettings(node, after).filter(name => named.includes(name));
       if (kept.length > 0) node.warnings.push(`still enabled: ${kept.join(', ')} (by the settings of the node)`);
