@@ -1,7 +1,6 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
 import { SeededRandom } from '../../../../src/lib/random.ts';
+import { collectGarbage } from '../../../../src/node/health/process-memory.ts';
 import type { Entry } from '../../../../src/raft/messages.ts';
 import { recoverJournal } from '../../../../src/storage/journal/journal-recovery.ts';
 import {
@@ -100,8 +99,9 @@ describe('Journal', () => {
 
 /** After a collection, so that what is counted is in use. */
 function memoryInBuffers(): number {
-  setFlagsFromString('--expose-gc');
-  runInNewContext('gc')();
+  // The second collection waits until the buffers of the first one are freed.
+  collectGarbage('all');
+  collectGarbage('all');
   return process.memoryUsage().arrayBuffers;
 }
 
