@@ -7,9 +7,9 @@ import { HttpTestClient } from '../harness/clients/http-client.ts';
 import type { TaskRow } from '../harness/load/redriven-jobs.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { DRAWN, type Drawn, drawnWith, headersOf } from '../harness/operators/drawn-arguments.ts';
+import { FIRST_SEED } from '../harness/runs.ts';
 import { eventually } from '../harness/waiting.ts';
 
-const SEED = Number(process.env.SEED ?? Math.floor(Math.random() * 1e9));
 const HOUR_MS = 3_600_000;
 /** The cases that run at the same time. */
 const LANES = 6;
@@ -246,8 +246,8 @@ const RUNNING = Object.entries(COMMANDS).flatMap(([name, command]) =>
   typeof command === 'string' ? [] : [[name, command] as const],
 );
 
-it.each(RUNNING)(`loses, repeats and hastens no message by %s (seed ${SEED})`, async (name, command) => {
-  const random = new SeededRandom(SEED).fork(name);
+it.each(RUNNING)(`loses, repeats and hastens no message by %s (seed ${FIRST_SEED})`, async (name, command) => {
+  const random = new SeededRandom(FIRST_SEED).fork(name);
   const drawn = DRAWN.map(argument => drawnWith(argument, random, command.needs)).filter(one => one !== undefined);
   expect(drawn.length).toBeGreaterThan(DRAWN.length / 2);
   const faults: string[] = [];

@@ -8,9 +8,9 @@ import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { DRAWN, drawnWith, headersOf } from '../harness/operators/drawn-arguments.ts';
+import { FIRST_SEED } from '../harness/runs.ts';
 import { eventually } from '../harness/waiting.ts';
 
-const SEED = Number(process.env.SEED ?? Math.floor(Math.random() * 1e9));
 const HOUR_MS = 3_600_000;
 
 let directory: string;
@@ -94,8 +94,8 @@ async function jobsIn(cluster: RunningCluster) {
 const withRoughTimes = (value: unknown): unknown =>
   JSON.parse(JSON.stringify(value), (key, field) => (key === 'at' ? expect.closeTo(field, -3) : field));
 
-it(`restores queues with each argument from a backup under load (seed ${SEED})`, async () => {
-  const random = new SeededRandom(SEED);
+it(`restores queues with each argument from a backup under load (seed ${FIRST_SEED})`, async () => {
+  const random = new SeededRandom(FIRST_SEED);
   const channel = await (await first.connect('guest')).createConfirmChannel();
   const http = new HttpTestClient(first.ports[0]!.management!);
   const laterMs = Date.now() + HOUR_MS;

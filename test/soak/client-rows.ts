@@ -1,4 +1,4 @@
-import { program, project, type Row, tests } from './row.ts';
+import { program, project, type Row, tests, times } from './row.ts';
 
 /** Rows about the protocols, and about the features that applications use. */
 export const CLIENTS: readonly Row[] = [
@@ -201,6 +201,12 @@ export const CLIENTS: readonly Row[] = [
       src/service-definitions/requests`,
     short: [program('redrive --jobs 4000')],
     full: [tests('serial', 'redrive'), program('redrive')],
+  },
+  {
+    name: 'drawn-arguments',
+    shows: "operators' commands and a restore lose and repeat no message in queues with randomly drawn arguments",
+    paths: 'src/queue src/admin src/services',
+    short: [times(1, tests('own-cluster', 'operators restored-queues'))],
   },
   {
     name: 'replay',
