@@ -276,6 +276,10 @@ it('consumers are listed once, also those that came after the move, with the sin
   await other.consume('single', () => {}, { consumerTag: 'other' });
   // The new shard accepts the consumer after the old one.
   await expect.poll(() => read('single')).toMatchObject({ consumers: 2, messages_unacknowledged: HELD });
+  // A node caches the list for a moment.
+  await expect
+    .poll(async () => (await read('single')).consumer_details.map(one => one.consumer_tag))
+    .toContain('other');
   const { consumer_details: all, single_active_consumer_tag: active } = await read('single');
   expect(all.filter(one => one.active).map(one => one.consumer_tag)).toEqual([active]);
   expect([all.length, active === 'other']).toEqual([2, false]);
