@@ -69,3 +69,15 @@ it('keeps a large history when the disk of a standby fills', async () => {
   await cluster.world.run(6_000);
   expect(kept()).toBe(MESSAGES);
 });
+
+it('drops a history on all replicas when the memory of a follower is full, and keeps the messages', async () => {
+  const { cluster } = await remembering();
+  const group = cluster.homeOf('q');
+  const follower = cluster.names.find(name => name !== cluster.leaderOf(group)!.name)!;
+  cluster.node(follower).memory.recordBytesMax = 0;
+  await cluster.world.run(LONG_MS / 2);
+  for (const name of cluster.names) {
+    const { machine } = cluster.node(name).cluster!.replicas.shard(group)!;
+    expect(machine.queueCounts([...machine.queueIds()][0]!)).toMatchObject({ ready: MESSAGES, historyMessages: 0 });
+  }
+});
