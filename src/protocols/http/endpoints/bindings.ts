@@ -4,6 +4,7 @@ import { inSession, orRefuse } from '../requests/broker-session.ts';
 import { action, type Call, created, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, table, text, usually } from '../requests/fields.ts';
 import { answerList } from '../requests/list-answer.ts';
+import { withoutPage } from '../requests/list-query.ts';
 import { notFound } from '../requests/refusal.ts';
 import { compareTexts, exchangeNamed, vhostOf, visible } from '../requests/vhost-scope.ts';
 import { bindingJson, bindingNamed, propertiesKey } from '../rows/binding-row.ts';
@@ -16,9 +17,8 @@ const compareRows = (a: BindingRow, b: BindingRow): number =>
 
 /** Answers with all bindings and ignores the requested page, because RabbitMQ has no pages of bindings. */
 export function answerBindings(call: Call, rows: readonly BindingRow[]): Promise<HttpResponse> {
-  const { page: _, ...query } = call.query;
   return answerList(
-    { ...call, query },
+    { ...call, query: withoutPage(call.query) },
     { items: rows, rowOf: bindingJson, nameOf: ({ routingKey }) => routingKey, compare: compareRows },
   );
 }

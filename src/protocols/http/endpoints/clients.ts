@@ -10,6 +10,7 @@ import {
 import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import type { Json } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
+import { withoutPage } from '../requests/list-query.ts';
 import { badRequest, notAuthorised, notFound, unavailable } from '../requests/refusal.ts';
 import { compareTexts, visible } from '../requests/vhost-scope.ts';
 import { channelJson, channelName, connectionJson, consumerJson, getterJson } from '../rows/client-rows.ts';
@@ -211,10 +212,9 @@ interface ConnectedConsumer extends ConsumerRow {
 
 /** Answers with all consumers and ignores the requested page, because RabbitMQ has no pages of consumers. */
 const listConsumers = action('management', async (call: Call) => {
-  const { page: _, ...query } = call.query;
   const rows = (await allConsumers(call)).map(row => ({ ...row, user: row.connection?.user ?? '' }));
   return answerList(
-    { ...call, query },
+    { ...call, query: withoutPage(call.query) },
     {
       items: seen(call, rows),
       rowOf: row => consumerJson(call, row, row.connection),

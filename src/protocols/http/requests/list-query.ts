@@ -46,12 +46,17 @@ export const listQuery = (query: Query): ListQuery => ({
   isReverse: query.sort_reverse === 'true',
 });
 
+/** Reads no parameter, unlike a copy: see `parseQuery`. */
+export const withoutPage = <Given extends Query>(query: Given): Given =>
+  Object.create(query, { page: { value: undefined } });
+
 export const fieldsOf = (paths: readonly Path[] | undefined): Fields => paths && new Set(paths.map(([name]) => name!));
 
 export const columnsOf = ({ columns }: Query): readonly Path[] | undefined =>
   columns === undefined || columns === '' ? undefined : columns.split(',').map(column => column.split('.'));
 
-function pageQuery({ page, page_size, where = '', ...query }: Query): PageQuery {
+function pageQuery(query: Query): PageQuery {
+  const { page, page_size, where = '' } = query;
   const number = wholeNumber(page);
   const size = wholeNumber(page_size ?? String(PAGE_SIZE_USUAL));
   if (number === undefined || size === undefined) throw badRequest('Pagination parameters are invalid');
