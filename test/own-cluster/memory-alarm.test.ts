@@ -58,8 +58,8 @@ it('holds only the publishers of the node that is short', async () => {
   // What is published elsewhere is consumed and settled here meanwhile, and queues are counted.
   await expect.poll(() => received).toEqual(['x', 'x']);
   await expect.poll(async () => (await consumer.channel.checkQueue('q')).messageCount).toBe(0);
-  const node = (await cluster.nodes[1]!.status())!.nodes.find(({ name }) => name === 'node-0')!;
-  expect(node).toMatchObject({ memoryAlarm: true, diskAlarm: false });
+  const node = async () => (await cluster.nodes[1]!.status())!.nodes.find(({ name }) => name === 'node-0');
+  await expect.poll(node).toMatchObject({ memoryAlarm: true, diskAlarm: false });
 
   cluster.memory[0]!.share = 0.1;
   await held;
