@@ -43,6 +43,12 @@ export class EntryTimes extends StatePage {
     return this.#timesMs[Math.max(0, lastBefore(this.#entries, entry))];
   }
 
+  /** The recorded times between which the entry has arrived. */
+  spanOf(entry: number, nowMs: number): readonly [fromMs: number, toMs: number] {
+    const before = lastBefore(this.#entries, entry);
+    return [this.#timesMs[before] ?? 0, this.#timesMs[before + 1] ?? nowMs];
+  }
+
   /** Like `timeOf`, but accurate to a second for the last minutes. Only for operators. */
   exactTimeOf(entry: number): number | undefined {
     return this.#recentMs[lastBefore(this.#recentEntries, entry)] ?? this.timeOf(entry);

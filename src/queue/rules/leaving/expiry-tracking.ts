@@ -1,5 +1,6 @@
 import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
+import { resultsId } from '../../commands/histories.ts';
 import { EXPIRY_ORDER_SPARE } from '../../commands/limits.ts';
 import { NEVER } from '../../commands/shard-time.ts';
 import { ReferenceState } from '../../pages/chunk-storage.ts';
@@ -9,6 +10,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { readNames } from '../earlier/earlier-canaries.ts';
 import { releaseHolders } from '../earlier/earlier-isolation.ts';
+import { dateResults } from '../earlier/earlier-results.ts';
 import { leaveEarlierRules } from '../earlier/earlier-rules.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 
@@ -71,13 +73,14 @@ export function restoreExpiries(state: ShardState, { messages }: QueueState): vo
   if (state.version < VERSIONS.deadLetters) messages.expiries = undefined;
 }
 
-/** Raises the version of the machine, and adapts the data that it keeps in memory only. */
+/** Raises the version of the machine, and adapts its data. */
 export function raiseVersion(state: ShardState, version: number): void {
   const hadOrder = state.version >= VERSIONS.deadLetters;
   const hadTotals = state.version >= VERSIONS.queueTotals;
   const hadNames = state.version >= VERSIONS.v0_4_0;
   const hadIsolation = state.version >= VERSIONS.v0_5_0;
   const hadEarlierRules = state.version < VERSIONS.v0_6_0;
+  const hadFixedResults = state.version < VERSIONS.v0_7_0;
   state.raiseVersion(version);
   // The order of `queues` differs between replicas.
   const inOrder = (): QueueState[] => [...state.queues.values()].sort((a, b) => a.id - b.id);
@@ -85,6 +88,13 @@ export function raiseVersion(state: ShardState, version: number): void {
   if (!hadIsolation && state.version >= VERSIONS.v0_5_0) for (const queue of inOrder()) releaseHolders(state, queue);
   if (hadEarlierRules && state.version >= VERSIONS.v0_6_0)
     for (const queue of inOrder()) leaveEarlierRules(state, queue);
+  if (hadFixedResults && state.version >= VERSIONS.v0_7_0) {
+    for (const results of inOrder().flatMap(({ id }) => state.histories.get(resultsId(id)) ?? [])) {
+      dateResults(state, results);
+      restoreExpiries(state, results);
+      scheduleDeadline(state, results);
+    }
+  }
   if (!hadNames && state.version >= VERSIONS.v0_4_0) for (const queue of state.queues.values()) readNames(state, queue);
   // Before this version, each replica counted from its own start.
   if (!hadTotals && state.version >= VERSIONS.queueTotals)

@@ -52,15 +52,14 @@ function changeResults(state: ShardState, { id, config }: QueueState): void {
   scheduleDeadline(state, results);
 }
 
-/** Gives the stored results the new time. Those of an earlier release may still have a longer one from former settings. */
+/** Gives the stored results the new time. */
 function shiftExpiries(state: ShardState, results: QueueState, byMs: number): void {
-  const latestMs = state.timeMs + results.messageTtlMs;
   for (const chunk of results.messages.chunks?.values() ?? []) {
     if (chunk.storage?.times === undefined) continue;
     state.tracker.touch(chunk);
     // A checkpoint may still contain the former column.
     const times = chunk.storage.times.slice();
-    for (let slot = 0; slot < chunk.slots; slot++) times[slot] = Math.min(times[slot]! + byMs, latestMs);
+    for (let slot = 0; slot < chunk.slots; slot++) times[slot]! += byMs;
     chunk.storage.times = times;
   }
   restoreExpiries(state, results);

@@ -1,5 +1,8 @@
 import { expect, it } from 'vitest';
-import { writeContinue } from '../../../../../src/queue/commands/command-table.ts';
+import { VERSIONS } from '../../../../../src/lib/versions.ts';
+import { writeCommand, writeContinue } from '../../../../../src/queue/commands/command-table.ts';
+import { ShardMachine } from '../../../../../src/queue/shard-machine.ts';
+import { ShardState } from '../../../../../src/queue/state/shard-state.ts';
 import { FinishedJobs, RECORDS, WEEK_MS } from '../../../../harness/queue/finished-jobs.ts';
 import { declare, QUEUE, ShardDriver } from '../../../../harness/queue/shard-driver.ts';
 
@@ -27,4 +30,26 @@ it('keeps earlier results as long as their states when the time is raised', () =
   driver.waitedMs += WEEK_MS / 2;
   driver.lead(writeContinue);
   expect(jobs.recordsOf(1)).toEqual(['state', 'result']);
+});
+
+it.each([
+  ['raised, and is lowered again', 1, 7, 3],
+  ['lowered', 7, 3, 3],
+])('keeps results as long as their states if the time was %s after 0.6.0 stored them', (_, first, second, last) => {
+  const DAY_MS = WEEK_MS / 7;
+  const days = (count: number, revision: number) => settings({ ...RECORDS.track, ms: count * DAY_MS }, revision);
+  const driver = new ShardDriver();
+  driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_6_0));
+  const jobs = new FinishedJobs(driver, QUEUE, 100, days(first, 0));
+  const after = (ms: number): string[] => {
+    driver.waitedMs += ms;
+    driver.lead(writeContinue);
+    return jobs.recordsOf(1);
+  };
+  after(60_000);
+  driver.lead(declare(QUEUE, days(second, 1)));
+  after(0.5 * DAY_MS);
+  driver.lead(out => writeCommand(out, { kind: 'set-version', version: VERSIONS.v0_7_0 }));
+  if (last !== second) driver.lead(declare(QUEUE, days(last, 2)));
+  expect([after(2.4 * DAY_MS), after(0.2 * DAY_MS)]).toEqual([['state', 'result'], []]);
 });
