@@ -60,7 +60,7 @@ export default defineConfig({
     bail: 10,
     projects: [
       // `npm test`
-      project('units', ['test/*.test.ts', 'test/{contract,paper,property,scenario,unit}/**/*.test.ts'], {
+      project('units', ['test/*.test.ts', 'test/{contract,property,scenario,unit}/**/*.test.ts'], {
         exclude: [...INSTALLATION, ...MEMORY],
       }),
       project('protocols', PROTOCOLS),

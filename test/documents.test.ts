@@ -14,6 +14,8 @@ const documents = [
   'CHANGELOG.md',
   'CONTRIBUTING.md',
   'bench/README.md',
+  'scripts/README.md',
+  'test/README.md',
   'src/README.md',
   ...folders.map(folder => `src/${folder}/README.md`),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
@@ -94,6 +96,11 @@ it.each(['', ...folders])('src/%s has a README with a row for each of its rooms'
     folder === 'protocols' ? [room, ...foldersIn(join(folder, room)).map(inner => `${room}/${inner}`)] : room,
   );
   expect(named.sort()).toEqual(rooms.sort());
+});
+
+it.each(['scripts', 'test'])('%s has a README with a row for each of its folders', folder => {
+  const named = [...read(join(folder, 'README.md')).matchAll(/^\| `([a-z-]+)/gm)].map(row => row[1]!);
+  expect([...new Set(named)].sort()).toEqual(foldersIn(join('..', folder)).sort());
 });
 
 it('bench/README.md has a line about each program that `npm run bench` starts', () => {

@@ -46,7 +46,7 @@ export const CLIENTS: readonly Row[] = [
     name: 'client-package',
     shows:
       'the package `warren-client`, installed outside the checkout: it publishes and consumes while a node is killed, as ESM, as CommonJS and bundled; Jest, TypeScript, `publint` and `attw` accept it',
-    paths: 'src/client integrations/node scripts/client-package.ts vite.config.ts tsconfig.build.json package.json',
+    paths: 'src/client integrations/node scripts/packaging/client-package.ts vite.config.ts tsconfig.build.json package.json',
     short: [program('client-package')],
   },
   {

@@ -7,7 +7,7 @@ export const OPERATING: readonly Row[] = [
     shows:
       'installs Warren as [install.md](../operate/install.md) describes, each way in a new Debian system, and runs the systemd unit with Node.js 20, 22 and 24; `--quick` tests only the Debian package',
     needs: 'root mmdebstrap systemd-container',
-    paths: `deploy/debian deploy/systemd docs/operate/install.md scripts/*package* scripts/release-contents.ts bin
+    paths: `deploy/debian deploy/systemd docs/operate/install.md scripts/packaging bin
       package.json package-lock.json vite.config.ts src/lib/installation.ts`,
     short: [program('installations --quick')],
     full: [program('installations')],
@@ -17,7 +17,7 @@ export const OPERATING: readonly Row[] = [
     shows:
       'the Helm chart and the overlays of `deploy/k8s` pass a real API server with the Pod Security level `restricted`, and the base is the one that the chart generates',
     needs: 'micromamba',
-    paths: 'deploy/helm deploy/k8s deploy/prometheus scripts/kustomize-base.ts',
+    paths: 'deploy/helm deploy/k8s deploy/prometheus scripts/generators/kustomize-base.ts',
     short: [program('manifests --install')],
   },
   {

@@ -11,13 +11,13 @@ export const SIMULATED: readonly Row[] = [
     full: [program('simulate --seed $SEED --minutes 10')],
   },
   {
-    name: 'simulate-shell',
+    name: 'simulate-nodes',
     shows:
       'random faults in whole nodes with simulated networks, disks and clocks; every second run upgrades from the version of the previous release',
     paths: `src/cluster src/replication src/node/store src/broker/session src/broker/gateway src/cluster/metadata
       src/cluster/membership src/cluster/node-session src/cluster/peers src/cluster/cluster-*`,
-    short: [program('simulate-shell --seed $SEED --runs 1')],
-    full: [program('simulate-shell --seed $SEED --runs 50')],
+    short: [program('simulate-nodes --seed $SEED --runs 1')],
+    full: [program('simulate-nodes --seed $SEED --runs 50')],
   },
   {
     name: 'simulate-journal',

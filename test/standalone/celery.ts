@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
-import { makeWheel } from '../../scripts/python-wheel.ts';
+import { makeWheel } from '../../scripts/packaging/python-wheel.ts';
 import { celeryTool, provideCelery } from '../harness/clients/celery-tools.ts';
 import { type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { disown, own } from '../harness/nodes/owned-processes.ts';

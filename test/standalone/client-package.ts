@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { makeClientPackage } from '../../scripts/client-package.ts';
+import { makeClientPackage } from '../../scripts/packaging/client-package.ts';
 import { below, type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
-import { makePackages } from '../../scripts/make-packages.ts';
+import { makePackages } from '../../scripts/packaging/make-packages.ts';
 import { samplesIn } from '../harness/documents/samples.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';

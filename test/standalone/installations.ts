@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { makePackages } from '../../scripts/make-packages.ts';
+import { makePackages } from '../../scripts/packaging/make-packages.ts';
 import { samplesIn } from '../harness/documents/samples.ts';
 import { type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { CleanSystem } from '../harness/process/clean-system.ts';

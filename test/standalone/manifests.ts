@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isDeepStrictEqual, parseArgs } from 'node:util';
 import { parse } from 'yaml';
-import { CHART, generatedManifests, objectsOf } from '../../scripts/kustomize-base.ts';
+import { CHART, generatedManifests, objectsOf } from '../../scripts/generators/kustomize-base.ts';
 import { parseConfig } from '../../src/node/config/config.ts';
 import { withApiServer } from '../harness/kubernetes/api-server.ts';
 import { useChartTools } from '../harness/kubernetes/chart-tools.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { connect } from 'amqplib';
 import { parse, stringify } from 'yaml';
-import { CHART } from '../../scripts/kustomize-base.ts';
+import { CHART } from '../../scripts/generators/kustomize-base.ts';
 import { useChartTools } from '../harness/kubernetes/chart-tools.ts';
 import { manifestsIn } from '../harness/kubernetes/render.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';

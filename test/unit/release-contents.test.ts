@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
-import { type Lock, releasedPackages, shrinkwrap } from '../../scripts/release-contents.ts';
+import { type Lock, releasedPackages, shrinkwrap } from '../../scripts/packaging/release-contents.ts';
 
 const lock: Lock = {
   packages: {

@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { NUMBERED, renumber, withRelease } from '../../scripts/release-number.ts';
+import { NUMBERED, renumber, withRelease } from '../../scripts/packaging/release-number.ts';
 import { failed, succeeded } from '../../src/lib/result.ts';
 import { VERSION } from '../../src/node/config/version.ts';
 

@@ -9,7 +9,7 @@ import { wholeCluster } from './cluster-members.ts';
 import { PROGRAM, type ServerCluster, type WarrenCluster } from './warren-cluster.ts';
 
 /**
- * The contents of the data directories of earlier releases. `storeData` ran once on a build of each (scripts/make-data-directories.ts);
+ * The contents of the data directories of earlier releases. `storeData` ran once on a build of each (scripts/fixtures/make-data-directories.ts);
  * every later build must find all of it.
  */
 export const DIRECTORIES = join(import.meta.dirname, '../../fixtures/data-directories');

@@ -8,7 +8,7 @@ import type { DevCluster } from '../nodes/warren-cluster.ts';
 const ROOT = join(import.meta.dirname, '../../..');
 const RECORDED = { 'x-track': '7D', 'x-history-max-age': '7D' };
 
-/** Declares the queues of a shop, and starts a Python program of `scripts` with Celery: that of `PYTHON`, or of Debian. */
+/** Declares the queues of a shop, and starts a Python program of `scripts/pictures` with Celery: that of `PYTHON`, or of Debian. */
 export async function startCelery(cluster: DevCluster, script: string) {
   const { name, management } = cluster.nodes[0]!;
   const declare = (queue: string, settings: object) =>
@@ -16,7 +16,12 @@ export async function startCelery(cluster: DevCluster, script: string) {
   await declare('jobs', RECORDED);
   await declare('mails.failed', {});
   await declare('mails', { ...RECORDED, 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'mails.failed' });
-  const words = ['-B', join(ROOT, 'scripts', script), cluster.url(name), `http://guest:guest@127.0.0.1:${management}`];
+  const words = [
+    '-B',
+    join(ROOT, 'scripts/pictures', script),
+    cluster.url(name),
+    `http://guest:guest@127.0.0.1:${management}`,
+  ];
   const env = { ...process.env, PYTHONPATH: join(ROOT, 'integrations/celery/src') };
   const child = spawn(process.env.PYTHON ?? '/usr/bin/python3', words, { env, stdio: ['ignore', 'pipe', 'pipe'] });
   own(child.pid!);

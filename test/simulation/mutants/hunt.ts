@@ -91,7 +91,7 @@ async function runUnbroken(program: Program, number: number): Promise<string | u
   switch (program) {
     case 'test/standalone/simulate.ts':
       return (await simulate(runOf(number))).violation?.message;
-    case 'test/standalone/simulate-shell.ts':
+    case 'test/standalone/simulate-nodes.ts':
       return (await runSchedule(number)).violation;
     case 'test/standalone/simulate-redrives.ts':
       return loseRedriver(number);

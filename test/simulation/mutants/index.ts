@@ -11,7 +11,7 @@ import { LEFT_OVER_MUTANTS } from './left-over-mutants.ts';
 import { LOST_SHARD_MUTANTS } from './lost-shard-mutants.ts';
 import { GROUP_MUTANTS } from './message-group-mutants.ts';
 import type { Mutant, Quarry } from './mutant.ts';
-import { DISASTER_MUTANTS, LIMIT_MUTANTS, MOVE_MUTANTS, REDRIVE_MUTANTS, SHELL_MUTANTS } from './node-mutants.ts';
+import { DISASTER_MUTANTS, LIMIT_MUTANTS, MOVE_MUTANTS, NODE_MUTANTS, REDRIVE_MUTANTS } from './node-mutants.ts';
 import { RAFT_MUTANTS } from './raft-mutants.ts';
 import { JOURNAL_MUTANTS, READ_ERROR_MUTANTS } from './read-error-mutants.ts';
 import { REVERT_MUTANTS } from './revert-mutants.ts';
@@ -44,7 +44,7 @@ export const MUTANTS: readonly Quarry[] = [
     ...CIRCUIT_MUTANTS,
     ...TRACKING_MUTANTS,
   ]),
-  ...noticedBy('test/standalone/simulate-shell.ts', SHELL_MUTANTS),
+  ...noticedBy('test/standalone/simulate-nodes.ts', NODE_MUTANTS),
   ...noticedBy('test/standalone/simulate-redrives.ts', REDRIVE_MUTANTS),
   ...noticedBy('test/standalone/simulate-services.ts', SERVICE_MUTANTS),
   ...noticedBy('test/standalone/simulate-moves.ts', MOVE_MUTANTS),

@@ -1,7 +1,7 @@
 import type { Mutant } from './mutant.ts';
 
-/** Rules of the shell, broken on purpose. `test/standalone/simulate-shell.ts` must notice each of them. */
-export const SHELL_MUTANTS: readonly Mutant[] = [
+/** Rules of whole nodes, broken on purpose. `test/standalone/simulate-nodes.ts` must notice each of them. */
+export const NODE_MUTANTS: readonly Mutant[] = [
   {
     name: 'expired-lease-keeps-consumers',
     breaks: 'the incarnation of a silent node is never ended, and its consumers keep their messages (R24)',

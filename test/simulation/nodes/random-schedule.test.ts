@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { runSchedule } from './schedule.ts';
 
-/** `npm run long -- simulate-shell` runs more. */
+/** `npm run long -- simulate-nodes` runs more. */
 const RUNS = 3;
 
 it('keeps its promises under random schedules of faults, and does the same again for the same seed', async () => {

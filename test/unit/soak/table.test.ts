@@ -28,7 +28,7 @@ it('each test file runs whole in `.ci/run` or in `.ci/before-release`, in each o
 
   const ofRows = steps.flatMap(({ project }) => project ?? []);
   expect(ofRows.filter(name => !runs.some(({ project }) => project === name))).toEqual([]);
-  const ofCi = [...read('scripts/run-tests.ts').matchAll(/--project ([\w-]+)/g)].map(match => match[1]!);
+  const ofCi = [...read('scripts/checks/run-tests.ts').matchAll(/--project ([\w-]+)/g)].map(match => match[1]!);
   const projects = [...ofCi, ...ofRows];
   const inRows = new Set(steps.flatMap(step => step.files).flatMap(path => filesIn(path, files)));
   expect(runs.filter(({ file, project }) => !projects.includes(project) && !inRows.has(file))).toEqual([]);

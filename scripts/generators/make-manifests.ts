@@ -1,0 +1,7 @@
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { generatedManifests } from './kustomize-base.ts';
+
+// `npm run manifests`: writes the files that follow from the Helm chart.
+for (const [path, text] of Object.entries(generatedManifests()))
+  writeFileSync(join(import.meta.dirname, '../..', path), text);
