@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { Checkout } from '../../test/soak/checkout.ts';
 import { type Choice, choose } from '../../test/soak/choice.ts';
-import { failedSeed, type Line, readLedger, record } from '../../test/soak/ledger.ts';
+import { failedSeed, type Line, lineOf, readLedger, record } from '../../test/soak/ledger.ts';
 import { provide } from '../../test/soak/needs.ts';
 import { type Form, type Row, stepsOf } from '../../test/soak/row.ts';
 import { runCommand } from '../../test/soak/run-command.ts';
@@ -14,13 +14,13 @@ import { ROWS } from '../../test/soak/table.ts';
 /**
  * Runs rows of the table in `test/soak`, and writes each result into the ledger:
  *
- *   npm run soak                          the rows that are due
+ *   npm run soak                          the rows that are due, each in the form that a release needs
  *   npm run soak -- --minutes 30          all rows in the order of `choose`, again and again; none starts after this time
  *   npm run soak -- kill chaos --seed 7   these rows
  *   npm run soak -- --due                 lists the rows that are due, and fails if there is one
  *   npm run soak -- --list                lists all rows in the order of `choose`
  *
- * `--full` runs the full forms; a pass of a short form does not count then.
+ * `--minutes`, `--list` and names take the short forms. With `--full`, all commands take the full forms.
  */
 const { values, positionals: names } = parseArgs({
   options: {
@@ -40,12 +40,13 @@ const FAILURE_LINES = 40;
 
 const root = join(import.meta.dirname, '../..');
 const logs = join(root, 'node_modules/.cache/soak');
-const form: Form = values.full ? 'full' : 'short';
+const asked: Form = values.full ? 'full' : 'short';
 const interrupt = new AbortController();
 const failures = new Set<string>();
 const skipped = new Map<string, readonly string[]>();
 
-const chosen = (): Choice[] => choose(ROWS, readLedger(root), new Checkout(root), form);
+const chosen = (form?: Form): Choice[] => choose(ROWS, readLedger(root), new Checkout(root), form);
+const due = (): Choice[] => chosen(values.full ? 'full' : undefined).filter(({ isDue }) => isDue);
 
 const commandOf = ({ row, form, seed }: Line): string =>
   `npm run soak -- ${row}${form === 'full' ? ' --full' : ''}${seed === '-' ? '' : ` --seed ${seed}`}`;
@@ -55,35 +56,35 @@ function refuse(reason: string): never {
   process.exit(2);
 }
 
-function* rowsToRun(): Generator<Row> {
-  if (names.length > 0) yield* names.map(name => ROWS.find(row => row.name === name)!);
-  else if (values.minutes === undefined) yield* chosen().flatMap(({ row, isDue }) => (isDue ? [row] : []));
+function* rowsToRun(): Generator<Pick<Choice, 'row' | 'form'>> {
+  if (names.length > 0) yield* names.map(name => ({ row: ROWS.find(row => row.name === name)!, form: asked }));
+  else if (values.minutes === undefined) yield* due();
   else {
     const endMs = performance.now() + Number(values.minutes) * 60_000;
     while (skipped.size < ROWS.length)
-      for (const { row } of chosen()) {
+      for (const { row, form } of chosen(asked)) {
         if (performance.now() >= endMs) return;
-        if (!skipped.has(row.name)) yield row;
+        if (!skipped.has(row.name)) yield { row, form };
       }
   }
 }
 
-async function run(row: Row): Promise<void> {
+async function run(row: Row, form: Form): Promise<void> {
   const command = stepsOf(row, form)
     .map(step => step.command)
     .join(' && ');
   const seed = command.includes('$SEED')
-    ? (values.seed ?? failedSeed(readLedger(root).get(row.name), form) ?? String(randomInt(SEED_MAX)))
+    ? (values.seed ?? failedSeed(lineOf(readLedger(root), row.name, form)) ?? String(randomInt(SEED_MAX)))
     : undefined;
   const checkout = new Checkout(root);
   // The checkout can change during a soak, and the ledger must name the commit that has run.
   execFileSync(process.execPath, ['scripts/build-if-changed.mjs'], { cwd: root, stdio: 'inherit' });
   const commit = `${checkout.head}${checkout.distance(row, checkout.uncommitted) === undefined ? '' : '+'}`;
-  const log = join(logs, `${row.name}${seed === undefined ? '' : `-${seed}`}.log`);
+  const log = join(logs, `${row.name}-${form}${seed === undefined ? '' : `-${seed}`}.log`);
   const output = openSync(log, 'w');
   const timeout = AbortSignal.timeout(MINUTES_MAX[form] * 60_000);
   const startMs = performance.now();
-  process.stdout.write(`${row.name}: `);
+  process.stdout.write(`${row.name}, ${form} form: `);
   const hasPassed = await runCommand(command, {
     directory: root,
     environment: { ...process.env, SEED: seed, TEST_BUSY_MACHINE: form === 'short' ? 'yes' : undefined },
@@ -114,17 +115,17 @@ if (names.length > 0 && (values.minutes !== undefined || values.due || values.li
   refuse('Names of rows cannot be combined with --minutes, --due or --list.');
 
 if (values.due || values.list) {
-  const listed = chosen().filter(({ isDue }) => isDue || values.list);
+  const listed = values.due ? due() : chosen(asked);
   const width = Math.max(...ROWS.map(({ name }) => name.length));
-  const lines = listed.map(({ row, reason }) => `${row.name.padEnd(width)}  ${reason}`);
+  const lines = listed.map(({ row, form, reason }) => `${row.name.padEnd(width)}  ${form} form: ${reason}`);
   console.log(lines.length === 0 ? 'No row is due.' : lines.join('\n'));
   process.exitCode = values.due && listed.length > 0 ? 1 : 0;
 } else {
   mkdirSync(logs, { recursive: true });
   for (const name of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(name, () => interrupt.abort());
-  for (const row of rowsToRun()) {
+  for (const { row, form } of rowsToRun()) {
     const missing = provide(row);
-    if (missing.length === 0) await run(row);
+    if (missing.length === 0) await run(row, form);
     else skipped.set(row.name, missing);
     if (interrupt.signal.aborted) break;
   }

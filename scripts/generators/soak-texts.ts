@@ -7,8 +7,13 @@ export const withSoakTables = (page: string): string =>
   Object.entries(SECTIONS).reduce(
     (text, [section, rows]) =>
       replaceTable(text, section, [
-        ['row', 'what it shows', 'needs'],
-        ...rows.map(({ name, shows, needs }) => [`\`${name}\``, shows, wordsOf(needs).map(needText).join(', ')]),
+        ['row', 'what it shows', 'needs', 'form for a release'],
+        ...rows.map(({ name, shows, needs, release = 'short' }) => [
+          `\`${name}\``,
+          shows,
+          wordsOf(needs).map(needText).join(', '),
+          release,
+        ]),
       ]),
     page,
   );

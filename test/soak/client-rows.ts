@@ -46,7 +46,8 @@ export const CLIENTS: readonly Row[] = [
     name: 'client-package',
     shows:
       'the package `warren-client`, installed outside the checkout: it publishes and consumes while a node is killed, as ESM, as CommonJS and bundled; Jest, TypeScript, `publint` and `attw` accept it',
-    paths: 'src/client integrations/node scripts/packaging/client-package.ts vite.config.ts tsconfig.build.json package.json',
+    paths:
+      'src/client integrations/node scripts/packaging/client-package.ts vite.config.ts tsconfig.build.json package.json',
     short: [program('client-package')],
   },
   {
@@ -239,6 +240,7 @@ export const CLIENTS: readonly Row[] = [
       src/service-definitions/requests`,
     short: [program('redrive --jobs 4000')],
     full: [tests('serial', 'redrive'), program('redrive')],
+    release: 'full',
   },
   {
     name: 'drawn-arguments',
@@ -254,6 +256,7 @@ export const CLIENTS: readonly Row[] = [
       src/broker/topology/history-queues.ts src/service-definitions/requests`,
     short: [program('replay --messages 5000')],
     full: [tests('serial', 'replay history'), program('replay')],
+    release: 'full',
   },
   {
     name: 'deduplication',
@@ -264,6 +267,7 @@ export const CLIENTS: readonly Row[] = [
       src/queue/state/*id* src/broker/session/publishing/publish-ids.ts`,
     short: [program('deduplication --ids 2000 --kills 1 --publishers amqplib,pika')],
     full: [tests('serial', 'deduplication'), program('deduplication')],
+    release: 'full',
   },
   {
     name: 'outbox',

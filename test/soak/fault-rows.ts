@@ -9,6 +9,7 @@ export const FAULTS: readonly Row[] = [
       src/broker/session/publishing src/broker/gateway`,
     short: [program('kill --seed $SEED --rounds 3 --per-second 200')],
     full: [program('kill --seed $SEED --rounds 30')],
+    release: 'full',
   },
   {
     name: 'stream-kills',
@@ -16,6 +17,7 @@ export const FAULTS: readonly Row[] = [
     paths: 'src/protocols/stream src/queue/*/stream-names.ts src/message/named-publishers.ts src/broker/internal',
     short: [program('stream-kills --seed $SEED --kills 4')],
     full: [program('stream-kills --seed $SEED')],
+    release: 'full',
   },
   {
     name: 'chaos',
@@ -27,6 +29,7 @@ export const FAULTS: readonly Row[] = [
     full: [
       program('chaos --seed $SEED --minutes 20 --faults all --parts 6 --page node_modules/.cache/soak/chaos.html'),
     ],
+    release: 'full',
   },
   {
     name: 'short-chaos',
@@ -72,6 +75,7 @@ export const FAULTS: readonly Row[] = [
       src/node/store/group-store.ts src/replication/replica/group-driver.ts`,
     short: [program('durability --messages 200')],
     full: [program('durability')],
+    release: 'full',
   },
   {
     name: 'full-disk',
@@ -81,6 +85,7 @@ export const FAULTS: readonly Row[] = [
       src/node/health/alarms.ts src/replication/replica/journal-cleaner.ts`,
     short: [program('full-disk')],
     full: [program('full-disk'), program('full-disk --standby')],
+    release: 'full',
   },
   {
     name: 'taken-disk',
@@ -90,6 +95,7 @@ export const FAULTS: readonly Row[] = [
       src/storage/journal src/storage/checkpoints src/node/health/alarms.ts`,
     short: [program('taken-disk --backlog 8000')],
     full: [program('taken-disk')],
+    release: 'full',
   },
   {
     name: 'damage',
@@ -148,6 +154,7 @@ export const FAULTS: readonly Row[] = [
       src/cluster/metadata/member-* src/cli/commands/cluster/remove.ts src/node/membership.ts`,
     short: [tests('serial', 'leaving')],
     full: [tests('serial', 'leaving growing')],
+    release: 'full',
   },
   {
     name: 'rolling-restart',
@@ -156,6 +163,7 @@ export const FAULTS: readonly Row[] = [
       src/cli/server/run-server.ts src/broker/session/consuming src/queue/*/node-commands.ts`,
     short: [tests('serial', 'rolling-restart')],
     full: [tests('serial', 'rolling-restart jobs-over-restarts')],
+    release: 'full',
   },
   {
     name: 'bad-starts',
@@ -179,6 +187,7 @@ export const FAULTS: readonly Row[] = [
       src/cluster/shard/shard-frames.ts`,
     short: [only('too early', tests('serial', 'upgrade'))],
     full: [tests('serial', 'upgrade')],
+    release: 'full',
   },
   {
     name: 'stored-data',
@@ -188,6 +197,7 @@ export const FAULTS: readonly Row[] = [
       src/admin/messages/stored-messages.ts test/fixtures/data-directories`,
     short: [only('a backup', tests('serial', 'stored-data'))],
     full: [tests('serial', 'stored-data')],
+    release: 'full',
   },
   {
     name: 'standby',
@@ -198,6 +208,7 @@ export const FAULTS: readonly Row[] = [
       src/storage/checkpoints/recovery-point-store.ts`,
     short: [tests('serial', 'standby')],
     full: [tests('serial', 'standby'), program('standby')],
+    release: 'full',
   },
   {
     name: 'failover-commands',
@@ -207,6 +218,7 @@ export const FAULTS: readonly Row[] = [
       src/cluster/metadata/formation.ts`,
     short: [only('switches nothing', tests('serial', 'failover-commands'))],
     full: [tests('serial', 'failover-commands')],
+    release: 'full',
   },
   {
     name: 'standby-manual',
@@ -216,6 +228,7 @@ export const FAULTS: readonly Row[] = [
       docs/operate/upgrade.md docs/operate/nodes.md`,
     short: [only('gets back one queue', tests('serial', 'standby-manual'))],
     full: [tests('serial', 'standby-manual')],
+    release: 'full',
   },
   {
     name: 'standby-old-data',
@@ -251,6 +264,7 @@ export const FAULTS: readonly Row[] = [
       src/queue/*/moving.ts src/queue/*/partition-changes.ts`,
     short: [program('killed-moves --seed $SEED --changes 30')],
     full: [program('killed-moves --seed $SEED')],
+    release: 'full',
   },
   {
     name: 'shared-limits',

@@ -14,6 +14,8 @@ export interface Row {
   readonly short: readonly Step[];
   /** The same as the short form if it is missing. */
   readonly full?: readonly Step[];
+  /** A release needs the full form if the row checks the guarantee, or if its short form leaves out tests. */
+  readonly release?: 'full';
 }
 
 export type Form = 'short' | 'full';

@@ -9,6 +9,7 @@ export const SIMULATED: readonly Row[] = [
       src/node/store`,
     short: [program('simulate --seed $SEED --minutes 0.5 --swarm harsh')],
     full: [program('simulate --seed $SEED --minutes 10')],
+    release: 'full',
   },
   {
     name: 'simulate-nodes',
@@ -18,6 +19,7 @@ export const SIMULATED: readonly Row[] = [
       src/cluster/membership src/cluster/node-session src/cluster/peers src/cluster/cluster-*`,
     short: [program('simulate-nodes --seed $SEED --runs 1')],
     full: [program('simulate-nodes --seed $SEED --runs 50')],
+    release: 'full',
   },
   {
     name: 'simulate-journal',
@@ -26,6 +28,7 @@ export const SIMULATED: readonly Row[] = [
     paths: 'src/storage/journal',
     short: [program('simulate-journal --seed $SEED --runs 100')],
     full: [program('simulate-journal --seed $SEED --runs 2000')],
+    release: 'full',
   },
   {
     name: 'simulate-read-errors',
@@ -35,6 +38,7 @@ export const SIMULATED: readonly Row[] = [
       src/replication/replica/*-bodies.ts src/cluster/shard/body-reader.ts src/cluster/recovery`,
     short: [program('simulate-read-errors --seed $SEED --runs 4')],
     full: [program('simulate-read-errors --seed $SEED --runs 200')],
+    release: 'full',
   },
   {
     name: 'simulate-reverts',
@@ -44,6 +48,7 @@ export const SIMULATED: readonly Row[] = [
       src/cluster/recovery/start-silence.ts src/cluster/recovery src/raft src/replication/replica`,
     short: [program('simulate-reverts --seed $SEED --runs 4')],
     full: [program('simulate-reverts --seed $SEED --runs 500')],
+    release: 'full',
   },
   {
     name: 'simulate-gate',
@@ -72,6 +77,7 @@ export const SIMULATED: readonly Row[] = [
       src/broker/topology/*partition* src/broker/session src/queue/rules`,
     short: [program('simulate-moves --seed $SEED --runs 1')],
     full: [program('simulate-moves --seed $SEED --runs 20')],
+    release: 'full',
   },
   {
     name: 'simulate-limits',
@@ -90,6 +96,7 @@ export const SIMULATED: readonly Row[] = [
       src/cluster/placement src/cluster/metadata`,
     short: [program('simulate-lost-shards --seed $SEED --runs 1')],
     full: [program('simulate-lost-shards --seed $SEED --runs 20')],
+    release: 'full',
   },
   {
     name: 'simulate-disasters',
@@ -99,6 +106,7 @@ export const SIMULATED: readonly Row[] = [
       src/node/store/failover.ts src/storage/checkpoints/recovery-point-store.ts`,
     short: [program('simulate-disasters --seed $SEED --runs 1')],
     full: [program('simulate-disasters --seed $SEED --runs 20')],
+    release: 'full',
   },
   {
     name: 'simulate-redrives',
@@ -124,6 +132,7 @@ export const SIMULATED: readonly Row[] = [
       src/broker/session src/cluster/metadata src/replication/replica src/protocols/grpc src/grpc-wire`,
     short: [times(1, tests('property'))],
     full: [times(10, project('units'))],
+    release: 'full',
   },
   {
     name: 'short-properties',
@@ -138,12 +147,14 @@ export const SIMULATED: readonly Row[] = [
       src/node/store`,
     short: [times(0.3, tests('simulation/shards', 'new-runs'))],
     full: [times(5, tests('simulation'))],
+    release: 'full',
   },
   {
     name: 'mutants',
     shows: 'the simulator notices each mutant, a build that breaks one rule on purpose',
-    paths: 'test/simulation/mutants test/simulation/shards test/simulation/nodes test/simulation/jobs',
+    paths: 'test/simulation src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/node/store',
     short: [program('mutants --seed $SEED --tries 1 --sample 2')],
     full: [program('mutants --seed $SEED --tries 1')],
+    release: 'full',
   },
 ];

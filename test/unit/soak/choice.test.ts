@@ -5,7 +5,7 @@ import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { Checkout } from '../../soak/checkout.ts';
 import { choose } from '../../soak/choice.ts';
-import { failedSeed, LEDGER, type Line, readLedger, record } from '../../soak/ledger.ts';
+import { failedSeed, LEDGER, type Line, lineOf, readLedger, record } from '../../soak/ledger.ts';
 import { type Form, program, type Row } from '../../soak/row.ts';
 
 const ROWS: readonly Row[] = Object.entries({ wide: 'src', narrow: 'src/*/vote.ts', manual: 'docs' }).map(
@@ -30,7 +30,7 @@ function ran(row: string, day: number, rest: Partial<Line> = {}): void {
   record(root, { row, commit: head, form: 'short', seed: '7', seconds: 1, result: 'passed', ended, ...rest });
 }
 
-const order = (form: Form = 'short'): string[] =>
+const order = (form?: Form): string[] =>
   choose(ROWS, readLedger(root), new Checkout(root), form).map(
     ({ row, isDue }) => `${row.name}${isDue ? ' is due' : ''}`,
   );
@@ -49,7 +49,7 @@ beforeEach(() => {
 
 afterEach(() => rmSync(root, { recursive: true }));
 
-it('begins with the row that passed longest ago, and keeps one line for each row', () => {
+it('begins with the row that passed longest ago, and keeps one line for each form', () => {
   expect(order()).toEqual(['manual', 'wide', 'narrow']);
   ran('manual', 4);
   expect(order()).toEqual(['wide', 'narrow', 'manual']);
@@ -88,19 +88,42 @@ it('a renamed file concerns the rows of its old name and of its new one', () => 
 
 it('a full form is due after a pass of the short one', () => {
   ran('wide', 4, { form: 'full' });
-  expect(order('full')).toEqual(['manual is due', 'narrow is due', 'wide']);
+  expect(order('full')).toEqual(['narrow is due', 'manual is due', 'wide']);
   expect(order()).toEqual(['manual', 'narrow', 'wide']);
 });
 
-it.each<[string, Partial<Line>]>([
-  ['another seed', { form: 'full', seed: '8' }],
-  ['the short form', { form: 'short' }],
-])('a failure stays after a pass with %s', (_, other) => {
-  ran('narrow', 4, { form: 'full', result: 'failed' });
-  ran('narrow', 5, other);
-  expect(order()).toEqual(['narrow is due', 'manual', 'wide']);
-  const line = readLedger(root).get('narrow');
-  expect([failedSeed(line, 'full'), failedSeed(line, 'short')]).toEqual(['7', undefined]);
-  ran('narrow', 6, { form: 'full' });
-  expect(order()).toEqual(['manual', 'wide', 'narrow']);
+const dueForRelease = (): string[] =>
+  choose(
+    ROWS.map(row => (row.name === 'wide' ? { ...row, release: 'full' } : row)),
+    readLedger(root),
+    new Checkout(root),
+  )
+    .filter(({ isDue }) => isDue)
+    .map(({ row, form }) => `${row.name} ${form}`);
+
+it('a short pass neither replaces nor renews the full one that a release needs', () => {
+  expect(dueForRelease()).toEqual(['wide full']);
+  ran('wide', 4, { form: 'full' });
+  ran('wide', 5);
+  expect(dueForRelease()).toEqual([]);
+  write('src/log.ts', 'changed');
+  commit();
+  ran('wide', 6);
+  expect(dueForRelease()).toEqual(['wide full']);
+});
+
+it.each<[Form, Form]>([
+  ['full', 'short'],
+  ['short', 'full'],
+])('a failure of the %s form stays after a pass with another seed, or of the %s form', (form, other) => {
+  ran('wide', 3, { form: 'full' });
+  for (const row of ['narrow', 'wide']) {
+    ran(row, 4, { form, result: 'failed' });
+    ran(row, 5, { form, seed: '8' });
+    ran(row, 6, { form: other });
+    expect(dueForRelease()).toEqual([`${row} ${form}`]);
+    expect(failedSeed(lineOf(readLedger(root), row, form))).toBe('7');
+    ran(row, 7, { form });
+  }
+  expect(dueForRelease()).toEqual([]);
 });

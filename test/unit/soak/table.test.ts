@@ -14,9 +14,7 @@ const isWhole = ({ words }: Step): boolean => words === undefined;
 const read = (path: string): string => readFileSync(join(root, path), 'utf8');
 
 it('each test file runs whole in `.ci/run` or in `.ci/before-release`, in each of its projects', () => {
-  const inFull = wordsOf(/soak -- --full ([\w\s\\-]+)/.exec(read('.ci/before-release'))![1]!.replaceAll('\\', ''));
-  expect(inFull.filter(name => !names.includes(name))).toEqual([]);
-  const steps = ROWS.flatMap(row => stepsOf(row, inFull.includes(row.name) ? 'full' : 'short')).filter(isWhole);
+  const steps = ROWS.flatMap(row => stepsOf(row, row.release ?? 'short')).filter(isWhole);
 
   const words = ['node_modules/vitest/vitest.mjs', 'list', '--filesOnly', '--json'];
   const listed: { file: string; projectName: string }[] = JSON.parse(
@@ -33,6 +31,11 @@ it('each test file runs whole in `.ci/run` or in `.ci/before-release`, in each o
   const inRows = new Set(steps.flatMap(step => step.files).flatMap(path => filesIn(path, files)));
   expect(runs.filter(({ file, project }) => !projects.includes(project) && !inRows.has(file))).toEqual([]);
 });
+
+it.each(['simulate', 'simulate-nodes', 'simulation-tests', 'properties', 'mutants', 'kill', 'chaos', 'durability'])(
+  'a release needs the full form of %s',
+  name => expect(ROWS.find(row => row.name === name)?.release).toBe('full'),
+);
 
 it('each program of test/standalone runs in the full form of a row', () => {
   const inRows = ROWS.flatMap(row => stepsOf(row, 'full')).flatMap(step => step.files);
@@ -57,5 +60,5 @@ it('each step that selects tests by their names finds one', () => {
 
 it('each row has a name of its own, and the ledger has no other rows', () => {
   expect(names.filter((name, i) => names.indexOf(name) !== i)).toEqual([]);
-  expect([...readLedger(root).keys()].filter(name => !names.includes(name))).toEqual([]);
+  expect(readLedger(root).filter(({ row }) => !names.includes(row))).toEqual([]);
 });
