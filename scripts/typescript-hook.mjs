@@ -6,6 +6,8 @@ import { fileURLToPath } from 'node:url';
 
 /** It has one file for each source file, whose first line is the hash of that source. `npm ci` deletes it with the compiler. */
 const CACHE = fileURLToPath(new URL('../node_modules/.cache/typescript', import.meta.url));
+/** Source files that are loaded instead of others, by their paths: this is how tests run with a mutant. */
+const REPLACED = JSON.parse(process.env.REPLACED_SOURCES ?? '{}');
 const hashOf = text => createHash('sha1').update(text).digest('hex');
 
 export async function load(url, context, nextLoad) {
@@ -15,7 +17,7 @@ export async function load(url, context, nextLoad) {
 }
 
 async function compiled(path) {
-  const text = readFileSync(path, 'utf8');
+  const text = readFileSync(REPLACED[path] ?? path, 'utf8');
   const [file, head] = [join(CACHE, hashOf(path)), `${hashOf(text)}\n`];
   const cached = existsSync(file) ? readFileSync(file, 'utf8') : '';
   if (cached.startsWith(head)) return cached.slice(head.length);

@@ -151,10 +151,11 @@ export const SIMULATED: readonly Row[] = [
   },
   {
     name: 'mutants',
-    shows: 'the simulator notices each mutant, a build that breaks one rule on purpose',
-    paths: 'test/simulation src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/node/store',
-    short: [program('mutants --seed $SEED --tries 1 --sample 2')],
-    full: [program('mutants --seed $SEED --tries 1')],
+    shows: 'a recorded seed or test notices each mutant, a build that breaks one rule on purpose',
+    paths:
+      'test/simulation src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/node/store',
+    short: [program('mutants --seed $SEED --sample 2')],
+    full: [program('mutants')],
     release: 'full',
   },
 ];
