@@ -134,6 +134,7 @@ export async function changedMessages(
     const { applied, browser } = leader.machine;
     const changed: [index: number, mark: string][] = [];
     for (const [i, { queue, id, isResult, mark }] of applied === seen ? [] : messages.entries()) {
+      if (mark === NOT_ENDED && browser.holdsJob(queue, id)) continue;
       const current = isResult
         ? resultMark(leader.machine.resultOf(queue, id)?.position)
         : browser.statusMark(queue, id);

@@ -13,6 +13,7 @@ import { type PartitionNumbers, partitionNumbers } from '../commands/partition-n
 import { keepsLast, type QueueConfig } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
+import { NOT_FOUND } from '../pages/id-table.ts';
 import type { LastPublish } from '../pages/known-publishes.ts';
 import type { Notes } from '../pages/notes.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
@@ -113,6 +114,14 @@ export class QueueBrowser {
 
   earlierRecords(id: QueueId, messageId: Digest): EarlierRecords {
     return earlierRecords(this.#state, id, messageId);
+  }
+
+  /** Whether a tracked message with this id waits or runs. This costs much less than its state. */
+  holdsJob(id: QueueId, messageId: Digest): boolean {
+    const queue = this.#state.queues.get(id);
+    if (queue?.tracking === undefined || queue.config.track === undefined) return false;
+    const position = queue.tracking.living.find(messageId);
+    return position !== NOT_FOUND && queue.messages.chunkOfHeld(position).generation === queue.messages.generation;
   }
 
   statusMark(id: QueueId, messageId: Digest): string {

@@ -96,6 +96,17 @@ it('tells a new watch of the end without any timer, and of no earlier change', a
   expect(await applied()).toBe(1);
 });
 
+it('tells a watch of the end that its message was purged', async () => {
+  let count = 0;
+  watches.begin('job', () => void count++).includeEnd(gateway.topology.queue('/', 'jobs')!);
+  await pass(1_000);
+  expect(count).toBe(0);
+  void client.session.purgeQueue('jobs');
+  await gateway.settle();
+  await pass(100);
+  expect(count).toBe(1);
+});
+
 it('asks once in a while for all messages together, and writes nothing, while nothing changes', async () => {
   for (let i = 0; i < 1_000; i++) {
     watch(`${i}`);
