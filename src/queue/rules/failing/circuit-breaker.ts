@@ -16,7 +16,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 import { hasFailed } from './retry-pause.ts';
 
 /**
- * The circuit breaker of a queue (`docs/use/circuit-breaker.md`). Invalid messages fail again, and other messages succeed; anything else is an
+ * The circuit breaker of a queue (`docs/reference/retries.md`). Invalid messages fail again, and other messages succeed; anything else is an
  * outage. The row has the messages that have failed their first attempt since the last success. N is the number in the settings.
  *
  * 1. The circuit opens when the row has N messages, or when one of several in the row would reach the delivery limit.

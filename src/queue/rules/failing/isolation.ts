@@ -10,7 +10,7 @@ import type { ShardState } from '../../state/shard-state.ts';
 
 /**
  * A poison message crashes its process, and the crash counts as a failure of every message that the process held. The isolation keeps the
- * others from reaching the delivery limit with it (`docs/use/poison-messages.md`).
+ * others from reaching the delivery limit with it (`docs/reference/retries.md`).
  *
  * 1. A message becomes a suspect at its second crash, or at a crash that leaves it one attempt.
  * 2. A consumer holds at most one suspect, and so does a connection (`broker/session/consuming/isolated-delivery.ts`). So two suspects never

@@ -7,7 +7,7 @@ import { nextFor, reserved, suits } from './model-needs.ts';
 import type { ModelConsumer, ModelMessage, ModelQueue } from './model-state.ts';
 import { canTake } from './model-turns.ts';
 
-/** As documented: see docs/use/circuit-breaker.md. */
+/** As documented: see docs/reference/retries.md. */
 export const pauseAfter = (openMs: number): number => Math.min(60_000, Math.max(5_000, Math.floor(openMs / 10)));
 
 /** What a queue with a circuit breaker knows of its failures. */

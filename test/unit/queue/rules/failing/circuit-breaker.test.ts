@@ -87,6 +87,16 @@ describe.each([
   },
 );
 
+it('follows the timeline of docs/use/circuit-breaker.md', () => {
+  const all = new Workforce(1, CONFIG, ({ atMs }) => (atMs < 30 * MINUTE ? failed(1) : done(1)));
+  all.publish(...jobs(1_000));
+  all.workUntil(31 * MINUTE);
+  expect(new Set(callsBetween(all, 0, SECOND).map(({ job }) => job)).size).toBe(11);
+  expect(callsBetween(all, SECOND, 51 * SECOND)).toHaveLength(10);
+  expect(callsBetween(all, 11 * MINUTE, 30 * MINUTE)).toHaveLength(19);
+  expect(all.done.size).toBe(1_000);
+});
+
 it('notices an outage also while a consumer is broken', () => {
   const isDown = ({ atMs }: Call): boolean => atMs >= 2 * MINUTE && atMs < 12 * MINUTE;
   const all = new Workforce(10, CONFIG, call => (call.worker === 1 || isDown(call) ? failed() : done()));

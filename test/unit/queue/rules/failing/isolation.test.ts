@@ -61,6 +61,17 @@ it.each([1, 2])('spares the messages with such a one when the limit is %i', deli
   expect(driver.bodies(driver.run(ALICE, settle(Settlement.settle, 10, 1, 1)))).toEqual(['b']);
 });
 
+it('follows the timeline of docs/use/poison-messages.md', () => {
+  const driver = new ShardDriver();
+  driver.run(ALICE, declare(QUEUE, { deliveryLimit: 4 }), enqueue('A'), enqueue('P'), enqueue('B'));
+  const start = (consumer: number) => consume(consumer, { prefetch: 10 });
+  const crash = (consumer: number) => [lose(consumer), start(consumer + 1)];
+  const steps = [[start(1)], crash(1), crash(2), [settle(Settlement.settle, 3, 1, 1)], crash(3), crash(4), crash(5)];
+  const held = steps.map(step => driver.bodies(driver.run(ALICE, ...step)).join(''));
+  expect(held).toEqual(['APB', 'APB', 'A', 'P', 'P', 'P', 'B']);
+  expect(driver.machine.queueEndings(QUEUE)).toMatchObject({ deliveryLimit: 1 });
+});
+
 function isolating(...bodies: string[]): ShardDriver {
   const driver = new ShardDriver();
   driver.run(ALICE, declare(QUEUE, { deliveryLimit: 20 }), ...bodies.map(body => enqueue(body)));
