@@ -135,7 +135,7 @@ export class Connection {
     if (answer.ok) return undefined;
     const error = toWarrenError(answer.error);
     if (isPassing(answer.error)) return new WarrenError('UNAVAILABLE', error.message);
-    // These errors prove that the node has accepted the login.
+    // A missing queue or permission proves that the node has accepted the login.
     return error.code === 'NO_QUEUE' || error.code === 'ACCESS_REFUSED' ? undefined : error;
   }
 

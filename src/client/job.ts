@@ -86,7 +86,7 @@ export class Attempt implements Job {
     return this.#message.progress;
   }
 
-  // These functions are bound, because handlers take the job apart: `(data, { step }) => ...`.
+  // `saveProgress` and `step` are bound, because handlers take the job apart: `(data, { step }) => ...`.
   readonly saveProgress: Job['saveProgress'] = (progress, options) => this.#message.saveProgress(progress, options);
   readonly step: Job['step'] = (name, run) => this.#message.step(name, run);
 

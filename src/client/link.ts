@@ -102,7 +102,7 @@ export class Link {
         end();
         reject(error);
       };
-      // Both timers keep the process alive.
+      // A timer keeps the process alive, so a wait without a deadline has one, too.
       const cancel =
         withinMs === undefined
           ? this.#clock.every(DELAY_MAX_MS, () => {})

@@ -26,7 +26,7 @@ const step = fc.record({ call: anyCall, body, options: publishOptions, cut: fc.n
 type Call = typeof anyCall extends fc.Arbitrary<infer Value> ? Value : never;
 
 const endsClient = ({ target, name }: Call): boolean => target === 'warren' && ['stop', 'close'].includes(name);
-/** These calls wait for messages or jobs, at the latest until the client is closed. */
+/** The calls that wait for messages or jobs, at the latest until the client is closed. */
 const WAITING = ['next', 'consume', 'result', 'watch', 'stop', 'work'];
 /** With these codes, a node or the client has stumbled over a value. */
 const STUMBLES = ['UNAVAILABLE', 'INTERNAL', 'UNKNOWN'];

@@ -61,7 +61,7 @@ export interface Trends {
   readonly diskFreePerHour: number | undefined;
   /** The change of heap and buffers. */
   readonly memoryPerHour: number | undefined;
-  /** The same without the records of jobs, which never block publishers. Missing in 0.6.0. */
+  /** The change of heap and buffers without the records of jobs, which never block publishers. Missing in 0.6.0. */
   readonly neededPerHour?: number | undefined;
 }
 

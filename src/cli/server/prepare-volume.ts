@@ -24,7 +24,7 @@ try {
   complain(`the data directory cannot be given to user ${user}: ${(error as Error).message}`);
 }
 
-/** The other files of the volume keep their owners. */
+/** Gives the data directory to the user `id`. The other files of the volume keep their owners. */
 function giveDirectory(path: string, id: number): void {
   if (!IN_VOLUME.test(path)) return;
   mkdirSync(path, { recursive: true });

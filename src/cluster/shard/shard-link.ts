@@ -58,7 +58,10 @@ export class ShardDelivery implements HomeDelivery {
 export interface ShardLink {
   /** While this is true, deliveries should wait with the leader. */
   readonly isCongested: boolean;
-  /** The same for fetches, which stop earlier, so that readers leave room for jobs and answers. A link within a node is never busy. */
+  /**
+   * While this is true, fetches should wait. They stop earlier than deliveries, so that readers leave room for jobs and answers.
+   * A link within a node is never busy.
+   */
   readonly isBusy?: boolean;
   /**
    * The first call for an attach; all calls until `detached` belong to it. The stream continues after `lastSequence`; the shard does not

@@ -83,7 +83,7 @@ export class MemoryAlarm {
   #checks = 0;
   /** The number of measurements in a row that were above the watermark, with the records. */
   #checksAbove = 0;
-  /** The same without the records. */
+  /** The number of measurements in a row that were above the watermark even without the records. */
   #checksShort = 0;
   /** The memory besides that of queues, and besides that of records, within the last `PEAK_CHECKS`. */
   #others: { readonly check: number; readonly bytes: number; readonly neededBytes: number }[] = [];

@@ -56,7 +56,7 @@ interface Caller {
   /** The time of the login, and the version of the identity then. */
   readonly sinceMs: number;
   readonly version: number;
-  /** It ends with the incarnation of the node. */
+  /** The management interface at the time of the login. It is valid only for that incarnation of the node. */
   readonly management: Management;
 }
 

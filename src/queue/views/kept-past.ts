@@ -10,7 +10,7 @@ import { type MemoryKind, memoryOf, type QueueMemory } from './memory-view.ts';
 
 /** The present rate is the mean of this time. */
 const RATE_MS = 60 * 60 * 1_000;
-/** It needs this number of entries over this time, and one of them within `IDLE_MS`. So a burst that has ended has no rate. */
+/** A rate needs this number of entries over at least `RATE_MS_MIN`, and one of them within `IDLE_MS`. So a burst that has ended has no rate. */
 const RATE_ENTRIES_MIN = 500;
 const RATE_MS_MIN = 15_000;
 const IDLE_MS = 60_000;

@@ -122,7 +122,7 @@ export const ROUTES: readonly Row[] = [
     ['program', ...OWNERS],
     ['PUT /warren/job-queues/:vhost/:queue', { body: { arguments: { 'x-queue-type': 'stream' } } }],
   ),
-  // These calls change nothing. `test/shared-cluster/job-queues.test.ts` has the permissions for changes.
+  // Calls about job queues that change nothing. `test/shared-cluster/job-queues.test.ts` has the permissions for changes.
   ...allow(
     IN_VHOST,
     ['PUT /warren/job-queues/:vhost/:queue/schedules/:name', { at: { queue: 'missing' }, body: { value: {} } }],

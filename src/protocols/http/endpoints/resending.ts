@@ -77,7 +77,7 @@ async function sendAgain(call: Call<Changed>, queue: QueueRecord, replaces?: Mes
   const isRouted = await publishMessage(call, { ...way, body }, author => {
     const properties = propertiesOf(given, author);
     const headers = properties.headers && typedAs(before.headers, properties.headers);
-    // These headers of a Celery task show the arguments of the old body, unless the operator has changed them, too.
+    // `argsrepr` and `kwargsrepr` of a Celery task show the arguments of the old body, unless the operator has changed them, too.
     const isKept = (name: string): boolean => headers?.get(name) === before.headers?.get(name);
     const outdated = isChanged ? ['argsrepr', 'kwargsrepr'].filter(isKept) : [];
     const edited = withoutTaskHeaders(headers === undefined ? properties : { ...properties, headers }, outdated);

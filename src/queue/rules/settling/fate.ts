@@ -41,7 +41,7 @@ export function fateOf(
   if (isDone(asked)) {
     // A framework acknowledges a message that has failed, after it has told the reason.
     const told = failure === undefined ? asked : Settlement.failed;
-    // It also acknowledges a cancelled job that it has not run.
+    // A framework acknowledges a cancelled job that it has not run.
     const isSkipped =
       state.version >= VERSIONS.v0_7_0 &&
       (told === Settlement.neutral ? chunk.storage!.cancelled?.[i] === 1 : failure?.reason === REVOKED);
