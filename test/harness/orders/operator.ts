@@ -33,7 +33,8 @@ export class Operator {
     const answer = await eventually(`an answer to ${method} ${path}`, async () => {
       const http = new HttpTestClient(nodes[this.#turn++ % nodes.length]!.management);
       const one = await http.ask(method, `/api/${path.replace('%', this.vhost)}`, body).catch(() => undefined);
-      return one?.status === 503 ? undefined : one;
+      // The node may not know yet that the last bulk operation has ended, or a killed node has started this one.
+      return one?.status === 503 || one?.text.includes('wait for its end') ? undefined : one;
     });
     if (answer.status >= 300) throw new Error(`${method} ${path}: ${answer.status} ${answer.text}`);
     return answer.json as Json;
