@@ -185,7 +185,7 @@ export class ChannelPublisher {
     if (percent !== undefined && !isPercent(percent)) {
       return amqpError('precondition-failed', `the header '${PERCENT}' must be a number from 0 to 100`);
     }
-    publish.resultOf = held && { ...held, note: about.note, percent };
+    publish.resultOf = held && { consumer: held.consumer, number: held.number, note: about.note, percent };
     if (about !== undefined && held === undefined) {
       return amqpError('precondition-failed', `unknown delivery tag ${about.tag}`);
     }

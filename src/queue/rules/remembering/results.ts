@@ -6,6 +6,8 @@ import type { BodyReference } from '../../commands/effects.ts';
 import { resultsId } from '../../commands/histories.ts';
 import type { MessageStatus } from '../../commands/message-status.ts';
 import type { QueueConfig } from '../../commands/queue-config.ts';
+import { ReferenceState } from '../../pages/chunk-storage.ts';
+import { NOT_FOUND } from '../../pages/id-table.ts';
 import type { ClientSession } from '../../state/client-sessions.ts';
 import type { QueueConsumer } from '../../state/consumers.ts';
 import { QueueState } from '../../state/queue-state.ts';
@@ -35,7 +37,9 @@ export function resultsFor(
   }
   const holder = consumer === 0 ? undefined : session.consumers.get(consumerId(consumer));
   const digest = consumer === 0 ? arriving.ids?.[0]?.digest : holder && heldId(queue, holder, number);
-  const status = digest && lastStatus(state, queue.id, digest);
+  // The usual case. The whole status would cost more than the rest of the job.
+  if (digest !== undefined && isRunning(queue, digest)) return resultsUnder(state, queue, digest);
+  const status = digest && lastStatus(state, queue.id, digest, false);
   if (digest === undefined || status === undefined || status.state === 'unknown') return undefined;
   if (state.version >= VERSIONS.finalResults && !isLiving(status) && !lacksResult(status)) return undefined;
   return resultsUnder(state, queue, digest);
@@ -76,6 +80,13 @@ export function storedResult(
   if (position === undefined) return undefined;
   const chunk = state.histories.get(resultsId(queue))!.messages.chunkOfHeld(position);
   return { position, body: bodyAt(state, chunk, chunk.slotOf(position)) };
+}
+
+function isRunning({ config, tracking, messages }: QueueState, id: Digest): boolean {
+  const position = (config.track && tracking?.living.find(id)) ?? NOT_FOUND;
+  if (position === NOT_FOUND) return false;
+  const chunk = messages.chunkOfHeld(position);
+  return chunk.storage!.states[chunk.slotOf(position)] === ReferenceState.checkedOut;
 }
 
 /** Whether a message that was done has no result yet. Some workers give it after the acknowledgement. */
