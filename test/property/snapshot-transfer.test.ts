@@ -137,11 +137,11 @@ class Transfer {
               return self.#installing;
             },
           } as unknown as Raft,
-          switchTo: (_, generation, replaceMachine) => {
+          switchTo: (_, generation, restore) => {
             this.follower.install(generation);
             // The answer to a request that was repeated: the leader knows that it was needed no more.
             setImmediate(() => this.sink.received(LEADER, { ...this.#sent!, bytes: undefined }));
-            setImmediate(replaceMachine);
+            setImmediate(async () => (await restore())?.());
             return true;
           },
           snapshotFailed: () => {
@@ -160,18 +160,9 @@ class Transfer {
         hasThrough: () => this.hasThrough,
         restore: () => {
           const pages: Page[] = [];
-          const prepare = async (at: EntryId) => {
-            if (this.givesUpFirst) {
-              this.givesUpFirst = false;
-              this.sink.stop();
-              this.#installing = undefined;
-              setImmediate(() => {
-                this.suspendedThen = this.suspended;
-              });
-            }
-            return () => {
-              this.installed = { at, pages };
-            };
+          expect(this.follower.generationOf(), 'the old machine is needed until the switch').toBeGreaterThan(0);
+          const prepare = async (at: EntryId) => () => {
+            this.installed = { at, pages };
           };
           return { take: page => pages.push(page), prepare };
         },
@@ -186,8 +177,13 @@ class Transfer {
     );
   }
 
-  /** Whether the first transfer is given up while the follower prepares the new state. */
-  givesUpFirst = false;
+  giveUp(): void {
+    this.sink.stop();
+    this.#installing = undefined;
+    setImmediate(() => {
+      this.suspendedThen = this.suspended;
+    });
+  }
   /** How often checkpoints were suspended after that. */
   suspendedThen: number | undefined;
 
@@ -200,7 +196,7 @@ class Transfer {
   }
 
   async run(): Promise<void> {
-    for (let turn = 0; turn < 20_000 && !this.isOver; turn++) {
+    for (let turn = 0; turn < 20_000 && !this.isOver && this.follower.losses.length === 0; turn++) {
       if (this.#installing === undefined && this.installed === undefined) this.source.wanted([FOLLOWER]);
       for (const deliver of this.link.splice(0, this.random.integer(0, 4))) deliver();
       if (this.random.next() < 0.02) {
@@ -262,13 +258,22 @@ describe('a snapshot transfer over a link that loses frames and breaks', () => {
     );
   });
 
-  it('lets checkpoints go on if it is given up while the new state is prepared', async () => {
+  it('lets checkpoints go on if it is given up while the pages are checked', async () => {
     const whole = { pages: 5, bodies: 5, stragglers: 0, heldShare: 0, lossShare: 0 };
     const transfer = new Transfer({ seed: 1, ...whole, foreignRecords: false, damagedRecord: false });
-    transfer.givesUpFirst = true;
+    transfer.follower.duringLoads.push(() => transfer.giveUp());
     await transfer.run();
     expect(transfer.installed?.pages).toEqual(transfer.pages);
     expect(transfer.suspendedThen).toBe(0);
+  });
+
+  it('reports a loss, and installs nothing, if the pages cannot be read after the switch', async () => {
+    const whole = { pages: 5, bodies: 5, stragglers: 0, heldShare: 0, lossShare: 0 };
+    const transfer = new Transfer({ seed: 1, ...whole, foreignRecords: false, damagedRecord: false });
+    const { duringLoads, checkpoints, losses } = transfer.follower;
+    duringLoads.push(() => checkpoints.clear());
+    await transfer.run();
+    expect([transfer.installed, losses]).toEqual([undefined, ['the pages of its snapshot cannot be read']]);
   });
 
   it.each([

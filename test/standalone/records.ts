@@ -8,7 +8,7 @@ import { MemoryWatch, residentMiB } from '../harness/process/process-resources.t
 import { eventually } from '../harness/waiting.ts';
 
 /**
- * Three small nodes run more jobs with states, results and a history than their memory holds. One node is killed, misses a tenth of the
+ * Three small nodes run more jobs with states, results and a history than their memory holds. One node is killed, misses a fifth of the
  * jobs, and returns.
  *
  *   npm run long -- records [--jobs 10000000 --queues 10 --mib 512]
@@ -56,9 +56,9 @@ async function run(cluster: ServerCluster) {
     await Promise.race([finished, eventually(`${tenth} tenths of the jobs`, isReached, LONG)]);
     peaks.push(Math.round(watch.stop()));
     const now = cluster.nodes.map(({ pid, running }) => (running ? Math.round(residentMiB(pid)) : 'down'));
-    progress(`${tenth * 10} %: ${now.join(', ')} MiB, at most ${peaks.at(-1)}`);
+    progress(`${tenth * 10} %: ${now.join(', ')} MiB, at most ${peaks.at(-1)}, ${Math.round(process.uptime())} s`);
     if (tenth === 7) await cluster.stopNode(killed.name);
-    if (tenth === 8) cluster.startNode(killed.name);
+    if (tenth === 9) cluster.startNode(killed.name);
   }
   await finished;
   await cluster.serving(killed.name, LONG.timeoutMs);
@@ -79,6 +79,7 @@ async function run(cluster: ServerCluster) {
       10,
       ' %',
     ),
+    fact('the killed node has installed a snapshot', logged('installed a snapshot') > 0),
     fact('the status reports deleted records', problems.includes('memory was full')),
   ];
   return [

@@ -50,6 +50,8 @@ export interface ReplicatedShardDependencies
   readonly tellLimits: (report: HomeReport) => Promise<boolean>;
   /** The machine as restored from the disk. */
   readonly machine: ShardMachine;
+  /** Frees the former state before that of a snapshot is built. */
+  readonly collectGarbage?: () => void;
   readonly replicate: Replicate<ShardEffects>;
   readonly store: NodeStore;
   readonly monotonicMs: () => number;
@@ -100,6 +102,10 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       entryTimeMs: timeMs,
       liveReferences: (first, last) => machine.liveReferences(first, last),
       restore: pause => {
+        // A cleaning that has begun must not take the empty machine for the end of all messages.
+        store.resetLive(group);
+        machine.become(new ShardMachine());
+        deps.collectGarbage?.();
         const restoring = ShardMachine.restoring(options.stepShares);
         return { take: restoring.take, prepare: at => this.#prepare(restoring, at, pause) };
       },

@@ -133,6 +133,11 @@ export class MemoryAlarm {
     return (1 - this.#options.highWatermark) / 2;
   }
 
+  /** Called when much memory has become garbage at once. */
+  collect(): void {
+    this.#gauge.collect();
+  }
+
   close(): void {
     this.#cancel();
   }

@@ -99,7 +99,7 @@ export class GroupDriver<Effects> {
   #appliedBytes = 0;
   #reading = false;
   #stopped = false;
-  /** Set until a snapshot that replaces the state is durable. Meanwhile nothing is stepped, proposed or applied. */
+  /** Set until a snapshot that replaces the state is durable and restored. Meanwhile nothing is stepped, proposed or applied. */
   #isSwitching = false;
   #lastRole: SoftState;
   #isWatchingCommit = false;
@@ -238,16 +238,18 @@ export class GroupDriver<Effects> {
   }
 
   /**
-   * Switches to a snapshot whose pages and bodies are durable under this generation: one record in the journal, then `replaceMachine`, and
-   * the group continues from the snapshot (R17). Returns false if the snapshot is no longer wanted.
+   * Switches to a snapshot whose pages and bodies are durable under this generation: one record in the journal, then `restore`, whose
+   * result replaces the machine, and the group continues from the snapshot (R17). Without a result, the group stays silent.
+   * Returns false if the snapshot is no longer wanted.
    */
-  switchTo(snapshot: SnapshotMeta, generation: number, replaceMachine: () => void): boolean {
+  switchTo(snapshot: SnapshotMeta, generation: number, restore: () => Promise<(() => void) | undefined>): boolean {
     if (this.#stopped || this.#isSwitching || this.#raft.installing?.snapshot !== snapshot) return false;
     reached('driver.snapshot-installed');
     this.#isSwitching = true;
     const base = { ...snapshot, generation };
-    this.#deps.journal.append({ group: this.group, hardState: undefined, entries: [], base }, () => {
-      if (this.#stopped) return;
+    this.#deps.journal.append({ group: this.group, hardState: undefined, entries: [], base }, async () => {
+      const replaceMachine = this.#stopped ? undefined : await restore();
+      if (this.#stopped || replaceMachine === undefined) return;
       replaceMachine();
       this.#isSwitching = false;
       this.installed(snapshot);

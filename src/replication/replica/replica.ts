@@ -78,7 +78,7 @@ export interface Replicated<Effects> {
   /** Returns the shard time for an entry that is written now. */
   readonly entryTimeMs: () => number;
   readonly liveReferences: CleanableGroup['liveReferences'];
-  /** Begins to restore the state of a snapshot, apart from the machine's state. */
+  /** Begins to restore the state of a snapshot. The machine's present state is no longer needed. */
   readonly restore: (pause: Pause) => RestoredSnapshot;
 }
 

@@ -22,8 +22,10 @@ import { type SnapshotChunk, type SnapshotItem, SnapshotReader, type SnapshotReq
  *    other records that it has, and checks those against the leader's checksums.
  * 2. It stores pages in the key-value store, and bodies in the journal. A restart ignores them, and finds the old
  *    state.
- * 3. When all of them are durable, it reads the pages back, and builds a second machine from them.
- * 4. One synced record in the journal switches to the new generation. Then the old one is deleted.
+ * 3. When all of them are durable, it reads the pages back, to check them.
+ * 4. One synced record in the journal switches to the new generation.
+ * 5. It empties its machine, because the memory may not hold two, and builds the new one from the pages. Then the old
+ *    generation is deleted.
  *
  * The leader keeps the segments that it reads, up to a bound; beyond the bound, the transfer starts again
  * (`snapshot-source.ts`). A node receives at most 64 MiB per second for all groups together, because publishers need
@@ -49,12 +51,12 @@ export interface SnapshotSinkDependencies {
   readonly driver: Pick<GroupDriver<unknown>, 'raft' | 'switchTo' | 'snapshotFailed'>;
   readonly checkpointer: Pick<Checkpointer, 'suspend' | 'resume'>;
   readonly store: Omit<SnapshotStore, 'setDamaged' | 'floorWithin' | 'resetLive' | 'writtenState' | 'liveBytesOf'> &
-    Pick<NodeStore, 'beginCheckpoint' | 'loadCheckpoint' | 'putStragglers' | 'flush'>;
+    Pick<NodeStore, 'beginCheckpoint' | 'loadCheckpoint' | 'putStragglers' | 'flush' | 'lost'>;
   /** Returns the last entry that is certainly committed. */
   readonly committed: () => LogIndex;
   /** Returns the last entry up to which this replica has all living bodies; 0 if it may have lost some. */
   readonly hasThrough: () => LogIndex;
-  /** Begins a machine next to the present one. */
+  /** Called after the switch. It may empty the present machine, and begins the new one. */
   readonly restore: () => RestoredSnapshot;
   readonly send: (to: NodeId, request: SnapshotRequest) => void;
   readonly pace: Pick<RefillPace, 'taken'>;
@@ -264,8 +266,9 @@ class IncomingSnapshot {
 
   /** Ends the transfer. Pages that were stored are deleted when the next attempt begins. */
   abandon(): void {
-    if (this.isSwitching || this.#isOver) return;
+    if (this.#isOver) return;
     this.#isOver = true;
+    if (this.isSwitching) return;
     this.#pin.release();
     this.#deps.store.abandonBodies(this.#options.group, this.#generation);
     this.#deps.checkpointer.resume({ isReplaced: false });
@@ -372,7 +375,7 @@ class IncomingSnapshot {
   }
 
   async #finish(): Promise<void> {
-    const { store, checkpointer, driver, restore } = this.#deps;
+    const { store, checkpointer, driver } = this.#deps;
     const { group } = this.#options;
     await asserted(this.#writer, 'a checkpoint ends after it has begun').finish();
     if (this.#bodiesInFlight > 0) {
@@ -381,17 +384,13 @@ class IncomingSnapshot {
       });
     }
     if (this.#isOver) return;
-    // Reads the checkpoint back, so that the replica continues with exactly the state that a restart would find.
-    const restored = restore();
-    const loaded = await store.loadCheckpoint(group, this.#generation, restored.take);
+    const loaded = await store.loadCheckpoint(group, this.#generation, () => {});
+    // `abandon` has resumed the checkpoints already.
     if (this.#isOver) return;
     if (loaded === 'none' || loaded === 'damaged') {
       this.#fail('its pages cannot be read back');
       return;
     }
-    const replace = await restored.prepare(loaded);
-    // `abandon` has resumed the checkpoints already.
-    if (this.#isOver) return;
     await checkpointer.suspend();
     if (this.#isOver) return;
     if (store.generationOf(group) !== this.#ownGeneration) {
@@ -402,15 +401,31 @@ class IncomingSnapshot {
       this.#fail('damage was found meanwhile, and the snapshot lacks the bodies that this node had');
       return;
     }
-    this.isSwitching = driver.switchTo(this.install.snapshot, this.#generation, () => {
+    this.isSwitching = driver.switchTo(this.install.snapshot, this.#generation, () => this.#restore());
+    if (!this.isSwitching) this.abandon();
+  }
+
+  /** Builds the machine from the disk, so that the replica continues with exactly the state that a restart would find. */
+  async #restore(): Promise<(() => void) | undefined> {
+    const { store, checkpointer, restore } = this.#deps;
+    const { group } = this.#options;
+    const restored = restore();
+    // From the switch on, the journal keeps all records of the group until the new machine has accounted for them.
+    this.#pin.release();
+    const loaded = await store.loadCheckpoint(group, this.#generation, restored.take);
+    if (this.#isOver) return undefined;
+    if (loaded === 'none' || loaded === 'damaged') {
+      store.lost(group, 'the pages of its snapshot cannot be read');
+      return undefined;
+    }
+    const replace = await restored.prepare(loaded);
+    return () => {
       replace();
       this.#isOver = true;
-      this.#pin.release();
       checkpointer.resume({ isReplaced: true });
       this.#onTransferEnd({ installed: true, counts: this.#counts });
       void store.keepGeneration(group, this.#generation);
-    });
-    if (!this.isSwitching) this.abandon();
+    };
   }
 
   #fail(reason: string, cause?: FailureCause): void {

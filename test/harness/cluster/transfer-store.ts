@@ -20,6 +20,8 @@ export class TransferStore
   readonly store = this;
   readonly records = new Map<LogIndex, Entry>();
   readonly stragglers = new Map<string, Uint8Array>();
+  /** What happens at the end of the next reads of a checkpoint. */
+  readonly duringLoads: (() => void)[] = [];
   readonly checkpoints = new Map<number, WholeCheckpoint>();
   readonly bodies = new Map<number, Map<LogIndex, Entry>>();
   generation = 0;
@@ -110,6 +112,7 @@ export class TransferStore
   async loadCheckpoint(_: GroupId, generation: number, take: (page: Page) => void): Promise<LoadedCheckpoint> {
     const found = this.checkpoints.get(generation);
     for (const page of found?.pages ?? []) take(page);
+    this.duringLoads.shift()?.();
     return found?.at ?? 'none';
   }
 

@@ -62,7 +62,7 @@ describe('a follower that hears of its peers', () => {
   const beginSwitch = async (): Promise<void> => {
     replica.step({ ...FROM_LEADER, type: 'snapshot-offer', snapshot });
     await turn();
-    expect(driver.switchTo(driver.raft.installing!.snapshot, 1, () => {})).toBe(true);
+    expect(driver.switchTo(driver.raft.installing!.snapshot, 1, async () => () => {})).toBe(true);
     sent.length = 0;
   };
 
