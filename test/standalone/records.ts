@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
-import { below, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { CheapJobs, jobId } from '../harness/load/cheap-jobs.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { MemoryWatch, residentMiB } from '../harness/process/process-resources.ts';
@@ -35,6 +35,9 @@ await runAcceptance(`${JOBS} jobs with records on nodes with ${MIB} MiB`, async 
   });
   try {
     return await run(cluster);
+  } catch (error) {
+    for (const { name } of cluster.nodes) progress(readFileSync(cluster.logFile(name), 'utf8').slice(-3_000));
+    throw error;
   } finally {
     await cluster.stop();
   }
@@ -84,6 +87,12 @@ async function run(cluster: ServerCluster) {
   ];
   return [
     none('memory alarms', logged('publishers on this node are stopped')),
+    speed(
+      none(
+        'lost connections',
+        loads.reduce((sum, load) => sum + load.lostConnections, 0),
+      ),
+    ),
     note('cuts, and snapshots', `${logged('deleting the oldest job states')}, ${logged('installed a snapshot')}`),
     note('resident MiB in each tenth', peaks.join(' ')),
     below('resident memory', Math.max(...peaks), MIB, ' MiB'),

@@ -7,6 +7,8 @@ import { HELLO_BYTES, spoken } from '../clients/raw-amqp-client.ts';
 const Method = { deliver: 0x3c003c, ack: 0x3c0050, nack: 0x3c0078, closed: 0x140028 } as const;
 const BATCH = 1_000;
 const AHEAD = 2_000;
+const LOST_MAX = 40;
+const REOPEN_MS = 2_000;
 
 export const jobId = (number: number): string => `job-${String(number).padStart(10, '0')}`;
 
@@ -22,10 +24,13 @@ export interface CheapJobsOptions {
 export class CheapJobs {
   confirmed = 0;
   done = 0;
+  lostConnections = 0;
   readonly finished: Promise<void>;
   readonly #options: CheapJobsOptions;
   readonly #job: Buffer;
-  readonly #publisher: Socket;
+  #publisher!: Socket;
+  #worker: Socket | undefined;
+  #isOver = false;
   #sent = 0;
   #resolve!: () => void;
   #reject!: (error: Error) => void;
@@ -33,17 +38,39 @@ export class CheapJobs {
   constructor(options: CheapJobsOptions) {
     this.#options = options;
     this.#job = publishBytes(options.queue, 'x'.repeat(60), jobId(0));
-    this.#publisher = this.#open(['1 confirm.select'], tags => {
-      this.confirmed = Math.max(this.confirmed, ...tags);
-    });
-    const consume = [`1 basic.qos prefetchCount=${AHEAD}`, `1 basic.consume queue=${options.queue} consumerTag=c`];
-    const worker = options.hasWorker ? this.#open(consume, (tags, socket) => this.#work(tags, socket)) : undefined;
     this.finished = new Promise<void>((resolve, reject) => {
       [this.#resolve, this.#reject] = [resolve, reject];
     }).finally(() => {
+      this.#isOver = true;
       this.#publisher.destroy();
-      worker?.end(spoken('0 connection.close replyCode=200'));
+      this.#worker?.end(spoken('0 connection.close replyCode=200'));
     });
+    this.#openPublisher();
+    if (options.hasWorker) this.#openWorker();
+  }
+
+  #openPublisher(): void {
+    const before = this.confirmed;
+    this.#sent = before;
+    this.#publisher = this.#open(['1 confirm.select'], tags => {
+      this.confirmed = Math.max(this.confirmed, before + Math.max(...tags));
+    }).on('close', () => this.#closed(() => this.#openPublisher()));
+  }
+
+  #openWorker(): void {
+    const consume = [
+      `1 basic.qos prefetchCount=${AHEAD}`,
+      `1 basic.consume queue=${this.#options.queue} consumerTag=c`,
+    ];
+    this.#worker = this.#open(consume, (tags, socket) => this.#work(tags, socket));
+    this.#worker.on('close', () => this.#closed(() => this.#openWorker()));
+  }
+
+  /** On a busy machine, a node can lose its lease, and then ends its connections. */
+  #closed(reopen: () => void): void {
+    if (this.#isOver) return;
+    if (++this.lostConnections > LOST_MAX) this.#reject(new Error('disconnected'));
+    else setTimeout(() => this.#isOver || reopen(), REOPEN_MS);
   }
 
   #publish(): void {
@@ -61,14 +88,13 @@ export class CheapJobs {
   #work(tags: readonly number[], socket: Socket): void {
     socket.write(tags.map(resultFrames).join(''), 'latin1');
     socket.write(spoken(`1 basic.ack deliveryTag=${tags.at(-1)} multiple=true`));
-    this.done += tags.length;
   }
 
   /** `take` gets the delivery tags of the confirms or deliveries in each piece of input. */
   #open(methods: readonly string[], take: (tags: readonly number[], socket: Socket) => void): Socket {
     const socket = connect({ host: '127.0.0.1', port: this.#options.port, noDelay: true });
     socket.write(Buffer.concat([HELLO_BYTES, ...methods.map(method => spoken(method))]));
-    socket.on('error', error => this.#reject(error)).on('close', () => this.#reject(new Error('disconnected')));
+    socket.on('error', () => {});
     let rest = Buffer.alloc(0);
     return socket.on('data', data => {
       const bytes = Buffer.concat([rest, data]);
@@ -82,6 +108,8 @@ export class CheapJobs {
         at += 8 + bytes.readUInt32BE(at + 3);
       }
       rest = bytes.subarray(at);
+      const idAt = socket === this.#worker ? bytes.subarray(0, at).lastIndexOf('job-') : -1;
+      if (idAt !== -1) this.done = Math.max(this.done, Number(bytes.toString('latin1', idAt + 4, idAt + 14)) + 1);
       if (tags.length > 0) take(tags, socket);
       this.#publish();
     });
