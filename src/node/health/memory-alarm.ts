@@ -22,6 +22,8 @@ import type { Clock } from '../../lib/clock.ts';
  * - They are cut when the alarm would have started with them, and the lasting memory is above the watermark, too. That
  *   is the present memory of the records, and the least other memory of the last minute. So a peak costs no records.
  * - The cut ends a tenth below the watermark. Nothing is cut if that cannot bring the node below the watermark.
+ * - The process needs up to 200 MiB that V8 does not count, so a small node can reach its limit before its watermark.
+ *   If the lasting resident memory comes near the limit, records are cut at a lower level.
  */
 
 /** Measures the memory of the process, and triggers garbage collections. */
@@ -29,6 +31,8 @@ export interface MemoryGauge {
   readonly bytesMax: number;
   /** Garbage counts until it is collected. */
   bytesInUse(): number;
+  /** The memory that counts towards the limit of a container. It hardly falls when garbage is collected. 0: unknown. */
+  ownResidentBytes(): number;
   /** Returns the used share of the available memory or of the heap, from 0 to 1. `spareBytes` of the buffers do not count. */
   shareInUse(spareBytes?: number): number;
   /** Sets whether the heap may double before all of its garbage is collected, which saves processor time. */
@@ -69,6 +73,18 @@ const PEAK_CHECKS = 60;
 const QUEUE_CHECKS = 10;
 /** Records may always take this share of the watermark, so that running workflows keep their results. */
 const RECORDS_KEPT = 0.02;
+/** With less resident memory left, records are cut `EARLIER_BYTES` below the watermark, but at most by `EARLIER_SHARE` of it. */
+const TIGHT_BYTES = 96 * 1024 * 1024;
+const EARLIER_BYTES = 64 * 1024 * 1024;
+const EARLIER_SHARE = 0.2;
+
+/** One measurement of the memory besides that of queues, and besides that of records: in use, and resident. */
+interface OtherMemory {
+  readonly check: number;
+  readonly bytes: number;
+  readonly neededBytes: number;
+  readonly residentBytes: number;
+}
 
 /** Raises the memory alarm of this node (R30). */
 export class MemoryAlarm {
@@ -85,8 +101,9 @@ export class MemoryAlarm {
   #checksAbove = 0;
   /** The number of measurements in a row that were above the watermark even without the records. */
   #checksShort = 0;
-  /** The memory besides that of queues, and besides that of records, within the last `PEAK_CHECKS`. */
-  #others: { readonly check: number; readonly bytes: number; readonly neededBytes: number }[] = [];
+  /** The measurements within the last `PEAK_CHECKS`. */
+  #others: OtherMemory[] = [];
+  #isTight = false;
   #recordBytes = 0;
   #recordBytesMax: number | undefined;
 
@@ -125,7 +142,12 @@ export class MemoryAlarm {
   /** The watermark, but at most the share at which an alarm ends for a node with records. */
   get #cutShare(): number {
     const { highWatermark } = this.#options;
-    return Math.min(highWatermark, highWatermark * RELIEF + this.#marginShare);
+    return Math.min(highWatermark, highWatermark * RELIEF + this.#marginShare) - this.#earlierShare;
+  }
+
+  get #earlierShare(): number {
+    if (!this.#isTight) return 0;
+    return Math.min(EARLIER_BYTES / this.#gauge.bytesMax, this.#options.highWatermark * EARLIER_SHARE);
   }
 
   /** The distance from the watermark to the middle. */
@@ -179,7 +201,10 @@ export class MemoryAlarm {
       check: this.#checks,
       bytes: this.#gauge.bytesInUse() - queueBytes,
       neededBytes: this.neededBytes,
+      residentBytes: this.#gauge.ownResidentBytes() - recordBytes,
     });
+    const resident = recordBytes + Math.min(...this.#others.map(({ residentBytes }) => residentBytes));
+    if (this.#recordBytesMax === undefined) this.#isTight = this.#gauge.bytesMax - resident < TIGHT_BYTES;
     const room = this.room!;
     const spareBytes = Math.max(0, recordBytes - this.#watermarkBytes * RECORDS_KEPT);
     const lastingBytes = recordBytes + Math.min(...this.#others.map(({ neededBytes }) => neededBytes));
@@ -192,7 +217,7 @@ export class MemoryAlarm {
       this.#recordBytesMax === undefined
         ? this.#checksAbove >= CHECKS && aboveBytes >= 0
         : surplusBytes > this.#watermarkBytes * RECORDS_KEPT;
-    const helps = queueBytes - spareBytes < room.bytes;
+    const helps = queueBytes - spareBytes < room.bytes + this.#earlierShare * this.#gauge.bytesMax;
     this.#recordBytesMax = isWanted && helps ? Math.floor(recordBytes - surplusBytes) : undefined;
     return spareBytes;
   }

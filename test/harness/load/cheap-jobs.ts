@@ -5,8 +5,8 @@ import { HELLO_BYTES, spoken } from '../clients/raw-amqp-client.ts';
 
 /** Class and method of AMQP, as one number. */
 const Method = { deliver: 0x3c003c, ack: 0x3c0050, nack: 0x3c0078, closed: 0x140028 } as const;
-const BATCH = 1_000;
-const AHEAD = 2_000;
+const BATCH = 500;
+const AHEAD = 1_000;
 const LOST_MAX = 40;
 const REOPEN_MS = 2_000;
 

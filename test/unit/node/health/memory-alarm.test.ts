@@ -142,3 +142,14 @@ it('collects the garbage before an alarm, also while records keep the node above
   clock.advance(6_000);
   expect(alarm.isShort).toBe(false);
 });
+
+it('has records cut below the watermark if the resident memory stays near the limit', () => {
+  records = 0.47;
+  memory.uncounted = 0.3;
+  stays(0.57, 100);
+  memory.uncounted = 0.36;
+  stays(0.57, 45);
+  expect(keptShare()).toBeUndefined();
+  expect(stays(0.57, 25)).not.toContain(true);
+  expect(keptShare()).toBeCloseTo(0.38);
+});
