@@ -353,7 +353,9 @@ function admit(state: ShardState, targets: readonly QueueState[], length: number
 
 function historiesOf({ histories, arriving }: ShardState, queues: readonly QueueState[]): readonly QueueState[] {
   if (histories.size === 0 || arriving.isReplayed) return NO_QUEUES;
-  return queues.flatMap(({ history }) => history ?? NO_QUEUES);
+  const kept: QueueState[] = [];
+  for (const { history } of queues) if (history !== undefined) kept.push(history);
+  return kept;
 }
 
 /** Whether the queue would refuse the message. Consumers are served before that, because it may make room. */
