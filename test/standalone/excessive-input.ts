@@ -37,6 +37,8 @@ await runAcceptance(`excessive input, ${values['at-once']} at once`, async () =>
     let longestMs = 0;
     const ports = { ...more, amqp: node.amqp, grpc: node.grpc, cluster: 25_672 + cluster.portOffset };
     for (const { name, send, expected } of excessiveInputs(ports, QUEUE)) {
+      // Each input takes a while to make, and the publisher must send its heartbeats.
+      await delay(1);
       if (!new RegExp(values.only).test(name)) continue;
       const [watch, startMs] = [new MemoryWatch(cluster, 20), nowMs()];
       const sent = Promise.all(Array.from({ length: Number(values['at-once']) }, send));
