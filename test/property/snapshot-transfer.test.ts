@@ -37,6 +37,8 @@ interface Plan {
   readonly foreignRecords: boolean;
   /** One of the follower's records is damaged. */
   readonly damagedRecord: boolean;
+  /** The patience of the leader. The follower then needs twice as long to build its machine. */
+  readonly idleMs?: number;
 }
 
 /** A leader and a follower over a link that loses frames, with the parts of the core that matter to them. */
@@ -49,6 +51,7 @@ class Transfer {
   readonly sink: SnapshotSink;
   readonly link: (() => void)[] = [];
   installed: WholeCheckpoint | undefined;
+  keptLogThen = false;
   suspended = 0;
   bodiesSent = 0;
   keptBytesMax = 1;
@@ -88,7 +91,7 @@ class Transfer {
     const self = this;
     const isLost = (): boolean => random.next() < plan.lossShare;
     this.source = new SnapshotSource(
-      { group, chunkBytes: 64, pageBytes: 100, idleMs: 1_000_000 },
+      { group, chunkBytes: 64, pageBytes: 100, idleMs: plan.idleMs ?? 1_000_000 },
       {
         keptBytesMax: () => this.keptBytesMax,
         isStandby: () => false,
@@ -161,8 +164,12 @@ class Transfer {
         restore: () => {
           const pages: Page[] = [];
           expect(this.follower.generationOf(), 'the old machine is needed until the switch').toBeGreaterThan(0);
-          const prepare = async (at: EntryId) => () => {
-            this.installed = { at, pages };
+          const prepare = async (at: EntryId) => {
+            for (const endMs = this.#nowMs + 2 * (plan.idleMs ?? 0); this.#nowMs < endMs; ) await nextTurn();
+            this.keptLogThen = this.source.offered !== undefined;
+            return () => {
+              this.installed = { at, pages };
+            };
           };
           return { take: page => pages.push(page), prepare };
         },
@@ -265,6 +272,13 @@ describe('a snapshot transfer over a link that loses frames and breaks', () => {
     await transfer.run();
     expect(transfer.installed?.pages).toEqual(transfer.pages);
     expect(transfer.suspendedThen).toBe(0);
+  });
+
+  it('keeps the log of the leader while the follower builds its machine', async () => {
+    const whole = { pages: 5, bodies: 5, stragglers: 0, heldShare: 0, lossShare: 0, idleMs: 2_000 };
+    const transfer = new Transfer({ seed: 1, ...whole, foreignRecords: false, damagedRecord: false });
+    await transfer.run();
+    expect(transfer.keptLogThen).toBe(true);
   });
 
   it('reports a loss, and installs nothing, if the pages cannot be read after the switch', async () => {

@@ -93,10 +93,11 @@ export class LostShards {
     deps.calls.answer(MOVES, (group: GroupId) => this.#movesAtRisk(group));
   }
 
-  /** Undefined while the replica is being opened or deleted, and without an incarnation: the node may not know all shards yet. */
+  /** Undefined while the replica is being opened, replaced or deleted, and without an incarnation: the node may not know all shards yet. */
   #replicaOf(group: GroupId): ReplicaFacts | undefined {
     const { self: node, replicas, nodeSession } = this.#deps;
     if (nodeSession() === undefined || replicas.isOpening(group)) return undefined;
+    if (replicas.shard(group)?.driver.isSwitching) return undefined;
     const { raft, isServing = false } = replicas.driver(group) ?? {};
     const { term = 0, lastId: last = NOTHING, durable = 0, membership = NO_MEMBERS, damaged } = raft ?? {};
     const health = damaged ? 'damaged' : replicas.problems().has(group) ? 'unusable' : 'whole';

@@ -155,7 +155,7 @@ export class MemoryAlarm {
     return (1 - this.#options.highWatermark) / 2;
   }
 
-  /** Called when much memory has become garbage at once. */
+  /** Called when much memory has become garbage at once. A large heap is left to V8. */
   collect(): void {
     this.#gauge.collect();
   }

@@ -140,6 +140,10 @@ export class GroupDriver<Effects> {
   get appliedBytes(): number {
     return this.#appliedBytes;
   }
+  /** Whether the log and the machine are being replaced by a snapshot. */
+  get isSwitching(): boolean {
+    return this.#isSwitching;
+  }
   get leader(): NodeId | undefined {
     return this.#lastRole.leader;
   }

@@ -22,7 +22,7 @@ import { type SnapshotChunk, type SnapshotItem, SnapshotReader, type SnapshotReq
  *    other records that it has, and checks those against the leader's checksums.
  * 2. It stores pages in the key-value store, and bodies in the journal. A restart ignores them, and finds the old
  *    state.
- * 3. When all of them are durable, it reads the pages back, to check them.
+ * 3. When all of them are durable, it reads the pages back, to check their checksums.
  * 4. One synced record in the journal switches to the new generation.
  * 5. It empties its machine, because the memory may not hold two, and builds the new one from the pages. Then the old
  *    generation is deleted.
@@ -243,8 +243,9 @@ class IncomingSnapshot {
     if (!this.#isStoring) void this.#store();
   }
 
+  /** After the last chunk, requests only keep the leader from giving up the log that follows the snapshot. */
   request(again: boolean): void {
-    if (this.#isOver || this.isSwitching || this.#reader.isEnded || this.#writer === undefined) return;
+    if (this.#isOver || this.#writer === undefined) return;
     this.#askedMs = this.#deps.monotonicMs();
     this.#storedThen = this.#stored;
     this.#deps.send(this.install.from, {
