@@ -230,6 +230,18 @@ function otherConsumers(difference: Difference): [Step, Step] | undefined {
   return a && b && a !== b && a.queue === b.queue && !shows(steps, /single-active/) ? [a, b] : undefined;
 }
 
+/** Whether RabbitMQ's only further events are MetadataUpdates for connections that have stored an offset in that stream. */
+function notifiesStoringConnection({ steps, rabbit, warren }: Difference): boolean {
+  const extra = rabbit.filter(one => !warren.some(other => other.op === one.op && isOf(one)(other)));
+  const hasStored = (update: Step): boolean =>
+    steps.some(step => step.op === 'stream.storeOffset' && step.stream === update.consumer && isOn(step, update));
+  return (
+    extra.length > 0 &&
+    rabbit.length === warren.length + extra.length &&
+    extra.every(one => one.op === 'stream.metadataUpdate' && hasStored(one))
+  );
+}
+
 const priorityOf = ({ args }: Step): number => Number(args?.['x-priority']?.[1] ?? 0);
 
 const isOn = (one: Step, other: Step): boolean => (one.on ?? 0) === (other.on ?? 0);
@@ -482,8 +494,13 @@ export const NAMED_DIFFERENCES: readonly NamedDifference[] = [
     when: inProgram(/"expiration":"([+-]|0\d)/),
   },
   {
+    row: 'a stream is deleted in which a connection has only stored an offset',
+    kind: /^events: stream\.delete/,
+    when: notifiesStoringConnection,
+  },
+  {
     row: 'properties of messages in streams',
-    kind: /^field: message\.props\.(deliveryMode|expiration|clusterId|headers\.h) /,
+    kind: /^field: message\.props\.(deliveryMode|expiration|clusterId|headers\.h) |headers\.x-h has type x, not S/,
     when: ({ warren }) => shows(warren, /x-stream-offset/),
   },
   {
