@@ -1,175 +1,218 @@
+import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { entry, StreamClient } from '../test/harness/clients/stream-client.ts';
-import { open } from '../test/harness/nodes/stored-data.ts';
+import { CheapJobs, jobId } from '../test/harness/load/cheap-jobs.ts';
 import { streamPortOf, withStreamPort } from '../test/harness/nodes/stream-ports.ts';
-import { ServerCluster } from '../test/harness/nodes/warren-cluster.ts';
-import { processorSeconds } from '../test/harness/process/process-resources.ts';
-import { eventually, nowMs } from '../test/harness/waiting.ts';
+import { PROGRAM, ServerCluster } from '../test/harness/nodes/warren-cluster.ts';
+import { processorSeconds, residentMiB } from '../test/harness/process/process-resources.ts';
+import { delay, eventually, nowMs } from '../test/harness/waiting.ts';
+import {
+  BODY_BYTES,
+  type Broker,
+  bodyOf,
+  consume,
+  idle,
+  measure,
+  openChannel,
+  readStream,
+  STREAM,
+  WAIT,
+  writeStream,
+} from './retention/stream-load.ts';
 
 /**
- * The cost of messages that are kept on disk. They have 100 bytes, except in `stragglers`. `BROKER_PROGRAM` names `bin/warren.js` of another build.
+ * The cost of messages of 100 bytes that are kept on disk, on nodes with 1 GiB. CPU times include the cleaning that follows a load.
  *
  * - `singles`: messages that were published one at a time are read from a stream and from a backlog, after a restart.
  * - `batches`: a stream is written in batches, and read after a restart.
- * - `stragglers`: on three nodes, messages of 16 KiB lie between dead ones. A follower returns, and the retention is halved.
+ * - `queue`: messages are published to a queue without a history.
+ * - `stream`: memory and restarts with a million messages, and with all. A follower is away, and the retention is halved.
+ * - `history`: the same for the memory of a history. A search and a replay must find its oldest message.
  *
- *   npm run bench -- retention [--parts singles,batches,stragglers --singles 50000 --messages 1000000]
+ *   npm run bench -- retention [--parts singles,batches,queue --singles 50000 --messages 4000000 --nodes 1]
+ *
+ * `BROKER_PROGRAM` names `bin/warren.js` of another build. With `--pid`, the first three parts use a running broker with the usual ports,
+ * such as RabbitMQ, and do not restart it.
  */
 const { values } = parseArgs({
   options: {
-    parts: { type: 'string', default: 'singles,batches,stragglers' },
+    parts: { type: 'string', default: 'singles,batches,queue' },
     singles: { type: 'string', default: '50000' },
-    messages: { type: 'string', default: '1000000' },
+    messages: { type: 'string', default: '4000000' },
+    nodes: { type: 'string', default: '1' },
+    pid: { type: 'string' },
   },
 });
-const BODY_BYTES = 100;
+const COUNT = Number(values.messages);
+const JOBS = 'retention.jobs';
+const BACKLOG = 'retention.backlog';
+const MILLION = 1_000_000;
 const MIB = 1024 * 1024;
-const BATCH = 1_000;
-const PREFETCH = 1_000;
-const WAIT = { timeoutMs: 600_000 };
-const STREAM = 'events';
-/** The head of a data section of AMQP 1.0. */
-const SECTION = Buffer.of(0, 0x53, 0x75, 0xa0, BODY_BYTES);
+const AWAY_MS = 120_000;
 
-const bodyOf = (number: number): Buffer => Buffer.from(String(number).padEnd(BODY_BYTES));
-const usedSeconds = ({ nodes }: ServerCluster): number =>
-  nodes.reduce((sum, { pid }) => sum + processorSeconds(pid), 0);
-
-async function measure(cluster: ServerCluster, what: string, count: number, work: () => Promise<void>): Promise<void> {
-  const before = usedSeconds(cluster);
-  await work();
-  console.log(`${what}: ${(((usedSeconds(cluster) - before) * 1e6) / count).toFixed(1)} us of CPU per message`);
-}
-
-/** Afterwards, no body is in memory. */
-async function restart(cluster: ServerCluster): Promise<void> {
-  const { name } = cluster.nodes[0]!;
-  await cluster.stopNode(name);
-  cluster.startNode(name);
-  await cluster.serving(name, WAIT.timeoutMs);
-  const { client, channel } = await open(cluster, 0);
-  await channel.checkQueue(STREAM);
-  await client.close();
-}
-
-async function writeStream(cluster: ServerCluster, first: number, count: number): Promise<void> {
-  const client = await StreamClient.open(streamPortOf(cluster.nodes[0]!));
-  await client.create(STREAM);
-  await client.declare(0, STREAM);
-  let confirmed = 0;
-  const confirmsOf = async (wanted: number): Promise<void> => {
-    for (; confirmed < wanted; confirmed += client.confirmed.splice(0).length)
-      await new Promise(resolve => client.socket.once('data', resolve));
-  };
-  for (let sent = 0; sent < count; sent += BATCH) {
-    const numbers = Array.from({ length: BATCH }, (_, i) => first + sent + i);
-    client.publish(
-      0,
-      numbers.map(number => entry(number, Buffer.concat([SECTION, bodyOf(number)]))),
-    );
-    await confirmsOf(sent - 2 * BATCH);
-  }
-  await confirmsOf(count);
-  client.socket.destroy();
-}
-
-async function readStream(cluster: ServerCluster, count: number): Promise<void> {
-  const client = await StreamClient.open(streamPortOf(cluster.nodes[0]!));
-  let next = 0;
-  const take = (messages: readonly { readonly offset: number }[]): void => {
-    for (const { offset } of messages) if (offset !== next++) throw new Error(`${offset} is out of order`);
-    client.credit(0, 1);
-  };
-  await client.subscribe(0, STREAM, { take }, { credit: 10 });
-  await eventually('all messages', () => next === count || undefined, WAIT);
-  client.socket.destroy();
-}
-
-async function consume(cluster: ServerCluster, queue: string, count: number): Promise<void> {
-  const { client, channel } = await open(cluster, 0);
-  await channel.prefetch(PREFETCH);
-  let next = 0;
-  const take: Parameters<typeof channel.consume>[1] = message => {
-    if (Number(message!.content) !== next++) throw new Error(`${message!.content} is out of order`);
-    if (next % 100 === 0) channel.ack(message!, true);
-  };
-  await channel.consume(queue, take, queue === STREAM ? { arguments: { 'x-stream-offset': 'first' } } : {});
-  await eventually('all messages', () => next === count || undefined, WAIT);
-  await client.close();
-}
-
-async function singles(cluster: ServerCluster): Promise<void> {
+async function singles(broker: Broker): Promise<void> {
   const count = Number(values.singles);
-  const { client, channel } = await open(cluster, 0);
-  for (const [queue, type] of Object.entries({ [STREAM]: 'stream', backlog: 'quorum' })) {
+  const { client, channel } = await openChannel(broker);
+  for (const [queue, type] of Object.entries({ [STREAM]: 'stream', [BACKLOG]: 'quorum' })) {
     await channel.assertQueue(queue, { arguments: { 'x-queue-type': type } });
     await channel.bindQueue(queue, 'amq.fanout', '');
   }
   for (let number = 0; number < count; number++) {
-    channel.publish('amq.fanout', '', bodyOf(number));
+    channel.publish('amq.fanout', '', Buffer.from(bodyOf(number)));
     await channel.waitForConfirms();
   }
   await client.close();
-  await restart(cluster);
-  await measure(cluster, 'single messages, stream protocol', count, () => readStream(cluster, count));
-  await restart(cluster);
-  await measure(cluster, 'single messages, backlog', count, () => consume(cluster, 'backlog', count));
+  await broker.restart?.();
+  await measure(broker, 'single messages, stream protocol', count, () => readStream(broker, count));
+  await broker.restart?.();
+  await measure(broker, 'single messages, backlog', count, () => consume(broker, BACKLOG, count));
 }
 
-async function batches(cluster: ServerCluster): Promise<void> {
-  const count = Number(values.messages);
-  await measure(cluster, 'batches, writing', count, () => writeStream(cluster, 0, count));
-  await restart(cluster);
-  await measure(cluster, 'batches, stream protocol', count, () => readStream(cluster, count));
-  await measure(cluster, 'batches, AMQP 0-9-1', count, () => consume(cluster, STREAM, count));
+async function batches(broker: Broker): Promise<void> {
+  await fill(broker, 'batches, writing', COUNT, () => writeStream(broker, 0, COUNT));
+  await broker.restart?.();
+  await measure(broker, 'batches, stream protocol', COUNT, () => readStream(broker, COUNT));
 }
 
-async function stragglers(cluster: ServerCluster): Promise<void> {
-  const [keptMiB, missedMiB, body] = [128, 72, Buffer.alloc(16 * 1024)];
-  const { client, channel } = await open(cluster, 0);
-  await channel.assertQueue(STREAM, { arguments: { 'x-queue-type': 'stream' } });
-  await channel.assertQueue('dead', { arguments: { 'x-max-length': 1 } });
-  const publish = async (mib: number, queues: readonly string[]): Promise<void> => {
-    for (let sent = 0; sent < mib; sent++) {
-      for (let i = 0; i < MIB / body.length; i++) for (const queue of queues) channel.sendToQueue(queue, body);
-      await channel.waitForConfirms();
-    }
-  };
-  await publish(keptMiB, [STREAM, 'dead', 'dead', 'dead', 'dead']);
-  const level = join(cluster.dataDirectory('warren-0'), 'level');
-  const sizeOf = (name: string): number => statSync(join(level, name), { throwIfNoEntry: false })?.size ?? 0;
-  const levelMiB = (): number => Math.round(readdirSync(level).reduce((sum, name) => sum + sizeOf(name), 0) / MIB);
-  await eventually('the cleaner', () => levelMiB() > keptMiB / 2, WAIT);
+async function queue(broker: Broker): Promise<void> {
+  await declare(broker, JOBS, { 'x-queue-type': 'quorum' });
+  await measure(broker, 'publishing to a queue', COUNT, () => writeJobs(broker, COUNT));
+}
 
-  await cluster.stopNode('warren-2', 'SIGTERM');
-  await publish(missedMiB, [STREAM]);
+async function stream(broker: Broker, cluster: ServerCluster): Promise<void> {
+  for (const [first, end] of [
+    [0, MILLION],
+    [MILLION, COUNT],
+  ] as const) {
+    await fill(broker, `writing up to ${end}`, end - first, () => writeStream(broker, first, end - first));
+    await broker.restart!();
+  }
+  await fill(broker, 'reading', COUNT, () => readStream(broker, COUNT));
+  if (cluster.nodes.length > 1) await followerReturns(broker, cluster);
+  const sizes = (): number[] => cluster.nodes.map(({ name }) => diskMiB(cluster.dataDirectory(name)));
+  const [before, startMs] = [sizes(), nowMs()];
+  await cluster.ask(async admin => {
+    const { message_bytes: bytes } = await admin.api<{ message_bytes: number }>('GET', `queues/%2F/${STREAM}`);
+    await admin.api('PUT', 'policies/%2F/half', {
+      pattern: STREAM,
+      definition: { 'max-length-bytes': Math.floor(bytes / 2) },
+    });
+  });
+  while (sizes().some((size, i) => size > (before[i]! * 2) / 3) && nowMs() < startMs + 600_000) await delay(2_000);
+  console.log(
+    `half the retention: ${before} MiB of disk, and ${sizes()} after ${Math.round((nowMs() - startMs) / 1_000)} s`,
+  );
+}
+
+async function followerReturns(broker: Broker, cluster: ServerCluster): Promise<void> {
+  const leader = await cluster.leaderOf(STREAM);
+  const node = cluster.nodes.slice(1).find(({ name }) => name !== leader)!;
+  await cluster.stopNode(node.name);
+  await Promise.all([writeStream(broker, COUNT, MILLION), delay(AWAY_MS)]);
+  cluster.startNode(node.name);
+  await cluster.serving(node.name, WAIT.timeoutMs);
+  await eventually('the follower', async () => (await cluster.status()).shards.every(({ lag }) => lag === 0), {
+    ...WAIT,
+    pauseMs: 1_000,
+  });
+  const sockets = execFileSync('ss', ['-tinpO'], { encoding: 'utf8' })
+    .split('\n')
+    .filter(line => line.includes(`pid=${node.pid},`));
+  const received = sockets.reduce((sum, line) => sum + Number(/bytes_received:(\d+)/.exec(line)?.[1] ?? 0), 0);
+  console.log(
+    `a follower has missed ${MILLION} bodies, and received ${(received / MILLION / BODY_BYTES).toFixed(2)} times their size`,
+  );
+}
+
+async function history(broker: Broker, cluster: ServerCluster): Promise<void> {
+  await declare(broker, JOBS, { 'x-history-max-age': '7D', 'x-max-length': 1_000 });
+  await declare(broker, 'again', {});
+  for (const count of [MILLION, COUNT - MILLION]) {
+    await fill(broker, `publishing ${count} jobs`, count, () => writeJobs(broker, count));
+    await broker.restart!();
+  }
+  const address = `127.0.0.1:${cluster.nodes[0]!.grpc}`;
+  const run = (...words: string[]): string =>
+    execFileSync(process.execPath, [PROGRAM, 'messages', ...words, '--address', address], { encoding: 'utf8' });
+  const [found] = JSON.parse(run('history', JOBS, '--where', `message-id=${jobId(0)}`, '--count', '1', '--json'));
+  run('replay', JOBS, '--offset', '0-0', '--to', 'again');
+  if (found?.offset !== 0 || !run('peek', 'again', '--json').includes(jobId(0)))
+    throw new Error('the oldest job is missing');
+  console.log('a search and a replay have found the oldest job');
+}
+
+const writeJobs = ({ amqpPort: port }: Broker, count: number): Promise<void> =>
+  new CheapJobs({ port, queue: JOBS, count, hasWorker: false, bodyBytes: BODY_BYTES }).finished;
+
+async function declare(broker: Broker, name: string, settings: object): Promise<void> {
+  const { client, channel } = await openChannel(broker);
+  await channel.assertQueue(name, { arguments: settings });
   await client.close();
-  cluster.startNode('warren-2');
-  const installed = () => readFileSync(cluster.logFile('warren-2'), 'utf8').match(/^.*installed a snapshot.*$/m)?.[0];
-  console.log(
-    `a follower has missed ${(missedMiB * MIB) / body.length} messages: ${await eventually('a snapshot', installed, WAIT)}`,
-  );
-
-  const [before, startMs] = [levelMiB(), nowMs()];
-  const policy = { pattern: STREAM, definition: { 'max-length-bytes': ((keptMiB + missedMiB) * MIB) / 2 } };
-  await cluster.ask(admin => admin.api('PUT', 'policies/%2F/half', policy));
-  await eventually('the disk space', () => levelMiB() < before / 3, WAIT);
-  console.log(
-    `half the retention: LevelDB had ${before} MiB, and ${levelMiB()} after ${Math.round((nowMs() - startMs) / 1_000)} s`,
-  );
 }
 
-for (const [name, part] of Object.entries({ singles, batches, stragglers })) {
-  if (!values.parts.split(',').includes(name)) continue;
+/** Like `measure`, with the anonymous memory of the largest node. */
+async function fill(broker: Broker, what: string, count: number, work: () => Promise<void>): Promise<void> {
+  const memory = (): number => Math.round(Math.max(...broker.pids().map(residentMiB)));
+  let peak = 0;
+  const timer = setInterval(() => {
+    peak = Math.max(peak, memory());
+  }, 500);
+  await measure(broker, what, count, work);
+  clearInterval(timer);
+  console.log(`  memory: ${memory()} MiB, at most ${peak}`);
+}
+
+function diskMiB(directory: string): number {
+  const files = readdirSync(directory, { recursive: true, encoding: 'utf8' });
+  const blocks = files.reduce(
+    (sum, file) => sum + (statSync(join(directory, file), { throwIfNoEntry: false })?.blocks ?? 0),
+    0,
+  );
+  return Math.round((blocks * 512) / MIB);
+}
+
+function brokerOf(cluster: ServerCluster): Broker {
+  const node = cluster.nodes[0]!;
+  const broker = {
+    amqpPort: node.amqp,
+    streamPort: streamPortOf(node),
+    pids: () => cluster.nodes.map(({ pid }) => pid),
+  };
+  const restart = async (): Promise<void> => {
+    await cluster.stopNode(node.name);
+    cluster.startNode(node.name);
+    await cluster.serving(node.name, WAIT.timeoutMs);
+    const serving = processorSeconds(node.pid);
+    const all = await idle({ ...broker, pids: () => [node.pid] });
+    console.log(
+      `restart: ${serving} s of CPU until it serves, ${all} until it is idle; ${Math.round(residentMiB(node.pid))} MiB`,
+    );
+  };
+  return { ...broker, restart };
+}
+
+const isChosen = ([name]: readonly [string, unknown]): boolean => values.parts.split(',').includes(name);
+if (values.pid !== undefined) {
+  const broker = { amqpPort: 5672, streamPort: 5552, pids: () => [Number(values.pid)] };
+  for (const [, part] of Object.entries({ singles, batches, queue }).filter(isChosen)) {
+    await part(broker);
+    const { client, channel } = await openChannel(broker);
+    for (const name of [STREAM, BACKLOG, JOBS]) await channel.deleteQueue(name);
+    await client.close();
+  }
+  process.exit(0);
+}
+for (const [, part] of Object.entries({ singles, batches, queue, stream, history }).filter(isChosen)) {
   const cluster = await ServerCluster.start({
-    nodes: part === stragglers ? 3 : 1,
-    configuration: withStreamPort,
+    nodes: Number(values.nodes),
+    configuration: node => `${withStreamPort(node)}\nmemoryBytesMax: 1GiB`,
     readyTimeoutMs: WAIT.timeoutMs,
   });
   try {
-    await part(cluster);
+    await part(brokerOf(cluster), cluster);
+    const alarmed = cluster.nodes.find(({ name }) => readFileSync(cluster.logFile(name), 'utf8').includes('low on '));
+    if (alarmed !== undefined) throw new Error(`${alarmed.name} has had an alarm`);
   } finally {
     await cluster.stop();
   }

@@ -1,4 +1,5 @@
 import type { Tracer } from '../broker/spans/tracer.ts';
+import type { BundleSizes } from '../queue/commands/limits.ts';
 import type { EntryExchangeOptions } from '../replication/replica/entry-exchange.ts';
 import type { ReplicaOptions } from '../replication/replica/replica.ts';
 import type { MetadataGroupOptions } from './metadata/metadata-group.ts';
@@ -15,6 +16,7 @@ export interface ClusterOptions {
   readonly nodeSession: Omit<NodeSessionOptions, 'self' | 'startedMs'>;
   readonly volatile: VolatileShardOptions;
   readonly bodyCacheBytesMax: number;
+  readonly bundles: BundleSizes;
   /** The number of bytes queued for a peer above which no more batches are sent to it. */
   readonly queuedBytesMax: number;
   readonly deliveryFrameBytesMax: number;

@@ -2,6 +2,7 @@ import type { Administrator } from '../broker/access/initial-access.ts';
 import type { ClusterOptions } from '../cluster/cluster-options.ts';
 import { assert } from '../lib/assert.ts';
 import type { PulseOptions } from '../lib/pulse.ts';
+import { BUNDLE_SIZES } from '../queue/commands/limits.ts';
 import type { LaneBounds } from '../replication/transport/grpc-link.ts';
 import type { LinkControllerOptions } from '../replication/transport/link-controller.ts';
 import { ENTRY_PAYLOAD_BYTES_MAX } from '../replication/transport/raft-wire.ts';
@@ -122,6 +123,7 @@ export function clusterOptions(config: Config): ClusterOptions {
       memoryBytesMax: LIMITS.volatileBytesMax,
       sliceMs: LIMITS.sliceMs,
     },
+    bundles: BUNDLE_SIZES,
     bodyCacheBytesMax: LIMITS.bodyCacheBytesMax,
     refillBytesPerSecond: LIMITS.refillBytesPerSecond,
     queuedBytesMax: LIMITS.peerQueueBytesMax,

@@ -150,7 +150,7 @@ export class ShardMachine extends ShardReader implements StateMachine<ShardEffec
     if (header.node === 0) {
       for (let i = 0; i < header.commandCount; i++) {
         reader.u32();
-        applyLeaderCommand(this.state, readCommand(reader, reader.u8()));
+        applyLeaderCommand(this.state, readCommand(reader, reader.u8()), reader.position);
       }
     } else {
       const session = this.#admit(header);

@@ -1,7 +1,7 @@
 import type { Digest } from '../lib/digest.ts';
 import type { ConsumerId, Incarnation, LogIndex, NodeId, QueueId } from '../lib/ids.ts';
 import { VERSIONS } from '../lib/versions.ts';
-import type { LiveReferences } from '../raft/bodies.ts';
+import type { BodyPiece, LiveReferences } from '../raft/bodies.ts';
 import type {
   BodyReference,
   ConsumerAddress,
@@ -48,6 +48,7 @@ import {
   unsettledAfter,
 } from './views/shard-view.ts';
 import { shortTracking } from './views/short-tracking.ts';
+import { largeStreams, messagesIn, StreamView } from './views/stream-view.ts';
 
 /** The answers of a shard's state machine to the questions of its node and of operators. They change nothing. */
 export class ShardReader {
@@ -138,6 +139,20 @@ export class ShardReader {
   readerView(node: NodeId, incarnation: Incarnation, consumer: ConsumerId): ReaderView | undefined {
     const found = this.#liveSession(node, incarnation)?.consumers.get(consumer);
     return found && readerView(this.state, found);
+  }
+
+  /** Undefined: there is no such stream or history. */
+  streamView(id: QueueId): StreamView | undefined {
+    const stream = this.state.stored(id);
+    return stream?.isStream ? new StreamView(this.state, stream.messages) : undefined;
+  }
+
+  largeStreams(references: number): IterableIterator<QueueId> {
+    return largeStreams(this.state, references);
+  }
+
+  messagesIn(body: BodyPiece): number {
+    return messagesIn(this.state, body);
   }
 
   /** The notes that earlier consumers have attached to the message of this delivery. */

@@ -186,7 +186,7 @@ export const FAULTS: readonly Row[] = [
       src/replication/transport/handshake.ts src/cluster/metadata/*-codec.ts src/queue/commands
       src/cluster/shard/shard-frames.ts`,
     short: [only('too early', tests('serial', 'upgrade'))],
-    full: [tests('serial', 'upgrade')],
+    full: [tests('serial', 'upgrade stream-upgrade')],
     release: 'full',
   },
   {

@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { BUNDLE_SIZES } from '../../src/queue/commands/limits.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { below, type Criterion, note, runAcceptance } from '../harness/load/acceptance.ts';
 import { CheapJobs } from '../harness/load/cheap-jobs.ts';
@@ -34,6 +35,11 @@ const LOADS = [
 const numberIn = (row: string, unit: string): number =>
   Number(new RegExp(`^\\| [^|]*${row}[^|]*\\| (\\d+) ${unit}`, 'm').exec(MANUAL)![1]);
 
+const bytesOf = (row: string): number =>
+  ['stream', 'history'].includes(row) && COUNT > BUNDLE_SIZES.messagesMin
+    ? numberIn('larger stream', 'KiB') * 1024
+    : COUNT * numberIn(row, 'bytes');
+
 const compared = (name: string, measured: number, predicted: number): Criterion =>
   below(
     `${name}: ${Math.round(measured)} MiB, predicted ${Math.round(predicted)}`,
@@ -64,7 +70,7 @@ async function measure({ name, settings, hasWorker, rows }: (typeof LOADS)[numbe
     const [resident, after] = [residentMiB(pid), await held.of(pid)];
     const [node] = await api.get<{ readonly mem_by_kind: Record<string, number> }[]>('/api/nodes');
     const reported = Object.values(node!.mem_by_kind).reduce((sum, bytes) => sum + bytes) / MIB;
-    const predicted = (COUNT * rows.reduce((sum, row) => sum + numberIn(row, 'bytes'), 0)) / MIB;
+    const predicted = rows.reduce((sum, row) => sum + bytesOf(row), 0) / MIB;
     const whole = compared(`${name}, the process`, resident, numberIn('the node itself', 'MiB') + predicted);
     return [
       // A short run does not fill the buffers of a node.

@@ -11,6 +11,8 @@ const ENTRY_BYTES: Readonly<Record<Kept['kind'], number>> = {
   ids: 30,
 };
 const MEASURED_MIN = 50_000;
+/** When memory is short, the references and tables of a stream or history take as much as this number of entries. */
+const UNBUNDLED_MAX = 10_000;
 
 /**
  * Returns the queues whose times will not fit into the memory of a node at the present rates, each with the time that would. The largest
@@ -32,11 +34,14 @@ export function fittingTimes(pasts: readonly KeptPast[], queueBytes: number, roo
 const isGrowing = ({ perMs, wantedMs, countMax }: Kept): boolean =>
   perMs > 0 && Number.isFinite(Math.min(wantedMs, countMax));
 
-/** The memory of a queue that keeps nothing for longer than `ms`. */
+/** The memory of a queue that keeps nothing for longer than `ms`, except its history, which is bundled instead. */
 const bytesFor = ({ kept, memory }: KeptPast, ms: number): number =>
-  sum(kept.filter(isGrowing), ({ kind, count, countMax, perMs, wantedMs }) => {
+  sum(kept.filter(isGrowing), ({ kind, count, countMax, perMs, wantedMs, bundledBytes }) => {
+    const entries = Math.min(countMax, perMs * (kind === 'histories' ? wantedMs : Math.min(wantedMs, ms)));
+    if (bundledBytes !== undefined)
+      return bundledBytes * entries + ENTRY_BYTES[kind] * Math.min(entries, UNBUNDLED_MAX);
     const bytesEach = count < MEASURED_MIN ? ENTRY_BYTES[kind] : memory[kind] / count;
-    return bytesEach * Math.min(countMax, perMs * Math.min(wantedMs, ms));
+    return bytesEach * entries;
   });
 
 const sum = <Item>(items: readonly Item[], of: (item: Item) => number): number =>

@@ -19,9 +19,10 @@ import type { ShardMachine } from '../../queue/shard-machine.ts';
 import { hasEnded } from '../messages/message-states.ts';
 import type { LeaderAnswers, Received, ShardData } from './ask-leader.ts';
 import { AFTER_ALL } from './ask-partitions.ts';
+import { streamOffsets } from './bundled-messages.ts';
 import { deadLetterPage } from './dead-letter-pages.ts';
 import { MessageGroupCounter, type MessageGroupCounterDependencies } from './message-group-counter.ts';
-import { MessageReader, streamOffsets } from './message-reader.ts';
+import { MessageReader } from './message-reader.ts';
 import { mostFailures } from './repeated-jobs.ts';
 import { jobStatePage, resultPage } from './result-pages.ts';
 
@@ -51,7 +52,7 @@ export function leaderAnswers(node: ClusterNode, deps: MessageGroupCounterDepend
       const isOver = after === undefined || machine.isFenced(after.node, after.incarnation);
       return isOver ? { last: machine.browser.lastPublishOf(publisher) } : undefined;
     },
-    'stream-places': ({ machine }, { queue, timesMs }) => streamOffsets(machine, queue, timesMs),
+    'stream-places': (leader, { queue, timesMs }) => streamOffsets(leader, queue, timesMs),
     'stream-page': (leader, request) => messages.streamPage(leader, request),
     explanation: ({ machine }, { queue }) => ({
       ...(machine.browser.explain(queue, EXPLAINED_MAX) ?? { waiting: [], consumers: [] }),

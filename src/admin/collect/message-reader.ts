@@ -8,20 +8,18 @@ import type { TopologyView } from '../../broker/topology/topology.ts';
 import type { ShardLeaderRole } from '../../cluster/shard/shard-leader-role.ts';
 import { utf8Decode } from '../../lib/bytes.ts';
 import type { Clock } from '../../lib/clock.ts';
-import { digestOf } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
-import { nextRetryIdOf } from '../../message/job-id.ts';
-import { decodeMessageBlock, type MessageView } from '../../message/message-block.ts';
-import { decodeProperties, messageIdOf, trackedIdOf } from '../../message/properties.ts';
+import { decodeMessageBlock } from '../../message/message-block.ts';
+import { decodeProperties } from '../../message/properties.ts';
 import { AUDIT_STREAM } from '../../queue/commands/audit-stream-id.ts';
 import { isHistory, queueOfHistory, resultsId } from '../../queue/commands/histories.ts';
 import { isRetried, type MessageState } from '../../queue/commands/message-status.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
-import type { ShardMachine } from '../../queue/shard-machine.ts';
-import type { QueuedMessage, StreamOffsets } from '../../queue/views/browse.ts';
-import type { PastStatus } from '../../queue/views/past-status.ts';
+import type { QueuedMessage } from '../../queue/views/browse.ts';
 import type { Received, ShardData } from './ask-leader.ts';
+import { bundledRow, readBundle, streamOffsets } from './bundled-messages.ts';
 import { base64, notesOf, PAGE_MAX, readBlocks } from './message-blocks.ts';
+import { PastFinder } from './past-finder.ts';
 
 /** After this time, the answer contains the position of the search, because other nodes wait at most a second for it. */
 const SEARCHING_MS = 250;
@@ -56,13 +54,13 @@ export class MessageReader {
       const page = await this.read(leader, wanted);
       if (page === undefined) return undefined;
       next = page.next;
-      let pastOf = pastFinder(leader.machine, request.queue);
+      const pasts = new PastFinder(leader, request.queue);
       for (const row of page.rows) {
         if (row.position >= end) return { rows, free, held, looked, undecided, next: undefined };
         looked++;
         const message = decodeMessageBlock(row.block);
         if (needed?.some(part => Buffer.prototype.includes.call(message.properties, part)) === false) continue;
-        const past = states && pastOf(message, row.position);
+        const past = states && (await pasts.of(message, row));
         if (past?.isRepeated) continue;
         const known = past?.status;
         // This excludes most messages, and takes less time than the other criteria.
@@ -79,12 +77,10 @@ export class MessageReader {
         else held++;
         if (countMax === 0) continue;
         const block = row.block.subarray(0, row.block.length - Math.max(0, message.body.length - bytesMax));
-        const status = known ?? pastOf(message, row.position)?.status;
+        const status = known ?? (await pasts.of(message, row))?.status;
         let result: MessageResult | undefined;
         if (status?.resultAt !== undefined) {
           result = await this.#resultOf(leader, queueOfHistory(request.queue), status.resultAt, bytesMax);
-          // Entries may have been applied meanwhile.
-          pastOf = pastFinder(leader.machine, request.queue);
         }
         rows.push({ ...row, status, result, block });
         bytes += block.length;
@@ -125,7 +121,7 @@ export class MessageReader {
     leader: ShardLeaderRole,
     { first, end, isCount, countMax, ...request }: Received<'stream-page'>,
   ): Promise<StreamPage | undefined> {
-    const places = streamOffsets(leader.machine, request.queue, []);
+    const places = await streamOffsets(leader, request.queue, []);
     const position = Math.max(first, places.first);
     const there = Math.min(end, places.end);
     if (position >= end) return { rows: [], found: 0, looked: 0, next: end };
@@ -174,7 +170,9 @@ export class MessageReader {
   /** Returns undefined if this node no longer leads the queue. */
   async read(
     leader: ShardData,
-    {
+    request: Received<'messages'> & Pick<SearchRequest, 'through' | 'areReturned'>,
+  ): Promise<QueuedPage | undefined> {
+    const {
       queue,
       from,
       countMax,
@@ -183,14 +181,21 @@ export class MessageReader {
       through = Number.POSITIVE_INFINITY,
       areReturned = false,
       areNoted = false,
-    }: Received<'messages'> & Pick<SearchRequest, 'through' | 'areReturned'>,
-  ): Promise<QueuedPage | undefined> {
+    } = request;
     if (!leader.isServing) return undefined;
     const record = this.#topology().queueById(queue);
     const isKept = isHistory(queue) || queue === AUDIT_STREAM || (record !== undefined && isStream(record.arguments));
     const max = { ...PAGE_MAX, countMax: Math.min(countMax, PAGE_MAX.countMax) };
     const { browser } = leader.machine;
-    const { messages: all, next } = browser.messages(queue, from, max);
+    const { messages: all, bundled, next } = browser.messages(queue, from, max);
+    if (bundled !== undefined) {
+      const bundle = await readBundle(leader, queue, bundled.first);
+      if (bundle === undefined || areReturned) return leader.isServing ? { rows: [], next } : undefined;
+      const rows = Array.from({ length: bundled.count }, (_, i) =>
+        bundledRow(bundle, bundled.first + i, skip, bytesMax),
+      );
+      return { rows, next };
+    }
     const isWanted = ({ body, returns }: QueuedMessage): boolean =>
       body.entry <= through && (returns > 0 || !areReturned);
     // The backup may have passed the place of a more urgent message before that arrived, so it has this message here as well.
@@ -207,6 +212,10 @@ export class MessageReader {
     const isOver = last?.priority === 0 && last.body.entry > through && !areReused;
     const bodies = messages.map(({ body }) => body);
     const blocks = await readBlocks(leader.bodies, bodies, skip, Math.min(bytesMax, PAGE_MAX.bytesMax));
+    // A body is also gone if its message was bundled meanwhile.
+    const stream = leader.machine.streamView(queue);
+    if (messages.some(({ position }, i) => blocks[i] === undefined && stream?.bundleAt(position)))
+      return this.read(leader, request);
     const notes = areNoted ? await notesOf(leader.bodies, messages) : [];
     const rows = messages.flatMap(
       ({ priority, position, isReady, restsUntilMs, returns, failure, progress, timeMs, length, body }, i) => {
@@ -243,26 +252,3 @@ function matches(text: string, pattern: string): boolean {
   }
   return at <= text.length - last.length;
 }
-
-/** Returns a function that finds the states of a history's messages, until the next entry is applied. Other queues have none. */
-function pastFinder(
-  { browser }: ShardMachine,
-  history: QueueId,
-): (message: MessageView, offset: number) => PastStatus | undefined {
-  if (!isHistory(history)) return () => undefined;
-  const statuses = browser.pastStatuses(queueOfHistory(history));
-  return ({ properties }, offset) => {
-    const id = trackedIdOf(properties);
-    if (id === undefined) return undefined;
-    const wholeId = messageIdOf(properties) || id;
-    const job = digestOf(id);
-    const past = wholeId === id ? statuses.of(job, offset) : statuses.ofRetry(job, digestOf(wholeId), offset);
-    if (past === undefined || !isRetried(past.status)) return past;
-    // The retry may be lost, or in another queue. Release 0.5.0 has tracked it under its whole id.
-    const hasArrived = [job, digestOf(nextRetryIdOf(wholeId))].some(one => (statuses.offsetOf(one) ?? -1) > offset);
-    return { ...past, isRepeated: hasArrived };
-  };
-}
-
-export const streamOffsets = ({ browser }: ShardMachine, stream: QueueId, timesMs: readonly number[]): StreamOffsets =>
-  browser.streamPlaces(stream, timesMs) ?? { first: 0, end: 0, since: timesMs.map(() => 0) };

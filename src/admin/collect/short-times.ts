@@ -60,10 +60,11 @@ export function shortTimesOf(node: ClusterNode, max: number, nowMs: number): Sho
   return found.slice(0, max);
 }
 
-/** `memoryMs`: the time that fits into the memory. A limit that is reached has its own problem, and that of a stream is its purpose. */
-export function shortfallOf(kept: Kept, memoryMs = Number.POSITIVE_INFINITY): Shortfall | undefined {
+/** `fittingMs`: the time that fits into the memory. A limit that is reached has its own problem, and that of a stream is its purpose. */
+export function shortfallOf(kept: Kept, fittingMs = Number.POSITIVE_INFINITY): Shortfall | undefined {
   const { kind, wantedMs, count, countMax, perMs, cutToMs } = kept;
   if (cutToMs !== undefined) return { kind, cause: 'cut', wantedMs, fitsMs: cutToMs };
+  const memoryMs = kind === 'histories' ? Number.POSITIVE_INFINITY : fittingMs;
   const countMs = countMax / perMs;
   if (perMs === 0 || !Number.isFinite(wantedMs) || Math.min(countMs, memoryMs) >= wantedMs) return undefined;
   if (memoryMs < countMs) return { kind, cause: 'memory', wantedMs, fitsMs: memoryMs / MARGIN };

@@ -3,7 +3,9 @@ import type { QueueId } from '../../lib/ids.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { VERSIONS } from '../../lib/versions.ts';
 import type { CommandOf } from '../../queue/commands/command-table.ts';
+import { historyId, isHistory } from '../../queue/commands/histories.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
+import { MESSAGE_MEMORY_BYTES } from '../../queue/rules/managing/queue-counts.ts';
 import type { ShardReader } from '../../queue/shard-reader.ts';
 import { bytesOf, type QueueMemory, recordBytesOf } from '../../queue/views/memory-view.ts';
 
@@ -13,6 +15,8 @@ import { bytesOf, type QueueMemory, recordBytesOf } from '../../queue/views/memo
  * `drop-records`. So all replicas drop the same records, and the node with the least room decides.
  *
  * The queue that has most gives first. Its states and its history go together, by age. Results go last, because other jobs wait for them.
+ *
+ * Before that, leaders bundle all streams and histories that they can (R40). The rest of such a history goes as late as results.
  */
 
 /** Results go only if they take this many times the memory of any queue's states and history, so the newest of these always stay. */
@@ -27,6 +31,8 @@ const ROUND_MS_MAX = 1_000;
 /** After this number of such rounds in a row, the other shards give instead, for `ASIDE_MS`. */
 const MISSED_ROUNDS_MAX = 10;
 const ASIDE_MS = 10_000;
+/** The histories of a shard that has bundled nothing for this time are cut like those that cannot be bundled. */
+const BUNDLING_MS_MAX = 5_000;
 
 /** The memory that the queues of a node can take before records are cut, and what they have after a cut. */
 export interface MemoryRoom {
@@ -36,7 +42,7 @@ export interface MemoryRoom {
 
 interface HostedShard {
   readonly home: QueueHome;
-  readonly machine: Pick<ShardReader, 'version' | 'queueMemories' | 'nextCutMs'>;
+  readonly machine: Pick<ShardReader, 'version' | 'queueMemories' | 'nextCutMs' | 'streamView' | 'largeStreams'>;
 }
 
 export interface RecordCut {
@@ -49,19 +55,25 @@ export interface RecordRoomDependencies {
   readonly shards: () => Iterable<HostedShard>;
   /** Asks the leader of the home to propose the command. */
   readonly ask: (cut: RecordCut) => void;
+  /** Asks the leader of the shard to bundle small streams and histories, too. */
+  readonly hurry: (home: QueueHome) => void;
+  /** See `BundleSizes`. */
+  readonly referencesMax: number;
   readonly monotonicMs: () => number;
   readonly logger: Pick<Logger, 'warn'>;
 }
 
-/** The results of one queue, or its states and its history. */
+/** The results of one queue, or its states and its history. A history with bundles is a pile of its own. */
 interface Pile extends HostedShard {
   readonly queue: QueueId;
   readonly areResults: boolean;
   readonly bytes: number;
+  /** A cut would drop a history that is about to get its first bundle. */
+  readonly mustWait?: boolean;
 }
 
-const weightOf = ({ areResults, bytes }: Pile): number =>
-  Math.max(bytes / RESULTS_LAST, areResults ? 0 : bytes - NEWEST_BYTES);
+const weightOf = ({ queue, areResults, bytes }: Pile): number =>
+  Math.max(bytes / RESULTS_LAST, areResults || isHistory(queue) ? 0 : bytes - NEWEST_BYTES);
 const cutMsOf = ({ machine, queue, areResults }: Pile): number => machine.nextCutMs(queue, areResults);
 
 /** Measures the memory of the queues on this node, and has their oldest records dropped. */
@@ -69,6 +81,9 @@ export class RecordRoom {
   readonly #deps: RecordRoomDependencies;
   #isCutting = false;
   #missedRounds = 0;
+  #nextHurryMs = 0;
+  /** During a cut: the number of bundled messages in each shard's histories, and when it last grew. */
+  readonly #bundled = new Map<HostedShard['machine'], { readonly count: number; readonly grownMs: number }>();
   readonly #asideUntilMs = new WeakMap<HostedShard['machine'], number>();
   /** The first cut of the last round. */
   #awaited: { readonly pile: Pile; readonly throughMs: number; readonly untilMs: number } | undefined;
@@ -93,12 +108,17 @@ export class RecordRoom {
     return { queueBytes, recordBytes };
   }
 
-  /** Drops records until they take at most `keptBytes`. Undefined: there is room. */
-  tick(keptBytes: number | undefined): void {
-    const { ask, monotonicMs, logger } = this.#deps;
+  /** Drops records until they take at most `keptBytes`. Undefined: there is room. `isTight`: the memory is at its watermark. */
+  tick(keptBytes: number | undefined, isTight = false): void {
+    const { ask, hurry, shards, monotonicMs, logger } = this.#deps;
+    if ((isTight || keptBytes !== undefined) && monotonicMs() >= this.#nextHurryMs) {
+      this.#nextHurryMs = monotonicMs() + ROUND_MS_MAX;
+      for (const { home, machine } of shards()) if (machine.version >= VERSIONS.v0_7_0) hurry(home);
+    }
     if (keptBytes !== undefined && !this.#isCutting)
       logger.warn({ keptBytes }, 'low on memory: deleting the oldest job states, results and history entries');
     this.#isCutting = keptBytes !== undefined;
+    if (!this.#isCutting) this.#bundled.clear();
     if (!this.#endRound() || keptBytes === undefined) return;
     const all = [...this.#piles()];
     if (all.reduce((sum, { bytes }) => sum + bytes, 0) <= keptBytes) return;
@@ -110,7 +130,8 @@ export class RecordRoom {
       const { home, queue, areResults } = pile;
       const throughMs = cutMsOf(pile);
       this.#awaited ??= { pile, throughMs, untilMs: monotonicMs() + ROUND_MS_MAX };
-      if (throughMs !== NEVER) ask({ home, command: { kind: 'drop-records', queue, areResults, throughMs } });
+      if (throughMs !== NEVER && !pile.mustWait)
+        ask({ home, command: { kind: 'drop-records', queue, areResults, throughMs } });
     }
   }
 
@@ -127,12 +148,32 @@ export class RecordRoom {
     return true;
   }
 
+  #isBundling(machine: HostedShard['machine']): boolean {
+    const views = [...machine.largeStreams(Number.POSITIVE_INFINITY)]
+      .filter(isHistory)
+      .map(id => machine.streamView(id)!);
+    const count = views.reduce((sum, { head, firstReference }) => sum + firstReference - head, 0);
+    const [last, nowMs] = [this.#bundled.get(machine), this.#deps.monotonicMs()];
+    const grownMs = last === undefined || count > last.count ? nowMs : last.grownMs;
+    this.#bundled.set(machine, { count, grownMs });
+    return nowMs < grownMs + BUNDLING_MS_MAX;
+  }
+
   *#piles(): IterableIterator<Pile> {
     for (const { home, machine } of this.#deps.shards()) {
       if (machine.version < VERSIONS.v0_7_0) continue;
+      const isBundling = this.#isBundling(machine);
       for (const { id: queue, states, histories, results } of machine.queueMemories()) {
-        if (states + histories > 0) yield { home, machine, queue, areResults: false, bytes: states + histories };
-        if (results > 0) yield { home, machine, queue, areResults: true, bytes: results };
+        const view = histories > 0 ? machine.streamView(historyId(queue)) : undefined;
+        const surplus =
+          view && isBundling ? Math.max(0, view.tail - view.firstReference - this.#deps.referencesMax) : 0;
+        const left = histories - surplus * MESSAGE_MEMORY_BYTES;
+        const pile = { home, machine, queue, areResults: false };
+        if (view !== undefined && view.head < view.firstReference) {
+          yield { ...pile, queue: historyId(queue), bytes: left };
+          if (states > 0) yield { ...pile, bytes: states };
+        } else if (states + left > 0) yield { ...pile, bytes: states + left, mustWait: surplus > 0 };
+        if (results > 0) yield { ...pile, areResults: true, bytes: results };
       }
     }
   }

@@ -2,6 +2,7 @@ import { shardOf } from '../../broker/records/topology-records.ts';
 import { type GroupId, type LogIndex, METADATA_GROUP, type NodeId, type QueueId } from '../../lib/ids.ts';
 import { runToEnd } from '../../lib/steps.ts';
 import type { ShardEffects } from '../../queue/commands/effects.ts';
+import type { BundleSizes } from '../../queue/commands/limits.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import { membersOf, NO_MEMBERS } from '../../raft/membership.ts';
@@ -49,6 +50,7 @@ export interface ReplicasOptions {
   readonly cleaning: CleaningOptions & SweepOptions & HistoryRoomOptions;
   readonly refillBytesPerSecond: number;
   readonly bodyCacheBytesMax: number;
+  readonly bundles: BundleSizes;
 }
 
 /** For a standby, which has a replica of every shard. */
@@ -338,7 +340,7 @@ export class Replicas {
     if (start.from === 'a-leader') store.resetLive(group);
     else await this.#countLiveBodies(group, machine);
     const shard = new ReplicatedShard(
-      { group, bodyCacheBytesMax: this.#options.bodyCacheBytesMax },
+      { group, bodyCacheBytesMax: this.#options.bodyCacheBytesMax, bundles: this.#options.bundles },
       {
         ...this.#deps,
         machine,

@@ -140,6 +140,8 @@ class ReplayedShard implements SalvagedShard {
           this.#append(out => writeBatch(out, { ...header, seenThrough: 0, topologyIndex: 0 }, commands.finish()));
           this.lostMessages += gone.length;
         }
+        const bundle = page.bundled && machine.streamView(queue)?.bundleAt(page.bundled.first);
+        if (bundle !== undefined && lost.has(nameOf(bundle))) this.lostMessages += page.bundled!.count;
         next = page.next;
         if (next === undefined) break;
       }

@@ -16,8 +16,8 @@ export interface StoppedShard {
   readonly isServing: true;
   /** Entries of the log that cannot be read. */
   readonly lostEntries: number;
-  /** The places of the bodies that `bodies` has left out so far. */
-  readonly lostBodies: ReadonlySet<string>;
+  /** The places of the bodies that `bodies` has left out so far, each with its number of messages. */
+  readonly lostBodies: ReadonlyMap<string, number>;
 }
 
 const NO_BODIES: BodySources = {
@@ -36,7 +36,7 @@ export const emptyShard = (): StoppedShard => ({
   bodies: new BodyReader(CACHE, NO_BODIES),
   isServing: true,
   lostEntries: 0,
-  lostBodies: new Set(),
+  lostBodies: new Map(),
 });
 
 /** Undefined: the checkpoint of the shard is lost. */
@@ -51,7 +51,7 @@ export async function openStoppedShard(found: RecoveredGroup, store: NodeStore):
     const run = runs.find(({ first, last }) => first <= index && index <= last);
     return run && (await readEntry({ group, index, term: run.term }, store))?.payload;
   };
-  const lostBodies = new Set<string>();
+  const lostBodies = new Map<string, number>();
   const bodies = new BodyReader(CACHE, {
     ...NO_BODIES,
     inMemory: entry => replaced.get(entry),
@@ -60,7 +60,7 @@ export async function openStoppedShard(found: RecoveredGroup, store: NodeStore):
     fromStragglers: async pieces => {
       const read = await store.readStragglers(group, pieces);
       for (const [i, { entry, position }] of pieces.entries())
-        if (read[i] === undefined) lostBodies.add(`${entry}/${position}`);
+        if (read[i] === undefined) lostBodies.set(`${entry}/${position}`, replayed.machine.messagesIn(pieces[i]!));
       return read;
     },
   });

@@ -7,7 +7,7 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { writeCommand } from '../../queue/commands/command-table.ts';
 import type { Divergence, ShardEffects } from '../../queue/commands/effects.ts';
 import { PAYLOAD_HEADER_BYTES, writeLeaderBatch } from '../../queue/commands/entry-codec.ts';
-import type { StepShares } from '../../queue/commands/limits.ts';
+import type { BundleSizes, StepShares } from '../../queue/commands/limits.ts';
 import { type PartitionNumbers, partitionNumbers } from '../../queue/commands/partition-numbers.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
 import { type RestoringShard, ShardMachine } from '../../queue/shard-machine.ts';
@@ -19,7 +19,7 @@ import type { GroupDriver, GroupListener } from '../../replication/replica/group
 import { isAmong } from '../../replication/replica/living-bodies.ts';
 import type { NodeStore } from '../../replication/replica/node-store.ts';
 import type { Replica, Replicate } from '../../replication/replica/replica.ts';
-import { BodyReader } from './body-reader.ts';
+import { BodyReader, type BodySources } from './body-reader.ts';
 import { LateEntries } from './late-entries.ts';
 import type { HomeReport } from './limit-reporter.ts';
 import { writePayloadHead } from './payload-head.ts';
@@ -38,6 +38,7 @@ import { ShardTime } from './shard-time.ts';
 export interface ReplicatedShardOptions {
   readonly group: GroupId;
   readonly bodyCacheBytesMax: number;
+  readonly bundles: BundleSizes;
   /** For tests; the machine's own by default. */
   readonly stepShares?: StepShares | undefined;
 }
@@ -57,6 +58,8 @@ export interface ReplicatedShardDependencies
   readonly monotonicMs: () => number;
   /** Returns the current wall clock times of these voters, as far as they are known. */
   readonly wallClocksMs: (voters: readonly NodeId[]) => number[];
+  /** Whether any node has a disk alarm. */
+  readonly hasDiskAlarm: () => boolean;
   /** Called when this replica leads, follows another leader, or no longer knows a leader. */
   readonly leaderChanged: (group: GroupId, leader: NodeId | undefined) => void;
   /** Moves a queue that has left this shard to its new one: see `QueueMover`. */
@@ -112,18 +115,16 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     });
     // A checkpoint may end with later entries that are no commands, such as the first one of an epoch.
     this.#commandTerm = this.driver.raft.termAt(machine.applied) ?? this.driver.applied.term;
-    const bodies = new BodyReader(
-      { cacheBytesMax: options.bodyCacheBytesMax },
-      {
-        inMemory: entry => this.driver.raft.payloadAt(entry),
-        bytesInJournal: entry => store.recordBytes(group, entry),
-        fromJournal: (entries, done) => store.readPayloads(group, entries, done),
-        piecesFromJournal: (pieces, done) => store.readPieces(group, pieces, done),
-        fromStragglers: pieces => store.readStragglers(group, pieces),
-        isNeeded: piece => this.driver.isServing && isAmong(machine.liveReferences(piece.entry, piece.entry), piece),
-        lost: ({ entry, position }) => store.lost(group, `the body of message ${entry}/${position} is nowhere`),
-      },
-    );
+    const cache = { cacheBytesMax: options.bodyCacheBytesMax };
+    const sources: BodySources = {
+      inMemory: entry => this.driver.raft.payloadAt(entry),
+      bytesInJournal: entry => store.recordBytes(group, entry),
+      fromJournal: (entries, done) => store.readPayloads(group, entries, done),
+      piecesFromJournal: (pieces, done) => store.readPieces(group, pieces, done),
+      fromStragglers: pieces => store.readStragglers(group, pieces),
+      isNeeded: piece => this.driver.isServing && isAmong(machine.liveReferences(piece.entry, piece.entry), piece),
+      lost: ({ entry, position }) => store.lost(group, `the body of message ${entry}/${position} is nowhere`),
+    };
     this.departures = new ShardDepartures({
       machine,
       isRecovered: () => this.leaderRole.epoch > 0,
@@ -133,7 +134,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
     });
     this.leaderRole = new ShardLeaderRole({
       machine,
-      bodies,
+      bodies: new BodyReader(cache, sources),
       log: this.replica,
       epoch: () => epochOf(this.driver.raft.term),
       isJustRecovered: () => epochOf(this.#commandTerm) < this.leaderRole.epoch,
@@ -144,6 +145,15 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
       after,
       deadLetters,
       settings,
+      bundling: {
+        sizes: options.bundles,
+        bodies: new BodyReader(cache, {
+          ...sources,
+          fromJournal: (entries, done) => store.readPayloads(group, entries, done, { isOptional: true }),
+        }),
+        isDiskShort: deps.hasDiskAlarm,
+        shouldWait: () => store.isShortOfRoom || this.replica.isFillingFollower,
+      },
       tellLimits: report => deps.tellLimits({ ...report, home: { kind: 'shard', group } }),
     });
   }

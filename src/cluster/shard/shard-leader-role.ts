@@ -13,8 +13,10 @@ import { VERSIONS } from '../../lib/versions.ts';
 import { type CommandOf, writeCommand, writeContinue } from '../../queue/commands/command-table.ts';
 import type { DeliveryList, ShardEffects } from '../../queue/commands/effects.ts';
 import { writeLeaderBatch } from '../../queue/commands/entry-codec.ts';
+import type { BundleSizes } from '../../queue/commands/limits.ts';
 import type { ShardMachine } from '../../queue/shard-machine.ts';
 import type { BodyReader } from './body-reader.ts';
+import { Bundler, type BundlerDependencies } from './bundler.ts';
 import { DeadLetterSender, type DeadLetterSenderDependencies } from './dead-letter-sender.ts';
 import { DeadlineWatch } from './deadline-watch.ts';
 import { DeliveryPipeline } from './delivery-pipeline.ts';
@@ -60,6 +62,9 @@ export interface ShardLeaderRoleDependencies {
   readonly timeMs: () => number;
   readonly after: Clock['after'];
   readonly settings: SettingsSource;
+  /** Absent in the home of volatile queues, which has no streams. */
+  readonly bundling?: { readonly sizes: BundleSizes } & Pick<BundlerDependencies, 'isDiskShort' | 'shouldWait'> &
+    Partial<Pick<BundlerDependencies, 'bodies'>>;
   /** Tells the node that gives the permits for shared limits (R36). Returns false if the report must be sent again. */
   readonly tellLimits: (report: LimitReport) => Promise<boolean>;
   readonly deadLetters: Pick<DeadLetterSenderDependencies, 'router' | 'onProblem' | 'monotonicMs'> &
@@ -97,6 +102,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
   readonly #deadlines: DeadlineWatch;
   readonly deadLetters: DeadLetterSender;
   readonly queueEnds: QueueEnds;
+  readonly bundler: Bundler | undefined;
   readonly #settings: SettingsUpdates;
   readonly #limits: LimitReporter;
 
@@ -130,6 +136,15 @@ export class ShardLeaderRole implements ShardLeaderPort {
         }, updates.size),
       monotonicMs: deps.deadLetters.monotonicMs,
     });
+    this.bundler =
+      deps.bundling &&
+      new Bundler(deps.bundling.sizes, {
+        machine,
+        bodies: deps.bodies,
+        propose: command => this.#propose(out => writeCommand(out, command)),
+        ...deps.bundling,
+        monotonicMs: deps.deadLetters.monotonicMs,
+      });
     this.#limits = new LimitReporter(machine, deps.tellLimits);
     this.queueEnds = new QueueEnds({
       queues: () => machine.queueIds(),
@@ -190,6 +205,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.queueEnds.stop();
     this.#settings.stop();
     this.#limits.stop();
+    this.bundler?.stop();
   }
 
   /** Called regularly: sends what the network did not take before, and repeats failed attempts to fence nodes and remove names. */
@@ -203,10 +219,12 @@ export class ShardLeaderRole implements ShardLeaderPort {
     this.deadLetters.reconcile();
     this.#limits.reconcile();
     this.queueEnds.reconcile();
+    this.bundler?.reconcile();
   }
 
   /** Removes messages from the histories that came with entry `through` or before, as many as one entry may remove. */
   cutHistories(through: LogIndex): void {
+    this.bundler?.pause();
     if (this.#isServing) this.#propose(out => writeCommand(out, { kind: 'cut-histories', through }));
   }
 
@@ -328,6 +346,7 @@ export class ShardLeaderRole implements ShardLeaderPort {
     if (effects.givenUp.length + effects.deadLettersEnded.length > 0) this.#deps.deadLetters.heard(effects);
     if (effects.continuationWanted) this.#propose(writeContinue);
     this.#limits.applied(effects);
+    this.bundler?.applied(effects);
     for (const wake of this.afterEntry) wake();
     this.#deadlines.check();
     this.queueEnds.check(effects.queuesCreated);

@@ -1,7 +1,9 @@
 import type { Clock } from '../../lib/clock.ts';
 import type { ConsumerId, QueueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { Bundle } from '../../queue/commands/bundle-format.ts';
 import type { ShardEffects, StreamMessage } from '../../queue/commands/effects.ts';
+import type { BundleRow } from '../../queue/pages/bundle-rows.ts';
 import type { ReaderView } from '../../queue/views/reader-view.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { BodyReader } from './body-reader.ts';
@@ -15,7 +17,8 @@ import { type FetchRequest, ShardDelivery, type ShardLink } from './shard-link.t
  * This must hold:
  *
  * - Nothing here outlives an attachment. The node fetches again from the next leader, at the position that it has reached.
- * - A message is skipped only if the stream has dropped it. If the body of another one is missing, the replica is damaged.
+ * - A message is skipped only if the stream has dropped it. If the body of another one is missing, and the message has
+ *   not moved into a bundle, the replica is damaged.
  */
 
 export interface StreamFetchesDependencies {
@@ -119,17 +122,18 @@ export class StreamFetches {
   #serve(fetch: Fetch): void {
     if (fetch.isLoading) return;
     const { link, viewOf } = this.#deps;
-    const { consumer, question, deliverThrough, bytesThrough } = fetch.request;
+    const { consumer, question } = fetch.request;
     const view = viewOf(consumer);
     if (view === undefined) this.#forget(fetch);
-    while (view?.mayRead && fetch.last < deliverThrough && fetch.bytes < bytesThrough) {
-      const message = nextMessage(fetch, view);
-      if (message === undefined) break;
+    while (view?.mayRead && hasRoom(fetch)) {
+      const next = nextBody(fetch, view);
+      if (next === undefined) break;
       if (link.isBusy) {
         this.#due.add(fetch);
         return;
       }
-      if (!this.#send(fetch, view, message) || this.#isClosed) return;
+      const isSent = 'offset' in next ? this.#send(fetch, view, next) : this.#sendBundled(fetch, view, next);
+      if (!isSent || this.#isClosed) return;
     }
     fetch.dropped = NONE;
     fetch.large = undefined;
@@ -163,16 +167,36 @@ export class StreamFetches {
       delivery.content = blocks[0]!;
       delivery.more = blocks.slice(1);
     }
+    this.#deliver(fetch, view, offset, message.arrivedMs, message.length);
+    delivery.more = NONE;
+    return true;
+  }
+
+  /** Sends messages of a bundle while there is room. Returns false if the bundle must be read first. */
+  #sendBundled(fetch: Fetch, view: ReaderView, row: BundleRow): boolean {
+    const first = Math.max(fetch.offset, view.head);
+    const bytes = this.#find(fetch, view, first, row);
+    if (bytes === undefined) return false;
+    const bundle = new Bundle(row, bytes);
+    fetch.offset = bundle.firstSince(first, view.sinceMs);
+    while (fetch.offset < bundle.end && hasRoom(fetch) && !this.#deps.link.isBusy && !this.#isClosed) {
+      const content = bundle.blockAt(fetch.offset);
+      this.#delivery.content = content;
+      this.#deliver(fetch, view, fetch.offset, bundle.timeAt(fetch.offset), content.length);
+    }
+    return true;
+  }
+
+  #deliver(fetch: Fetch, view: ReaderView, offset: number, arrivedMs: number, length: number): void {
+    const delivery = this.#delivery;
     fetch.offset = offset + 1;
-    fetch.bytes += message.length;
+    fetch.bytes += length;
     delivery.consumer = fetch.request.consumer;
     delivery.number = ++fetch.last;
     delivery.offset = offset;
-    delivery.arrivedMs = message.arrivedMs;
+    delivery.arrivedMs = arrivedMs;
     delivery.streamEnd = view.tail;
     this.#deps.link.deliver(delivery);
-    delivery.more = NONE;
-    return true;
   }
 
   /** Returns a piece of the message at `offset` if it is in memory. Otherwise the fetch continues when the piece has been read. */
@@ -187,7 +211,7 @@ export class StreamFetches {
     fetch.isLoading = true;
     const loaded = (isThere: boolean): void => {
       if (this.#isClosed) return;
-      if (!isThere && offset >= (viewOf(fetch.request.consumer)?.head ?? Number.POSITIVE_INFINITY)) {
+      if (!isThere && isNeeded(viewOf(fetch.request.consumer), offset, piece)) {
         bodies.lost(piece);
         return;
       }
@@ -215,18 +239,34 @@ function keepDropped(fetch: Fetch, dropped: readonly StreamMessage[]): void {
     fetch.dropped = [...waiting, ...dropped];
 }
 
-function nextMessage({ offset, dropped }: Fetch, { head, tail, messageAt }: ReaderView): StreamMessage | undefined {
+const hasRoom = ({ last, bytes, request }: Fetch): boolean =>
+  last < request.deliverThrough && bytes < request.bytesThrough;
+
+/** Whether the stream still has the message at `offset`, with this piece. */
+const isNeeded = (view: ReaderView | undefined, offset: number, piece: BodyPiece): boolean =>
+  view !== undefined && offset >= view.head && (view.bundleAt(offset) ?? piece).entry === piece.entry;
+
+/** The next message, or its bundle. */
+function nextBody({ offset, dropped }: Fetch, view: ReaderView): StreamMessage | BundleRow | undefined {
   const passing = dropped.length === 0 ? undefined : dropped[Math.max(0, offset - dropped[0]!.offset)];
-  const next = Math.max(offset, head);
-  return passing ?? (next < tail ? messageAt(next) : undefined);
+  const next = Math.max(offset, view.head);
+  return passing ?? (next < view.tail ? (view.bundleAt(next) ?? view.messageAt(next)) : undefined);
 }
 
-/** The next undivided messages that a fetch will probably send. */
+/** The next bundles and undivided messages that a fetch will probably send. */
 function* wantedBy({ offset, last, bytes, request }: Fetch, view: ReaderView): Iterable<BodyPiece> {
   const first = Math.max(offset, view.head);
   for (let i = 0, total = bytes; first + i < view.tail; i++) {
-    const message = view.messageAt(first + i);
     const isAllowed = last + i < request.deliverThrough && total < request.bytesThrough;
+    const row = view.bundleAt(first + i);
+    if (row !== undefined) {
+      yield row;
+      if (!isAllowed) return;
+      total += row.length;
+      i = row.first + row.count - 1 - first;
+      continue;
+    }
+    const message = view.messageAt(first + i);
     if (!isAllowed && (i >= SINGLES_AHEAD || message.position + message.length > SINGLE_END_MAX)) return;
     total += message.length;
     if (message.pieces === undefined) yield message;

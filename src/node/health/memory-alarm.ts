@@ -118,6 +118,11 @@ export class MemoryAlarm {
     return this.#isShort;
   }
 
+  /** Whether the last measurement was at the watermark. */
+  get isTight(): boolean {
+    return this.#checksAbove > 0;
+  }
+
   /** The memory in use, without the records. */
   get neededBytes(): number {
     return this.#gauge.bytesInUse() - this.#recordBytes;

@@ -199,11 +199,12 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
     group: GroupId,
     indexes: readonly LogIndex[],
     done: (payloads: (Uint8Array | undefined)[]) => void,
+    { isOptional = false } = {},
   ): void {
     const found = indexes.map(index => this.#journal.locate(group, index));
     // An entry with messages is never empty. An empty record means that only stragglers remain.
     const hasPayload = (location: Location | undefined): location is Location => (location?.length ?? 0) > 0;
-    this.#readWhole(group, found.filter(hasPayload), this.#isCurrent, entries => {
+    this.#readWhole(group, found.filter(hasPayload), isOptional ? () => false : this.#isCurrent, entries => {
       let next = 0;
       done(found.map(location => (hasPayload(location) ? entries[next++]?.payload : undefined)));
     });

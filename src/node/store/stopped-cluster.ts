@@ -110,7 +110,7 @@ export class StoppedCluster {
       absentShards: metadata.shards.count - shards.length,
       doubtfulLogs: this.atMs === undefined ? doubtful.length : 0,
       lostEntries: shards.reduce((sum, { lostEntries }) => sum + lostEntries, 0),
-      lostBodies: shards.reduce((sum, { lostBodies }) => sum + lostBodies.size, 0),
+      lostBodies: shards.flatMap(({ lostBodies }) => [...lostBodies.values()]).reduce((sum, count) => sum + count, 0),
       wasCatchingUp: formation.isStandby === true && this.atMs === undefined,
     };
   }

@@ -306,7 +306,7 @@ const COMMANDS = new Variants({
   'letters-done': [69, { queue, how: number<DeadLetterEnd>('u8'), numbers: list('u32', number('u48')) }],
   /** The disk of a replica is filling up. Histories drop messages up to this entry, as many as one `apply` may drop. */
   'cut-histories': [70, { through: number('u48') }],
-  /** The memory of a replica is full. The queue drops its results, or else its states and history, up to this shard time. */
+  /** The memory of a replica is full. The queue drops its results, or else its states and history, up to this shard time. A history with bundles is named by its own id. */
   'drop-records': [90, { queue, areResults: flag, throughMs: number('f64') }],
   /** Sets dead letters of a queue aside that are undeliverable for the same reason, for which `way` stands: below `ASIDE_WAYS`. */
   'letters-aside': [71, { queue, way: number('u8'), numbers: list('u32', number('u48')) }],
@@ -337,6 +337,12 @@ const COMMANDS = new Variants({
   'keep-queues-of': [81, { node: number<NodeId>('u32') }],
   /** A standby was promoted, or the cluster was recovered. The next entry with a later time counts as a use of each queue. */
   'use-queues': [82, {}],
+  /** Begins or continues to prepare a stream or history for bundles (R40). */
+  'prepare-bundles': [83, { queue }],
+  /** Replaces the oldest references of a stream by the bundle `bytes`. If that is empty, each message gets a row, and keeps its body. */
+  bundle: [84, { queue, first: number('u48'), count: number('u32'), bytes: block() }],
+  /** Brings the table of the bundle at this address. */
+  'open-bundle': [85, { queue, entry: number('u48'), position: number('u32'), table: block() }],
   /** After a recovery of the shard, the node has given up its commands up to `through`, and its consumers. */
   'restart-session': [
     80,

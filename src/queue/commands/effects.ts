@@ -217,6 +217,8 @@ export class ShardEffects {
   readonly limited: QueueId[] = [];
   /** Streams whose readers may have something to fetch, or have ended, each with the messages that it has dropped on their arrival. */
   streams: Map<QueueId, StreamMessage[]> | undefined = undefined;
+  /** For each command about bundles, the size of its bundle; 0 if it has none. */
+  bundling: number[] | undefined = undefined;
   /** Whether another node gives the permits for shared limits from now on. */
   hasNewLimiter = false;
   /** The results of `depart`. `obstacle`: why the queue is still here. */
@@ -237,6 +239,11 @@ export class ShardEffects {
   addStream(stream: QueueId): StreamMessage[] {
     this.streams ??= new Map();
     return getOrCreate(this.streams, stream, () => []);
+  }
+
+  addBundling(bytes: number): void {
+    this.bundling ??= [];
+    this.bundling.push(bytes);
   }
 
   addLimited(queue: QueueId): void {

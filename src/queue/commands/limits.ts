@@ -120,7 +120,7 @@ export interface StepShares {
   readonly settlements: number;
   /** References of purged and deleted messages whose bodies are released. The last chunk may exceed it. */
   readonly drops: number;
-  /** Messages that are lined up again, because the settings of their groups have changed. */
+  /** Messages that are lined up again, because the settings of their groups have changed, or whose copies are looked up. */
   readonly regroups: number;
   /** Messages that expire, exceed a length limit, or have been delayed long enough. */
   readonly expiries: number;
@@ -140,6 +140,29 @@ export const STEP_SHARES: StepShares = {
   dueQueues: 1_000,
   deliveries: 10_000,
   letters: 10_000,
+};
+
+/** Rows of bundles in one page of the checkpoint. */
+export const BUNDLE_ROWS_PER_PAGE = 64;
+/** The machine has the tables of this number of a stream's oldest bundles. */
+export const OPEN_BUNDLES = 4;
+
+/** Which messages a leader bundles (R40). The machine takes bundles of any size, so these may change without a new version. */
+export interface BundleSizes {
+  /** A stream with at most this number of messages is bundled only when memory is short. */
+  readonly messagesMin: number;
+  /** A stream keeps up to this number of references. A bundle has at most half as many messages. */
+  readonly referencesMax: number;
+  readonly bytesMax: number;
+  /** A larger message is not copied, but gets a row of its own. */
+  readonly copiedBytesMax: number;
+}
+
+export const BUNDLE_SIZES: BundleSizes = {
+  messagesMin: 100_000,
+  referencesMax: 4_096,
+  bytesMax: MESSAGE_BLOCK_BYTES_MAX,
+  copiedBytesMax: 32 * 1024,
 };
 
 /** References in a full chunk, which is the unit of checkpoints (R15). A power of two. */

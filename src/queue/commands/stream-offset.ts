@@ -11,6 +11,12 @@ export type StreamOffset =
   /** The first message that is no older than this. */
   | { readonly from: 'age'; readonly ageMs: number };
 
+/** The shard time from which on a consumer wants messages. Undefined: it does not begin by time. */
+export function startTimeOf(offset: StreamOffset | undefined, nowMs: number): number | undefined {
+  if (offset?.from === 'age') return nowMs - offset.ageMs;
+  return offset?.from === 'time' ? offset.timeMs : undefined;
+}
+
 /** Codes in logs. The code of a removed value is never reused. */
 const CODES = ['first', 'last', 'next', 'offset', 'time', 'age'] as const;
 

@@ -24,6 +24,8 @@ export const PageKind = {
   attempts: 23,
   streamNames: 24,
   cancels: 26,
+  bundles: 27,
+  bundleRows: 28,
 } as const;
 
 const DIRTY = 1;

@@ -106,6 +106,11 @@ export class ChunkStorage {
   deferrals: Float64Array | undefined = undefined;
   /** The number of a retry that a worker has published; 0: the message counts as a first attempt. Absent while there is none. */
   retries: Uint16Array | undefined = undefined;
+  /**
+   * The offset after the message's copy in the history. Below 0: the message has no copy, and came before the negated offset. 0: not noted.
+   * Absent while there is none.
+   */
+  copies: Float64Array | undefined = undefined;
   /** Absent while no message has a group. */
   messageGroups: MessageGroupColumns | undefined = undefined;
   /**
@@ -148,6 +153,7 @@ export class ChunkStorage {
     this.cancelled = original.cancelled?.slice();
     this.delayEnds = original.delayEnds?.slice();
     this.retries = original.retries?.slice();
+    this.copies = original.copies?.slice();
     this.deferrals = original.deferrals?.slice();
     if (original.failures !== undefined) this.failureColumns().copyFrom(original.failures);
     if (original.notes !== undefined) this.notes = new Map(original.notes);
@@ -183,6 +189,7 @@ export class ChunkStorage {
     if (this.needs !== undefined) this.needs[slot] = '';
     if (this.deferrals !== undefined) this.deferrals[slot] = 0;
     if (this.retries !== undefined) this.retries[slot] = 0;
+    if (this.copies !== undefined) this.copies[slot] = 0;
     this.tracked?.fill(0, slot * 3, slot * 3 + 3);
   }
 
@@ -204,6 +211,7 @@ export class ChunkStorage {
     if (other.delayEnds !== undefined) this.delayEndColumn().set(other.delayEnds);
     if (other.deferrals !== undefined) this.deferralColumn().set(other.deferrals);
     if (other.retries !== undefined) this.retryColumn().set(other.retries);
+    if (other.copies !== undefined) this.copyColumn().set(other.copies);
     if (other.messageGroups !== undefined) this.messageGroupColumns().copyFrom(other.messageGroups);
     if (other.turns !== undefined) this.turnColumn().set(other.turns);
     if (other.barriers !== undefined) this.barrierColumn().set(other.barriers);
@@ -231,6 +239,7 @@ export class ChunkStorage {
     if (other.delayEnds !== undefined) this.delayEndColumn()[to] = other.delayEnds[from]!;
     if (other.deferrals !== undefined) this.deferralColumn()[to] = other.deferrals[from]!;
     if (other.retries !== undefined) this.retryColumn()[to] = other.retries[from]!;
+    if (other.copies !== undefined) this.copyColumn()[to] = other.copies[from]!;
     if (other.messageGroups !== undefined) this.messageGroupColumns().copySlot(to, other.messageGroups, from);
     if (other.turns !== undefined) this.turnColumn()[to] = other.turns[from]!;
     if (other.barriers !== undefined) this.barrierColumn()[to] = other.barriers[from]!;
@@ -390,6 +399,11 @@ export class ChunkStorage {
     return this.retries;
   }
 
+  copyColumn(): Float64Array {
+    this.copies ??= new Float64Array(this.capacity);
+    return this.copies;
+  }
+
   retriesAt(slot: number): number {
     return this.retries?.[slot] ?? 0;
   }
@@ -514,6 +528,7 @@ export class ChunkPool {
     storage.delayEnds = undefined;
     storage.deferrals = undefined;
     storage.retries = undefined;
+    storage.copies = undefined;
     storage.messageGroups = undefined;
     storage.turns = undefined;
     storage.barriers = undefined;

@@ -63,6 +63,8 @@ const UNCOUNTED = 0x2000;
 const DEFERRING = 0x8000;
 /** Flag in the number of passed positions on a chunk's page: each reference is followed by its value in `retries`. */
 const RETRYING = 0x4000;
+/** The same for its value in `copies`. */
+const COPYING = 0x2000;
 
 /** `shares` of a reference to a large message. Its `positions` contain the id in `LargeMessages`. */
 export const LARGE = 0;
@@ -209,8 +211,12 @@ export class ReferenceChunk extends StatePage {
     const storage = this.storage;
     const isDeferring = storage?.deferrals !== undefined && this.#hasSome(storage, storage.deferrals, 0);
     const isRetrying = storage?.retries !== undefined && this.#hasSome(storage, storage.retries, 0);
+    const hasCopies = storage?.copies !== undefined && this.#hasSome(storage, storage.copies, 0);
     out.u16(
-      (this.origin - this.number * CHUNK_REFERENCES) | (isDeferring ? DEFERRING : 0) | (isRetrying ? RETRYING : 0),
+      (this.origin - this.number * CHUNK_REFERENCES) |
+        (isDeferring ? DEFERRING : 0) |
+        (isRetrying ? RETRYING : 0) |
+        (hasCopies ? COPYING : 0),
     );
     const isNeeding = storage?.needs !== undefined && this.#hasSome(storage, storage.needs, '');
     const hasUncounted = storage?.uncounted !== undefined && this.#hasSome(storage, storage.uncounted, 0);
@@ -259,6 +265,7 @@ export class ReferenceChunk extends StatePage {
       if (hasUncounted) out.u32(storage.uncounted![i]!);
       if (isDeferring) out.f64(storage.deferrals![i]!);
       if (isRetrying) out.u16(storage.retriesAt(i));
+      if (hasCopies) out.f64(storage.copies![i]!);
       if (isNeeding) out.string(storage.needs![i]!);
     }
   }
@@ -275,7 +282,7 @@ export class ReferenceChunk extends StatePage {
     const flagged = from.u16();
     const priority = (flagged & PRIORITIZED) === 0 ? 0 : from.u8();
     const chunk = new ReferenceChunk(queue, number, generation, priority);
-    chunk.origin += passed & ~(DEFERRING | RETRYING);
+    chunk.origin += passed & ~(DEFERRING | RETRYING | COPYING);
     chunk.count = flagged & ~(UNCOUNTED | PRIORITIZED | NEEDING);
     const isNeeding = (flagged & NEEDING) !== 0;
     const hasUncounted = (flagged & UNCOUNTED) !== 0;
@@ -310,6 +317,7 @@ export class ReferenceChunk extends StatePage {
       if (hasUncounted) storage.uncountedColumn()[i] = from.u32();
       if ((passed & DEFERRING) !== 0) storage.deferralColumn()[i] = from.f64();
       if ((passed & RETRYING) !== 0) storage.retryColumn()[i] = from.u16();
+      if ((passed & COPYING) !== 0) storage.copyColumn()[i] = from.f64();
       if (isNeeding) storage.setNeed(i, from.string());
       // An operator has let all consumers have the message.
       else if (state === ReferenceState.reserved) storage.needColumn();

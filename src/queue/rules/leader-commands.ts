@@ -11,12 +11,13 @@ import { keepQueues, pruneTombstones } from './managing/deletion.ts';
 import { deleteQueueIf } from './managing/queue-commands.ts';
 import { depart, departed, endPartition } from './moving/moving.ts';
 import { useQueuesLater } from './next-deadline.ts';
+import { addBundle, openBundle, prepareBundles } from './remembering/bundling.ts';
 import { dropRecords } from './remembering/drop-records.ts';
 import { cutHistories } from './remembering/history.ts';
 import { closeConsumer, closeSession } from './settling/settlement.ts';
 
-/** Executes a command that only the shard's leader proposes. It has no client session, and its results are in the effects. */
-export function applyLeaderCommand(state: ShardState, command: Command): void {
+/** Executes a command that only the shard's leader proposes. It has no client session, and its results are in the effects. `end`: the position after it. */
+export function applyLeaderCommand(state: ShardState, command: Command, end: number): void {
   switch (command.kind) {
     case 'fence':
       fence(state, command.node, command.incarnation);
@@ -63,6 +64,15 @@ export function applyLeaderCommand(state: ShardState, command: Command): void {
       return;
     case 'cut-histories':
       cutHistories(state, command);
+      return;
+    case 'prepare-bundles':
+      prepareBundles(state, command);
+      return;
+    case 'bundle':
+      addBundle(state, command, end);
+      return;
+    case 'open-bundle':
+      openBundle(state, command);
       return;
     case 'drop-records':
       dropRecords(state, command);

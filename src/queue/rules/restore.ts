@@ -1,10 +1,11 @@
-import { assert, unreachable } from '../../lib/assert.ts';
+import { assert, asserted, unreachable } from '../../lib/assert.ts';
 import { ByteReader } from '../../lib/bytes.ts';
 import { type QueueId, queueId } from '../../lib/ids.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import { historyId, isHistory } from '../commands/histories.ts';
 import { readQueueConfig } from '../commands/queue-config-codec.ts';
+import { BundleRowPage } from '../pages/bundle-rows.ts';
 import { PageKind } from '../pages/checkpoint-pages.ts';
 import { isAside, ReferenceState } from '../pages/chunk-storage.ts';
 import { EndPage } from '../pages/end-page.ts';
@@ -15,6 +16,7 @@ import { MarkPage } from '../pages/mark-page.ts';
 import { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { UnsettledPage } from '../pages/unsettled.ts';
 import { AsidePage } from '../state/aside-page.ts';
+import { Bundles } from '../state/bundles.ts';
 import { appendToRing } from '../state/consumer-rings.ts';
 import { type DecodedConsumer, decodeConsumer, QueueConsumer } from '../state/consumers.ts';
 import { DeadLetterBox } from '../state/dead-letters.ts';
@@ -64,6 +66,8 @@ export class Restorer {
   readonly #deadLettersMax: number;
   readonly #queues: DecodedQueue[] = [];
   readonly #chunks: ReferenceChunk[] = [];
+  readonly #bundles: Bundles[] = [];
+  readonly #bundleRows: BundleRowPage[] = [];
   readonly #unsettled: UnsettledPage[] = [];
   readonly #ids: IdPage[] = [];
   readonly #ends: EndPage[] = [];
@@ -139,6 +143,12 @@ export class Restorer {
       case PageKind.references:
         this.#chunks.push(ReferenceChunk.decode(from, state.pool));
         break;
+      case PageKind.bundles:
+        this.#bundles.push(Bundles.decode(from));
+        break;
+      case PageKind.bundleRows:
+        this.#bundleRows.push(BundleRowPage.decode(from));
+        break;
       case PageKind.unsettled:
         this.#unsettled.push(UnsettledPage.decode(from, key));
         break;
@@ -197,7 +207,9 @@ export class Restorer {
     }
     const bySerial = this.#restoreConsumers();
     this.#restoreUnsettled(bySerial);
-    this.#restoreChunks(this.#deletedQueues());
+    const deleted = this.#deletedQueues();
+    this.#restoreChunks(deleted);
+    this.#restoreBundles(deleted);
     this.#restorePending(bySerial);
     yield;
     restoreIds(state, this.#ids);
@@ -249,6 +261,7 @@ export class Restorer {
     const consumer = new QueueConsumer(options, session, queue, this.#state.version);
     consumer.lastDelivery = options.lastDelivery;
     consumer.bytesDelivered = options.bytesDelivered;
+    consumer.sinceMs = options.sinceMs;
     consumer.isBarred = options.isBarred;
     session.consumers.set(address.consumer, consumer);
     if (!queue) return consumer;
@@ -305,6 +318,15 @@ export class Restorer {
       assert(queue !== undefined, () => `pending work of unknown queue ${id}`);
       state.pending.drops.push({ kind, queue });
     }
+  }
+
+  #restoreBundles(deleted: ReadonlyMap<QueueId, QueueState>): void {
+    const state = this.#state;
+    const listOf = (id: QueueId) => asserted(state.stored(id) ?? deleted.get(id), 'bundles belong to a queue').messages;
+    for (const bundles of this.#bundles) listOf(bundles.queue).bundles = bundles;
+    for (const page of this.#bundleRows.sort((a, b) => a.number - b.number))
+      listOf(page.queue).bundles!.restorePage(page);
+    for (const page of [...this.#bundles, ...this.#bundleRows]) state.tracker.restored(page);
   }
 
   #restorePending(bySerial: ReadonlyMap<number, QueueConsumer>): void {

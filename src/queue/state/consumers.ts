@@ -53,7 +53,7 @@ export interface ConsumerOptions {
 /** The `cursor` of a consumer that does not read a stream. */
 export const NO_CURSOR = -1;
 /** Flags on the page of the queue. */
-const ConsumerFlag = { exclusive: 1, reader: 2, expected: 4, asked: 8, named: 16, barred: 32 } as const;
+const ConsumerFlag = { exclusive: 1, reader: 2, expected: 4, asked: 8, named: 16, barred: 32, timed: 64 } as const;
 
 /**
  * A consumer that came with its queue from another shard is `expected` until its node requests it, and then `asked` until the node has
@@ -89,6 +89,8 @@ export class QueueConsumer {
   bytesDelivered = 0;
   /** The position of the next message that the consumer gets from a stream, as of its node's last report. Messages that the stream drops are skipped. */
   cursor: number;
+  /** The leader skips messages that arrived before this shard time. 0, unless the reader has begun by time in a bundle. */
+  sinceMs = 0;
   readonly unsettled: Unsettled;
 
   /** The number of suspects that it holds. At most 1, except after an upgrade; 0 for operators, and before `v0_6_0`. Not stored. */
@@ -201,6 +203,7 @@ export class QueueConsumer {
       (this.isExclusive ? ConsumerFlag.exclusive : 0) |
         (this.isReader ? ConsumerFlag.reader : 0) |
         (this.following === undefined ? 0 : ConsumerFlag[this.following]) |
+        (this.sinceMs === 0 ? 0 : ConsumerFlag.timed) |
         (this.isBarred ? ConsumerFlag.barred : 0) |
         (this.worker === '' ? 0 : ConsumerFlag.named),
     );
@@ -213,6 +216,7 @@ export class QueueConsumer {
     out.f64(this.bytesDelivered);
     if (this.isReader) out.u48(this.cursor);
     if (this.worker !== '') out.string(this.worker);
+    if (this.sinceMs !== 0) out.f64(this.sinceMs);
   }
 }
 
@@ -221,6 +225,7 @@ export interface DecodedConsumer extends ConsumerOptions {
   readonly lastDelivery: number;
   readonly bytesDelivered: number;
   readonly isBarred: boolean;
+  readonly sinceMs: number;
 }
 
 export function decodeConsumer(from: ByteReader): DecodedConsumer {
@@ -249,6 +254,7 @@ export function decodeConsumer(from: ByteReader): DecodedConsumer {
     bytesDelivered: from.f64(),
     cursor: (flags & ConsumerFlag.reader) !== 0 ? from.u48() : NO_CURSOR,
     worker: (flags & ConsumerFlag.named) !== 0 ? from.string() : '',
+    sinceMs: (flags & ConsumerFlag.timed) !== 0 ? from.f64() : 0,
   };
 }
 

@@ -11,6 +11,7 @@ import { type ChunkPool, hasDueTime, isAside, ReferenceState } from '../pages/ch
 import { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { TimeHeap } from '../pages/time-heap.ts';
 import { BehindCursor } from './behind-cursor.ts';
+import type { Bundles } from './bundles.ts';
 import { NO_CURSOR } from './consumers.ts';
 import { AscendingPositions, type KeptMessages, type SortedPositions, withKept } from './kept-messages.ts';
 import { ReadyList } from './ready-list.ts';
@@ -29,6 +30,8 @@ export class MessageList {
   config: QueueConfig;
   /** Ascending by number. */
   chunks: Map<number, ReferenceChunk> | undefined = undefined;
+  /** Only in a stream that is, or was, large. `ready` and `readyBytes` include these messages. */
+  bundles: Bundles | undefined = undefined;
   /** The only list, or that of the highest priority with a ready message. */
   #list: ReadyList;
   /** The lists by priority. Undefined without priorities. */
@@ -90,7 +93,12 @@ export class MessageList {
     const { expiries, dueOrder, deferredOrder } = this;
     let bytes = (expiries?.memoryBytes ?? 0) + (dueOrder?.memoryBytes ?? 0) + (deferredOrder?.memoryBytes ?? 0);
     for (const { storage } of this.chunks?.values() ?? []) bytes += storage?.memoryBytes ?? 0;
-    return bytes;
+    return bytes + (this.bundles?.memoryBytes ?? 0);
+  }
+
+  /** The number of messages that have no references. They come before `firstReady`. */
+  get bundled(): number {
+    return this.bundles === undefined ? 0 : this.bundles.count;
   }
 
   /** Messages that no consumer has, except delayed ones. */
@@ -397,7 +405,7 @@ export class MessageList {
 
   /** `ready`, counted again for a check. */
   get readyByPlace(): number {
-    return this.allLists().reduce((sum, { readyByPlace }) => sum + readyByPlace, 0);
+    return this.allLists().reduce((sum, { readyByPlace }) => sum + readyByPlace, this.bundled);
   }
 
   /** The chunk of a message that is ready, or was ready until now. */
@@ -478,7 +486,7 @@ export class MessageList {
 
   /** A part of the queue's page. With priorities, each has its own head: see `encodeHeads`. */
   encode(out: ByteWriter): void {
-    out.u48(this.hasPriorities ? 0 : this.head);
+    out.u48(this.hasPriorities ? 0 : this.#list.head);
     out.u48(this.end);
     out.u32(this.generation);
     out.u48(this.ready);

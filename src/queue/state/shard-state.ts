@@ -180,13 +180,17 @@ export class ShardState extends StatePage {
     for (const queue of this.allQueues()) {
       yield queue;
       if (queue.messages.chunks) yield* queue.messages.chunks.values();
+      if (queue.messages.bundles) yield* queue.messages.bundles.pages();
       if (queue.idWindow) yield* queue.idWindow.pages();
       if (queue.tracking) yield* queue.tracking.pages();
       if (queue.failures) yield queue.failures;
       if (queue.names) yield queue.names;
       if (queue.consumers) for (const consumer of queue.consumers.values()) yield* consumer.unsettled.pages();
     }
-    for (const queue of this.pending.deletedQueues()) if (queue.messages.chunks) yield* queue.messages.chunks.values();
+    for (const { messages } of this.pending.deletedQueues()) {
+      if (messages.chunks) yield* messages.chunks.values();
+      if (messages.bundles) yield* messages.bundles.pages();
+    }
   }
 
   /** Includes histories. */

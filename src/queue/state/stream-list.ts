@@ -1,5 +1,5 @@
 import { NEVER } from '../commands/shard-time.ts';
-import type { StreamOffset } from '../commands/stream-offset.ts';
+import { type StreamOffset, startTimeOf } from '../commands/stream-offset.ts';
 import type { ReferenceChunk } from '../pages/reference-chunks.ts';
 import { MessageList } from './message-list.ts';
 
@@ -13,9 +13,19 @@ export class StreamList extends MessageList {
     return nowMs;
   }
 
+  override get head(): number {
+    return super.head - this.bundled;
+  }
+
   /** The stream drops its first message at the maximum age, or at once if the stream is too large. */
   override get frontExpiryMs(): number {
     const { maxAgeMs = NEVER, maxBytes, maxMessages } = this.config.stream!;
+    if (this.bundled > 0) {
+      const { count, bytes, timeMs } = this.bundles!.oldest;
+      // Several messages are dropped together only if the last of them would be, whatever its size.
+      if (maxBytes !== undefined && this.readyBytes - (count > 1 ? bytes - 1 : 0) > maxBytes) return 0;
+      return maxMessages !== undefined && this.ready - count >= maxMessages ? 0 : timeMs + maxAgeMs;
+    }
     if (maxBytes !== undefined && this.readyBytes > maxBytes && this.ready > 1) return 0;
     if (maxMessages !== undefined && this.ready > maxMessages) return 0;
     return super.frontExpiryMs + maxAgeMs;
@@ -28,6 +38,8 @@ export class StreamList extends MessageList {
   /** Without an offset, the reader begins at the next message that arrives. */
   override cursorFor(nowMs: number, offset: StreamOffset | undefined): number {
     const { head, tail } = this;
+    const sinceMs = startTimeOf(offset, nowMs);
+    if (sinceMs !== undefined) return this.#firstSince(sinceMs);
     switch (offset?.from) {
       case 'first':
         return head;
@@ -35,18 +47,17 @@ export class StreamList extends MessageList {
         return Math.max(head, tail - 1);
       case 'offset':
         return Math.min(Math.max(head, offset.offset), tail);
-      case 'time':
-        return this.#firstSince(offset.timeMs);
-      case 'age':
-        return this.#firstSince(nowMs - offset.ageMs);
       default:
         return tail;
     }
   }
 
-  /** Position of the first message that arrived at `timeMs` or later; the tail if there is none. */
+  /** Position of the first message that arrived at `timeMs` or later; the tail if there is none. In a bundle: the start of that bundle. */
   #firstSince(timeMs: number): number {
-    let low = this.head;
+    const { bundles } = this;
+    const number = bundles?.search(({ lastMs }) => lastMs >= timeMs) ?? 0;
+    if (bundles !== undefined && number < bundles.end) return Math.max(bundles.head, bundles.row(number).first);
+    let low = this.firstReady;
     let high = this.tail;
     while (low < high) {
       const middle = Math.floor((low + high) / 2);

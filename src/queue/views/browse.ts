@@ -1,5 +1,6 @@
 import type { Digest } from '../../lib/digest.ts';
 import type { LogIndex, QueueId } from '../../lib/ids.ts';
+import type { OffsetRange } from '../commands/bundle-format.ts';
 import type { BodyReference } from '../commands/effects.ts';
 import { CHUNK_REFERENCES } from '../commands/limits.ts';
 import {
@@ -40,9 +41,10 @@ import type { RecentAttempts } from '../state/recent-attempts.ts';
 import { bodyAt, type ShardState } from '../state/shard-state.ts';
 import { earlierRecords } from './earlier-records.ts';
 import { explain, type QueueExplanation } from './explain.ts';
-import { PastStatuses } from './past-status.ts';
+import { type BundledTimes, PastStatuses } from './past-status.ts';
 import { type RunnableFacts, runnableJobs } from './runnable.ts';
 import { queueEndings, queueTraffic } from './shard-view.ts';
+import { StreamView } from './stream-view.ts';
 
 /** The place of a message in its queue. Higher priorities come first. Without priorities, all are 0. */
 export interface QueuePosition {
@@ -75,6 +77,8 @@ export interface QueuedMessage extends QueuePosition {
 
 export interface QueuePage {
   readonly messages: readonly QueuedMessage[];
+  /** Instead of `messages`: the offsets of messages in one bundle, which the caller must read. */
+  readonly bundled?: OffsetRange;
   /** The start of the next page. Undefined: this is the last page. */
   readonly next: QueuePosition | undefined;
 }
@@ -100,8 +104,8 @@ export class QueueBrowser {
     this.#state = state;
   }
 
-  pastStatuses(id: QueueId): PastStatuses {
-    return new PastStatuses(this.#state, id);
+  pastStatuses(id: QueueId, bundledMs?: BundledTimes): PastStatuses {
+    return new PastStatuses(this.#state, id, bundledMs);
   }
 
   failedAttempts(id: QueueId, messageId: Digest): FailedAttemptView[] {
@@ -249,6 +253,11 @@ export class QueueBrowser {
     { countMax, bytesMax }: { readonly countMax: number; readonly bytesMax: number },
   ): QueuePage {
     const queue = this.#state.stored(id);
+    if (queue !== undefined && queue.messages.bundled > 0 && (from ?? START).priority >= 0) {
+      const view = new StreamView(this.#state, queue.messages);
+      const first = Math.max(view.head, from?.priority === 0 ? from.position : 0);
+      if (first < view.firstReference) return pageOfRows(view, first, countMax, bytesMax);
+    }
     const messages: QueuedMessage[] = [];
     let [bytes, chunks] = [0, 0];
     for (const chunk of queue === undefined ? [] : chunksFrom(queue, from ?? START)) {
@@ -286,6 +295,8 @@ export class QueueBrowser {
    * the time is not known yet.
    */
   waitingSinceMs(id: QueueId): number | undefined {
+    const bundles = this.#state.queues.get(id)?.messages.bundles;
+    if (bundles?.count) return bundles.timeAt(bundles.head);
     const entry = this.#oldestEntry(id);
     return entry === undefined ? undefined : this.#state.entryTimes.exactTimeOf(entry);
   }
@@ -326,7 +337,7 @@ export class QueueBrowser {
     return oldest === undefined || (held !== undefined && held < oldest) ? held : oldest;
   }
 
-  /** Undefined: the queue is not a stream, or was never used. */
+  /** Undefined: the queue is not a stream, or was never used. For a time within a bundle, `since` has the start of that bundle. */
   streamPlaces(id: QueueId, timesMs: readonly number[]): StreamOffsets | undefined {
     const queue = this.#state.stored(id);
     if (queue?.isStream !== true) return undefined;
@@ -368,6 +379,35 @@ function* chunksFrom(queue: QueueState, { priority: highest, position }: QueuePo
     }
   }
 }
+
+/** A page of a stream's messages that have no references. */
+function pageOfRows(view: StreamView, first: number, countMax: number, bytesMax: number): QueuePage {
+  const row = view.bundleAt(first);
+  const end = Math.min(first + countMax, row === undefined ? view.firstReference : row.first + row.count);
+  const messages: QueuedMessage[] = [];
+  if (row !== undefined)
+    return { messages, bundled: { first, count: end - first }, next: { priority: 0, position: end } };
+  let position = first;
+  for (let bytes = 0; position < end && bytes < bytesMax && view.bundleAt(position) === undefined; position++) {
+    const body = view.messageAt(position);
+    messages.push({ ...IN_STREAM, position, timeMs: body.arrivedMs, length: body.length, body });
+    bytes += body.length;
+  }
+  return { messages, next: { priority: 0, position } };
+}
+
+const IN_STREAM = {
+  priority: 0,
+  isReady: true,
+  replacedBy: undefined,
+  restsUntilMs: undefined,
+  returns: 0,
+  failure: undefined,
+  progress: undefined,
+  notes: undefined,
+  needsRelease: false,
+  isCancelled: false,
+};
 
 function messageAt(
   state: ShardState,

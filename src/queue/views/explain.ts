@@ -88,7 +88,7 @@ const permitWait = ({ permits }: QueueState) =>
 function idleReason(state: ShardState, queue: QueueState, consumer: QueueConsumer): IdleReason {
   const { messages } = queue;
   // Only its node knows whether a reader that fetches has room.
-  if (consumer.isReader && consumer.wait === 'credit')
+  if (consumer.isReader && (consumer.wait === 'credit' || (consumer.canTake && messages.bundles !== undefined)))
     return blockedReasonOf(state, queue) ?? (nextPosition(queue, consumer) < messages.tail ? 'credit' : 'none');
   const standstill = consumer.wait ?? blockedReasonOf(state, queue) ?? (queue.circuit?.isOpen ? 'outage' : undefined);
   if (standstill !== undefined) return standstill;

@@ -1,10 +1,12 @@
 import type { LogIndex } from '../../lib/ids.ts';
 import { queueOfHistory } from '../commands/histories.ts';
 import { STEP_SHARES } from '../commands/limits.ts';
+import { messageBytesOf } from '../pages/bundle-rows.ts';
 import { TimeHeap } from '../pages/time-heap.ts';
 import { type HistoryCounts, historyCounts } from '../rules/managing/queue-counts.ts';
 import { historiesIn } from '../rules/remembering/history.ts';
-import { entryOf, firstEntryOf } from '../rules/remembering/history-copies.ts';
+import { entryOf } from '../rules/remembering/history-copies.ts';
+import type { MessageList } from '../state/message-list.ts';
 import type { ShardState } from '../state/shard-state.ts';
 import { isCutForMemory } from './kept-past.ts';
 
@@ -70,7 +72,7 @@ export function oldestRemembered(state: ShardState, bytes: number): LogIndex | u
     .filter(({ ready }) => ready > 0);
   const next = lists.map(({ head }) => head);
   const order = new TimeHeap();
-  for (const [i, messages] of lists.entries()) order.push(firstEntryOf(messages), i);
+  for (const [i, messages] of lists.entries()) order.push(entryOf(messages, messages.head), i);
   let through: LogIndex | undefined;
   let passedBytes = 0;
   for (let left = STEP_SHARES.expiries; left > 0 && order.size > 0 && passedBytes < bytes; left--) {
@@ -78,10 +80,17 @@ export function oldestRemembered(state: ShardState, bytes: number): LogIndex | u
     const i = order.firstPosition;
     order.pop();
     const messages = lists[i]!;
-    const position = next[i]!++;
-    const chunk = messages.chunkOfHeld(position);
-    passedBytes += chunk.storage!.lengths[chunk.slotOf(position)]!;
-    if (position + 1 < messages.tail) order.push(entryOf(messages, position + 1), i);
+    const position = next[i]!;
+    const row = messages.bundles?.rowOf(position);
+    const after = row === undefined ? position + 1 : row.first + row.count;
+    passedBytes += row === undefined ? lengthOf(messages, position) : messageBytesOf(row);
+    next[i] = after;
+    if (after < messages.tail) order.push(entryOf(messages, after), i);
   }
   return through;
+}
+
+function lengthOf(messages: MessageList, position: number): number {
+  const chunk = messages.chunkOfHeld(position);
+  return chunk.storage!.lengths[chunk.slotOf(position)]!;
 }

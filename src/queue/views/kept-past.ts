@@ -1,6 +1,9 @@
+import { TABLE_ROW_BYTES } from '../commands/bundle-format.ts';
 import { resultsId } from '../commands/histories.ts';
+import { BUNDLE_SIZES } from '../commands/limits.ts';
 import type { IdWindowLimits } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
+import { BUNDLE_ROW_BYTES } from '../pages/bundle-rows.ts';
 import { firstExpiryMs } from '../rules/next-deadline.ts';
 import { arrivalMs } from '../rules/remembering/history-copies.ts';
 import type { IdWindow } from '../state/id-window.ts';
@@ -22,6 +25,8 @@ export interface Kept {
   readonly count: number;
   /** The number that the other limits of the queue allow. */
   readonly countMax: number;
+  /** In streams and histories: the memory for each message that is bundled. */
+  readonly bundledBytes?: number;
   /** New entries at the present rate. */
   readonly perMs: number;
   /** How far back the entries reach, if some were dropped for lack of memory within `wantedMs`. */
@@ -50,7 +55,7 @@ function* keptBy(state: ShardState, queue: QueueState, nowMs: number): Generator
   const window = config.deduplication?.window;
   if (window && idWindow) yield kept('ids', ofWindow(idWindow, window, nowMs));
   if (queue.isStream) yield kept('streams', ofStream(queue, nowMs));
-  if (history) yield kept('histories', ofStream(history, nowMs), isCutForMemory(queue) ? queue.totals!.cutMs : 0);
+  if (history) yield kept('histories', ofStream(history, nowMs), isCutForMemory(queue) ? memoryCutMs(queue) : 0);
   if (config.track === undefined || tracking === undefined) return;
   yield kept('states', ofWindow(tracking.ends, config.track, nowMs), queue.totals?.cutMs);
   const results = state.histories.get(resultsId(queue.id));
@@ -58,8 +63,10 @@ function* keptBy(state: ShardState, queue: QueueState, nowMs: number): Generator
 }
 
 /** Whether memory was the cause when the history of the queue last dropped a message before its time. */
-export const isCutForMemory = ({ totals, history }: QueueState): boolean =>
-  (totals?.cutMs ?? 0) >= (history?.totals?.cutMs || NEVER);
+export const isCutForMemory = (queue: QueueState): boolean =>
+  memoryCutMs(queue) >= (queue.history?.totals?.cutMs || NEVER);
+
+const memoryCutMs = ({ totals, history }: QueueState): number => (history?.messages.bundles ?? totals)?.cutMs ?? 0;
 
 const ofWindow = (ids: IdWindow, { ms, idsMax }: IdWindowLimits, nowMs: number) => ({
   wantedMs: ms,
@@ -74,9 +81,15 @@ function ofStream({ config, messages }: QueueState, nowMs: number) {
   return {
     wantedMs: maxAgeMs,
     count: ready,
+    bundledBytes: BUNDLE_ROW_BYTES / messagesPerRow(readyBytes / ready || 1),
     countMax: Math.min(maxMessages, maxBytes / (readyBytes / ready || 1)),
     perMs: rateOf(head, head + ready, offset => arrivalMs(messages, offset), nowMs),
   };
+}
+
+function messagesPerRow(bytesEach: number): number {
+  const { referencesMax, bytesMax, copiedBytesMax } = BUNDLE_SIZES;
+  return bytesEach > copiedBytesMax ? 1 : Math.min(referencesMax / 2, bytesMax / (bytesEach + TABLE_ROW_BYTES));
 }
 
 /** Results are replaced and deleted in any order, so their rate is the mean over all of them. */

@@ -56,14 +56,21 @@ const windowBytes = (ids: IdWindow | undefined): number => (ids && ids.end > ids
 /** The number of records after the first one that a cut drops: up to a page, and up to a quarter of them. */
 const stepOf = (count: number): number => Math.min(IDS_PER_PAGE - 1, Math.floor(count / 4));
 
+/** The share of a history with bundles that a cut drops. */
+const BUNDLED_STEP = 1 / 20;
+
 /** The time for the next `drop-records`, which drops at least one record. `NEVER`: the queue has none. */
 export function nextCutMs(state: ShardState, id: QueueId, areResults: boolean): number {
   const queue = state.stored(areResults ? resultsId(id) : id);
   if (queue === undefined) return NEVER;
   if (areResults) return resultsCutMs(queue);
-  const { tracking, history } = queue;
+  const { tracking, history, messages } = queue;
+  if (queue.isStream)
+    return messages.ready === 0
+      ? NEVER
+      : arrivalMs(messages, messages.head + Math.floor(messages.ready * BUNDLED_STEP));
   const kept = history?.messages;
-  const historyMs = kept?.ready ? arrivalMs(kept, kept.head + stepOf(kept.ready)) : NEVER;
+  const historyMs = kept?.ready && kept.bundled === 0 ? arrivalMs(kept, kept.head + stepOf(kept.ready)) : NEVER;
   return Math.min(historyMs, windowCutMs(tracking?.ends), windowCutMs(tracking?.attempts));
 }
 

@@ -17,6 +17,9 @@ export interface PastStatus {
   readonly isRepeated: boolean;
 }
 
+/** Returns when a message in a bundle arrived. Undefined: not known, so the time is estimated. */
+export type BundledTimes = (offset: number) => number | undefined;
+
 /** A message that is in its queue, or has ended. */
 type Known = { readonly position: number } | { readonly page: EndPage; readonly slot: number };
 
@@ -40,7 +43,10 @@ export class PastStatuses {
   readonly #namesakes = new Map<string, SameIdMessages>();
   #earlier: Map<string, number[]> | undefined;
 
-  constructor(state: ShardState, queue: QueueId) {
+  readonly #bundledMs: BundledTimes | undefined;
+
+  constructor(state: ShardState, queue: QueueId, bundledMs?: BundledTimes) {
+    this.#bundledMs = bundledMs;
     this.#state = state;
     this.#queue = state.queues.get(queue);
   }
@@ -68,6 +74,8 @@ export class PastStatuses {
     if (queue?.history === undefined || queue.config.track === undefined) return undefined;
     const { messages } = queue.history;
     if (offset < messages.head || offset >= messages.tail) return undefined;
+    const arrivedMs = (at: number): number =>
+      (at < messages.firstReady ? this.#bundledMs?.(at) : undefined) ?? arrivalMs(messages, at);
     const { last, byOffset, lastOffset } = this.#messagesWithId(queue, id);
     const own =
       byOffset.get(offset) ?? queue.tracking!.ends.find(earlierKey(id, offset), this.#state.timeMs, queue.config.track);
@@ -75,7 +83,7 @@ export class PastStatuses {
     const isReplayed = replay !== undefined && offset >= lastOffset && endMs(replay) >= (own ? endMs(own) : 0);
     const known = isReplayed ? replay : (own ?? byOffset.get(undefined));
     // The offsets of an earlier history of this queue also began at 0.
-    if (known === undefined || endMs(known) < arrivalMs(messages, offset)) return undefined;
+    if (known === undefined || endMs(known) < arrivedMs(offset)) return undefined;
     const status =
       known === last
         ? withRetries(this.#state, queue, id, lastStatus(this.#state, queue.id, id)!)
@@ -85,9 +93,9 @@ export class PastStatuses {
     // A page of ends has limited room for reasons, so this may be a message whose retry has arrived during its attempt.
     const mayBeRetried = status.state === 'rejected' && status.reason === undefined && status.exchange === undefined;
     // A message that has arrived together with this one is not its retry.
-    const attemptMs = Math.max(status.atMs - (status.tookMs ?? 0) - 1, arrivalMs(messages, offset));
+    const attemptMs = Math.max(status.atMs - (status.tookMs ?? 0) - 1, arrivedMs(offset));
     const sinceMs = mayBeRetried ? attemptMs : status.atMs;
-    const hasLater = lastOffset > offset && lastOffset < messages.tail && arrivalMs(messages, lastOffset) > sinceMs;
+    const hasLater = lastOffset > offset && lastOffset < messages.tail && arrivedMs(lastOffset) > sinceMs;
     return { status, isRepeated: hasLater || (replay !== undefined && endMs(replay) > endMs(known) && !isReplayed) };
   }
 

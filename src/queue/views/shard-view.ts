@@ -113,10 +113,16 @@ export function* liveReferences(
 ): IterableIterator<LiveReferences> {
   const isWanted = (entry: LogIndex): boolean => entry >= fromIndex && entry <= toIndex;
   for (const queue of [...state.allQueues(), ...state.pending.deletedQueues()]) {
-    if (!queue.messages.chunks) continue;
-    for (const chunk of queue.messages.chunks.values()) {
+    for (const chunk of queue.messages.chunks?.values() ?? []) {
       const list = liveInChunk(chunk, fromIndex, toIndex);
       for (const notes of chunk.storage?.notes?.values() ?? []) list.addNotes(notes, isWanted);
+      if (list.entries.length > 0) yield list;
+    }
+    // The rows come second, because they take over bodies from references meanwhile.
+    for (const rows of queue.messages.bundles?.living(fromIndex, toIndex) ?? []) {
+      const list = new LiveReferenceList();
+      for (const { entry, position, length, shares } of rows)
+        if (shares !== LARGE) list.add(entry, position, length, accountedBytes(length, shares));
       if (list.entries.length > 0) yield list;
     }
   }

@@ -30,11 +30,15 @@ export interface Straggler extends BodyPiece {
 
 /** The functions of the store that keep the journal within its limit (R13). */
 export interface CleaningStore {
-  /** Reads the payloads of entries, also below the log's base; undefined for those whose segments were cleaned. */
+  /**
+   * Reads the payloads of entries, also below the log's base; undefined for those whose segments were cleaned.
+   * With `isOptional`, also for unreadable ones, which neither wait for a repair nor stop the node.
+   */
   readPayloads(
     group: GroupId,
     indexes: readonly LogIndex[],
     done: (payloads: (Uint8Array | undefined)[]) => void,
+    options?: { readonly isOptional: boolean },
   ): void;
   /** The size of the payload in the entry's record; 0 without a record. */
   recordBytes(group: GroupId, index: LogIndex): number;

@@ -13,6 +13,7 @@ import { ManualClock } from '../manual-clock.ts';
 import { newMachine } from '../queue/shard-driver.ts';
 import { NO_DEAD_LETTERS } from './no-dead-letters.ts';
 import { NO_LIMITS, NO_SETTINGS } from './no-settings.ts';
+import { TINY_BUNDLES } from './tiny-bundles.ts';
 
 /** One shard: its machine, the log that it applied, and its current leader. Nothing happens by itself. */
 export class LeadingShard {
@@ -30,6 +31,7 @@ export class LeadingShard {
   /** Whether `inMemory` finds bodies; otherwise they have to be loaded, which `readBodies` does. */
   areBodiesAtHand = true;
   isFull = false;
+  isDiskShort = false;
   #proposed: Uint8Array[] = [];
   #reads: (() => void)[] = [];
   #index = 0;
@@ -117,6 +119,7 @@ export class LeadingShard {
       deadLetters: this.deadLetters,
       tellLimits: NO_LIMITS,
       settings: this.settings,
+      bundling: { sizes: TINY_BUNDLES, isDiskShort: () => this.isDiskShort, shouldWait: () => false },
       timeMs: () => this.timeMs,
       after: (delayMs, callback) => this.clock.after(delayMs, callback),
     });

@@ -16,6 +16,7 @@ export interface CheapJobsOptions {
   readonly port: number;
   readonly queue: string;
   readonly count: number;
+  readonly bodyBytes?: number;
   /** Whether a worker acknowledges each job with a result. */
   readonly hasWorker: boolean;
 }
@@ -37,7 +38,7 @@ export class CheapJobs {
 
   constructor(options: CheapJobsOptions) {
     this.#options = options;
-    this.#job = publishBytes(options.queue, 'x'.repeat(60), jobId(0));
+    this.#job = publishBytes(options.queue, 'x'.repeat(options.bodyBytes ?? 60), jobId(0));
     this.finished = new Promise<void>((resolve, reject) => {
       [this.#resolve, this.#reject] = [resolve, reject];
     }).finally(() => {

@@ -4,6 +4,7 @@ import { VERSIONS } from '../../../src/lib/versions.ts';
 import { hasGroup } from '../../../src/queue/commands/group-number.ts';
 import { historyId } from '../../../src/queue/commands/histories.ts';
 import { NEVER } from '../../../src/queue/commands/shard-time.ts';
+import { messageBytesOf } from '../../../src/queue/pages/bundle-rows.ts';
 import { ReferenceState } from '../../../src/queue/pages/chunk-storage.ts';
 import { LARGE } from '../../../src/queue/pages/reference-chunks.ts';
 import { eachFailure } from '../../../src/queue/rules/failing/failures.ts';
@@ -130,10 +131,36 @@ interface Count {
   bytes: number;
 }
 
+/** The rows, and then at least one reference, must cover each offset of a stream once. */
+function countBundled({ pending }: ShardState, queue: QueueState): Count {
+  const { bundles, head, firstReady, tail } = queue.messages;
+  if (bundles === undefined) return { messages: 0, bytes: 0 };
+  const name = `stream ${queue.id}`;
+  let [next, bytes] = [head, 0];
+  for (let number = bundles.front; number < bundles.end; number++) {
+    const row = bundles.row(number);
+    const isFirst = number === bundles.front;
+    const mayBeCut = isFirst && !bundles.closed.includes(number);
+    assert(
+      row.first === next || (mayBeCut && row.first < next),
+      () => `a row of ${name} begins at ${row.first}, not ${next}`,
+    );
+    next = row.first + row.count;
+    bytes += isFirst ? bundles.firstRow.bytes : messageBytesOf(row);
+  }
+  assert(next === firstReady, () => `the rows of ${name} end at ${next}, and its references begin at ${firstReady}`);
+  assert(next === head || (bundles.head === head && next < tail), () => `${name} has a wrong head, or only rows`);
+  assert(
+    bundles.start === bundles.front || pending.drops.some(work => work.queue === queue),
+    () => `${name} has purged rows and no work for them`,
+  );
+  return { messages: next - head, bytes };
+}
+
 function checkQueue(state: ShardState, queue: QueueState): void {
   const { messages } = queue;
   const name = `queue ${queue.id}`;
-  const ready: Count = { messages: 0, bytes: 0 };
+  const ready = countBundled(state, queue);
   const held: Count = { messages: 0, bytes: 0 };
   const delayed: Count = { messages: 0, bytes: 0 };
   const deferred: Count = { messages: 0, bytes: 0 };
@@ -282,6 +309,8 @@ function countWithNotes({ id, messages }: QueueState): number {
 }
 
 function countLarge(queue: QueueState, large: Map<number, number>): void {
+  for (const { shares, position } of [...(queue.messages.bundles?.living(0, Number.POSITIVE_INFINITY) ?? [])].flat())
+    if (shares === LARGE) large.set(position, (large.get(position) ?? 0) + 1);
   for (const chunk of queue.messages.chunks?.values() ?? []) {
     for (let i = 0; i < chunk.slots; i++) {
       if (chunk.storage!.states[i] === ReferenceState.gone || chunk.storage!.shares[i] !== LARGE) continue;

@@ -2,8 +2,11 @@ import { expect, it } from 'vitest';
 import { SeededRandom } from '../../../src/lib/random.ts';
 import { NEWEST_VERSION, OLDEST_VERSION } from '../../../src/lib/versions.ts';
 import { table, text } from '../../harness/broker/metadata.ts';
+import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';
 import { seeds } from '../../harness/runs.ts';
+import { withFewEntries } from './disasters.ts';
 import { Faults } from './faults.ts';
+import { SITE, untilFollowed } from './operator.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import { Auditor } from './workload/auditor.ts';
 import { Slots } from './workload/slots.ts';
@@ -11,6 +14,7 @@ import { Worker, type WorkerContext } from './workload/worker.ts';
 
 const FAULTS = 8;
 const STEP_MS = 50;
+const REQUEST = { consumer: 1, tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: 8 };
 const SOURCES = { events: 'events', jobs: 'amq.history.jobs' };
 
 /** Publishes to a queue, and reads its stream or history. After a lost connection, it continues at the next offset. */
@@ -48,21 +52,20 @@ class Reader extends Worker {
 
   async #consume(client: ShellClient): Promise<void> {
     this.#isConsuming = true;
-    const request = { consumer: 1, tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: 8 };
     const start = { from: 'offset', offset: this.bodies.length } as const;
-    if (!(await client.session.consume({ ...request, queue: SOURCES[this.queue], start })).ok) this.close(client);
+    if (!(await client.session.consume({ ...REQUEST, queue: SOURCES[this.queue], start })).ok) this.close(client);
   }
 }
 
 it.each(seeds(5))(
-  'readers get each message once and in order during faults and an upgrade, with seed %i',
+  'readers get each message once and in order during faults, an upgrade and bundling, and from a standby, with seed %i',
   async seed => {
     const random = new SeededRandom(seed);
     const finishUpgradeAfterMs = random.integer(1_000, 4_000);
     const cluster = await ShellCluster.formed({
       seed,
       version: OLDEST_VERSION,
-      change: options => ({ ...options, finishUpgradeAfterMs }),
+      change: options => ({ ...withFewEntries(options), finishUpgradeAfterMs, bundles: TINY_BUNDLES }),
     });
     const { world } = cluster;
     const client = await cluster.client('node-0');
@@ -72,7 +75,9 @@ it.each(seeds(5))(
     const readers = (['events', 'events', 'jobs', 'jobs'] as const).map(
       (queue, i) => new Reader(`r${i}`, queue, context),
     );
+    let isWorking = true;
     const work = (): void => {
+      if (!isWorking) return;
       for (const reader of readers) reader.step();
       world.schedule(STEP_MS, work);
     };
@@ -88,7 +93,8 @@ it.each(seeds(5))(
     await world.until('the upgrade is finished', () =>
       cluster.running().every(node => node.cluster?.nodeSession?.version === NEWEST_VERSION),
     );
-    await world.run(1_000);
+    cluster.follow(SITE);
+    await untilFollowed(cluster);
     for (const reader of readers) reader.isPublishing = false;
     for (const queue of Object.keys(SOURCES)) {
       const [one, other] = readers.filter(reader => reader.queue === queue) as [Reader, Reader];
@@ -97,6 +103,27 @@ it.each(seeds(5))(
       expect(one.confirmed.length).toBeGreaterThan(10);
       expect(other.bodies).toEqual([...new Set(one.bodies)]);
       expect(one.bodies.filter(body => one.confirmed.includes(body))).toEqual(one.confirmed);
+    }
+    isWorking = false;
+    await untilFollowed(cluster);
+    const views = [...cluster.node(SITE).cluster!.replicas.shards()].flatMap(({ machine }) =>
+      [...machine.largeStreams(0)].map(id => machine.streamView(id)!),
+    );
+    expect(views.filter(view => view.bundleAt(0)).length).toBeGreaterThanOrEqual(2);
+    for (const name of [...cluster.names, SITE]) cluster.kill(name);
+    await cluster.failOver(SITE);
+    cluster.start(SITE);
+    await cluster.allReady();
+    for (const { queue, bodies } of [readers[0]!, readers[2]!]) {
+      const late = await cluster.client(SITE);
+      void late.session.consume({
+        ...REQUEST,
+        window: bodies.length,
+        queue: SOURCES[queue],
+        start: { from: 'first' },
+      });
+      await world.until(`all of ${queue} is read again`, () => late.received.length === bodies.length);
+      expect(late.bodies).toEqual(bodies);
     }
   },
 );

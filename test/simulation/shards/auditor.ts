@@ -312,6 +312,7 @@ export class Auditor extends Checker {
       model: new ShardModel(
         {
           entered: message => this.#entered(created, message),
+          copied: (message, position) => this.#copied(created, message, position),
           passedOver: (queue, body) => this.#passedOver(created, queue, body),
           handedOut: (message, consumer, number) => this.#handedOut(created, message, consumer, number),
           returned: (message, consumer, number) => this.#returned(message, consumer, number),
@@ -362,6 +363,11 @@ export class Auditor extends Checker {
       arrivedBy: undefined,
       endedBy: undefined,
     });
+  }
+
+  #copied({ payload }: GroupBook, message: ModelMessage, position: number): void {
+    const { id } = this.#identify(payload.subarray(position, position + message.bytes), message.queue);
+    if (id !== this.idOf(message)) this.fail(`a bundle has message ${id} in the place of ${this.idOf(message)}`);
   }
 
   #passedOver({ group, model, payload }: GroupBook, queue: QueueId, { position, length }: BodyPiece): void {

@@ -1,4 +1,5 @@
 import { assert } from '../../../src/lib/assert.ts';
+import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';
 import type { Swarm } from './swarm.ts';
 
 /** Changes to a drawn swarm that a whole series of runs has in common. */
@@ -30,6 +31,12 @@ const NAMED: Readonly<Record<string, (drawn: Swarm) => Swarm>> = {
     ...drawn,
     limits: { ...drawn.limits, cachedBytesMax: 512 },
     workload: { ...drawn.workload, streams: { ...drawn.workload.streams, share: 0.75 } },
+  }),
+  /** Each queue is a stream or has a history, and these are bundled. */
+  bundles: drawn => ({
+    ...drawn,
+    limits: { ...drawn.limits, bundles: TINY_BUNDLES },
+    workload: { ...drawn.workload, ...(drawn.workload.streams?.share !== 1 && { histories: true }) },
   }),
   /** Segments, checkpoints and caches as small as they get: reclaiming and snapshots all the time. */
   small: drawn => ({

@@ -38,6 +38,7 @@ export const QUIET_SWARM: Complete<Swarm> = {
     stragglerBatchBytes: 2_000,
     checkpointEntries: 100,
     trailingEntries: 40,
+    bundles: undefined,
     entryBytesMax: 4_096,
     appendBytesMax: 16_384,
     inflightEntriesMax: 64,

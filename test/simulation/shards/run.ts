@@ -1,4 +1,5 @@
 import fc from 'fast-check';
+import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';
 import { namedSwarm } from './named-swarms.ts';
 import { MUTABLE_KINDS, planArb } from './plan.ts';
 import type { Report, Run } from './simulate.ts';
@@ -50,7 +51,11 @@ function withLatest(number: number, run: Run): Run {
       ...run.swarm,
       disk: { ...run.swarm.disk, restarts: number % 4, lostGroups: number % 4 > 0 },
       workload: { ...workload, ...latest },
-      ...(hasLostRoutes(number) && { limits: { ...limits, letters: DEAD_LETTERS_MAX } }),
+      limits: {
+        ...limits,
+        ...(hasLostRoutes(number) && { letters: DEAD_LETTERS_MAX }),
+        ...(number % 17 < 9 && { bundles: TINY_BUNDLES }),
+      },
     },
   };
 }

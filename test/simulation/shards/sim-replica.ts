@@ -9,6 +9,7 @@ import { runToEnd } from '../../../src/lib/steps.ts';
 import { writeCommand } from '../../../src/queue/commands/command-table.ts';
 import type { ShardEffects } from '../../../src/queue/commands/effects.ts';
 import { writeLeaderBatch } from '../../../src/queue/commands/entry-codec.ts';
+import { BUNDLE_SIZES } from '../../../src/queue/commands/limits.ts';
 import type { RestoringShard } from '../../../src/queue/shard-machine.ts';
 import { ShardMachine } from '../../../src/queue/shard-machine.ts';
 import type { CheckpointCut, CheckpointScope } from '../../../src/raft/checkpoint.ts';
@@ -180,6 +181,8 @@ export class SimReplica implements HostedGroup {
   /** The leader's own work in addition to that of the core and the shard. */
   #lead(): void {
     const { cluster } = this.node;
+    // As if memory were short, so that bundles are also made during snapshots.
+    if (this.node.id > 1) this.leader.bundler?.hurry();
     if (this.ticks % RECONCILE_TICKS === 0) cluster.placement.reconcile(this);
     if (this.isServing) cluster.fencing.reconcile(this);
     if (this.ticks % READ_TICKS === 0 && this.#shard.driver.readIndex(++this.#reads)) {
@@ -243,13 +246,19 @@ export class SimReplica implements HostedGroup {
     const { node, group } = this;
     const { cluster } = node;
     return new ReplicatedShard(
-      { group, bodyCacheBytesMax: cluster.swarm.limits.cachedBytesMax, stepShares: cluster.stepShares },
+      {
+        group,
+        bodyCacheBytesMax: cluster.swarm.limits.cachedBytesMax,
+        stepShares: cluster.stepShares,
+        bundles: cluster.swarm.limits.bundles ?? BUNDLE_SIZES,
+      },
       {
         machine: this.machine,
         store: this.#store,
         replicate: replicated => this.#replicate(replicated, start),
         monotonicMs: () => node.monotonicMs,
         wallClocksMs: voters => node.wallClocksOf(voters),
+        hasDiskAlarm: () => node.disk.isFull,
         version: () => cluster.version,
         fenced: () => cluster.fencing.knownTo(node),
         removeName: queue => cluster.workload.removeName(node, queue),

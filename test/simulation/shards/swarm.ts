@@ -1,5 +1,5 @@
 import fc from 'fast-check';
-import { STEP_SHARES, type StepShares } from '../../../src/queue/commands/limits.ts';
+import { type BundleSizes, STEP_SHARES, type StepShares } from '../../../src/queue/commands/limits.ts';
 
 export interface Range {
   readonly min: number;
@@ -73,6 +73,8 @@ export interface LimitSwarm {
   readonly stepShare?: number | undefined;
   /** Dead letters of a queue that have room; absent: what a node has. */
   readonly letters?: number | undefined;
+  /** Absent: those of a node, which no run reaches. */
+  readonly bundles?: BundleSizes | undefined;
 }
 
 export const stepSharesOf = ({ stepShare: share, letters }: LimitSwarm): StepShares => ({

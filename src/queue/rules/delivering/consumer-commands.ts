@@ -6,6 +6,7 @@ import { DeliveryList } from '../../commands/effects.ts';
 import { READERS_MAX } from '../../commands/limits.ts';
 import type { Outcome } from '../../commands/outcomes.ts';
 import { NEVER } from '../../commands/shard-time.ts';
+import { startTimeOf } from '../../commands/stream-offset.ts';
 import type { ClientSession } from '../../state/client-sessions.ts';
 import { type ConsumerOptions, NO_CURSOR, offer, QueueConsumer } from '../../state/consumers.ts';
 import { Wish } from '../../state/permits.ts';
@@ -60,6 +61,7 @@ export function consume(state: ShardState, session: ClientSession, command: Comm
     cursor,
     credit: command,
   });
+  if (queue.messages.bundles?.rowOf(cursor)) consumer.sinceMs = startTimeOf(command.offset, state.timeMs) ?? 0;
   registerRelease(state, queue, consumer);
   offer(state, consumer);
   skipSuspended(state, queue);

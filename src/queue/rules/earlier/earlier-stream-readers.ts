@@ -51,8 +51,9 @@ function readersBehind(queue: QueueState): QueueConsumer[] {
   return behind;
 }
 
+/** A reader of a stream with bundles waits until its node fetches. */
 const hasUnread = (queue: QueueState, reader: QueueConsumer): boolean =>
-  nextPosition(queue, reader) < queue.messages.tail;
+  queue.messages.bundles === undefined && nextPosition(queue, reader) < queue.messages.tail;
 
 /** Delivers the next message to `consumer`. There must be one. It stays in the stream. */
 function deliverFromStream(state: ShardState, queue: QueueState, consumer: QueueConsumer, list: DeliveryList): void {

@@ -2,6 +2,7 @@ import type { LogIndex } from '../../../lib/ids.ts';
 import { reached } from '../../../lib/reached.ts';
 import { isAside, ReferenceState } from '../../pages/chunk-storage.ts';
 import { accountedBytes, LARGE, type ReferenceChunk } from '../../pages/reference-chunks.ts';
+import type { Bundles } from '../../state/bundles.ts';
 import type { PendingDeadLetter } from '../../state/pending-dead-letter.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
@@ -46,6 +47,22 @@ function release(state: ShardState, entry: LogIndex, position: number, length: n
   const { bodiesReleased } = state.effects;
   if (shares === LARGE) state.large.release(state.tracker, position, bodiesReleased);
   else bodiesReleased.add(entry, accountedBytes(length, shares));
+}
+
+/** Releases the body of the oldest row that has no messages any more. */
+export function releaseRow(state: ShardState, bundles: Bundles): void {
+  const { entry, position, length, shares } = bundles.takeDropped(state.tracker);
+  release(state, entry, position, length, shares);
+}
+
+/** Releases the rows of a purged or deleted stream. False: this `apply` has reached its limit. */
+function releaseRows(state: ShardState, { messages: { bundles } }: QueueState): boolean {
+  while (bundles !== undefined && bundles.start < bundles.front) {
+    if (state.dropsLeft <= 0) return false;
+    state.dropsLeft--;
+    releaseRow(state, bundles);
+  }
+  return true;
 }
 
 /** Drops a message. While readers of a stream hold it, its reference is kept, because it may have to be sent to them again. */
@@ -98,6 +115,7 @@ export function continueDrops(state: ShardState): void {
 }
 
 function stepPurge(state: ShardState, queue: QueueState): boolean {
+  if (!releaseRows(state, queue)) return false;
   if (!queue.messages.chunks) return true;
   for (const chunk of queue.messages.chunks.values()) {
     if (chunk.generation === queue.messages.generation) continue;
@@ -110,6 +128,9 @@ function stepPurge(state: ShardState, queue: QueueState): boolean {
 }
 
 function stepDelete(state: ShardState, queue: QueueState): boolean {
+  if (!releaseRows(state, queue)) return false;
+  for (const page of queue.messages.bundles?.pages() ?? []) state.tracker.remove(page);
+  queue.messages.bundles = undefined;
   if (!queue.messages.chunks) return true;
   for (const chunk of queue.messages.chunks.values()) {
     if (state.dropsLeft <= 0) return false;
@@ -148,6 +169,7 @@ export function purge(state: ShardState, queue: QueueState): number {
     return 0;
   }
   state.tracker.touch(queue);
+  queue.messages.bundles?.clear(state.tracker);
   queue.messages.startGeneration();
   regroupHeld(state, queue);
   scheduleDeadline(state, queue);

@@ -20,7 +20,7 @@ import {
 } from '../next-deadline.ts';
 import { wakeDueMessages } from '../waiting/delayed-messages.ts';
 import { deadLettersStuck } from './dead-letters.ts';
-import { giveUpReady } from './give-up.ts';
+import { dropBundled, giveUpReady } from './give-up.ts';
 
 /**
  * A machine has no timers. A message or a queue ends with the first entry whose time has reached its end (R28).
@@ -84,7 +84,8 @@ function isOfThisEntry(state: ShardState, queue: QueueState): boolean {
 /** Drops the message that expires first. The caller must update the deadline. */
 function expireFirst(state: ShardState, queue: QueueState): void {
   state.expiriesLeft--;
-  if (!giveUpReady(state, queue, firstToExpire(queue), 'expired')) state.counters.expired++;
+  if (queue.messages.bundled > 0) dropBundled(state, queue, 'oldest');
+  else if (!giveUpReady(state, queue, firstToExpire(queue), 'expired')) state.counters.expired++;
 }
 
 /** Whether the deadline of a queue in the shard has passed. */

@@ -1,3 +1,4 @@
+import { reached } from '../../../lib/reached.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import type { DeathReason } from '../../../message/death-headers.ts';
 import type { FailedAttempt } from '../../../message/failure-reason.ts';
@@ -17,7 +18,7 @@ import { takeNotes } from '../remembering/notes.ts';
 import { trackEnd } from '../remembering/tracking.ts';
 import { leaveMessageGroup } from '../waiting/message-groups.ts';
 import { forgetId } from '../waiting/waiting.ts';
-import { drop, dropReference } from './drop-reference.ts';
+import { drop, dropReference, releaseRow } from './drop-reference.ts';
 
 /**
  * Dead-letters a message, or drops it if the queue has no target for it. Returns whether it is a dead letter now. `attempt`: the failed
@@ -49,6 +50,26 @@ export function giveUp(
   else drop(state, queue, chunk, i);
   if (chunk.alive === 0) queue.messages.chunkEmptied(state.tracker, state.pool, chunk);
   return isKept;
+}
+
+/** Drops the `oldest` or the `firstRow` of a stream's bundles. */
+export function dropBundled(state: ShardState, stream: QueueState, what: 'oldest' | 'firstRow'): void {
+  const { messages } = stream;
+  const bundles = messages.bundles!;
+  const dropped = bundles[what];
+  const { count, bytes, timeMs } = dropped;
+  if (count > 1) reached('shard.whole-bundle-dropped');
+  state.tracker.touch(stream);
+  const totals = state.totalsOf(stream);
+  totals.truncated += count;
+  if (isHistory(stream.id)) setCutTime(state, stream, totals, timeMs);
+  messages.ready -= count;
+  messages.readyBytes -= bytes;
+  state.counters.ready -= count;
+  state.counters.expired += count;
+  state.hash.mix(~bundles.head);
+  if (bundles.drop(state.tracker, dropped)) releaseRow(state, bundles);
+  scheduleDeadline(state, stream);
 }
 
 /** Records that a history has dropped a message, which arrived at `timeMs`, before its maximum age. */

@@ -75,7 +75,9 @@ export function closeDeadLetterBox(state: ShardState, box: DeadLetterBox): void 
 }
 
 function dropAll(state: ShardState, queue: QueueState): void {
-  if (!queue.messages.chunks) return;
+  const { chunks, bundles } = queue.messages;
+  if (!chunks && !bundles) return;
+  bundles?.clear(state.tracker);
   const { drops } = state.pending;
   const purge = drops.findIndex(work => work.queue === queue);
   if (purge >= 0) drops.splice(purge, 1);

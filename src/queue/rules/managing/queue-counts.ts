@@ -104,8 +104,8 @@ export function queueCounts(queue: QueueState, nowMs: number): QueueCounts {
   };
 }
 
-/** Memory on each replica for one message of a history. Its body is on disk (R15). */
-const MESSAGE_MEMORY_BYTES = 29;
+/** Memory on each replica for one message of a history that is in no bundle. Its body is on disk (R15). */
+export const MESSAGE_MEMORY_BYTES = 29;
 
 /** The contents of a queue's history. */
 export interface HistoryCounts {
@@ -120,6 +120,8 @@ export interface HistoryCounts {
 export const historyCounts = (history: QueueState): HistoryCounts => ({
   messages: history.messages.ready,
   bytes: history.messages.readyBytes,
-  memoryBytes: history.messages.ready * MESSAGE_MEMORY_BYTES,
+  memoryBytes:
+    (history.messages.ready - history.messages.bundled) * MESSAGE_MEMORY_BYTES +
+    (history.messages.bundles?.memoryBytes ?? 0),
   sinceMs: history.messages.ready === 0 ? undefined : arrivalMs(history.messages, history.messages.head),
 });

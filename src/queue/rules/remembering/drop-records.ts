@@ -1,6 +1,6 @@
 import { VERSIONS } from '../../../lib/versions.ts';
 import type { CommandOf } from '../../commands/command-table.ts';
-import { resultsId } from '../../commands/histories.ts';
+import { isHistory, resultsId } from '../../commands/histories.ts';
 import { IDS_PER_PAGE } from '../../commands/limits.ts';
 import type { IdWindowLimits } from '../../commands/queue-config.ts';
 import { NEVER } from '../../commands/shard-time.ts';
@@ -10,11 +10,13 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { giveUpReady } from '../leaving/give-up.ts';
 import { firstExpiryMs, firstToExpire, scheduleDeadline } from '../next-deadline.ts';
+import { cutOldest } from './history.ts';
 import { arrivalMs } from './history-copies.ts';
 
 /**
  * The records of a queue are the states of its ended jobs, their results, and its history. These rules delete records before their time.
  * `cluster/node-session/record-room.ts` decides when memory requires that. A command names a time, so it may be repeated or come late.
+ * A history with bundles takes little memory, so it does not go with the states.
  */
 
 /** A window with at most this number of ends is cut at an exact time. A larger one loses whole pages. */
@@ -25,13 +27,17 @@ const UNLIMITED: IdWindowLimits = { ms: NEVER, idsMax: Number.POSITIVE_INFINITY 
 export function dropRecords(state: ShardState, { queue: id, areResults, throughMs }: CommandOf<'drop-records'>): void {
   const queue = state.stored(areResults ? resultsId(id) : id);
   if (queue === undefined) return;
+  if (queue.isStream) {
+    if (isHistory(id)) dropHistory(state, queue, throughMs);
+    return;
+  }
   state.tracker.touch(queue);
   const totals = state.totalsOf(queue);
   totals.cutMs = Math.max(totals.cutMs, Math.floor(throughMs));
   if (areResults) dropResults(state, queue, throughMs);
   else {
     dropStates(state, queue, throughMs);
-    if (queue.history !== undefined) dropHistory(state, queue.history, throughMs);
+    if (queue.history?.messages.bundled === 0) dropHistory(state, queue.history, throughMs);
   }
 }
 
@@ -42,8 +48,13 @@ function dropResults(state: ShardState, results: QueueState, throughMs: number):
 
 function dropHistory(state: ShardState, history: QueueState, throughMs: number): void {
   const { messages } = history;
-  while (state.expiriesLeft > 0 && messages.ready > 0 && arrivalMs(messages, messages.head) <= throughMs)
-    expire(state, history, messages.firstReady);
+  while (state.expiriesLeft > 0 && messages.ready > 0 && arrivalMs(messages, messages.head) <= throughMs) {
+    state.expiriesLeft--;
+    cutOldest(state, history);
+    if (messages.bundles === undefined) continue;
+    state.tracker.touch(messages.bundles);
+    messages.bundles.cutMs = state.totalsOf(history).cutMs;
+  }
 }
 
 function expire(state: ShardState, records: QueueState, position: number): void {

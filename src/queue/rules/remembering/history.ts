@@ -5,10 +5,10 @@ import type { Retention } from '../../commands/queue-config.ts';
 import { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { purge } from '../leaving/drop-reference.ts';
-import { giveUpReady } from '../leaving/give-up.ts';
+import { dropBundled, giveUpReady } from '../leaving/give-up.ts';
 import { stopConsumer } from '../managing/deletion.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
-import { firstEntryOf } from './history-copies.ts';
+import { entryOf } from './history-copies.ts';
 
 /** Begins, changes or ends the history of a queue, according to its settings. */
 export function changeHistory(state: ShardState, queue: QueueState): void {
@@ -47,14 +47,19 @@ function endHistory(state: ShardState, queue: QueueState, history: QueueState): 
 export function cutHistories(state: ShardState, { through }: CommandOf<'cut-histories'>): void {
   for (const history of historiesIn(state)) {
     const { messages } = history;
-    while (messages.ready > 0 && firstEntryOf(messages) <= through) {
+    while (messages.ready > 0 && entryOf(messages, messages.head) <= through) {
       if (state.expiriesLeft === 0) return;
       state.expiriesLeft--;
       reached('shard.history-cut');
-      giveUpReady(state, history, messages.firstReady, 'expired');
-      state.counters.expired++;
+      cutOldest(state, history);
     }
   }
+}
+
+/** Drops the oldest message of a history before its time. A bundle is dropped as a whole, because a part of it would free nothing. */
+export function cutOldest(state: ShardState, history: QueueState): void {
+  if (history.messages.bundled > 0) dropBundled(state, history, 'firstRow');
+  else if (!giveUpReady(state, history, history.messages.firstReady, 'expired')) state.counters.expired++;
 }
 
 /** Histories in the order of their ids, without the results of messages. */

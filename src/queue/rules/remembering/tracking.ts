@@ -26,7 +26,7 @@ import { restoredByQueue } from '../arriving/deduplication.ts';
 import { lastAttempt } from '../failing/failures.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
 import { isInForce, lastMark, openMarks } from './cancel-marks.ts';
-import { offsetOfCopy } from './history-copies.ts';
+import { noteCopy, offsetOfCopy } from './history-copies.ts';
 import { attemptAt, GAVE_WAY, publishedRetries } from './published-retries.ts';
 import { resultPosition } from './result-positions.ts';
 
@@ -58,6 +58,8 @@ export function trackArriving(state: ShardState, queue: QueueState, position: nu
   if (id === undefined) return;
   supersedeTrackedId(state, queue, id);
   queue.tracking!.living.add(id, position);
+  const chunk = queue.messages.chunkOfHeld(position);
+  noteCopy(state, queue, chunk, chunk.slotOf(position));
 }
 
 /**

@@ -8,6 +8,7 @@ import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { dropPurgedAtTail } from '../leaving/drop-reference.ts';
 import { scheduleExpiry } from '../leaving/expiry-tracking.ts';
+import { noteCopy } from '../remembering/history-copies.ts';
 import { arrivingGroup, joinMessageGroup } from './message-groups.ts';
 
 /**
@@ -70,6 +71,8 @@ function moveToEnd(state: ShardState, queue: QueueState, from: ReferenceChunk, i
   if (queue.grouped !== undefined && storage.turns !== undefined) storage.turns[slot] = 0;
   queuedIds?.move(from, i, position);
   tracking?.move(from, i, position);
+  // `prepareBundles` may have passed this chunk.
+  noteCopy(state, queue, chunk, slot);
   from.storage!.notes?.delete(i);
   from.storage!.states[i] = ReferenceState.gone;
   from.alive--;

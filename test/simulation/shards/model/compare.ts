@@ -284,7 +284,12 @@ function livingIn(model: ShardModel): [number, number][] {
   const living = new Map<number, number>();
   const add = (entry: number, bytes: number): void => void living.set(entry, (living.get(entry) ?? 0) + bytes);
   const large = new Set<object>();
-  const addMessage = ({ pieces, shares, bytes, isAssembled, notes }: ModelMessage): void => {
+  const addMessage = ({ pieces, shares, bytes, isAssembled, notes, row }: ModelMessage): void => {
+    if (row?.body !== undefined) {
+      if (!large.has(row)) add(row.body.entry, row.body.length);
+      large.add(row);
+      return;
+    }
     for (const { entry, length } of piecesOf(notes)) add(entry, length);
     if (!isAssembled) add(pieces[0]!.entry, accountedBytes(bytes, shares));
     else if (!large.has(pieces)) for (const piece of pieces) add(piece.entry, piece.length);

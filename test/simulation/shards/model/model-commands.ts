@@ -32,7 +32,7 @@ import {
   type ModelSession,
   newQueue,
 } from './model-state.ts';
-import { isStream, placeOf } from './model-streams.ts';
+import { isStream, placeOf, toldPlace } from './model-streams.ts';
 import { countRemoved } from './model-totals.ts';
 import { changeTracking, endTracked, statusIn, withId } from './model-tracking.ts';
 import { isConsuming } from './model-turns.ts';
@@ -264,9 +264,11 @@ export class ModelCommands {
     const { consumer: id, tag, worker = '', exclusive: isExclusive } = command;
     const state = singleActive && queue.turn !== undefined ? 'waiting' : 'active';
     const priority = isStream(queue) ? 0 : command.priority;
-    const cursor = isStream(queue) ? placeOf(queue, command.offset, this.#queues.timeMs) : -1;
+    const start = isStream(queue) ? placeOf(queue, command.offset, this.#queues.timeMs) : -1;
+    const cursor = toldPlace(queue, command.offset, start);
     const added = { id, tag, worker, isExclusive, priority, cursor, state, credit: command } as const;
     const consumer = newConsumer(session, queue, added);
+    consumer.start = start;
     this.#queues.addConsumer(consumer);
     if (singleActive && state === 'active') queue.turn = consumer;
     this.#queues.offer(consumer);

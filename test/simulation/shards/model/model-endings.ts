@@ -3,6 +3,7 @@ import type { DeathReason } from '../../../../src/message/death-headers.ts';
 import type { FailedAttempt } from '../../../../src/message/failure-reason.ts';
 import type { CommandOf } from '../../../../src/queue/commands/command-table.ts';
 import { historyId, isHistory, resultsId } from '../../../../src/queue/commands/histories.ts';
+import { oldestOf } from './model-bundles.ts';
 import { isOver } from './model-dead-letters.ts';
 import { nextOf, wake } from './model-delays.ts';
 import { available } from './model-message-groups.ts';
@@ -23,7 +24,8 @@ export class ModelEndings {
   /** Removes everything that has expired: messages from the front of their queues, then unused queues. */
   expire(): void {
     for (const queue of this.#queues.all.values()) {
-      if (isStream(queue)) while (mustDrop(queue, this.#queues.timeMs)) this.#expireFirst(queue);
+      if (isStream(queue))
+        while (mustDrop(queue, this.#queues.timeMs)) for (const _ of oldestOf(queue)) this.#expireFirst(queue);
       else this.#expireReady(queue, ({ expiryMs }) => expiryMs <= this.#queues.timeMs);
     }
     const unused = [...this.#queues.all.values()].filter(
@@ -80,7 +82,7 @@ export class ModelEndings {
   cutHistories(through: number): void {
     for (const queue of this.#queues.all.values()) {
       if (!isHistory(queue.id) || !isStream(queue)) continue;
-      const over = queue.ready.filter(({ pieces }) => pieces[0]!.entry <= through);
+      const over = queue.ready.filter(one => (one.row?.last ?? one).pieces[0]!.entry <= through);
       for (const _ of over) this.#expireFirst(queue);
     }
   }

@@ -24,7 +24,7 @@ import { ModelPublishes } from './model-publishes.ts';
 import { forgetResultOf, removeResults } from './model-results.ts';
 import { ModelReturns } from './model-returns.ts';
 import { isPseudo, type ModelConsumer, type ModelListener, type ModelMessage, type ModelQueue } from './model-state.ts';
-import { isStream, unread } from './model-streams.ts';
+import { deliverable, isStream } from './model-streams.ts';
 import { ModelTombstones } from './model-tombstones.ts';
 import { beginTotals, countRemoved } from './model-totals.ts';
 import { endTracked } from './model-tracking.ts';
@@ -128,7 +128,7 @@ export class ModelQueues {
     const suspect = isFree ? firstSuspect(queue, consumer) : undefined;
     if (suspect !== undefined) return suspect;
     if (isHeldBack(queue, consumer)) return undefined;
-    return isStream(queue) ? unread(queue, consumer) : nextFor(queue, consumer, this.front(queue), this.timeMs);
+    return isStream(queue) ? deliverable(queue, consumer) : nextFor(queue, consumer, this.front(queue), this.timeMs);
   }
 
   /** Who is served next, if anybody. Those who cannot take a message any more lose their turn; those who have read all of a stream wait. */

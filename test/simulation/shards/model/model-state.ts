@@ -22,6 +22,8 @@ export interface ModelMessage {
   /** Where its body is; a message in several pieces lists them. */
   readonly pieces: readonly BodyPiece[];
   readonly bytes: number;
+  /** In a stream, when the message has no reference any more. */
+  row?: ModelRow;
   /** Those of them that its queue does not count, because it came under a limit of bytes. */
   readonly uncounted?: number;
   /** It came in pieces, which all its queues share. */
@@ -100,7 +102,16 @@ export const NO_PAST = {
   publishedMs: 0,
 };
 
+export interface ModelRow {
+  /** The bundle. Undefined: the message has kept its body. */
+  readonly body: BodyPiece | undefined;
+  readonly last: ModelMessage;
+  isOpen: boolean;
+}
+
 export interface ModelQueue {
+  /** Whether the stream was prepared for bundles. */
+  mayBundle?: boolean;
   readonly id: QueueId;
   config: QueueConfig;
   /** The highest priority first, then in the order of their places. In a stream, all messages. */
@@ -178,6 +189,8 @@ export const newQueue = (id: QueueId, config: QueueConfig, timeMs: number, deadL
 export const isPseudo = ({ state }: Pick<ModelConsumer, 'state'>): boolean => state === 'getter' || state === 'taker';
 
 export interface ModelConsumer {
+  /** The first offset that a reader may get. */
+  start?: number;
   readonly session: ModelSession;
   readonly id: ConsumerId;
   readonly tag: string;
@@ -278,6 +291,8 @@ export interface ModelListener {
   entered(message: ModelMessage, session: ModelSession): void;
   /** The queue has had it: it does not enter. `body` is its message block. */
   passedOver(queue: QueueId, body: BodyPiece): void;
+  /** The current entry should have a copy of the message at this position. */
+  copied?(message: ModelMessage, position: number): void;
   handedOut(message: ModelMessage, consumer: ModelConsumer, number: number): void;
   /** It is ready again. */
   returned(message: ModelMessage, consumer: ModelConsumer, number: number): void;

@@ -1,6 +1,6 @@
 import { VERSIONS } from '../../../../src/lib/versions.ts';
 import type { ModelConsumer, ModelQueue } from './model-state.ts';
-import { unread } from './model-streams.ts';
+import { deliverable } from './model-streams.ts';
 
 /** Shard time at which the queue has been without any use for too long. */
 export const unusedUntil = ({ config: { expiresMs }, consumers, usedMs }: ModelQueue): number =>
@@ -13,7 +13,7 @@ export function nextReader(queue: ModelQueue): ModelConsumer | undefined {
   const { ring } = queue;
   for (let waiting = 0; waiting < ring.length; ) {
     const first = ring[0]!;
-    if (canTake(first) && unread(queue, first) !== undefined) return first;
+    if (canTake(first) && deliverable(queue, first) !== undefined) return first;
     ring.shift();
     if (!canTake(first)) continue;
     ring.push(first);

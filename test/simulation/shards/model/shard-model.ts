@@ -26,6 +26,7 @@ import { readTerms, settlementOf } from '../../../../src/queue/commands/settle-t
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
 import type { BodyPiece } from '../../../../src/raft/bodies.ts';
 import { DeliveryReader, type ListedDelivery } from './delivery-reader.ts';
+import { addBundle, openBundle } from './model-bundles.ts';
 import { isMarked, mayBeTried, probeDelivered, probeFor } from './model-circuits.ts';
 import type { ModelDeadLetters } from './model-dead-letters.ts';
 import { countFor, wakeDue } from './model-delays.ts';
@@ -141,8 +142,8 @@ export class ShardModel {
 
   /** Whether a piece of a message that is alive, or is being uploaded, lies there. */
   hasLiving(entry: LogIndex, position: number): boolean {
-    const lies = ({ pieces }: { readonly pieces: readonly BodyPiece[] }): boolean =>
-      pieces.some(piece => piece.entry === entry && piece.position === position);
+    const lies = ({ pieces, row }: Pick<ModelMessage, 'pieces' | 'row'>): boolean =>
+      (row?.body ? [row.body] : pieces).some(piece => piece.entry === entry && piece.position === position);
     for (const { ready, delayed, suspects, consumers } of this.queues.values()) {
       if (
         ready.some(lies) ||
@@ -268,7 +269,7 @@ export class ShardModel {
     if (header.node === 0) {
       for (let i = 0; i < header.commandCount; i++) {
         reader.u32();
-        this.#lead(readCommand(reader, reader.u8()));
+        this.#lead(readCommand(reader, reader.u8()), reader.position);
       }
       return;
     }
@@ -491,7 +492,8 @@ export class ShardModel {
     }
   }
 
-  #lead(command: Command): void {
+  #lead(command: Command, end: number): void {
+    const stream = 'queue' in command ? this.queues.get(command.queue) : undefined;
     if (command.kind === 'fence') {
       for (const session of this.members.fence(command.node, command.incarnation)) {
         session.isEnded = true;
@@ -514,6 +516,13 @@ export class ShardModel {
       this.#prune();
     } else if (command.kind === 'cut-histories') {
       this.#all.endings.cutHistories(command.through);
+    } else if (command.kind === 'prepare-bundles' && stream !== undefined) {
+      stream.mayBundle = true;
+    } else if (command.kind === 'bundle' && stream?.mayBundle) {
+      const { length } = command.bytes;
+      addBundle(stream, command, { entry: this.#index, position: end - length, length }, this.#listener);
+    } else if (command.kind === 'open-bundle' && stream !== undefined) {
+      openBundle(stream, command);
     } else if (command.kind === 'drop-records') {
       this.#all.endings.dropRecords(command);
     } else if (command.kind === 'set-version') {

@@ -1,5 +1,7 @@
 import type { GroupId } from '../../../../src/lib/ids.ts';
 import { isHistory } from '../../../../src/queue/commands/histories.ts';
+import { BUNDLE_SIZES } from '../../../../src/queue/commands/limits.ts';
+import { firstRows } from '../model/model-bundles.ts';
 import { type ModelConsumer, type ModelQueue, nameOf } from '../model/model-state.ts';
 import { isStream, unread } from '../model/model-streams.ts';
 import { keeperOf, queueNameOfHistory } from './histories.ts';
@@ -50,7 +52,7 @@ export class Backlog {
       }
     }
     const active = consumers.filter(({ state }) => state === 'active');
-    if (isStream(queue)) return this.#unreadIn(name, queue, active);
+    if (isStream(queue)) return this.#unreadIn(name, queue, active, isVolatile);
     const first = ready[0] ?? suspects[0];
     if (first === undefined) return delayed.length === 0 ? undefined : `${delayed.length} messages of ${name} rest`;
     // A volatile queue is visible on its node only, which may have no consumers.
@@ -62,7 +64,17 @@ export class Backlog {
     );
   }
 
-  #unreadIn(name: string, stream: ModelQueue, readers: readonly ModelConsumer[]): string | undefined {
+  #unreadIn(
+    name: string,
+    stream: ModelQueue,
+    readers: readonly ModelConsumer[],
+    isVolatile: boolean,
+  ): string | undefined {
+    const { messagesMin } = this.#workload.cluster.swarm.limits.bundles ?? BUNDLE_SIZES;
+    const references = stream.ready.filter(({ row }) => row === undefined).length;
+    if (!isVolatile && references > messagesMin)
+      return `stream ${name} has ${references} messages that are not bundled`;
+    if (firstRows(stream).some(({ isOpen }) => !isOpen)) return `stream ${name} lacks the table of a bundle`;
     const reader = readers.find(one => unread(stream, one) !== undefined);
     if (reader === undefined) return undefined;
     const { cursor, last, credit } = reader;

@@ -97,11 +97,12 @@ export class Subscription implements ConsumerReceiver {
     this.#deliverThroughMax = this.#credit.deliverThrough;
     this.#client = workload.stream(connection, record);
     const { isExclusive: exclusive, priority, offset } = options;
-    const isReader = record.config.stream !== undefined && this.id % 3 !== 0;
+    const isReader =
+      record.config.stream !== undefined && (this.id % 3 !== 0 || workload.cluster.swarm.limits.bundles !== undefined);
     this.#isReader = isReader;
     const command = { queue: record.id, tag: 'simulated', exclusive, priority, offset, isReader, ...this.#credit };
     const done = workload.answerOf(connection, record, 'subscription', outcome => {
-      if (outcome?.kind === 'reading') this.#offset = Math.max(this.#offset, outcome.offset);
+      if (outcome?.kind === 'reading') this.#offset = Math.max(this.#offset, this.#known?.start ?? outcome.offset);
       else if (outcome !== undefined) listener.cancelled(this);
     });
     this.#client.consume(this.id, command, this, done);
@@ -262,6 +263,8 @@ export class Subscription implements ConsumerReceiver {
   }
 
   readOn(): void {
+    // New credit would repeat a fetch that was lost with a leader.
+    if (this.#isReader && this.#isReading) return;
     this.#isReading = true;
     this.#grant(this.#wanted());
   }

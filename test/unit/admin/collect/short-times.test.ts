@@ -22,12 +22,11 @@ function warnings(config: Partial<QueueConfig>, roomMib: number, idleMs = 1_000)
 }
 
 it('names the time that fits into the memory, and is silent with that time', () => {
-  const records = (ms: number) => ({ track: { ms, idsMax: 10_000_000 }, history: { maxAgeMs: ms } });
+  const records = (ms: number) => ({ track: { ms, idsMax: 10_000_000 }, history: { maxAgeMs: WEEK_MS } });
   expect(warnings(records(WEEK_MS), 1_000)).toEqual([
-    expect.stringMatching(/history entries for 14 hours instead of 7 days.*: set history-max-age to 14h in a policy/),
-    expect.stringMatching(/job states for 14 hours instead of 7 days.*: set track to 14h in a policy/),
+    expect.stringMatching(/job states for 18 hours instead of 7 days.*: set track to 18h in a policy/),
   ]);
-  expect(warnings(records(14 * HOUR_MS), 1_000)).toEqual([]);
+  expect(warnings(records(18 * HOUR_MS), 1_000)).toEqual([]);
 });
 
 it('advises a higher track-max only if there is one that helps', () => {

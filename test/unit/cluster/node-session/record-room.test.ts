@@ -1,28 +1,34 @@
 import { expect, it } from 'vitest';
 import { RecordRoom } from '../../../../src/cluster/node-session/record-room.ts';
+import { Bundler } from '../../../../src/cluster/shard/bundler.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
 import { VERSIONS } from '../../../../src/lib/versions.ts';
-import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
+import { type Command, writeCommand } from '../../../../src/queue/commands/command-table.ts';
+import { BUNDLE_SIZES } from '../../../../src/queue/commands/limits.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { FinishedJobs, RECORDS, WEEK_MS } from '../../../harness/queue/finished-jobs.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
-import { ALICE, declare, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
+import { ALICE, declare, encodeCommands, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
 
+/** No leader bundles, as during a disk alarm. */
+const NO_BUNDLES = { hurry: () => {}, ...BUNDLE_SIZES };
 const ALL = ['state', 'history', 'result'];
 
 /** Each request reaches the leader twice, as those of two replicas do. */
 function cutTo(driver: ShardDriver, share: number): void {
+  let nowMs = 0;
   const room = new RecordRoom({
     shards: () => [{ home: { kind: 'shard', group: groupId(1) }, machine: driver.machine }],
     ask: ({ command }) => {
       for (const _ of [1, 2]) driver.lead(out => writeCommand(out, command));
     },
-    monotonicMs: () => 0,
+    monotonicMs: () => nowMs,
+    ...NO_BUNDLES,
     logger: { warn: () => {} },
   });
   const keptBytes = room.measure().recordBytes * share;
-  for (let tick = 0; tick < 100; tick++) room.tick(keptBytes);
+  for (let tick = 0; tick < 100; tick++, nowMs += 500) room.tick(keptBytes);
   expect(room.measure().recordBytes).toBeLessThanOrEqual(keptBytes);
   driver.restore();
 }
@@ -50,6 +56,43 @@ it('drops the oldest states and history of the largest queue first, results last
   checkInvariants(driver.machine);
 });
 
+it('bundles a history instead of dropping it, and drops its bundles after the states', async () => {
+  const driver = new ShardDriver();
+  const { machine } = driver;
+  const jobs = new FinishedJobs(driver, queueId(1), 30_000);
+  const proposed: Uint8Array[] = [];
+  const propose = (command: Command) => proposed.push(encodeCommands([out => writeCommand(out, command)])) > 0;
+  const find = (entry: number, at: number, length: number) => driver.log.get(entry)!.subarray(at, at + length);
+  const deps = { machine, propose, isDiskShort: () => false, shouldWait: () => true, monotonicMs: () => 0 };
+  const bundler = new Bundler(BUNDLE_SIZES, { ...deps, bodies: { find, load: () => expect.fail() } });
+  const room = new RecordRoom({
+    ...deps,
+    ...BUNDLE_SIZES,
+    shards: () => [{ home: { kind: 'shard', group: groupId(1) }, machine }],
+    ask: ({ command }) => propose(command),
+    hurry: () => bundler.hurry(),
+    monotonicMs: () => nowMs,
+    logger: { warn: () => {} },
+  });
+  let nowMs = 0;
+  const free = async (bytes: number): Promise<void> => {
+    const keptBytes = room.measure().recordBytes - bytes;
+    for (let tick = 0; tick < 200; tick++, nowMs += 50) {
+      room.tick(keptBytes);
+      bundler.reconcile();
+      await new Promise(setImmediate);
+      for (const command of proposed.splice(0)) bundler.applied(driver.lead(out => out.bytes(command)));
+    }
+    expect(room.measure().recordBytes).toBeLessThanOrEqual(keptBytes);
+    checkInvariants(machine);
+  };
+  const cutKinds = () => [...machine.keptPasts(0)][0]!.kept.flatMap(({ kind, cutToMs }) => (cutToMs ? kind : []));
+  await free(jobs.memory.histories);
+  expect([jobs.recordsOf(1), cutKinds()]).toEqual([['history', 'result'], ['states']]);
+  await free(room.measure().recordBytes);
+  expect([jobs.recordsOf(30_000), cutKinds()]).toEqual([[], ['histories', 'states', 'results']]);
+});
+
 it('drops nothing before the upgrade is finished', () => {
   const driver = new ShardDriver();
   driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_6_0));
@@ -70,6 +113,7 @@ it('turns to other shards while the one with most has no leader', () => {
     shards: () => shards,
     ask: ({ command }) => void asked.push(command.queue),
     monotonicMs: () => nowMs,
+    ...NO_BUNDLES,
     logger: { warn: () => {} },
   });
   for (; nowMs < 9_000; nowMs += 500) room.tick(0);

@@ -70,7 +70,16 @@ function stream(config: Partial<QueueConfig> = {}, version: number = VERSIONS.v0
   };
   client.requireVersion(version);
   client.request(declare(QUEUE, { stream: {}, ...config }), undefined);
-  return { shard, client, run, publish, read, pause };
+  /** Returns the number of messages that have no references then. */
+  const bundle = async (): Promise<number> => {
+    for (let tick = 0; tick < 10; tick++) {
+      shard.leader.reconcile();
+      await new Promise(setImmediate);
+      run();
+    }
+    return shard.machine.streamView(QUEUE)!.firstReference;
+  };
+  return { shard, client, run, publish, read, pause, bundle };
 }
 
 it('reads within the prefetch without an entry, and reports the totals after a second', () => {
@@ -116,6 +125,50 @@ it('skips a message that was dropped and deleted while it was being read', async
   shard.readBodies();
   await new Promise(setImmediate);
   expect(got).toEqual(['b 1/2']);
+});
+
+it('reads a message from its bundle if its first body was deleted while it was being read', async () => {
+  const { shard, publish, read, bundle } = stream();
+  publish(...'abc');
+  const entry = shard.index;
+  publish(...'defghi');
+  shard.areBodiesAtHand = false;
+  const got = read();
+  shard.areBodiesAtHand = true;
+  expect(await bundle()).toBe(3);
+  shard.log.delete(entry);
+  shard.readBodies();
+  await new Promise(setImmediate);
+  expect(got).toEqual([...'abcdefghi'].map((body, offset) => `${body} ${offset}/9`));
+});
+
+it('bundles a small stream only when memory is short, and none while a disk is', async () => {
+  const { shard, publish, bundle } = stream();
+  publish(...'abcdefgh');
+  expect(await bundle()).toBe(0);
+  shard.leader.bundler!.hurry();
+  shard.isDiskShort = true;
+  expect(await bundle()).toBe(0);
+  shard.isDiskShort = false;
+  expect(await bundle()).toBe(3);
+});
+
+it('makes no copies while histories are cut for disk space, unless memory is short', async () => {
+  const { shard, publish, bundle } = stream();
+  publish(...'abcdefghi');
+  shard.leader.cutHistories(0);
+  expect(await bundle()).toBe(0);
+  shard.leader.bundler!.hurry();
+  expect(await bundle()).toBe(3);
+});
+
+it('bundles the messages after a lost body, and leaves the report to their readers', async () => {
+  const { shard, publish, bundle } = stream();
+  publish('a');
+  shard.log.clear();
+  publish(...'bcdefghijkl');
+  expect(await bundle()).toBe(6);
+  expect([0, 3].map(offset => shard.machine.streamView(QUEUE)!.bundleAt(offset)?.count)).toEqual([undefined, 3]);
 });
 
 it('puts a message together that is larger than the cache', () => {

@@ -1,0 +1,57 @@
+import type { QueuedMessageRow } from '../../broker/operators/queued-message.ts';
+import { digestOf } from '../../lib/digest.ts';
+import type { LogIndex, QueueId } from '../../lib/ids.ts';
+import { nextRetryIdOf } from '../../message/job-id.ts';
+import type { MessageView } from '../../message/message-block.ts';
+import { messageIdOf, trackedIdOf } from '../../message/properties.ts';
+import { isHistory, queueOfHistory } from '../../queue/commands/histories.ts';
+import { isRetried } from '../../queue/commands/message-status.ts';
+import type { PastStatus, PastStatuses } from '../../queue/views/past-status.ts';
+import type { ShardData } from './ask-leader.ts';
+import { readBundle } from './bundled-messages.ts';
+
+/** Finds the states of the messages in one page of a history. Those of other queues have none. */
+export class PastFinder {
+  readonly #shard: ShardData;
+  readonly #history: QueueId;
+  /** The times of arrival by offset. A state can depend on that of a later message, which only its bundle has. */
+  readonly #timesMs = new Map<number, number | undefined>();
+  readonly #wanted = new Set<number>();
+  #statuses: { readonly applied: LogIndex; readonly found: PastStatuses } | undefined;
+
+  constructor(shard: ShardData, history: QueueId) {
+    this.#shard = shard;
+    this.#history = history;
+  }
+
+  async of({ properties }: MessageView, { position, cameMs }: QueuedMessageRow): Promise<PastStatus | undefined> {
+    const id = isHistory(this.#history) ? trackedIdOf(properties) : undefined;
+    if (id === undefined) return undefined;
+    this.#timesMs.set(position, cameMs);
+    for (;;) {
+      const past = this.#find(id, messageIdOf(properties) || id, position);
+      if (this.#wanted.size === 0) return past;
+      for (const offset of this.#wanted)
+        this.#timesMs.set(offset, (await readBundle(this.#shard, this.#history, offset))?.timeAt(offset));
+      this.#wanted.clear();
+    }
+  }
+
+  #find(id: string, wholeId: string, offset: number): PastStatus | undefined {
+    const { applied, browser } = this.#shard.machine;
+    if (this.#statuses?.applied !== applied)
+      this.#statuses = { applied, found: browser.pastStatuses(queueOfHistory(this.#history), this.#timeOf) };
+    const statuses = this.#statuses.found;
+    const job = digestOf(id);
+    const past = wholeId === id ? statuses.of(job, offset) : statuses.ofRetry(job, digestOf(wholeId), offset);
+    if (past === undefined || !isRetried(past.status)) return past;
+    // The retry may be lost, or in another queue. Release 0.5.0 has tracked it under its whole id.
+    const hasArrived = [job, digestOf(nextRetryIdOf(wholeId))].some(one => (statuses.offsetOf(one) ?? -1) > offset);
+    return { ...past, isRepeated: hasArrived };
+  }
+
+  readonly #timeOf = (offset: number): number | undefined => {
+    if (!this.#timesMs.has(offset)) this.#wanted.add(offset);
+    return this.#timesMs.get(offset);
+  };
+}
