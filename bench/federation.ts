@@ -38,7 +38,7 @@ interface Sides {
 }
 
 async function api<T>(cluster: ServerCluster, method: 'GET' | 'PUT', path: string, body?: object): Promise<T> {
-  return cluster.ask(client => client.api<T>(method, path, body));
+  return cluster.ask(client => client.api(method, path, body)) as Promise<T>;
 }
 
 /** Publishes while the link is paused, and measures how fast it catches up. */
@@ -72,7 +72,7 @@ async function measure(sides: Sides, type: 'exchange' | 'queue', uri: string, pr
   // One connection for all questions: a new one for each would need a part of the processors.
   const client = await AdminClient.connect(new Map([['address', `127.0.0.1:${here.nodes[0]!.grpc}`]]));
   const came = async (): Promise<number> => {
-    const links = await client.api<readonly Link[]>('GET', 'federation-links');
+    const links = await client.api('GET', 'federation-links');
     return links.find(link => nameOf(link) === name)?.messages_received ?? 0;
   };
   const first = await eventually('the first messages', came, { timeoutMs: READY_MS, pauseMs: 20 });

@@ -25,6 +25,7 @@ const withoutComments = (text: string): string =>
 /** Folder -> folders it may import from. `types of` is not told apart: a type import is an import of that folder. */
 const mayImport: Readonly<Record<string, readonly string[]>> = {
   'src/lib': [],
+  'src/http-api': [],
   'src/message': ['src/lib'],
   'src/grpc-wire': ['src/lib', 'src/gen'],
   'src/raft': ['src/lib'],
@@ -43,6 +44,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/protocols/grpc': [
     'src/lib',
+    'src/http-api',
     'src/message',
     'src/broker',
     'src/admin',
@@ -64,6 +66,8 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'src/protocols/mqtt': ['src/lib', 'src/message', 'src/broker', 'src/protocols/socket'],
   'src/protocols/http': [
     'src/lib',
+    'src/http-api',
+    'src/gen',
     'src/message',
     'src/broker',
     'src/admin',
@@ -90,7 +94,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'src/cluster',
     'src/admin',
   ],
-  'src/admin': ['src/lib', 'src/message', 'src/queue', 'src/broker', 'src/service-definitions'],
+  'src/admin': ['src/lib', 'src/http-api', 'src/message', 'src/queue', 'src/broker', 'src/service-definitions'],
   'src/service-definitions': ['src/lib', 'src/message', 'src/broker'],
   'src/services': [
     'src/lib',
@@ -103,6 +107,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   'src/client': ['src/lib', 'src/message', 'src/gen', 'src/grpc-wire'],
   'src/cli': [
     'src/lib',
+    'src/http-api',
     'src/message',
     'src/broker',
     'src/admin',
@@ -115,6 +120,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/node': [
     'src/lib',
+    'src/http-api',
     'src/message',
     'src/queue',
     'src/raft',

@@ -1,5 +1,5 @@
-import { at } from '../../src/cli/lib/admin-client.ts';
 import { targetOf } from '../../src/cli/perf/target.ts';
+import { at } from '../../src/http-api/paths.ts';
 import { DevCluster } from '../../test/harness/nodes/warren-cluster.ts';
 import { delay } from '../../test/harness/waiting.ts';
 import type { Peer } from './peer.ts';
@@ -22,7 +22,7 @@ export async function startWarren({ name = 'Warren', program, isMoving = false }
       const { queues } = await cluster.status();
       // The run may just have ended, and its queues with it.
       for (const { vhost, name } of queues ?? [])
-        await admin.api('PUT', at`queues/${vhost}/${name}/relocate`).catch(() => {});
+        await admin.api('PUT', at('queues/:vhost/:queue/relocate', vhost, name)).catch(() => {});
     }
     admin.close();
   };

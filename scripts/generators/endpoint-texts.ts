@@ -3,7 +3,7 @@ import { type Action, type Endpoint, methodsOf } from '../../src/protocols/http/
 import { replaceTable, replaceText } from './argument-texts.ts';
 
 const isOwn = (path: string): boolean =>
-  /^\/(warren|schedules|openapi)|\/(pause|resume|parts|rate|redrive|relocate)$/.test(path);
+  /^\/(warren|schedules|openapi)|\/(pause|resume|parts|rate|redrive|relocate|turns)$/.test(path);
 
 /** docs/reference/http-api.md with the paths of RabbitMQ, and the table of Warren's own. Paths with the same actions share a row. */
 export function withEndpointTable(page: string): string {

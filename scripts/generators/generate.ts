@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { answerSchemasSource } from './answer-schemas.ts';
 import { queueOptionsSource, withArgumentTables } from './argument-texts.ts';
 import { withAuditTable } from './audit-texts.ts';
 import { withCommandTable } from './command-texts.ts';
@@ -23,10 +24,11 @@ const PAGES: Readonly<Record<string, (page: string) => string>> = {
   'docs/reference/queue-metrics.md': withNumberTable,
 };
 
-/** Writes below `folder` all that follows from `proto/` and from the tables of arguments, settings, numbers, commands, endpoints and the soak. */
+/** Writes below `folder` all that follows from `proto/`, `src/http-api` and the tables of arguments, settings, numbers, commands, endpoints and the soak. */
 export function generate(folder: string): void {
   generateProto(folder);
   writeFileSync(join(folder, 'src/gen/queue-options.ts'), queueOptionsSource());
+  writeFileSync(join(folder, 'src/gen/answer-schemas.ts'), answerSchemasSource());
   for (const [path, write] of Object.entries(PAGES)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true });
     writeFileSync(join(folder, path), write(readFileSync(join(root, path), 'utf8')));

@@ -6,7 +6,7 @@ import { failed } from '../lib/result.ts';
 type Administered = { readonly administration: AccessAdministration };
 
 /** The names of limits for operators, and the fields that store them. */
-export const LIMIT_FIELDS: Readonly<Record<'vhost' | 'user', Readonly<Record<string, string>>>> = {
+export const LIMIT_FIELDS = {
   vhost: { 'max-connections': 'connectionsMax', 'max-queues': 'queuesMax' },
   user: { 'max-connections': 'connectionsMax', 'max-channels': 'channelsMax' },
 };
@@ -18,13 +18,14 @@ export async function changeLimits(
   name: string,
   given: readonly (readonly [limit: string, value: number])[],
 ): Promise<Result<void>> {
-  const known = Object.keys(LIMIT_FIELDS[of]);
+  const fields: Readonly<Record<string, string>> = LIMIT_FIELDS[of];
+  const known = Object.keys(fields);
   const unknown = given.find(([limit]) => !known.includes(limit));
   if (unknown !== undefined) return invalid(`unknown limit '${unknown[0]}'; use ${known.join(' or ')}`);
   const record = administration.view[of](name);
   if (record === undefined)
     return failed(of === 'user' ? { code: 'no-user', user: name } : { code: 'no-vhost', vhost: name });
-  const changed = given.map(([limit, value]) => [LIMIT_FIELDS[of][limit], value < 0 ? undefined : value]);
+  const changed = given.map(([limit, value]) => [fields[limit], value < 0 ? undefined : value]);
   const limits = { ...record.limits, ...Object.fromEntries(changed) };
   return of === 'user' ? administration.setUserLimits(name, limits) : administration.setVhostLimits(name, limits);
 }

@@ -4,6 +4,7 @@ import { promisify } from 'node:util';
 import { type Channel, connect, type Message } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
+import { at } from '../../src/http-api/paths.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
 import { PUBLISHER_BITS } from '../../src/services/outbox/published-mark.ts';
 import { DistantPort } from '../harness/nodes/distant-port.ts';
@@ -110,8 +111,8 @@ it('loses no row that a standby lacks, and publishes none twice', async () => {
   cluster.startNode(site);
   await cluster.serving(site);
   await eventually('the former site to leave the table alone', async () => {
-    const path = 'shovels/vhost/%2F/shop';
-    const { reason } = await cluster.ask(client => client.api<{ readonly reason?: string }>('GET', path), site);
+    const path = at('shovels/vhost/:vhost/:name', '/', 'shop');
+    const { reason } = await cluster.ask(client => client.api('GET', path), site);
     return reason?.includes('is read by shovel shop');
   });
   await insert(LAST + 1, LAST + 100);

@@ -44,7 +44,7 @@ async function wayWith(
   for (const [name, value] of Object.entries(variables)) vi.stubEnv(`WARREN_${name}`, value);
   const client = await AdminClient.connect(new Map(Object.entries(flags)));
   try {
-    return [(await client.api<{ name: string }>('GET', 'whoami')).name, client.address.startsWith('tls://')];
+    return [(await client.api('GET', 'whoami')).name, client.address.startsWith('tls://')];
   } finally {
     client.close();
   }

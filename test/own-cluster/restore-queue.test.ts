@@ -36,7 +36,7 @@ afterAll(async () => {
 const address = () => ['--address', `127.0.0.1:${cluster.node(NODE).grpc}`];
 const warren = (...words: readonly string[]) => runHere([...words, ...address()]);
 const api = <Answer>(method: 'GET' | 'PUT' | 'DELETE', path: string, body?: object) =>
-  cluster.ask(admin => admin.api<Answer>(method, path, body));
+  cluster.ask(admin => admin.api(method, path, body)) as Promise<Answer>;
 const numbers = (count: number): string[] => Array.from({ length: count }, (_, i) => String(i));
 
 async function fill(queue: string, count: number, given: object = {}, options: Options.Publish = {}): Promise<void> {

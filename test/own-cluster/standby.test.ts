@@ -83,9 +83,7 @@ it('leaves the primary running beside a copy, returns to the time before a wrong
   const site = cluster.nodes.at(-1)!.name;
   const value = { cron: '0 3 * * *', key: 'jobs' };
   await cluster.ask(client => client.api('PUT', 'parameters/schedule/%2F/nightly', { value }), site);
-  const state = async (node: string) =>
-    (await cluster.ask(client => client.api<readonly { readonly state: string }[]>('GET', 'schedules'), node))[0]!
-      .state;
+  const state = async (node: string) => (await cluster.ask(client => client.api('GET', 'schedules'), node))[0]!.state;
   expect(await state(site)).not.toBe('paused');
   const standby = cluster.addNode('standby: true\nstandbyBehindMs: 10m', [site]);
   const before = await followed(site, standby);

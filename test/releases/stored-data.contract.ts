@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConsumeMessage, Message } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { at } from '../../src/http-api/paths.ts';
 import { Code, Key } from '../../src/protocols/stream/spec.ts';
 import { RETRIED } from '../harness/clients/retrying-worker.ts';
 import { StreamClient } from '../harness/clients/stream-client.ts';
@@ -283,7 +284,7 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
 
   it('know how jobs ended, their results, and how far the others have come', async () => {
     const statesOf = (id: string): Promise<States> =>
-      cluster.ask(client => client.api('GET', `warren/messages/%2F/${encodeURIComponent(id)}`));
+      cluster.ask(client => client.api('GET', at('warren/messages/:vhost/:id', '/', id)));
     const expected = {
       done: { state: 'done', attempts: 1, result: { payload: '17 pages' } },
       failed: { state: 'failed', attempts: 1, reason: 'no such customer' },
@@ -489,7 +490,7 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
   });
 
   it('have the attempts of a job whose retries were published', async () => {
-    const { states } = await cluster.ask(client => client.api<States>('GET', 'warren/messages/%2F/charge'));
+    const { states } = await cluster.ask(client => client.api('GET', at('warren/messages/:vhost/:id', '/', 'charge')));
     expect(states).toMatchObject([{ queue: 'tasks', state: 'waiting', attempts: 2, reason: RETRIED }]);
   });
 }

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import type { AuditEvent } from '../../src/broker/audit/events.ts';
+import type { AuditEvent } from '../../src/http-api/access.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -14,8 +14,8 @@ afterAll(() => cluster?.stop());
 
 const eventsAbout = (object: string, name: string): Promise<readonly AuditEvent[]> =>
   cluster.ask(async client => {
-    const path = `warren/audit?event=queue.created&object=${object}`;
-    return (await client.api<{ readonly events: readonly AuditEvent[] }>('GET', path)).events;
+    const path = `warren/audit?event=queue.created&object=${object}` as const;
+    return (await client.api('GET', path)).events;
   }, name);
 
 it('a node that is killed right after a change leaves one event or none, and what was stored stays', async () => {
@@ -31,7 +31,7 @@ it('a node that is killed right after a change leaves one event or none, and wha
     }
     await cluster.stopNode(killed);
     await eventually('the queue on another node', () =>
-      cluster.ask(client => client.api<object>('GET', `queues/%2F/${queue}`), other),
+      cluster.ask(client => client.api('GET', `queues/%2F/${queue}`), other),
     );
     await cluster.revive(killed);
     await cluster.allServing();

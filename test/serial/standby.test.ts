@@ -4,7 +4,7 @@ import { promisify } from 'node:util';
 import { connect, type Message } from 'amqplib';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
-import { at } from '../../src/cli/lib/admin-client.ts';
+import { at } from '../../src/http-api/paths.ts';
 import { ChainClients } from '../harness/load/chain-clients.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually, nowMs } from '../harness/waiting.ts';
@@ -77,7 +77,9 @@ it('goes on after the loss of a site under load with all jobs, and with none tha
   for (let move = 0; move < MOVES; move++) {
     await work(clients, JOBS / MOVES);
     for (const queue of QUEUES)
-      await cluster.ask(client => client.api('PUT', at`queues/${'/'}/${queue}/relocate`), site[0]).catch(() => {});
+      await cluster
+        .ask(client => client.api('PUT', at('queues/:vhost/:queue/relocate', '/', queue)), site[0])
+        .catch(() => {});
   }
   const lostMs = nowMs();
   for (const name of [...site, standby]) cluster.kill(name);

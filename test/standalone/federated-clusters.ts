@@ -69,7 +69,7 @@ const put = ({ cluster }: Site, path: string, body: object): Promise<unknown> =>
   cluster.ask(client => client.api('PUT', path, body));
 
 const linksOf = ({ cluster }: Site): Promise<readonly Link[]> =>
-  cluster.ask(client => client.api<readonly Link[]>('GET', 'federation-links'));
+  cluster.ask(client => client.api('GET', 'federation-links'));
 
 async function federate(sites: readonly Site[]): Promise<void> {
   for (const site of sites) {

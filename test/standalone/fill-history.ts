@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
+import { at } from '../../src/http-api/paths.ts';
 import { atLeast, below, fact, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { writeBacklog } from '../harness/nodes/written-backlog.ts';
@@ -59,8 +60,6 @@ await runAcceptance(`an empty replica of a history of ${MESSAGES} single publish
 });
 
 async function historyOf(cluster: ServerCluster): Promise<number | undefined> {
-  const queue = await cluster.ask(client =>
-    client.api<{ history?: { messages: number } }>('GET', `queues/%2F/${QUEUE}`),
-  );
+  const queue = await cluster.ask(client => client.api('GET', at('queues/:vhost/:queue', '/', QUEUE)));
   return queue.history?.messages;
 }

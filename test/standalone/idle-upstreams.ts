@@ -24,10 +24,6 @@ const READY_MS = 300_000;
 /** Pauses between attempts to connect have grown to a minute by then. That matters only where the cost is judged. */
 const SETTLED_MS = IS_BUSY_MACHINE ? 0 : 70_000;
 
-interface Link {
-  readonly status: string;
-}
-
 const put = (cluster: ServerCluster, path: string, body: object = {}): Promise<unknown> =>
   cluster.ask(client => client.api('PUT', path, body));
 
@@ -51,7 +47,7 @@ await runAcceptance(`${UPSTREAMS} upstreams without messages, half of them unrea
     await eventually(
       'each to run, or to say why not',
       async () => {
-        const links = await office.ask(client => client.api<readonly Link[]>('GET', 'federation-links'));
+        const links = await office.ask(client => client.api('GET', 'federation-links'));
         const count = (wanted: string): number => links.filter(({ status }) => status === wanted).length;
         return count('running') === UPSTREAMS / 2 && count('error') === UPSTREAMS / 2;
       },

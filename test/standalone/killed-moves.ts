@@ -1,7 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
-import { at } from '../../src/cli/lib/admin-client.ts';
 import { connect, type Queue, type QueueOptions, type Warren } from '../../src/client/client.ts';
+import { at } from '../../src/http-api/paths.ts';
 import { type Random, SeededRandom } from '../../src/lib/random.ts';
 import { atLeast, type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { DevCluster } from '../harness/nodes/warren-cluster.ts';
@@ -184,14 +184,14 @@ async function run(cluster: DevCluster, warren: Warren): Promise<Criterion[]> {
 
 /** Moves the queue, or gives it this number of partitions. Fails if it stays as it is. */
 function change(cluster: DevCluster, name: string, parts: number | undefined): Promise<unknown> {
-  const path = at`queues/${'/'}/${name}`;
+  const path = at('queues/:vhost/:queue', '/', name);
   return cluster.ask(client =>
     parts === undefined ? client.api('PUT', `${path}/relocate`) : client.api('PUT', `${path}/parts`, { parts }),
   );
 }
 
 async function partitionsOf(cluster: DevCluster, name: string): Promise<number> {
-  const path = at`queues/${'/'}/${name}`;
-  const row = await cluster.ask(client => client.api<{ readonly parts?: readonly unknown[] }>('GET', path));
+  const path = at('queues/:vhost/:queue', '/', name);
+  const row = await cluster.ask(client => client.api('GET', path));
   return row.parts?.length ?? 1;
 }

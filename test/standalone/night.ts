@@ -4,7 +4,6 @@ import { mkdtempSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs, promisify } from 'node:util';
-import type { Problem } from '../../src/broker/operators/problem.ts';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
@@ -178,7 +177,7 @@ async function upgrade(cluster: ServerCluster, shop: NightShop, program: string)
 }
 
 async function problemsOf(cluster: ServerCluster): Promise<string[]> {
-  const problems = await cluster.ask(client => client.api<readonly Problem[]>('GET', 'warren/attention'));
+  const problems = await cluster.ask(client => client.api('GET', 'warren/attention'));
   return problems.map(({ level, text }) => `${level}: ${text}`);
 }
 

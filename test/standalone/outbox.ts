@@ -1,6 +1,7 @@
 import { randomInt } from 'node:crypto';
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect, type Message } from 'amqplib';
+import { at } from '../../src/http-api/paths.ts';
 import { type Random, SeededRandom } from '../../src/lib/random.ts';
 import type { DatabaseKind } from '../../src/service-definitions/shovel/database-address.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
@@ -59,19 +60,14 @@ async function createOutbox(database: OwnDatabase): Promise<Database> {
   return connection;
 }
 
-const define = (cluster: DevCluster, database: OwnDatabase): Promise<void> =>
+const define = (cluster: DevCluster, database: OwnDatabase): Promise<unknown> =>
   cluster.ask(client => {
     const value = { 'src-uri': database.uri(), 'src-table': 'warren_outbox', 'dest-uri': 'amqp://' };
     return client.api('PUT', `parameters/shovel/%2F/${database.kind}`, { value });
   });
 
 const shovelOf = (cluster: DevCluster, { kind }: OwnDatabase) =>
-  cluster.ask(client =>
-    client.api<{ readonly exact_state: string; readonly node: string; readonly reason?: string }>(
-      'GET',
-      `shovels/vhost/%2F/${kind}`,
-    ),
-  );
+  cluster.ask(client => client.api('GET', at('shovels/vhost/:vhost/:name', '/', kind)));
 
 async function channelOf(cluster: DevCluster): Promise<ConfirmChannel> {
   const open = async (): Promise<ConfirmChannel> => {

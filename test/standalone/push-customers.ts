@@ -156,7 +156,7 @@ async function kills(cluster: DevCluster, customers: Customers): Promise<Criteri
   while (isPublishing) {
     await delay(random.integer(3_000, 6_000));
     // Every second victim runs the shovel.
-    const [row] = await cluster.ask(admin => admin.api<{ readonly node: string }[]>('GET', 'shovels'));
+    const [row] = await cluster.ask(admin => admin.api('GET', 'shovels'));
     const runner = killed % 2 === 0 ? cluster.nodes.find(({ name }) => row!.node.endsWith(name)) : undefined;
     const { name } = runner ?? cluster.nodes[random.integer(0, 2)]!;
     progress(`kills ${name} after ${customers.calls} calls`);
@@ -196,7 +196,7 @@ await runAcceptance(`1,000 HTTP endpoints behind one queue, seed ${values.seed}`
       await eventually(
         'the shovel',
         async () => {
-          const [row] = await cluster.ask(admin => admin.api<{ readonly state: string }[]>('GET', 'shovels'));
+          const [row] = await cluster.ask(admin => admin.api('GET', 'shovels'));
           return row?.state === 'running';
         },
         { timeoutMs: WAIT_MS },

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect, type Options } from 'amqplib';
+import { at } from '../../src/http-api/paths.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import { newSecret } from '../../src/service-definitions/shovel/webhook-signature.ts';
 import { npm } from '../clients/programs.ts';
@@ -235,8 +236,8 @@ async function isAccepted(cluster: WarrenCluster, channel: ConfirmChannel, folde
 }
 
 async function secretOf(cluster: WarrenCluster, shovel: string): Promise<string> {
-  const path = `warren/shovels/%2F/${shovel}/secret`;
-  return (await cluster.ask(admin => admin.api<{ readonly secret: string }>('POST', path, {}))).secret;
+  const path = at('warren/shovels/:vhost/:name/secret', '/', shovel);
+  return (await cluster.ask(admin => admin.api('POST', path, {}))).secret!;
 }
 
 async function checks(receiver: ChildProcess, file: string, uri: string, channel: ConfirmChannel): Promise<Criterion> {

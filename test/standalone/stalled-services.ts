@@ -2,7 +2,6 @@ import { randomInt } from 'node:crypto';
 import { createServer } from 'node:http';
 import { parseArgs } from 'node:util';
 import { type ConfirmChannel, connect } from 'amqplib';
-import type { Problem } from '../../src/broker/operators/problem.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import type { Database } from '../../src/services/outbox/database.ts';
 import { below, type Criterion, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
@@ -68,7 +67,7 @@ async function define(
   const definition = { 'federation-upstream-set': 'all' };
   await put(cluster, 'policies/%2F/federation', { pattern: '^federation$', 'apply-to': 'exchanges', definition });
   await eventually('the link to run', async () => {
-    const links = await cluster.ask(one => one.api<readonly { readonly status: string }[]>('GET', 'federation-links'));
+    const links = await cluster.ask(one => one.api('GET', 'federation-links'));
     return links[0]?.status === 'running';
   });
 }
@@ -105,7 +104,7 @@ async function fault(cluster: ServerCluster): Promise<string> {
 /** The work that `warren status` reports as standing still. */
 async function standstills(cluster: ServerCluster): Promise<string[]> {
   await cluster.allServing();
-  const problems = await cluster.ask(client => client.api<readonly Problem[]>('GET', 'warren/attention'));
+  const problems = await cluster.ask(client => client.api('GET', 'warren/attention'));
   return problems.filter(({ kind }) => kind === 'stalled').map(({ text }) => text);
 }
 

@@ -4,7 +4,9 @@ import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { findCommand } from '../../src/cli/command-table.ts';
 import type { Command } from '../../src/cli/lib/command.ts';
+import type { AnswerSchemas } from '../../src/protocols/http/open-api.ts';
 import { type Surface, surface } from '../harness/clients/api-surface.ts';
+import { brokenAnswers, httpContract } from '../harness/clients/http-contract.ts';
 
 const root = join(import.meta.dirname, '../..');
 const release = join(root, 'test/fixtures/release');
@@ -68,6 +70,29 @@ describe('programs written for the last release find', () => {
     const compare = (): string =>
       execFileSync(buf, ['breaking', '--against', join(release, 'api.binpb')], { cwd: root, encoding: 'utf8' });
     expect(compare).not.toThrow();
+  });
+
+  it('every route of the HTTP API, and every field of its answer with its type', () => {
+    const promised = JSON.parse(readFileSync(join(release, 'http-api.json'), 'utf8')) as AnswerSchemas;
+    expect(brokenAnswers(promised, httpContract())).toEqual([]);
+  });
+
+  it('is told which routes and fields are gone or have changed', () => {
+    const text = { type: 'string' };
+    const routes = { 'GET users': { type: 'array', items: { $ref: '#/components/schemas/User' } } };
+    const before = { type: 'object', properties: { a: text, b: text, c: text, d: text }, required: ['d'] };
+    const now = {
+      type: 'object',
+      properties: { b: { type: 'number' }, c: { ...text, nullable: true }, d: text, e: text },
+    };
+    const promised = { routes: { ...routes, 'PUT users': {} }, schemas: { User: before } };
+    expect(brokenAnswers(promised, { routes, schemas: { User: now } })).toEqual([
+      'GET users[].a is gone',
+      'GET users[].b was string and is number',
+      'GET users[].c may be null',
+      'GET users[].d may be missing',
+      'PUT users is gone',
+    ]);
   });
 
   it('is told what is gone and what has changed', () => {

@@ -1,5 +1,6 @@
 import { Component, type ComponentChildren } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Session } from '../../src/http-api/access.ts';
 import { Frame } from './frame.tsx';
 import { ApiError, api, askAs, onSignedOut, textOf } from './lib/api.ts';
 import { comeBack, renewInTime } from './lib/issuer.ts';
@@ -7,7 +8,7 @@ import { useKept } from './lib/kept.ts';
 import { EVERY_MS, forgetAnswers, lookAgain } from './lib/polled.ts';
 import { href, useRoute } from './lib/route.ts';
 import { keptToken } from './lib/token.ts';
-import { type User, UserContext, useUser } from './lib/user.ts';
+import { UserContext, useUser } from './lib/user.ts';
 import { useProblems } from './pages/overview/problems.ts';
 import { pageOf } from './pages.tsx';
 import { forgetNotices, Notices, say } from './parts/notices.tsx';
@@ -16,7 +17,7 @@ import { PLACES } from './places.ts';
 import { SignIn } from './sign-in.tsx';
 
 export function App() {
-  const [user, setUser] = useState<User | undefined>();
+  const [user, setUser] = useState<Session | undefined>();
   /** The session has ended; the web UI waits for a new login. */
   const [isOver, setOver] = useState(false);
   const [isAsked, setAsked] = useState(false);
@@ -26,7 +27,7 @@ export function App() {
     document.documentElement.dataset.theme = theme;
   }, [theme]);
   const shown = useRef<string | undefined>(undefined);
-  const enter = (entered: User): void => {
+  const enter = (entered: Session): void => {
     const before = shown.current;
     shown.current = entered.name;
     askAs(entered.name);
@@ -43,7 +44,7 @@ export function App() {
   /** All tabs share one session, and another tab may have changed it. */
   const lookWhoIsThere = async (): Promise<void> => {
     try {
-      enter(await api<User>('GET', 'warren/session'));
+      enter(await api('GET', 'warren/session'));
     } catch {
       setOver(true);
     }
@@ -54,7 +55,7 @@ export function App() {
       setProblem(refused);
       renewInTime();
       try {
-        enter(await api<User>('GET', 'warren/session'));
+        enter(await api('GET', 'warren/session'));
       } catch (error) {
         const isAnonymous = error instanceof ApiError && error.status === 401 && keptToken() === undefined;
         if (!isAnonymous) setProblem(refused || textOf(error));
@@ -89,7 +90,7 @@ export function App() {
 }
 
 /** A dialog over the page, which keeps the text in its fields. */
-function SignInAgain({ onUser }: { readonly onUser: (user: User) => void }) {
+function SignInAgain({ onUser }: { readonly onUser: (user: Session) => void }) {
   const element = useRef<HTMLDialogElement>(null);
   const show = (): void => element.current?.showModal();
   useEffect(show, []);

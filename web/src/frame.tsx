@@ -7,7 +7,6 @@ import { endOfSession } from './lib/issuer.ts';
 import { useKept } from './lib/kept.ts';
 import { usePolled, useSlowness } from './lib/polled.ts';
 import { href, useRoute } from './lib/route.ts';
-import type { Overview } from './lib/rows.ts';
 import { keepToken } from './lib/token.ts';
 import { useUser } from './lib/user.ts';
 import type { Line } from './pages/overview/lines.ts';
@@ -29,7 +28,7 @@ export function Frame({ children }: { readonly children: ComponentChildren }) {
   const [isOpen, setOpen] = useState(false);
   const [isSearching, setSearching] = useState(false);
   const [theme, setTheme] = useKept('theme');
-  const { data } = usePolled<Overview>('overview?columns=cluster_name,product_version', 60_000);
+  const { data } = usePolled('overview?columns=cluster_name,product_version', 60_000);
   const problems = useProblems();
   const place = path[0] ?? '';
   useEffect(() => setOpen(false), [path.join('/')]);

@@ -1,11 +1,11 @@
 import { useEffect, useState } from 'preact/hooks';
-import { api } from './lib/api.ts';
+import type { RowAt } from '../../src/http-api/paths.ts';
 import { wordsFilter } from './lib/name-filter.ts';
 import { href } from './lib/route.ts';
-import { type ConnectionRow, clientName, type QueueRow } from './lib/rows.ts';
+import { clientName } from './lib/rows.ts';
 import { isAdministrator, useUser } from './lib/user.ts';
 import { useModal } from './parts/modal.ts';
-import { pagePath } from './parts/server-rows.ts';
+import { askPage, pagePath } from './parts/server-rows.ts';
 import { PLACES } from './places.ts';
 
 interface Target {
@@ -13,10 +13,6 @@ interface Target {
   readonly name: string;
   readonly vhost?: string;
   readonly address: string;
-}
-
-interface Found<Row> {
-  readonly items: readonly Row[];
 }
 
 const WHAT = 'Name of a queue, a client, a user or a page, or text of a message';
@@ -27,13 +23,17 @@ const NOTHING = { of: '', targets: [] };
 
 /** Finds objects whose names contain all words of the text. */
 async function namedLike(text: string, hasUsers: boolean, signal: AbortSignal): Promise<readonly Target[]> {
-  const find = async <Row,>(kind: string, columns: string, targetOf: (row: Row) => Target): Promise<Target[]> => {
+  const find = async <List extends string>(
+    kind: List,
+    columns: string,
+    targetOf: (row: RowAt<List>) => Target,
+  ): Promise<Target[]> => {
     const query = { name: wordsFilter(text), columns, order: { sort: 'name', isReverse: false } };
-    const { items } = await api<Found<Row>>('GET', pagePath(kind, query, 1, FOUND_MAX), undefined, signal);
+    const { items } = await askPage<List>(pagePath(kind, query, 1, FOUND_MAX), signal);
     return items.map(targetOf);
   };
-  const named = (path: string, kind: string) =>
-    find<Pick<QueueRow, 'vhost' | 'name'>>(path, 'vhost,name', ({ vhost, name }) => ({
+  const named = (path: 'queues' | 'exchanges', kind: string) =>
+    find(path, 'vhost,name', ({ vhost, name }) => ({
       kind,
       name: name || '(default)',
       vhost,
@@ -42,13 +42,13 @@ async function namedLike(text: string, hasUsers: boolean, signal: AbortSignal): 
   const lists = await Promise.all([
     named('queues', 'queue'),
     named('exchanges', 'exchange'),
-    find<ConnectionRow>('connections', 'name,user_provided_name', row => ({
+    find('connections', 'name,user_provided_name', row => ({
       kind: 'client',
       name: clientName(row),
       address: href(['connections', row.name]),
     })),
     hasUsers
-      ? find<{ readonly name: string }>('users', 'name', ({ name }) => ({
+      ? find('users', 'name', ({ name }) => ({
           kind: 'user',
           name,
           address: href(['users', name]),

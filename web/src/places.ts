@@ -1,9 +1,10 @@
-import { isAdministrator, isAuditor, isMonitor, mayWritePolicies, type User } from './lib/user.ts';
+import type { Session } from '../../src/http-api/access.ts';
+import { isAdministrator, isAuditor, isMonitor, mayWritePolicies } from './lib/user.ts';
 
 interface Place {
   readonly path: string;
   readonly title: string;
-  readonly isFor?: (user: User) => boolean;
+  readonly isFor?: (user: Session) => boolean;
 }
 
 export const PLACES: readonly (readonly Place[])[] = [

@@ -1,8 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { Issuer, Session } from '../../src/http-api/access.ts';
 import { api, textOf } from './lib/api.ts';
-import { findIssuer, goToIssuer, type Issuer } from './lib/issuer.ts';
+import { findIssuer, goToIssuer } from './lib/issuer.ts';
 import { keepToken } from './lib/token.ts';
-import type { User } from './lib/user.ts';
 import { TextField } from './parts/fields.tsx';
 import mark from './warren.svg';
 
@@ -15,7 +15,7 @@ const REFUSALS: Readonly<Record<string, string>> = {
 interface SignInProps {
   /** The error of the last login. */
   readonly problem: string;
-  readonly onUser: (user: User) => void;
+  readonly onUser: (user: Session) => void;
 }
 
 export function SignIn({ problem: earlier, onUser }: SignInProps) {
@@ -28,7 +28,7 @@ export function SignIn({ problem: earlier, onUser }: SignInProps) {
     setRunning(true);
     keepToken(undefined);
     try {
-      const user = await api<User>('POST', 'warren/session', { username, password });
+      const user = await api('POST', 'warren/session', { username, password });
       // A token in the field for the password opens no session.
       if (typeof user.endsAtMs === 'number') keepToken({ text: password });
       onUser(user);
@@ -39,10 +39,7 @@ export function SignIn({ problem: earlier, onUser }: SignInProps) {
   };
   const [issuer, setIssuer] = useState<Issuer | undefined>();
   useEffect(() => {
-    findIssuer().then(
-      found => setIssuer(found.oauth_enabled ? found : undefined),
-      () => {},
-    );
+    findIssuer().then(setIssuer, () => {});
   }, []);
   return (
     <main class="sign-in">

@@ -74,28 +74,6 @@ export type Definition =
 
 export type DefinitionOf<Kind extends Definition['kind']> = Extract<Definition, { readonly kind: Kind }>;
 
-/**
- * The result of an entry. `updated`: it existed, and now has the properties in the document. `differs`: it exists with other properties,
- * which cannot be changed. `dangling`: it refers to a missing object.
- */
-export type ImportOutcome =
-  | 'created'
-  | 'updated'
-  | 'existed'
-  | 'differs'
-  | 'unsupported'
-  | 'ignored'
-  | 'dangling'
-  | 'failed';
-
-export interface ImportResult {
-  /** For example `queue 'q' in vhost '/'`. */
-  readonly item: string;
-  readonly outcome: ImportOutcome;
-  /** The reason of the outcome. For users and permissions, the changes. */
-  readonly detail: string;
-}
-
 /** The sections of a document, in an order in which they can be imported. */
 export const SECTIONS = [
   'vhosts',

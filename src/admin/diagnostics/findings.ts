@@ -4,14 +4,8 @@ import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
 import { DEFAULT_EXCHANGE, LOG_EXCHANGE } from '../../broker/port/names.ts';
 import { type BindingRecord, destinationExchange, type QueueRecord } from '../../broker/records/topology-records.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
+import type { Finding } from '../../http-api/topology.ts';
 import type { QueueRow } from '../rows/cluster-questions.ts';
-
-/** A probable mistake in a topology. */
-export interface Finding {
-  readonly kind: 'unconsumed' | 'never-matches' | 'dead-letters-nowhere' | 'cycle' | 'ignored-argument';
-  readonly text: string;
-  readonly about: { readonly kind: 'exchange' | 'queue'; readonly name: string };
-}
 
 /** The maximum number of findings in one answer. Further ones appear after these are corrected. */
 const FINDINGS_MAX = 200;

@@ -14,11 +14,11 @@ import { DEPENDENTS } from '../../broker/operators/shard-recovery.ts';
 import { BEHIND_REPORTED_MS, standbyAlarmText, standbyState } from '../../broker/operators/standby-row.ts';
 import type { Restore } from '../../broker/policies/restore-note.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
+import type { Finding } from '../../http-api/topology.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import type { WaitingSchedules } from '../../service-definitions/schedule/progress.ts';
 import type { MoveInProgress } from '../../service-definitions/shovel/move.ts';
 import type { FailedJobs } from './failed-jobs.ts';
-import type { Finding } from './findings.ts';
 import { memoryAlarmOf } from './memory-alarms.ts';
 import { zoneLossText } from './zone-loss-text.ts';
 

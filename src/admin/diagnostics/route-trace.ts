@@ -13,30 +13,11 @@ import {
 } from '../../broker/records/topology-records.ts';
 import type { RouteHop } from '../../broker/routing/tracing-collector.ts';
 import type { Exchange } from '../../broker/topology/exchange.ts';
+import type { RouteEnd, RouteStep, RouteTrace } from '../../http-api/topology.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { failed, succeeded } from '../../lib/result.ts';
 import { copiesOf, delayMsOf } from '../../message/delay-header.ts';
 import type { FieldTable } from '../../message/field-table.ts';
-
-interface RouteEnd {
-  readonly kind: 'exchange' | 'queue';
-  readonly name: string;
-}
-
-export interface RouteStep {
-  readonly from: RouteEnd;
-  readonly to: RouteEnd;
-  readonly reason: string;
-  /** Whether the message takes this step. `reason` explains it. */
-  readonly taken: boolean;
-}
-
-export interface RouteTrace {
-  readonly steps: readonly RouteStep[];
-  /** Names of the queues that receive the message. */
-  readonly queues: readonly string[];
-  readonly outcome: string;
-}
 
 export interface TraceRequest {
   readonly vhost: string;

@@ -4,7 +4,7 @@ import type { ChannelTraffic } from '../../broker/session/listing/traffic.ts';
 export type Counters = Readonly<Record<string, number>>;
 
 /** Returns message counters for one or several channels. */
-export function messageCounters(traffic: Partial<ChannelTraffic>): Counters {
+export function messageCounters(traffic: Partial<ChannelTraffic>) {
   const { delivered = 0, deliveredAutoAck = 0, got = 0, gotAutoAck = 0 } = traffic;
   return {
     publish: traffic.published ?? 0,

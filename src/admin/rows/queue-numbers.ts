@@ -1,4 +1,5 @@
 import type { QueueNumbers } from '../../broker/operators/queue-statistics.ts';
+import type { HistoryNumbers, QueueNumbers as OwnNumbers, QueueTotals } from '../../http-api/queues.ts';
 
 export interface QueueNumber {
   /** One sentence, for the documents, the metrics and the page. */
@@ -6,7 +7,7 @@ export interface QueueNumber {
   /** The default is messages. Times are milliseconds since 1970. `duration`: milliseconds, in metrics seconds. `share`: from 0 to 1. */
   readonly unit?: 'bytes' | 'time' | 'duration' | 'consumers' | 'groups' | 'share';
   /** Field of a queue in the HTTP API, or `OBJECT.FIELD`. */
-  readonly json: string;
+  readonly json: keyof OwnNumbers | `history.${keyof HistoryNumbers}` | `message_stats.${keyof QueueTotals}`;
   /** Omitted while it is 0. */
   readonly isRare?: boolean;
   readonly metric?: { readonly name: string; readonly families: readonly string[] };

@@ -1,4 +1,5 @@
-import { AUDIT_EVENTS, type AuditEvent } from '../../broker/audit/events.ts';
+import { AUDIT_EVENTS } from '../../broker/audit/events.ts';
+import type { AuditEvent, AuditPage } from '../../http-api/access.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
@@ -6,13 +7,6 @@ import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { COUNT_MAX, numberOf } from '../lib/shown-messages.ts';
 import type { Cell } from '../lib/table.ts';
 import { TIME_HELP, timeMs } from '../lib/time-flag.ts';
-
-/** The answer to `GET /api/warren/audit`. */
-interface AuditPage {
-  readonly enabled: boolean;
-  readonly events: readonly AuditEvent[];
-  readonly next?: number;
-}
 
 const COUNT = 100;
 const PAGE = 1_000;
@@ -34,7 +28,7 @@ async function* eventsOf(client: AdminClient, { flags }: Given): AsyncGenerator<
   let answer: AuditPage;
   do {
     query.set('count', String(Math.min(PAGE, count - events.length)));
-    answer = await client.api<AuditPage>('GET', `warren/audit?${query}`);
+    answer = await client.api('GET', `warren/audit?${query}`);
     events.push(...answer.events);
     query.set('before', String(answer.next));
   } while (answer.next !== undefined && events.length < count);

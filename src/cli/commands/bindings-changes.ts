@@ -1,20 +1,13 @@
 import { isDeepStrictEqual } from 'node:util';
-import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
-import { at, CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import { toJsonText } from '../../protocols/http/requests/json.ts';
+import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import type { Given, Grammar } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
 import { printable } from '../lib/table.ts';
 import { exchangeInPath, nameInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
-
-/** A binding in answers of the HTTP API. */
-interface Binding {
-  readonly routing_key: string;
-  readonly arguments: JsonObject;
-  /** The last part of the binding's path. */
-  readonly properties_key: string;
-}
 
 const ONE_BINDING: Omit<Grammar, 'name'> = {
   positionals: [
@@ -34,7 +27,12 @@ const ONE_BINDING: Omit<Grammar, 'name'> = {
 function namedBy({ positionals: [source, destination, key = ''], flags }: Given) {
   const kind = flags.has('to-exchange') ? 'e' : 'q';
   return {
-    path: at`bindings/${vhostIn(flags)}/e/${exchangeInPath(source!)}/${kind}/${nameInPath('DESTINATION', destination!)}`,
+    path: at(
+      `bindings/:vhost/e/:source/${kind}/:destination`,
+      vhostIn(flags),
+      exchangeInPath(source!),
+      nameInPath('DESTINATION', destination!),
+    ),
     binding: { routing_key: key, arguments: objectIn(flags, 'arguments') },
   };
 }
@@ -48,10 +46,10 @@ function remove(given: Given): Promise<number> {
   const { path, binding } = namedBy(given);
   const [source, destination] = given.positionals;
   return withAdmin(given.flags, async client => {
-    const withKey = (await client.api<Binding[]>('GET', path)).filter(one => one.routing_key === binding.routing_key);
+    const withKey = (await client.api('GET', path)).filter(one => one.routing_key === binding.routing_key);
     // Several bindings match if clients have sent the same number with different types of AMQP.
     const found = withKey.filter(one => isDeepStrictEqual(one.arguments, binding.arguments));
-    for (const one of found) await client.api('DELETE', `${path}/${at`${one.properties_key}`}`);
+    for (const one of found) await client.api('DELETE', `${path}/${at(':key', one.properties_key)}`);
     if (found.length > 0) return EXIT_OK;
     const missing = `exchange '${source}' has no binding to '${destination}' with the key '${binding.routing_key}'`;
     const [other] = withKey;

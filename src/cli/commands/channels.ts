@@ -1,10 +1,11 @@
+import type { ListedRows } from '../../http-api/command-line.ts';
 import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
+import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
 
 export const CHANNEL_COMMANDS: readonly Command[] = [
-  listCommand<Rows['channels']>({
+  listCommand<ListedRows['channels']>({
     name: 'channels list',
     help: 'List the channels of all connections',
     flags: [VHOST_FLAG],

@@ -1,13 +1,15 @@
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import type { ListedRows } from '../../http-api/command-line.ts';
+import { at } from '../../http-api/paths.ts';
+import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { sendChange } from '../lib/change-command.ts';
 import { type Command, complain, EXIT_OK } from '../lib/command.ts';
 import { durationMs } from '../lib/duration.ts';
 import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
+import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
 
 export const CONNECTION_COMMANDS: readonly Command[] = [
-  listCommand<Rows['connections']>({
+  listCommand<ListedRows['connections']>({
     name: 'connections list',
     help: 'List the client connections to all nodes',
     flags: [VHOST_FLAG],
@@ -43,8 +45,8 @@ export const CONNECTION_COMMANDS: readonly Command[] = [
         if (flags.has('rest')) {
           const seconds = Math.ceil(durationMs('rest', flags.get('rest')!) / 1_000);
           const query = new URLSearchParams({ rest: String(seconds), reason: flags.get('reason') ?? '' });
-          const path = `${at`connections/${id!}`}?${query}`;
-          const refusal = await client.api<{ readonly reason: string } | undefined>('DELETE', path);
+          const path = `${at('connections/:connection', id!)}?${query}` as const;
+          const refusal = await client.api('DELETE', path);
           if (refusal !== undefined)
             complain(`the connection is closed, but its client is not suspended: ${refusal.reason}`);
           return EXIT_OK;

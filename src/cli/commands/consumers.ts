@@ -1,10 +1,11 @@
+import type { ListedRows } from '../../http-api/command-line.ts';
 import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
+import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
 
 export const CONSUMER_COMMANDS: readonly Command[] = [
-  listCommand<Rows['consumers']>({
+  listCommand<ListedRows['consumers']>({
     name: 'consumers list',
     help: 'List the consumers of all channels',
     details:

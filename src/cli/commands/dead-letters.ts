@@ -1,20 +1,12 @@
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import type { LeftLetters } from '../../http-api/messages.ts';
+import { at } from '../../http-api/paths.ts';
+import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { JSON_FLAG, listCommand } from '../lib/list-command.ts';
 import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
-/** The dead letters of one deleted queue, in the answer to `GET /api/warren/dead-letters`. */
-interface Left {
-  readonly vhost: string;
-  readonly name: string;
-  readonly messages: number;
-  readonly exchange: string;
-  readonly since: number;
-  readonly reason: string;
-}
-
 export const DEAD_LETTER_COMMANDS: readonly Command[] = [
-  listCommand<Left>({
+  listCommand<LeftLetters>({
     name: 'dead-letters list',
     help: 'List deleted queues whose dead letters cannot be sent',
     details: '"since" is the time at which the first of them left its queue. To delete them: warren dead-letters drop.',
@@ -30,7 +22,7 @@ export const DEAD_LETTER_COMMANDS: readonly Command[] = [
     order: ['vhost', 'queue', 'since'],
     pages: async function* (client, { flags }) {
       const path = listPath('warren/dead-letters', flags);
-      const { queues, complete } = await client.api<{ queues: readonly Left[]; complete: boolean }>('GET', path);
+      const { queues, complete } = await client.api('GET', path);
       yield { rows: queues, ...(!complete && { remark: `only ${queues.length} queues are listed: there are more` }) };
     },
   }),
@@ -48,8 +40,8 @@ export const DEAD_LETTER_COMMANDS: readonly Command[] = [
       const isAll = flags.has('all');
       if (isAll === queues.length > 0) return Promise.resolve(complain('name deleted queues, or use --all'));
       return withAdmin(flags, async client => {
-        const path = `${at`warren/dead-letters/${vhostIn(flags)}`}${isAll ? '?all=true' : ''}`;
-        const { dropped } = await client.api<{ dropped: number }>('DELETE', path, isAll ? {} : { queues });
+        const path = `${at('warren/dead-letters/:vhost', vhostIn(flags))}${isAll ? '?all=true' : ''}` as const;
+        const { dropped } = await client.api('DELETE', path, isAll ? {} : { queues });
         const text = `dropped ${dropped} ${dropped === 1 ? 'dead letter' : 'dead letters'}`;
         print(flags.has('json') ? `{"messages":${dropped}}\n` : `${text}\n`);
         return EXIT_OK;

@@ -1,34 +1,16 @@
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import type { DelayedMessage } from '../../http-api/messages.ts';
+import { at } from '../../http-api/paths.ts';
+import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { JSON_FLAG, listCommand } from '../lib/list-command.ts';
 import { numbered } from '../lib/task-end.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
-/** A delayed message in answers of the HTTP API. */
-interface Delayed {
-  readonly id: string;
-  readonly due_at: number;
-  readonly routing_key: string;
-  readonly message_id?: string;
-  readonly job_name?: string;
-  readonly payload_bytes: number;
-}
-
-interface Page {
-  readonly messages: readonly Delayed[];
-  readonly silent_nodes: readonly string[];
-  readonly next?: string;
-}
-
-interface Cancelled {
-  readonly cancelled: number;
-}
-
-const pathOf = (flags: ReadonlyMap<string, string>, exchange: string): string =>
-  at`warren/delays/${vhostIn(flags)}/${exchange}`;
+const pathOf = (flags: ReadonlyMap<string, string>, exchange: string) =>
+  at('warren/delays/:vhost/:exchange', vhostIn(flags), exchange);
 
 export const DELAY_COMMANDS: readonly Command[] = [
-  listCommand<Delayed>({
+  listCommand<DelayedMessage>({
     name: 'delays list',
     positionals: [{ name: 'EXCHANGE', count: 'one' }],
     help: 'List the delayed messages of an x-delayed-message exchange',
@@ -46,8 +28,8 @@ export const DELAY_COMMANDS: readonly Command[] = [
       const path = pathOf(flags, positionals[0]!);
       let next: string | undefined = '';
       while (next !== undefined) {
-        const query = next === '' ? '' : `?after=${encodeURIComponent(next)}`;
-        const page: Page = await client.api('GET', `${path}${query}`);
+        const query: string = next === '' ? '' : `after=${encodeURIComponent(next)}`;
+        const page = await client.api('GET', `${path}?${query}`);
         yield { rows: page.messages, silentNodes: page.silent_nodes };
         next = page.next;
       }
@@ -72,8 +54,8 @@ export const DELAY_COMMANDS: readonly Command[] = [
       return withAdmin(flags, async client => {
         const path = pathOf(flags, exchange!);
         const { cancelled } = await (flags.has('all')
-          ? client.api<Cancelled>('DELETE', `${path}?all=true`)
-          : client.api<Cancelled>('DELETE', path, { ids }));
+          ? client.api('DELETE', `${path}?all=true`)
+          : client.api('DELETE', path, { ids }));
         const left = ids.length - cancelled;
         const note = left > 0 ? `; ${left} no longer delayed` : '';
         print(flags.has('json') ? `{"messages":${cancelled}}\n` : `cancelled ${numbered(cancelled)}${note}\n`);

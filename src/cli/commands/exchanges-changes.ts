@@ -1,4 +1,5 @@
-import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import { CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { Command } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
 import { exchangeInPath } from '../lib/topology-names.ts';
@@ -30,7 +31,12 @@ export const EXCHANGE_CHANGE_COMMANDS: readonly Command[] = [
         internal: flags.has('internal'),
         arguments: objectIn(flags, 'arguments'),
       };
-      return sendRequest(flags, 'PUT', at`exchanges/${vhostIn(flags)}/${exchangeInPath(name!)}`, exchange);
+      return sendRequest(
+        flags,
+        'PUT',
+        at('exchanges/:vhost/:exchange', vhostIn(flags), exchangeInPath(name!)),
+        exchange,
+      );
     },
   },
   {
@@ -43,7 +49,7 @@ export const EXCHANGE_CHANGE_COMMANDS: readonly Command[] = [
     ],
     help: 'Delete an exchange, its bindings, and the messages that it delays',
     run: ({ positionals: [name], flags }) => {
-      const path = at`exchanges/${vhostIn(flags)}/${exchangeInPath(name!)}`;
+      const path = at('exchanges/:vhost/:exchange', vhostIn(flags), exchangeInPath(name!));
       return sendRequest(flags, 'DELETE', flags.has('if-unused') ? `${path}?if-unused=true` : path);
     },
   },

@@ -1,11 +1,12 @@
+import type { ListedRows } from '../../http-api/command-line.ts';
 import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
+import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
 import { EXCHANGE_CHANGE_COMMANDS } from './exchanges-changes.ts';
 
 export const EXCHANGE_COMMANDS: readonly Command[] = [
-  listCommand<Rows['exchanges']>({
+  listCommand<ListedRows['exchanges']>({
     name: 'exchanges list',
     help: 'List exchanges',
     flags: [VHOST_FLAG],

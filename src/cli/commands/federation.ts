@@ -1,23 +1,9 @@
-import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import type { FederationLink } from '../../http-api/services.ts';
+import { CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { Command } from '../lib/command.ts';
-import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
 import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
-
-/** Fields of `GET /api/federation-links`. */
-interface Link {
-  readonly type: string;
-  readonly exchange?: string;
-  readonly queue?: string;
-  readonly vhost: string;
-  readonly upstream: string;
-  readonly status: string;
-  readonly error?: string;
-  readonly uri?: string;
-  readonly node?: string;
-  readonly last_message?: string;
-  readonly messages_waiting?: number;
-  readonly messages_received?: number;
-}
 
 /** Returns a command for all links of an upstream. */
 const changeCommand = (word: string, help: string, change: 'pause' | 'resume'): Command => ({
@@ -26,11 +12,11 @@ const changeCommand = (word: string, help: string, change: 'pause' | 'resume'): 
   flags: [IN_VHOST, ...CONNECTION_FLAGS],
   help,
   run: ({ positionals: [name], flags }) =>
-    sendRequest(flags, 'PUT', at`federation-upstreams/vhost/${vhostIn(flags)}/${name!}/${change}`),
+    sendRequest(flags, 'PUT', at(`federation-upstreams/vhost/:vhost/:name/${change}`, vhostIn(flags), name!)),
 });
 
 export const FEDERATION_COMMANDS: readonly Command[] = [
-  listCommand<Link>({
+  listCommand<FederationLink>({
     name: 'federation list',
     help: 'List links to other clusters and their states',
     details: 'Upstreams are parameters, and policies name them: see docs/operate/federation.md.',
@@ -49,7 +35,7 @@ export const FEDERATION_COMMANDS: readonly Command[] = [
       { name: 'reason', value: ({ error }) => error },
     ],
     order: ['vhost', 'type', 'name', 'upstream'],
-    pages: (client, { flags }) => rowsAt(client, listPath('federation-links', flags)),
+    pages: (client, { flags }) => onePage(client.api('GET', listPath('federation-links', flags))),
   }),
   changeCommand('pause', 'Stop the links of an upstream until it is resumed', 'pause'),
   changeCommand('resume', 'Start the links of an upstream that was paused, stored or imported', 'resume'),

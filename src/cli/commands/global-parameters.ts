@@ -1,17 +1,18 @@
+import type { ListedParameter } from '../../http-api/command-line.ts';
 import { changeCommand } from '../lib/change-command.ts';
 import type { Command } from '../lib/command.ts';
 import { jsonArgument } from '../lib/json-argument.ts';
-import { listCommand } from '../lib/list-command.ts';
-import { pagesOf, type Rows } from '../lib/node-lists.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
+import { parametersOf } from '../lib/node-lists.ts';
 import { NAME, VALUE, valueColumns } from './parameters.ts';
 
 export const GLOBAL_PARAMETER_COMMANDS: readonly Command[] = [
-  listCommand<Rows['global-parameters']>({
+  listCommand<ListedParameter>({
     name: 'global-parameters list',
     help: 'List the parameters of the cluster',
     columns: valueColumns,
     order: ['name'],
-    pages: pagesOf('global-parameters'),
+    pages: client => onePage(parametersOf(client, 'cluster')),
   }),
   changeCommand({
     name: 'global-parameters set',

@@ -8,7 +8,6 @@ import { changeCommand } from '../lib/change-command.ts';
 import type { Command } from '../lib/command.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { fieldColumns, rowsOf } from '../lib/node-lists.ts';
-import type { User } from './users.ts';
 
 type Kind = keyof typeof LIMIT_FIELDS;
 
@@ -29,7 +28,7 @@ type LimitRow = { readonly of: Kind; readonly name: string } & {
 
 async function* limitRows(client: AdminClient): AsyncGenerator<ListedPage<LimitRow>> {
   const rows: LimitRow[] = (await rowsOf(client, 'vhosts')).map(row => ({ of: 'vhost', ...row }));
-  for (const { name, limits } of await client.api<readonly User[]>('GET', 'users?columns=name,limits')) {
+  for (const { name, limits } of await client.api('GET', 'users?columns=name,limits')) {
     rows.push({ of: 'user', name, maxConnections: limits['max-connections'], maxChannels: limits['max-channels'] });
   }
   yield { rows: rows.filter(row => LIMITS.some(limit => row[limit] !== undefined)) };

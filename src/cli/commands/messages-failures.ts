@@ -1,32 +1,16 @@
-import { type AdminClient, at } from '../lib/admin-client.ts';
+import type { NameInVhost } from '../../http-api/common.ts';
+import type { FailureGroup } from '../../http-api/messages.ts';
+import { at } from '../../http-api/paths.ts';
+import type { AdminClient } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { timeCell } from '../lib/shown-messages.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
 
-interface Group {
-  readonly failed_in: string;
-  readonly failure: string;
-  readonly messages: number;
-  readonly first?: number;
-  readonly last?: number;
-  readonly retried: boolean;
-}
-
-interface QueueInVhost {
-  readonly vhost: string;
-  readonly name: string;
-}
-
-interface Row extends Group {
+interface Row extends FailureGroup {
   readonly vhost: string;
   readonly queue: string;
-}
-
-interface FailurePage {
-  readonly groups: readonly Group[];
-  readonly next?: string;
 }
 
 async function* groupsIn(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<Row>> {
@@ -34,20 +18,18 @@ async function* groupsIn(client: AdminClient, { positionals, flags }: Given): As
   const queues =
     positionals.length > 0
       ? positionals.map(name => ({ vhost: vhost ?? '/', name }))
-      : (await client.api<readonly QueueInVhost[]>('GET', 'warren/failed-queues')).filter(
-          queue => vhost === undefined || queue.vhost === vhost,
-        );
+      : (await client.api('GET', 'warren/failed-queues')).filter(queue => vhost === undefined || queue.vhost === vhost);
   for (const queue of queues) yield { rows: await groupsOf(client, queue) };
 }
 
 /** Adds up the groups in the node's answers, each of which covers some thousands of messages. */
-async function groupsOf(client: AdminClient, { vhost, name: queue }: QueueInVhost): Promise<Row[]> {
-  const path = at`warren/queues/${vhost}/${queue}/failures`;
+async function groupsOf(client: AdminClient, { vhost, name: queue }: NameInVhost): Promise<Row[]> {
+  const path = at('warren/queues/:vhost/:queue/failures', vhost, queue);
   const found = new Map<string, Row>();
   let after: string | undefined;
   do {
-    const from: string = after === undefined ? '' : `?after=${encodeURIComponent(after)}`;
-    const { groups, next } = await client.api<FailurePage>('GET', `${path}${from}`);
+    const from: string = after === undefined ? '' : `after=${encodeURIComponent(after)}`;
+    const { groups, next } = await client.api('GET', `${path}?${from}`);
     for (const group of groups) {
       const key = JSON.stringify([group.failed_in, group.failure, group.retried]);
       const known = found.get(key);
@@ -58,7 +40,7 @@ async function groupsOf(client: AdminClient, { vhost, name: queue }: QueueInVhos
   return [...found.values()].sort((a, b) => b.messages - a.messages);
 }
 
-function sumOf(a: Group, b: Group): Pick<Group, 'messages' | 'first' | 'last'> {
+function sumOf(a: FailureGroup, b: FailureGroup): Pick<FailureGroup, 'messages' | 'first' | 'last'> {
   const firsts = [a.first, b.first].filter(time => time !== undefined);
   const lasts = [a.last, b.last].filter(time => time !== undefined);
   return {

@@ -1,12 +1,15 @@
-import { at, withAdmin } from '../lib/admin-client.ts';
+import type { Message } from '../../http-api/messages.ts';
+import { at } from '../../http-api/paths.ts';
+import { assert } from '../../lib/assert.ts';
+import { withAdmin } from '../lib/admin-client.ts';
 import { type Given, REPEATED } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { asText, type Flags, fieldsIn } from '../lib/request-fields.ts';
 import { CONTENT_FLAGS } from '../lib/search-flags.ts';
-import { CONTENT_COLUMNS, SHOWN_FLAGS, type ShownMessage, shownPages, timeCell } from '../lib/shown-messages.ts';
+import { CONTENT_COLUMNS, SHOWN_FLAGS, shownPages, timeCell } from '../lib/shown-messages.ts';
 import type { Cell } from '../lib/table.ts';
-import { numbered, reportTask, TASK_FLAGS, type Task } from '../lib/task-end.ts';
+import { numbered, reportTask, startTask, TASK_FLAGS } from '../lib/task-end.ts';
 import { TIME_HELP, timeMs } from '../lib/time-flag.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
@@ -61,27 +64,22 @@ const REPLAY_FLAGS: Flags = [
 ];
 
 /** JSON has the result as it is stored. */
-function resultCell({ job }: ShownMessage): Cell {
+function resultCell({ job }: Message): Cell {
   const { payload, summary } = job?.result ?? {};
   return summary === undefined ? payload : { json: JSON.stringify(payload), shown: summary };
 }
 
-interface Counted {
-  readonly messages: number;
-  readonly undecided?: number;
-  readonly next?: number;
-}
-
 function replay({ positionals: [queue], flags }: Given): Promise<number> {
-  const path = at`warren/queues/${vhostIn(flags)}/${queue!}/replay`;
+  const path = at('warren/queues/:vhost/:queue/replay', vhostIn(flags), queue!);
   const request = fieldsIn(REPLAY_FLAGS, flags);
   return withAdmin(flags, async client => {
     if (!flags.has('dry-run')) {
-      return reportTask(client, await client.api<Task>('POST', path, request), flags, 'replayed');
+      return reportTask(client, await startTask(client, path, request), flags, 'replayed');
     }
     let [count, undecided, after] = [0, 0, undefined as number | undefined];
     do {
-      const answer = await client.api<Counted>('POST', path, { ...request, after });
+      const answer = await client.api('POST', path, { ...request, after });
+      assert('messages' in answer, 'a dry run has started a replay');
       count += answer.messages;
       undecided += answer.undecided ?? 0;
       after = answer.next;
@@ -93,7 +91,7 @@ function replay({ positionals: [queue], flags }: Given): Promise<number> {
 }
 
 export const HISTORY_COMMANDS: readonly Command[] = [
-  listCommand<ShownMessage>({
+  listCommand<Message>({
     name: 'messages history',
     positionals: [{ name: 'QUEUE', count: 'one' }],
     help: 'List past messages of a queue with a history, or of a stream, the oldest first',
@@ -110,9 +108,9 @@ export const HISTORY_COMMANDS: readonly Command[] = [
     ],
     order: [],
     pages: (client, { positionals: [queue], flags }) => {
-      const path = at`warren/queues/${vhostIn(flags)}/${queue!}/history`;
+      const path = at('warren/queues/:vhost/:queue/history', vhostIn(flags), queue!);
       const choice = fieldsIn(HISTORY_FLAGS, flags);
-      return shownPages<ShownMessage>(flags, page => client.api('POST', path, { ...choice, ...page }));
+      return shownPages<Message>(flags, page => client.api('POST', path, { ...choice, ...page }));
     },
   }),
   {

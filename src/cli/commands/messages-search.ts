@@ -1,29 +1,16 @@
+import type { FoundMessage } from '../../http-api/messages.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
-import { CONTENT_COLUMNS, SHOWN_FLAGS, type ShownMessage, shownPages } from '../lib/shown-messages.ts';
+import { CONTENT_COLUMNS, SHOWN_FLAGS, shownPages } from '../lib/shown-messages.ts';
 import { listPath, VHOST_FLAG } from '../lib/vhost-option.ts';
 
-interface Found extends ShownMessage {
-  readonly in: 'failed' | 'queue' | 'delayed' | 'past';
-  readonly vhost: string;
-  readonly queue?: string;
-  readonly delayed_by?: string;
-}
-
-interface SearchPage {
-  readonly messages: readonly Found[];
-  readonly looked: number;
-  readonly silent_queues: number;
-  readonly next?: string;
-}
-
-async function* foundIn(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<Found>> {
+async function* foundIn(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<FoundMessage>> {
   const path = listPath('warren/find', flags);
   let silent = 0;
   yield* shownPages(flags, async page => {
-    const answer = await client.api<SearchPage>('POST', path, {
+    const answer = await client.api('POST', path, {
       where: { '': positionals[0]! },
       match: 'part',
       ...page,
@@ -40,7 +27,7 @@ const LEFT_OUT = ['exchange', 'headers', 'expires'];
 const [, ...OTHER_FLAGS] = SHOWN_FLAGS;
 
 export const SEARCH_COMMANDS: readonly Command[] = [
-  listCommand<Found>({
+  listCommand<FoundMessage>({
     name: 'messages search',
     positionals: [{ name: 'TEXT', count: 'one' }],
     help: 'Search all messages for a string: in dead-letter queues, other queues, delays, histories and streams',

@@ -1,37 +1,16 @@
-import { type AdminClient, at } from '../lib/admin-client.ts';
+import type { Job, JobState, JobStates, WorkflowStep } from '../../http-api/jobs.ts';
+import { at } from '../../http-api/paths.ts';
+import type { AdminClient } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import type { Command } from '../lib/command.ts';
-import { eventsIn } from '../lib/events.ts';
+import { eventsAt } from '../lib/events.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { timeCell } from '../lib/shown-messages.ts';
 import type { Cell, Column } from '../lib/table.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
-interface State {
-  readonly queue: string;
-  readonly state: string;
-  readonly at?: number;
-  readonly since?: number;
-  readonly until?: number;
-  readonly took_ms?: number;
-  readonly attempts: number;
-  readonly worker?: string;
-  readonly reason?: string;
-  readonly progress?: string;
-  readonly progress_percent?: number;
-  readonly progress_at?: number;
-  readonly sent_to?: { readonly exchange: string; readonly routing_key?: string };
-  readonly cancelled?: boolean;
-  readonly failed_attempts?: readonly Partial<Pick<State, 'queue' | 'at' | 'took_ms' | 'worker' | 'reason'>>[];
-}
-
-interface StatusAnswer {
-  readonly states: readonly State[];
-  readonly tracked_since?: number;
-}
-
-const COLUMNS: readonly Column<State>[] = [
+const COLUMNS: readonly Column<Job>[] = [
   { name: 'queue', value: ({ queue }) => queue },
   { name: 'state', value: ({ state, cancelled }) => (cancelled === true ? `${state}, cancelled` : state) },
   { name: 'time', value: ({ at: ended, since, until }) => timeCell(ended ?? since ?? until) },
@@ -50,34 +29,32 @@ const COLUMNS: readonly Column<State>[] = [
 ];
 
 const statesFor = (method: 'GET' | 'DELETE') =>
-  async function* ask(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<State>> {
+  async function* ask(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<Job>> {
     const queue = flags.get('queue');
     const asked = `wait=${flags.get('wait') ?? '0'}${flags.has('attempts') ? '&attempts=true' : ''}`;
-    const path = `${at`warren/messages/${vhostIn(flags)}/${positionals[0]!}`}?${asked}`;
-    const answer = await client.api<StatusAnswer>(method, queue === undefined ? path : `${path}${at`&queue=${queue}`}`);
+    const path = `${at('warren/messages/:vhost/:id', vhostIn(flags), positionals[0]!)}?${asked}` as const;
+    const answer = await client.api(method, queue === undefined ? path : `${path}&queue=${encodeURIComponent(queue)}`);
     const rows = answer.states.flatMap(state => [...failuresOf(state), state]);
     yield { rows, ...(answer.states.length === 0 && { remark: unknownText(positionals[0]!, answer) }) };
   };
 
-const failuresOf = ({ queue, failed_attempts: failed = [] }: State): State[] =>
+const failuresOf = ({ queue, failed_attempts: failed = [] }: JobState): JobState[] =>
   failed.map((attempt, i) => ({ queue, ...attempt, state: 'failed', attempts: i + 1 }));
 
-function unknownText(id: string, { tracked_since: sinceMs }: StatusAnswer): string {
+function unknownText(id: string, { tracked_since: sinceMs }: JobStates): string {
   return sinceMs === undefined
     ? 'no queue that you can read tracks its messages: see x-track'
     : `no queue with x-track has had a message with the id '${id}' since ${timeCell(sinceMs)}`;
 }
 
 /** Each event has one row. */
-async function* watched(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<State>> {
+async function* watched(client: AdminClient, { positionals, flags }: Given): AsyncGenerator<ListedPage<Job>> {
   const queue = flags.get('queue');
-  const events = at`warren/messages/${vhostIn(flags)}/${positionals[0]!}/events`;
-  const path = queue === undefined ? events : `${events}?${at`queue=${queue}`}`;
-  for await (const { body } of client.stream('callApi', { method: 'GET', path })) {
-    for (const { data, isLast } of eventsIn(Buffer.from(body).toString())) {
-      yield { rows: [JSON.parse(data) as State] };
-      if (isLast) return;
-    }
+  const events = at('warren/messages/:vhost/:id/events', vhostIn(flags), positionals[0]!);
+  const query = new URLSearchParams(queue === undefined ? {} : { queue });
+  for await (const { data, isLast } of eventsAt(client, `${events}?${query}`)) {
+    yield { rows: [data] };
+    if (isLast) return;
   }
   throw new AdminError(
     'the watch has ended before the job: the node no longer serves clients, the queue was deleted, or you may no longer read it; run the command again',
@@ -89,30 +66,21 @@ const WATCH_COLUMNS = COLUMNS.filter(({ name }) => name !== 'sentTo' && name !==
   ({ isDetail: _, ...column }) => column,
 );
 
-interface Step extends Partial<State> {
-  readonly id: string;
-  readonly name?: string;
-  readonly arguments?: string;
-  readonly parent?: string;
-  readonly depth: number;
-  readonly redrive?: string;
-}
-
 /** Deeper steps are not indented further. */
 const DEPTH_MAX = 12;
 
-function jobCell({ id, name = id, depth }: Step): Cell {
+function jobCell({ id, name = id, depth }: WorkflowStep): Cell {
   const indent = depth === 0 ? '' : `${'  '.repeat(Math.min(depth, DEPTH_MAX) - 1)}└ `;
   return { json: JSON.stringify(name), shown: indent + name };
 }
 
 /** Points at the steps that hold up the workflow. */
-function markOf({ state = 'done' }: Step): string {
+function markOf({ state = 'done' }: WorkflowStep): string {
   if (state === 'done' || state === 'delivered') return '';
   return ['waiting', 'delayed', 'running'].includes(state) ? '>' : '!';
 }
 
-const WORKFLOW_COLUMNS: readonly Column<Step>[] = [
+const WORKFLOW_COLUMNS: readonly Column<WorkflowStep>[] = [
   { name: 'mark', value: markOf },
   { name: 'job', value: jobCell },
   { name: 'queue', value: ({ queue }) => queue },
@@ -124,9 +92,12 @@ const WORKFLOW_COLUMNS: readonly Column<Step>[] = [
   { name: 'parent', value: ({ parent }) => parent, isDetail: true },
 ];
 
-async function* workflow(client: AdminClient, { positionals: [id], flags }: Given): AsyncGenerator<ListedPage<Step>> {
-  const path = at`warren/messages/${vhostIn(flags)}/${id!}/workflow`;
-  const { jobs, gaps } = await client.api<{ readonly jobs: Step[]; readonly gaps: string[] }>('GET', path);
+async function* workflow(
+  client: AdminClient,
+  { positionals: [id], flags }: Given,
+): AsyncGenerator<ListedPage<WorkflowStep>> {
+  const path = at('warren/messages/:vhost/:id/workflow', vhostIn(flags), id!);
+  const { jobs, gaps } = await client.api('GET', path);
   yield { rows: jobs, ...(jobs.length === 0 && { remark: `no queue that you can see has a job with the id '${id}'` }) };
   const redrives = jobs.flatMap(step => (step.redrive ? `To send ${step.name ?? step.id} back: ${step.redrive}` : []));
   for (const remark of [...gaps, ...redrives]) yield { rows: [], remark };
@@ -138,7 +109,7 @@ const FLAGS = [
 ];
 
 export const STATUS_COMMANDS: readonly Command[] = [
-  listCommand<State>({
+  listCommand<Job>({
     name: 'messages status',
     positionals: [{ name: 'ID', count: 'one' }],
     help: 'Show the state of a message by its id, or how it ended',
@@ -153,7 +124,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     order: [],
     pages: statesFor('GET'),
   }),
-  listCommand<Step>({
+  listCommand<WorkflowStep>({
     name: 'messages workflow',
     positionals: [{ name: 'ID', count: 'one' }],
     help: 'Show all jobs of the workflow that has this job, as a tree',
@@ -164,7 +135,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     order: [],
     pages: workflow,
   }),
-  listCommand<State>({
+  listCommand<Job>({
     name: 'messages watch',
     positionals: [{ name: 'ID', count: 'one' }],
     help: 'Show the state of a message by its id, and each further one until it has ended',
@@ -174,7 +145,7 @@ export const STATUS_COMMANDS: readonly Command[] = [
     order: 'asTheyCome',
     pages: watched,
   }),
-  listCommand<State>({
+  listCommand<Job>({
     name: 'messages cancel',
     positionals: [{ name: 'ID', count: 'one' }],
     help: 'Cancel a message by its id, and show its state',

@@ -1,7 +1,9 @@
 import { buffer } from 'node:stream/consumers';
 import { status } from '@grpc/grpc-js';
-import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
-import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import type { TakenMessage } from '../../http-api/messages.ts';
+import { at } from '../../http-api/paths.ts';
+import { toJsonText } from '../../protocols/http/requests/json.ts';
+import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import { type Given, wholeNumber } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
@@ -14,11 +16,6 @@ import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
 const COUNT_MAX = 1_000;
 const PERSISTENT = 2;
-
-interface TakenMessage extends JsonObject {
-  readonly payload: string;
-  readonly payload_encoding: 'string' | 'base64';
-}
 
 /** Files and pipes get the body, and a line end after a text without one. Terminals get one line without control characters. */
 function printBody({ payload, payload_encoding: encoding }: TakenMessage): void {
@@ -42,9 +39,9 @@ async function publish({ positionals: [key, text], flags }: Given): Promise<numb
       : { payload: text, payload_encoding: 'string' };
   return withAdmin(flags, async client => {
     if (flags.has('create')) await createQueue(client, vhost, key!);
-    const path = at`exchanges/${vhost}/${exchangeInPath(exchange)}/publish`;
+    const path = at('exchanges/:vhost/:exchange/publish', vhost, exchangeInPath(exchange));
     const message = { ...body, routing_key: key, properties };
-    const { routed } = await client.api<{ readonly routed: boolean }>('POST', path, message);
+    const { routed } = await client.api('POST', path, message);
     if (flags.has('json')) print(objectJson({ routed, exchange, routingKey: key, id: id ?? null }));
     else if (routed) print('confirmed\n');
     if (routed) return EXIT_OK;
@@ -58,7 +55,7 @@ async function publish({ positionals: [key, text], flags }: Given): Promise<numb
 
 /** Leaves an existing queue as it is, because declaring it without its arguments would be refused. */
 async function createQueue(client: AdminClient, vhost: string, name: string): Promise<void> {
-  const path = at`queues/${vhost}/${nameInPath('QUEUE', name)}`;
+  const path = at('queues/:vhost/:queue', vhost, nameInPath('QUEUE', name));
   try {
     await client.api('GET', `${path}?columns=name`);
   } catch (error) {
@@ -71,7 +68,7 @@ async function get({ positionals: [queue], flags }: Given): Promise<number> {
   const count = wholeNumber('count', flags.get('count') ?? '1', 1, COUNT_MAX);
   return withAdmin(flags, async client => {
     const request = { count, ackmode: 'ack_requeue_false', encoding: 'auto' };
-    const taken = await client.api<TakenMessage[]>('POST', at`queues/${vhostIn(flags)}/${queue!}/get`, request);
+    const taken = await client.api('POST', at('queues/:vhost/:queue/get', vhostIn(flags), queue!), request);
     if (flags.has('json')) print(`${toJsonText(taken)}\n`);
     else if (taken.length === 0) return complain(`queue '${queue}' has no message that can be delivered now`);
     else for (const message of taken) printBody(message);

@@ -1,13 +1,16 @@
+import type { Message } from '../../http-api/messages.ts';
+import { at, type PathTo } from '../../http-api/paths.ts';
+import type { Task } from '../../http-api/services.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
-import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Given, REPEATED } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { type ListedPage, listCommand } from '../lib/list-command.ts';
 import { asText, type Flags, fieldsIn, wholeUpTo } from '../lib/request-fields.ts';
 import { SEARCH_FLAGS } from '../lib/search-flags.ts';
-import { CONTENT_COLUMNS, COUNT_MAX, SHOWN_FLAGS, type ShownMessage, shownPages } from '../lib/shown-messages.ts';
+import { CONTENT_COLUMNS, COUNT_MAX, SHOWN_FLAGS, shownPages } from '../lib/shown-messages.ts';
 import type { Column } from '../lib/table.ts';
-import { numbered, reportTask, TASK_FLAGS, type Task } from '../lib/task-end.ts';
+import { numbered, reportTask, startTask, TASK_FLAGS } from '../lib/task-end.ts';
 import { TIME_HELP } from '../lib/time-flag.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 import { FAILURE_COMMANDS } from './messages-failures.ts';
@@ -17,19 +20,17 @@ import { STATUS_COMMANDS } from './messages-status.ts';
 import { TRAFFIC_COMMANDS } from './messages-traffic.ts';
 
 const pagesOf = (client: AdminClient, { positionals: [queue], flags }: Given) =>
-  shownPages<ShownMessage>(flags, ({ count, truncate, after = '' }) => {
+  shownPages<Message>(flags, ({ count, truncate, after = '' }) => {
     const query = `count=${count}&truncate=${truncate}${after === '' ? '' : `&after=${after}`}`;
-    return client.api('GET', `${at`warren/queues/${vhostIn(flags)}/${queue!}/messages`}?${query}`);
+    return client.api('GET', `${at('warren/queues/:vhost/:queue/messages', vhostIn(flags), queue!)}?${query}`);
   });
 
-async function* foundIn(client: AdminClient, given: Given): AsyncGenerator<ListedPage<ShownMessage>> {
+async function* foundIn(client: AdminClient, given: Given): AsyncGenerator<ListedPage<Message>> {
   const { positionals, flags } = given;
-  const path = at`warren/queues/${vhostIn(flags)}/${positionals[0]!}/find`;
+  const path = at('warren/queues/:vhost/:queue/find', vhostIn(flags), positionals[0]!);
   const search = fieldsIn(SEARCH_FLAGS, flags);
   let found = 0;
-  for await (const page of shownPages<ShownMessage>(flags, asked =>
-    client.api('POST', path, { ...search, ...asked }),
-  )) {
+  for await (const page of shownPages<Message>(flags, asked => client.api('POST', path, { ...search, ...asked }))) {
     found += page.rows.length;
     yield page;
   }
@@ -77,9 +78,9 @@ function unknownReason({ positionals: [queue], flags }: Given): string | undefin
 }
 
 /** Starts a task that moves or deletes messages, and reports its end. */
-const run = (given: Given, path: string, request: object, did: string): Promise<number> =>
+const run = (given: Given, path: PathTo<'POST', Task>, request: object, did: string): Promise<number> =>
   withAdmin(given.flags, async client => {
-    const task = await client.api<Task>('POST', path, request);
+    const task = await startTask(client, path, request);
     return reportTask(client, task, given.flags, did, { ifNone: unknownReason(given) });
   });
 
@@ -89,8 +90,8 @@ function reject({ positionals: [queue], flags }: Given): Promise<number> {
   const positions = [...new Set(flags.get('position')?.split(REPEATED))];
   if (positions.length === 0) throw new WrongInput('name the messages with --position');
   return withAdmin(flags, async client => {
-    const path = at`warren/queues/${vhostIn(flags)}/${queue!}/reject`;
-    const { messages } = await client.api<{ readonly messages: number }>('POST', path, { positions });
+    const path = at('warren/queues/:vhost/:queue/reject', vhostIn(flags), queue!);
+    const { messages } = await client.api('POST', path, { positions });
     print(`dead-lettered ${numbered(messages)}\n`);
     if (messages === positions.length) return EXIT_OK;
     complain(`${numbered(positions.length - messages)} left out: not in the queue, or with a consumer`);
@@ -98,7 +99,7 @@ function reject({ positionals: [queue], flags }: Given): Promise<number> {
   });
 }
 
-const COLUMNS: readonly Column<ShownMessage>[] = [
+const COLUMNS: readonly Column<Message>[] = [
   { name: 'position', value: ({ position }) => position },
   { name: 'ready', value: ({ state }) => state === 'ready' },
   { name: 'deliveries', value: message => message.delivery_count },
@@ -107,7 +108,7 @@ const COLUMNS: readonly Column<ShownMessage>[] = [
 
 export const MESSAGE_COMMANDS: readonly Command[] = [
   ...TRAFFIC_COMMANDS,
-  listCommand<ShownMessage>({
+  listCommand<Message>({
     name: 'messages peek',
     positionals: [{ name: 'QUEUE', count: 'one' }],
     help: 'List the messages of a queue without removing them',
@@ -118,7 +119,7 @@ export const MESSAGE_COMMANDS: readonly Command[] = [
     order: [],
     pages: pagesOf,
   }),
-  listCommand<ShownMessage>({
+  listCommand<Message>({
     name: 'messages find',
     positionals: [{ name: 'QUEUE', count: 'one' }],
     help: 'List the messages of a queue that match, without removing them',
@@ -137,7 +138,7 @@ export const MESSAGE_COMMANDS: readonly Command[] = [
       'Messages are restored as published; their retry count starts again. A message whose queue no longer exists stays. This is a bulk operation, which continues if you interrupt the command.',
     run: given => {
       const { positionals, flags } = given;
-      const path = at`queues/${vhostIn(flags)}/${positionals[0]!}/redrive`;
+      const path = at('queues/:vhost/:queue/redrive', vhostIn(flags), positionals[0]!);
       return run(given, path, fieldsIn(REDRIVE_FLAGS, flags), 'moved');
     },
   },
@@ -153,7 +154,7 @@ export const MESSAGE_COMMANDS: readonly Command[] = [
       'A message leaves its queue when it is stored in the other one. This is a bulk operation, which continues if you interrupt the command.',
     run: given => {
       const { positionals, flags } = given;
-      const path = at`warren/queues/${vhostIn(flags)}/${positionals[0]!}/move`;
+      const path = at('warren/queues/:vhost/:queue/move', vhostIn(flags), positionals[0]!);
       return run(given, path, { ...fieldsIn(CHOICE_FLAGS, flags), to: positionals[1], wait: false }, 'moved');
     },
   },
@@ -166,7 +167,7 @@ export const MESSAGE_COMMANDS: readonly Command[] = [
       'To delete all messages, use warren queues purge. This is a bulk operation, which continues if you interrupt the command.',
     run: given => {
       const { positionals, flags } = given;
-      const path = at`warren/queues/${vhostIn(flags)}/${positionals[0]!}/delete-messages`;
+      const path = at('warren/queues/:vhost/:queue/delete-messages', vhostIn(flags), positionals[0]!);
       return run(given, path, fieldsIn(WANTED_FLAGS, flags, 'deletes'), 'deleted');
     },
   },

@@ -1,8 +1,9 @@
+import type { ListedParameter } from '../../http-api/command-line.ts';
 import { changeCommand } from '../lib/change-command.ts';
 import type { Command } from '../lib/command.ts';
 import { jsonArgument } from '../lib/json-argument.ts';
-import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
+import { fieldColumns, parametersOf } from '../lib/node-lists.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 const DETAILS =
@@ -13,18 +14,18 @@ export const NAME = { name: 'NAME', count: 'one' } as const;
 export const VALUE = { name: 'VALUE', count: 'one' } as const;
 
 export const valueColumns = [
-  { name: 'name', value: ({ name }: Rows['parameters']) => name },
-  { name: 'value', value: ({ value }: Rows['parameters']) => ({ json: value }) },
+  { name: 'name', value: ({ name }: ListedParameter) => name },
+  { name: 'value', value: ({ value }: ListedParameter) => ({ json: value }) },
 ];
 
 export const PARAMETER_COMMANDS: readonly Command[] = [
-  listCommand<Rows['parameters']>({
+  listCommand<ListedParameter>({
     name: 'parameters list',
     help: 'List the parameters of virtual hosts, including operator policies',
     flags: [VHOST_FLAG],
     columns: [...fieldColumns('vhost', 'component'), ...valueColumns],
     order: ['vhost', 'component', 'name'],
-    pages: pagesOf('parameters'),
+    pages: (client, { flags }) => onePage(parametersOf(client, 'vhosts', flags.get('vhost'))),
   }),
   changeCommand({
     name: 'parameters set',

@@ -1,7 +1,7 @@
 import type { FlagSpec, Given } from '../lib/arguments.ts';
 import { changeCommand } from '../lib/change-command.ts';
 import type { Command } from '../lib/command.ts';
-import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
 import { fieldColumns } from '../lib/node-lists.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
@@ -27,7 +27,7 @@ export const PERMISSION_COMMANDS: readonly Command[] = [
     flags: [VHOST_FLAG, OF_USER],
     columns: fieldColumns('user', 'vhost', 'configure', 'write', 'read'),
     order: ['user', 'vhost'],
-    pages: (client, given) => rowsAt(client, 'permissions', isWanted(given)),
+    pages: (client, given) => onePage(client.api('GET', 'permissions'), isWanted(given)),
   }),
   changeCommand({
     name: 'permissions set',

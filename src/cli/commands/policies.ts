@@ -5,13 +5,14 @@ import {
   POLICY,
   type PolicyComponent,
 } from '../../broker/policies/parameter-records.ts';
+import type { ListedRows } from '../../http-api/command-line.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import type { FlagSpec, Given } from '../lib/arguments.ts';
 import { sendChange } from '../lib/change-command.ts';
 import { type Command, complain, EXIT_OK } from '../lib/command.ts';
 import { jsonArgument } from '../lib/json-argument.ts';
 import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows, rowsOf } from '../lib/node-lists.ts';
+import { fieldColumns, pagesOf, rowsOf } from '../lib/node-lists.ts';
 import { warnOfPolicies, YES_FLAG } from '../lib/policy-warnings.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
@@ -33,7 +34,7 @@ const DEFINITION =
   'to existing queues and exchanges at once.';
 const ONLY_ONE = '\nWithout --additive, only one of the policies that match a queue applies to it.';
 
-type Listed = Rows['policies'];
+type Listed = ListedRows['policies'];
 
 const componentOf = (ofOperators: boolean, isAdditive: boolean): PolicyComponent =>
   ofOperators ? OPERATOR_POLICY : isAdditive ? ADDITIVE_POLICY : POLICY;

@@ -1,7 +1,8 @@
 import { QUEUE_ARGUMENTS } from '../../broker/arguments/queue-arguments.ts';
 import { QUEUE_TYPE } from '../../broker/arguments/queue-type.ts';
-import { type Json, type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
-import { at, CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
+import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
@@ -10,20 +11,15 @@ import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
 const TYPES = ['quorum', 'classic', 'stream'];
 
-interface DeclaredJobQueue {
-  readonly changes: readonly { readonly setting: string; readonly from?: Json; readonly to?: Json }[];
-  readonly warnings: readonly string[];
-}
-
 async function declareJobQueue(name: string, flags: Given['flags'], queueArguments: JsonObject): Promise<number> {
   if (flags.get('preset') !== 'jobs') return complain(`--preset is "${flags.get('preset')}"; it must be jobs`);
   if (flags.has('auto-delete')) return complain('a job queue cannot have --auto-delete');
   const body = { settings: flags.has('settings') ? objectIn(flags, 'settings') : undefined, arguments: queueArguments };
-  const shown = (value: Json | undefined): string => (value === undefined ? 'default' : toJsonText(value));
+  const shown = (value: unknown): string => (value === undefined ? 'default' : toJsonText(value));
   return withAdmin(flags, async client => {
-    const { changes, warnings } = await client.api<DeclaredJobQueue>(
+    const { changes, warnings } = await client.api(
       'PUT',
-      at`warren/job-queues/${vhostIn(flags)}/${name}`,
+      at('warren/job-queues/:vhost/:queue', vhostIn(flags), name),
       body,
     );
     for (const { setting, from, to } of changes) print(`${setting}: ${shown(from)} -> ${shown(to)}\n`);
@@ -33,7 +29,7 @@ async function declareJobQueue(name: string, flags: Given['flags'], queueArgumen
 }
 
 async function declare({ positionals: [name], flags }: Given): Promise<number> {
-  const path = at`queues/${vhostIn(flags)}/${nameInPath('QUEUE', name!)}`;
+  const path = at('queues/:vhost/:queue', vhostIn(flags), nameInPath('QUEUE', name!));
   const given = objectIn(flags, 'arguments');
   // The broker would store the key of a policy as an argument without effect, and arguments cannot be changed.
   const bare = Object.keys(given).find(key => QUEUE_ARGUMENTS.some(argument => argument.name === `x-${key}`));

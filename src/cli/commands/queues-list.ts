@@ -1,32 +1,17 @@
 import { QUEUE_NUMBER_NAMES, QUEUE_NUMBERS } from '../../admin/rows/queue-numbers.ts';
-import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
+import { at } from '../../http-api/paths.ts';
+import type { QueueRow } from '../../http-api/queues.ts';
+import type { BindingRow } from '../../http-api/topology.ts';
+import { toJsonText } from '../../protocols/http/requests/json.ts';
 import { valueAt } from '../../protocols/http/requests/list-query.ts';
 import { plainName } from '../../protocols/http/rows/node-names.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, EXIT_OK, print } from '../lib/command.ts';
 import { checkVhost, listCommand, OBJECT_FLAG } from '../lib/list-command.ts';
 import { type Cell, type Column, jsonRow, textRow, textTable, usualColumns } from '../lib/table.ts';
 import { nameInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
-
-/** A queue in the list of the HTTP API. */
-interface Queue extends JsonObject {
-  readonly vhost: string;
-  readonly name: string;
-  readonly type: string;
-  readonly durable: boolean;
-  readonly auto_delete: boolean;
-  readonly exclusive_owner?: string;
-  readonly arguments: JsonObject;
-  readonly policy?: string;
-  readonly additive_policies?: readonly string[];
-  readonly operator_policy?: string;
-  readonly node?: string;
-  readonly shard?: number;
-  readonly messages_ready?: number;
-  readonly messages_behind?: number;
-}
 
 const FIELDS = [
   ...['vhost', 'name', 'type', 'durable', 'auto_delete', 'exclusive_owner', 'arguments', 'policy', 'operator_policy'],
@@ -35,10 +20,10 @@ const FIELDS = [
 ];
 
 /** Columns for all numbers of queues. The first one is `ready`. */
-const [READY, ...OTHERS] = QUEUE_NUMBER_NAMES.map((name): Column<Queue> => {
+const [READY, ...OTHERS] = QUEUE_NUMBER_NAMES.map((name): Column<QueueRow> => {
   const { json, unit, column = name, isShown = false } = QUEUE_NUMBERS[name];
   const path = json.split('.');
-  const value = (queue: Queue): Cell => {
+  const value = (queue: QueueRow): Cell => {
     const number = valueAt(queue, path) as number | string | undefined;
     return unit === 'time' && number !== undefined ? new Date(number).toISOString() : number;
   };
@@ -46,21 +31,21 @@ const [READY, ...OTHERS] = QUEUE_NUMBER_NAMES.map((name): Column<Queue> => {
 });
 
 /** Returns the number of ready messages that consumers can get now. The others wait for earlier messages of their groups. */
-const availableCell = ({ messages_ready: ready, messages_behind: behind }: Queue): number | undefined =>
+const availableCell = ({ messages_ready: ready, messages_behind: behind }: QueueRow): number | undefined =>
   ready === undefined || behind === undefined ? undefined : ready - behind;
 
 /** Whether the queue has partitions in several shards. `queues parts` lists them. */
-const isDivided = (queue: Queue): boolean => 'x-parts' in queue.arguments;
+const isDivided = (queue: QueueRow): boolean => 'x-parts' in queue.arguments;
 
-function homeCell(queue: Queue): string {
+function homeCell(queue: QueueRow): string {
   if (isDivided(queue)) return 'several shards';
   return queue.shard === undefined ? 'memory of one node' : `shard ${queue.shard}`;
 }
 
-const sortedText = (table: JsonObject): string =>
+const sortedText = (table: object): string =>
   toJsonText(Object.fromEntries(Object.entries(table).sort(([a], [b]) => (a < b ? -1 : 1))));
 
-const COLUMNS: readonly Column<Queue>[] = [
+const COLUMNS: readonly Column<QueueRow>[] = [
   { name: 'vhost', value: ({ vhost }) => vhost },
   { name: 'name', value: ({ name }) => name },
   { name: 'type', value: ({ type }) => type },
@@ -79,7 +64,7 @@ const COLUMNS: readonly Column<Queue>[] = [
   ...OTHERS,
 ];
 
-export const QUEUE_LIST_COMMAND: Command = listCommand<Queue>({
+export const QUEUE_LIST_COMMAND: Command = listCommand<QueueRow>({
   name: 'queues list',
   help: 'List queues',
   details:
@@ -91,29 +76,16 @@ export const QUEUE_LIST_COMMAND: Command = listCommand<Queue>({
   pages: async function* (client, { flags }) {
     await checkVhost(client, flags.get('vhost'));
     const path = listPath('queues', flags);
-    const rows = await client.api<readonly Queue[]>('GET', `${path}?every-vhost=true&columns=${FIELDS.join()}`);
+    const rows = await client.api('GET', `${path}?every-vhost=true&columns=${FIELDS.join()}`);
     yield { rows };
   },
 });
 
-interface ShownQueue extends Queue {
-  /** The nodes with replicas. Missing for a queue in the memory of one node. */
-  readonly members?: readonly string[];
-  readonly online?: readonly string[];
-  readonly effective_policy_definition?: JsonObject;
-}
-
-interface Binding {
-  readonly source: string;
-  readonly routing_key: string;
-  readonly arguments: JsonObject;
-}
-
 const SHOWN_FIELDS = [...FIELDS, 'members', 'online', 'effective_policy_definition'];
 
-const SHOWN_COLUMNS: readonly Column<ShownQueue>[] = COLUMNS.flatMap((column): Column<ShownQueue>[] => {
+const SHOWN_COLUMNS: readonly Column<QueueRow>[] = COLUMNS.flatMap((column): Column<QueueRow>[] => {
   if (column.name === 'operatorPolicy') {
-    const value = ({ effective_policy_definition: definition = {} }: ShownQueue): Cell =>
+    const value = ({ effective_policy_definition: definition = {} }: QueueRow): Cell =>
       Object.keys(definition).length === 0 ? undefined : { json: sortedText(definition) };
     return [column, { name: 'policyDefinition', value, isDetail: true }];
   }
@@ -125,7 +97,7 @@ const SHOWN_COLUMNS: readonly Column<ShownQueue>[] = COLUMNS.flatMap((column): C
   ];
 });
 
-const BINDING_COLUMNS: readonly Column<Binding>[] = [
+const BINDING_COLUMNS: readonly Column<BindingRow>[] = [
   { name: 'source', value: ({ source }) => source },
   { name: 'routingKey', value: binding => binding.routing_key },
   { name: 'arguments', value: binding => ({ json: sortedText(binding.arguments) }) },
@@ -133,10 +105,10 @@ const BINDING_COLUMNS: readonly Column<Binding>[] = [
 
 const show = ({ positionals: [name], flags }: Given): Promise<number> =>
   withAdmin(flags, async client => {
-    const path = at`queues/${vhostIn(flags)}/${nameInPath('QUEUE', name!)}`;
-    const queue = await client.api<ShownQueue>('GET', `${path}?columns=${SHOWN_FIELDS.join()}`);
+    const path = at('queues/:vhost/:queue', vhostIn(flags), nameInPath('QUEUE', name!));
+    const queue = await client.api('GET', `${path}?columns=${SHOWN_FIELDS.join()}`);
     // Every queue has a binding from the default exchange.
-    const bindings = (await client.api<Binding[]>('GET', `${path}/bindings`)).filter(({ source }) => source !== '');
+    const bindings = (await client.api('GET', `${path}/bindings`)).filter(({ source }) => source !== '');
     if (flags.has('json')) {
       const json = `[${bindings.map(binding => jsonRow(BINDING_COLUMNS, binding)).join()}]`;
       print(`${jsonRow([...SHOWN_COLUMNS, { name: 'bindings', value: () => ({ json }) }], queue)}\n`);

@@ -1,13 +1,9 @@
-import { at } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import type { StoredOffset } from '../../http-api/queues.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
-
-interface StoredOffset {
-  readonly name: string;
-  readonly offset: number;
-}
 
 export const QUEUE_OFFSETS_COMMAND: Command = listCommand<StoredOffset>({
   name: 'queues offsets',
@@ -24,12 +20,10 @@ export const QUEUE_OFFSETS_COMMAND: Command = listCommand<StoredOffset>({
   order: [],
   pages: async function* (client, { positionals: [stream, name], flags }) {
     if (name === undefined && flags.has('delete')) throw new AdminError('--delete needs a NAME');
-    const path = at`warren/queues/${vhostIn(flags)}/${stream!}/offsets`;
-    const rows = (await client.api<readonly StoredOffset[]>('GET', path)).filter(
-      row => row.name === (name ?? row.name),
-    );
+    const path = at('warren/queues/:vhost/:queue/offsets', vhostIn(flags), stream!);
+    const rows = (await client.api('GET', path)).filter(row => row.name === (name ?? row.name));
     if (name !== undefined && rows.length === 0) throw new AdminError(`'${stream}' has no stored offset '${name}'`);
-    if (flags.has('delete')) await client.api('DELETE', `${path}/${at`${name!}`}`);
+    if (flags.has('delete')) await client.api('DELETE', `${path}/${at(':name', name!)}`);
     yield { rows };
   },
 });

@@ -9,12 +9,13 @@ import {
   type StoreMessagesRequest,
   StoreMessagesRequestSchema,
 } from '../../gen/warren/v1/admin_pb.ts';
+import { at } from '../../http-api/paths.ts';
 import { SystemClock } from '../../lib/clock.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
 import { UPSTREAM } from '../../service-definitions/federation/upstream.ts';
 import { SCHEDULE } from '../../service-definitions/schedule/definition.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
-import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type OpenBackup, withBackup } from '../lib/backup-file.ts';
@@ -210,7 +211,7 @@ function withoutNote(document: Document): Document {
 }
 
 async function unfinishedRestore(client: AdminClient): Promise<Restore | undefined> {
-  const parameters = await client.api<{ name: string; value: unknown }[]>('GET', 'global-parameters');
+  const parameters = await client.api('GET', 'global-parameters');
   const note = parameters.find(({ name }) => name === RESTORE.name);
   return note && unfinishedIn(JSON.stringify(note.value));
 }
@@ -231,9 +232,9 @@ async function removeAll(client: AdminClient, document: Document): Promise<void>
   type Named = { readonly vhost: string; readonly name: string };
   for (const kind of ['queues', 'exchanges'] as const)
     for (const { vhost, name } of (document[kind] ?? []) as readonly Named[])
-      await remove(`${kind}/${at`${vhost}/${name}`}`);
+      await remove(`${kind}/${at(':vhost/:name', vhost, name)}`);
   for (const { name } of (document.vhosts ?? []) as readonly Named[])
-    await remove(`${at`warren/dead-letters/${name}`}?all=true`, {});
+    await remove(`${at('warren/dead-letters/:vhost', name)}?all=true`, {});
 }
 
 /** Names a queue or exchange of the cluster; undefined if it is empty. */

@@ -1,31 +1,19 @@
-import type { RouteTrace } from '../../admin/diagnostics/route-trace.ts';
+import { at } from '../../http-api/paths.ts';
+import type { Schedule } from '../../http-api/services.ts';
 import { SystemClock } from '../../lib/clock.ts';
 import { parseSchedule, type ScheduleDefinition } from '../../service-definitions/schedule/definition.ts';
 import { intervalMs } from '../../service-definitions/schedule/due-times.ts';
 import { PROPERTY_NAMES, propertyValue } from '../../service-definitions/shovel/published-properties.ts';
-import { at, CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
+import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
-import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
 import { pairsOf } from '../lib/request-fields.ts';
 import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
-interface Schedule {
-  readonly vhost: string;
-  readonly name: string;
-  readonly state: string;
-  readonly times?: string;
-  readonly zone?: string;
-  readonly exchange?: string;
-  readonly routing_key?: string;
-  readonly next: readonly string[];
-  readonly last?: string;
-  readonly reason?: string;
-}
-
 const NAME = { name: 'NAME', count: 'one' } as const;
-const pathOf = ({ positionals: [name], flags }: Given): string => at`schedules/vhost/${vhostIn(flags)}/${name!}`;
+const pathOf = ({ positionals: [name], flags }: Given) => at('schedules/vhost/:vhost/:name', vhostIn(flags), name!);
 
 /** Reads a property of a message. Its name may have hyphens, as in `reply-to`. */
 function propertyOf([given, text]: [string, string]): [string, string | number] {
@@ -73,7 +61,7 @@ async function set({ positionals: [name, times], flags }: Given): Promise<number
   const { exchange, key } = parsed.value;
   return withAdmin(flags, async client => {
     const message = { exchange, routing_key: key, headers };
-    const { queues } = await client.api<RouteTrace>('POST', at`warren/trace-route/${vhostIn(flags)}`, message);
+    const { queues } = await client.api('POST', at('warren/trace-route/:vhost', vhostIn(flags)), message);
     if (queues.length === 0) {
       const where =
         exchange === ''
@@ -81,7 +69,7 @@ async function set({ positionals: [name, times], flags }: Given): Promise<number
           : `exchange '${exchange}' leads to no queue with the key '${key}'`;
       return complain(`${where}; create the queue or the binding first`);
     }
-    await client.api('PUT', at`parameters/schedule/${vhostIn(flags)}/${name!}`, { value });
+    await client.api('PUT', at('parameters/:component/:vhost/:name', 'schedule', vhostIn(flags), name!), { value });
     print(nextRuns(parsed.value));
     return EXIT_OK;
   });
@@ -113,7 +101,7 @@ export const SCHEDULE_COMMANDS: readonly Command[] = [
       { name: 'reason', value: ({ reason = '' }) => reason },
     ],
     order: ['vhost', 'name'],
-    pages: (client, { flags }) => rowsAt(client, listPath('schedules', flags)),
+    pages: (client, { flags }) => onePage(client.api('GET', listPath('schedules', flags))),
   }),
   {
     name: 'schedules set',
@@ -156,7 +144,7 @@ export const SCHEDULE_COMMANDS: readonly Command[] = [
     help: 'Publish the message of a schedule now',
     run: given =>
       withAdmin(given.flags, async client => {
-        const { routed } = await client.api<{ readonly routed: boolean }>('POST', `${pathOf(given)}/run`, {});
+        const { routed } = await client.api('POST', `${pathOf(given)}/run`, {});
         if (!routed) return complain('no queue takes the message');
         print('confirmed\n');
         return EXIT_OK;

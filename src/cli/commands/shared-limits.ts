@@ -1,17 +1,9 @@
-import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import type { SharedLimit } from '../../http-api/settings.ts';
+import { CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import { type Command, complain } from '../lib/command.ts';
-import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
 import { IN_VHOST, listPath, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
-
-interface SharedLimit {
-  readonly vhost: string;
-  readonly name: string;
-  readonly per_second: number | null;
-  readonly at_once: number | null;
-  readonly running: number;
-  readonly workers: number;
-  readonly queues: readonly { readonly queue: string; readonly waiting: boolean }[];
-}
 
 const NAME = { name: 'NAME', count: 'one' } as const;
 
@@ -33,7 +25,7 @@ export const SHARED_LIMIT_COMMANDS: readonly Command[] = [
       },
     ],
     order: ['vhost', 'name'],
-    pages: (client, { flags }) => rowsAt(client, listPath('warren/shared-limits', flags)),
+    pages: (client, { flags }) => onePage(client.api('GET', listPath('warren/shared-limits', flags))),
   }),
   {
     name: 'shared-limits set',
@@ -52,7 +44,7 @@ export const SHARED_LIMIT_COMMANDS: readonly Command[] = [
       const given = { per_second: flags.get('per-second'), at_once: flags.get('at-once') };
       if (given.per_second === undefined && given.at_once === undefined)
         return complain('name --per-second, --at-once or both');
-      return sendRequest(flags, 'PUT', at`warren/shared-limits/${vhostIn(flags)}/${name!}`, given);
+      return sendRequest(flags, 'PUT', at('warren/shared-limits/:vhost/:name', vhostIn(flags), name!), given);
     },
   },
   {
@@ -61,6 +53,6 @@ export const SHARED_LIMIT_COMMANDS: readonly Command[] = [
     help: 'Delete a shared limit that no policy and no queue names',
     flags: [IN_VHOST, ...CONNECTION_FLAGS],
     run: ({ positionals: [name], flags }) =>
-      sendRequest(flags, 'DELETE', at`warren/shared-limits/${vhostIn(flags)}/${name!}`),
+      sendRequest(flags, 'DELETE', at('warren/shared-limits/:vhost/:name', vhostIn(flags), name!)),
   },
 ];

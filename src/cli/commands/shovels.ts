@@ -1,10 +1,11 @@
-import type { WebhookSecret } from '../../admin/parameters/shovel-administration.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import type { ListedRows } from '../../http-api/command-line.ts';
+import { at } from '../../http-api/paths.ts';
+import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { changeCommand } from '../lib/change-command.ts';
 import type { Command } from '../lib/command.ts';
 import { complain, EXIT_OK, print } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
+import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 
 const NAME = { name: 'NAME', count: 'one' } as const;
@@ -24,7 +25,7 @@ const shovelCommand = (word: string, help: string, change: 'pause' | 'resume' | 
   });
 
 export const SHOVEL_COMMANDS: readonly Command[] = [
-  listCommand<Rows['shovels']>({
+  listCommand<ListedRows['shovels']>({
     name: 'shovels list',
     help: 'List shovels and their states',
     flags: [VHOST_FLAG],
@@ -72,8 +73,8 @@ export const SHOVEL_COMMANDS: readonly Command[] = [
     run: ({ positionals: [name], flags }) =>
       withAdmin(flags, async client => {
         const request = { endpoint: flags.get('endpoint'), key: flags.get('key'), renew: flags.has('renew') };
-        const path = at`warren/shovels/${vhostIn(flags)}/${name!}/secret`;
-        const { secret, warning } = await client.api<WebhookSecret>('POST', path, request);
+        const path = at('warren/shovels/:vhost/:name/secret', vhostIn(flags), name!);
+        const { secret, warning } = await client.api('POST', path, request);
         if (warning !== undefined) complain(warning);
         if (secret !== undefined) print(`${secret}\n`);
         return EXIT_OK;

@@ -1,8 +1,9 @@
-import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import type { Task } from '../../http-api/services.ts';
+import { CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { Command } from '../lib/command.ts';
-import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
 import { timeCell } from '../lib/shown-messages.ts';
-import type { Task } from '../lib/task-end.ts';
 import { VHOST_FLAG } from '../lib/vhost-option.ts';
 
 export const TASK_COMMANDS: readonly Command[] = [
@@ -26,13 +27,14 @@ export const TASK_COMMANDS: readonly Command[] = [
       { name: 'reason', value: ({ reason, remarks }) => [reason ?? [], remarks].flat().join('; ') || undefined },
     ],
     order: ['started', 'id'],
-    pages: (client, { flags }) => rowsAt(client, 'warren/jobs', ({ vhost }) => vhost === (flags.get('vhost') ?? vhost)),
+    pages: (client, { flags }) =>
+      onePage(client.api('GET', 'warren/jobs'), ({ vhost }) => vhost === (flags.get('vhost') ?? vhost)),
   }),
   {
     name: 'tasks stop',
     positionals: [{ name: 'ID', count: 'one' }],
     flags: CONNECTION_FLAGS,
     help: 'Stop a bulk operation, or remove one that has ended from the list',
-    run: ({ positionals: [id], flags }) => sendRequest(flags, 'DELETE', at`warren/jobs/${id!}`),
+    run: ({ positionals: [id], flags }) => sendRequest(flags, 'DELETE', at('warren/jobs/:id', id!)),
   },
 ];

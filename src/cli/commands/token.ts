@@ -1,18 +1,18 @@
-import type { TokenExplanation } from '../../broker/access/tokens/explanation.ts';
+import type { ExplainedToken } from '../../http-api/command-line.ts';
 import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Command, complain, EXIT_ERROR, EXIT_OK, print } from '../lib/command.ts';
 import { OBJECT_FLAG } from '../lib/list-command.ts';
 import { readPassword } from '../lib/passwords.ts';
 import { type Column, objectJson, printable, textTable } from '../lib/table.ts';
 
-const COLUMNS: readonly Column<TokenExplanation['permissions'][number]>[] = [
+const COLUMNS: readonly Column<ExplainedToken['permissions'][number]>[] = [
   { name: 'may', value: ({ operation }) => operation },
   { name: 'vhost', value: ({ vhost }) => vhost },
   { name: 'queues and exchanges', value: ({ name }) => name },
   { name: 'routing keys', value: ({ routingKey }) => routingKey ?? 'none of topic exchanges' },
 ];
 
-function toText({ fault, user, tags, endsAtMs, permissions, unusedScopes }: TokenExplanation): string {
+function toText({ fault, user, tags, endsAtMs, permissions, unusedScopes }: ExplainedToken): string {
   const end = endsAtMs === undefined ? '' : new Date(endsAtMs).toISOString();
   const sections = [
     fault === undefined ? `valid until ${end}` : `not valid: ${printable(fault)}`,
@@ -34,7 +34,7 @@ export const TOKEN_COMMANDS: readonly Command[] = [
       const token = (await readPassword('Token: ')).trim().replace(/^bearer +/i, '');
       if (token === '') return complain('there is no token on standard input');
       return withAdmin(flags, async client => {
-        const answer = await client.api<TokenExplanation>('POST', 'warren/cli/explain-token', { token });
+        const answer = await client.api('POST', 'warren/cli/explain-token', { token });
         const { fault, endsAtMs, ...contents } = answer;
         print(flags.has('json') ? objectJson({ ...contents, fault, endsAtMs }) : toText(answer));
         return answer.fault === undefined ? EXIT_OK : EXIT_ERROR;

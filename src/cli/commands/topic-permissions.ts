@@ -1,6 +1,6 @@
 import { changeCommand } from '../lib/change-command.ts';
 import type { Command } from '../lib/command.ts';
-import { listCommand, rowsAt } from '../lib/list-command.ts';
+import { listCommand, onePage } from '../lib/list-command.ts';
 import { fieldColumns } from '../lib/node-lists.ts';
 import { IN_VHOST, VHOST_FLAG, vhostIn } from '../lib/vhost-option.ts';
 import { isWanted, OF_USER, PATTERNS } from './permissions.ts';
@@ -12,7 +12,7 @@ export const TOPIC_PERMISSION_COMMANDS: readonly Command[] = [
     flags: [VHOST_FLAG, OF_USER],
     columns: fieldColumns('user', 'vhost', 'exchange', 'write', 'read'),
     order: ['user', 'vhost', 'exchange'],
-    pages: (client, given) => rowsAt(client, 'topic-permissions', isWanted(given)),
+    pages: (client, given) => onePage(client.api('GET', 'topic-permissions'), isWanted(given)),
   }),
   changeCommand({
     name: 'topic-permissions set',

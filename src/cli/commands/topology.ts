@@ -1,5 +1,5 @@
-import type { Finding } from '../../admin/diagnostics/findings.ts';
-import type { GraphEdge, GraphNode, TopologyGraph } from '../../admin/diagnostics/topology-graph.ts';
+import type { ListedTopology } from '../../http-api/command-line.ts';
+import type { Finding, TopologyEdge } from '../../http-api/topology.ts';
 import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import { type Given, splitOnce, wholeNumber } from '../lib/arguments.ts';
@@ -11,7 +11,7 @@ import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 const DEPTH = 6;
 const DEPTH_MAX = 100;
 
-const NODE_COLUMNS: readonly Column<GraphNode>[] = [
+const NODE_COLUMNS: readonly Column<ListedTopology['nodes'][number]>[] = [
   { name: 'queue', value: ({ name }) => name },
   { name: 'type', value: ({ type }) => type },
   { name: 'alike', value: ({ members }) => members },
@@ -20,7 +20,7 @@ const NODE_COLUMNS: readonly Column<GraphNode>[] = [
   { name: 'in/s', value: ({ publishRate }) => publishRate },
   { name: 'out/s', value: ({ deliverRate }) => deliverRate },
 ];
-const EDGE_COLUMNS: readonly Column<GraphEdge>[] = [
+const EDGE_COLUMNS: readonly Column<TopologyEdge>[] = [
   { name: 'source', value: ({ from }) => from },
   { name: 'destination', value: ({ to }) => to },
   { name: 'by', value: ({ kind }) => kind },
@@ -32,8 +32,6 @@ const FINDING_COLUMNS: readonly Column<Finding>[] = [
   { name: 'finding', value: ({ kind }) => kind },
   { name: 'what', value: ({ text }) => text },
 ];
-
-type Topology = TopologyGraph & { readonly findings: readonly Finding[] };
 
 function placeOf(text: string) {
   const [kind, name] = splitOnce(text, ':');
@@ -50,13 +48,13 @@ async function showTopology({ flags }: Given): Promise<number> {
     ...(around !== undefined && placeOf(around)),
   });
   return withAdmin(flags, async client => {
-    const answer = await client.api<Topology>('GET', `warren/cli/topology?${query}`);
+    const answer = await client.api('GET', `warren/cli/topology?${query}`);
     print(flags.has('json') ? objectJson(answer) : `${sectionsOf(answer).join('\n\n')}\n`);
     return EXIT_OK;
   });
 }
 
-function sectionsOf({ nodes, edges, leftOut, findings }: Topology): string[] {
+function sectionsOf({ nodes, edges, leftOut, findings }: ListedTopology): string[] {
   const queues = nodes.filter(({ kind }) => kind === 'queue');
   return [
     textTable(NODE_COLUMNS, queues),

@@ -1,5 +1,6 @@
-import type { RouteStep, RouteTrace } from '../../admin/diagnostics/route-trace.ts';
-import { at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import { at } from '../../http-api/paths.ts';
+import type { RouteStep } from '../../http-api/topology.ts';
+import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, EXIT_OK, print } from '../lib/command.ts';
@@ -26,7 +27,7 @@ async function traceRoute({ positionals: [exchange, routingKey = ''], flags }: G
   const headers = headersOf(flags.get('headers'));
   return withAdmin(flags, async client => {
     const request = { exchange, routing_key: routingKey, headers };
-    const answer = await client.api<RouteTrace>('POST', at`warren/trace-route/${vhostIn(flags)}`, request);
+    const answer = await client.api('POST', at('warren/trace-route/:vhost', vhostIn(flags)), request);
     const { steps, queues, outcome } = answer;
     if (flags.has('json')) print(objectJson(answer));
     else {

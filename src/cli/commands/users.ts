@@ -1,10 +1,12 @@
 import type { UserChange } from '../../broker/access/administration.ts';
-import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
+import type { ExplainedLogin, UserRow } from '../../http-api/access.ts';
+import { at } from '../../http-api/paths.ts';
+import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { FlagSpec, Given } from '../lib/arguments.ts';
 import { changeCommand, sendChange } from '../lib/change-command.ts';
 import { type Command, complain, EXIT_ERROR, EXIT_OK, print } from '../lib/command.ts';
-import { listCommand, OBJECT_FLAG, rowsAt } from '../lib/list-command.ts';
+import { listCommand, OBJECT_FLAG, onePage } from '../lib/list-command.ts';
 import { readNewPassword, readPassword } from '../lib/passwords.ts';
 import { PRESETS, type Preset } from '../lib/presets.ts';
 import { type Column, objectJson, printable, textTable } from '../lib/table.ts';
@@ -91,29 +93,22 @@ async function permitOrDelete(client: AdminClient, user: string, vhost: string, 
   }
 }
 
-interface Explained {
-  readonly methods: readonly {
-    readonly method: string;
-    readonly steps: readonly { readonly name: string; readonly result: string; readonly right: boolean }[];
-  }[];
-  readonly tags: readonly string[];
-  readonly permissions: readonly Readonly<Record<'user' | 'vhost' | 'configure' | 'write' | 'read', string>>[];
-}
-
-const STEP_COLUMNS: readonly Column<Explained['methods'][number]['steps'][number] & { readonly method: string }>[] = [
+const STEP_COLUMNS: readonly Column<
+  ExplainedLogin['methods'][number]['steps'][number] & { readonly method: string }
+>[] = [
   { name: 'method', value: ({ method }) => method },
   { name: 'step', value: ({ name }) => name },
   { name: 'result', value: ({ result }) => result },
   { name: 'ok', value: ({ right }) => (right ? 'yes' : 'no') },
 ];
-const PERMISSION_COLUMNS: readonly Column<Explained['permissions'][number]>[] = (
+const PERMISSION_COLUMNS: readonly Column<ExplainedLogin['permissions'][number]>[] = (
   ['vhost', 'configure', 'write', 'read', 'user'] as const
 ).map(name => ({ name: name === 'user' ? 'from user' : name, value: row => row[name] }));
 
 async function explainLogin({ positionals: [name], flags }: Given): Promise<number> {
   const password = flags.has('check-password') ? await readPassword(`Password of ${name}: `) : undefined;
   return withAdmin(flags, async client => {
-    const answer = await client.api<Explained>('POST', at`warren/users/${name!}/explain`, { password });
+    const answer = await client.api('POST', at('warren/users/:user/explain', name!), { password });
     const { methods, tags, permissions } = answer;
     const isLetIn = methods.some(({ steps }) => steps.every(({ right }) => right));
     if (flags.has('json')) print(objectJson(answer));
@@ -128,15 +123,8 @@ async function explainLogin({ positionals: [name], flags }: Given): Promise<numb
   });
 }
 
-export interface User {
-  readonly name: string;
-  readonly tags: readonly string[];
-  readonly password_hash: string;
-  readonly limits: { readonly 'max-connections'?: number; readonly 'max-channels'?: number };
-}
-
 export const USER_COMMANDS: readonly Command[] = [
-  listCommand<User>({
+  listCommand<UserRow>({
     name: 'users list',
     help: 'List users',
     columns: [
@@ -147,7 +135,7 @@ export const USER_COMMANDS: readonly Command[] = [
       { name: 'maxChannels', value: ({ limits }) => limits['max-channels'] },
     ],
     order: ['name'],
-    pages: client => rowsAt(client, 'users'),
+    pages: client => onePage(client.api('GET', 'users')),
   }),
   {
     name: 'users explain',

@@ -1,11 +1,13 @@
+import type { ListedRows } from '../../http-api/command-line.ts';
+import { at } from '../../http-api/paths.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
-import { at, CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
+import { CONNECTION_FLAGS, sendRequest } from '../lib/admin-client.ts';
 import type { FlagSpec } from '../lib/arguments.ts';
 import { changeCommand } from '../lib/change-command.ts';
 import type { Command } from '../lib/command.ts';
 import { listCommand } from '../lib/list-command.ts';
-import { fieldColumns, pagesOf, type Rows } from '../lib/node-lists.ts';
+import { fieldColumns, pagesOf } from '../lib/node-lists.ts';
 
 const FLAGS: readonly FlagSpec[] = [
   { name: 'description', value: 'TEXT', help: 'description' },
@@ -22,11 +24,11 @@ const protectCommand = (word: string, method: 'POST' | 'DELETE', help: string): 
   positionals: [{ name: 'NAME', count: 'one' }],
   flags: CONNECTION_FLAGS,
   help,
-  run: ({ positionals: [name], flags }) => sendRequest(flags, method, `${at`vhosts/${name!}`}/deletion/protection`),
+  run: ({ positionals: [name], flags }) => sendRequest(flags, method, at('vhosts/:vhost/deletion/protection', name!)),
 });
 
 export const VHOST_COMMANDS: readonly Command[] = [
-  listCommand<Rows['vhosts']>({
+  listCommand<ListedRows['vhosts']>({
     name: 'vhosts list',
     help: 'List virtual hosts',
     columns: [

@@ -13,7 +13,7 @@ interface ChangeSpec extends Omit<Command, 'flags' | 'run'> {
 
 /** Sends a change. Prints only warnings about parts without effect. */
 export async function sendChange(client: AdminClient, change: Change): Promise<void> {
-  const { remarks } = await client.api<{ readonly remarks: readonly string[] }>('POST', 'warren/cli/changes', change);
+  const { remarks } = await client.api('POST', 'warren/cli/changes', change);
   for (const warning of remarks) complain(warning);
 }
 

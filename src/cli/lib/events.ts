@@ -1,8 +1,16 @@
-/** Returns the data of complete server-sent events. `isLast`: no further event can follow. */
-export function eventsIn(text: string): { readonly data: string; readonly isLast: boolean }[] {
-  const events = text.split('\n\n').filter(event => event.includes('data: '));
-  return events.map(event => ({
-    data: event.slice(event.indexOf('data: ') + 6),
-    isLast: event.startsWith('id: end\n'),
-  }));
+import type { Answer } from '../../http-api/paths.ts';
+import type { AdminClient } from './admin-client.ts';
+
+/** Returns the data of server-sent events. `isLast`: no further event can follow. */
+export async function* eventsAt<P extends string>(
+  client: AdminClient,
+  path: P,
+): AsyncGenerator<{ readonly data: Answer<'GET', P>; readonly isLast: boolean }> {
+  for await (const { body } of client.stream('callApi', { method: 'GET', path })) {
+    // Each piece has complete events.
+    for (const event of Buffer.from(body).toString().split('\n\n')) {
+      const start = event.indexOf('data: ');
+      if (start !== -1) yield { data: JSON.parse(event.slice(start + 6)), isLast: event.startsWith('id: end\n') };
+    }
+  }
 }

@@ -1,6 +1,6 @@
-import type { ImportOutcome, ImportResult } from '../../admin/definitions/definitions.ts';
 import { definitionParts } from '../../admin/definitions/parts.ts';
 import { ImportResult_Outcome } from '../../gen/warren/v1/admin_pb.ts';
+import type { ImportOutcome, ImportResult } from '../../http-api/settings.ts';
 import type { AdminClient } from './admin-client.ts';
 
 const WORDS: Readonly<Record<ImportResult_Outcome, ImportOutcome | 'unknown'>> = {

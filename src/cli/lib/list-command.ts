@@ -93,7 +93,7 @@ function defaultColumns<Row>({ columns, expendable }: ListSpec<Row>, rows: reado
 /** Checks the name of the virtual host, because an empty list may result from a wrong one. */
 export async function checkVhost(client: AdminClient, vhost: string | undefined): Promise<void> {
   if (vhost === undefined) return;
-  const vhosts = await client.api<readonly { readonly name: string }[]>('GET', 'vhosts');
+  const vhosts = await client.api('GET', 'vhosts');
   if (vhosts.some(({ name }) => name === vhost)) return;
   const near = vhosts.find(({ name }) => name.toLowerCase() === vhost.toLowerCase());
   throw new AdminError(
@@ -139,6 +139,6 @@ function chosenColumns<Row>(
 }
 
 /** Returns a list of the HTTP API as `pages`. */
-export async function* rowsAt<Row>(client: AdminClient, path: string, isWanted = (_: NoInfer<Row>) => true) {
-  yield { rows: (await client.api<readonly Row[]>('GET', path)).filter(isWanted) };
+export async function* onePage<Row>(rows: Promise<readonly Row[]>, isWanted = (_: NoInfer<Row>) => true) {
+  yield { rows: (await rows).filter(isWanted) };
 }

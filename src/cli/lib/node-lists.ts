@@ -1,24 +1,26 @@
-import type { ListPage } from '../../admin/command-lists.ts';
-import type { Parameter } from '../../broker/policies/parameter-records.ts';
-import type { ListedRows } from '../../protocols/http/endpoints/command-line.ts';
-import { type AdminClient, at } from './admin-client.ts';
+import type { ListedRows } from '../../http-api/command-line.ts';
+import type { AdminClient } from './admin-client.ts';
 import type { Given } from './arguments.ts';
 import type { Cell, Column } from './table.ts';
 
-export type Rows = ListedRows & Readonly<Record<'parameters' | 'global-parameters', Parameter>>;
+const inVhost = (vhost: string | undefined): string =>
+  vhost === undefined ? '' : `vhost=${encodeURIComponent(vhost)}`;
 
-function askPages<Name extends keyof Rows>(client: AdminClient, name: Name, vhost: string | undefined) {
-  const path = name.endsWith('parameters') ? `parameters?global=${name !== 'parameters'}&` : `lists/${name}?`;
-  const query = vhost === undefined ? '' : at`vhost=${vhost}`;
-  return client.api<readonly ListPage<Rows[Name]>[]>('GET', `warren/cli/${path}${query}`);
-}
+const askPages = <Name extends keyof ListedRows>(client: AdminClient, name: Name, vhost: string | undefined) =>
+  client.api<Name>('GET', `warren/cli/lists/${name}?${inVhost(vhost)}`);
+
+/** Returns the parameters of the cluster, or those of one virtual host or of all. */
+export const parametersOf = async (client: AdminClient, of: 'cluster' | 'vhosts', vhost?: string) =>
+  (await client.api('GET', `warren/cli/parameters?global=${of === 'cluster'}&${inVhost(vhost)}`)).flatMap(
+    ({ rows }) => rows,
+  );
 
 /** Returns the rows of a list, for one virtual host or for all. */
-export const rowsOf = async <Name extends keyof Rows>(client: AdminClient, name: Name, vhost?: string) =>
+export const rowsOf = async <Name extends keyof ListedRows>(client: AdminClient, name: Name, vhost?: string) =>
   (await askPages(client, name, vhost)).flatMap(({ rows }) => rows);
 
 /** Returns the `pages` of a command that prints a list. */
-export const pagesOf = <Name extends keyof Rows>(name: Name) =>
+export const pagesOf = <Name extends keyof ListedRows>(name: Name) =>
   async function* (client: AdminClient, { flags }: Given) {
     yield* await askPages(client, name, flags.get('vhost'));
   };

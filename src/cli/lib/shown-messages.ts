@@ -1,7 +1,8 @@
+import type { Message } from '../../http-api/messages.ts';
 import { parseSize } from '../../lib/typed-values.ts';
 import { FAILURE_REASON } from '../../message/death-headers.ts';
 import { isDeathHeader } from '../../message/first-life.ts';
-import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
+import { toJsonText } from '../../protocols/http/requests/json.ts';
 import { AdminError } from './admin-error.ts';
 import { type FlagSpec, wholeNumber } from './arguments.ts';
 import type { ListedPage } from './list-command.ts';
@@ -17,35 +18,6 @@ const SHOWN_BYTES_MAX = 512 * 1024;
 const PAGE = 200;
 /** The number of answers between two progress messages. Each answer takes at most half a second. */
 const SILENT_ANSWERS = 6;
-
-/** A message in answers of the HTTP API. */
-export interface ShownMessage {
-  readonly position: string;
-  readonly state: string;
-  readonly delivery_count: number;
-  /** Set for a message with a name. */
-  readonly job_name?: string;
-  readonly job_arguments?: string;
-  readonly job_id?: string;
-  readonly exchange: string;
-  readonly routing_key: string;
-  readonly properties: { readonly message_id?: string; readonly headers?: JsonObject };
-  readonly died?: { readonly queue: string; readonly reason: string };
-  /** Set for a message that has stayed in its queue. */
-  readonly last_failure?: { readonly reason: string };
-  readonly payload_bytes: number;
-  readonly payload: string;
-  readonly expires_at?: number;
-  readonly stored_at?: number;
-  /** How a past message ended, or its present state, if its queue tracks it. */
-  readonly job?: {
-    readonly state: string;
-    readonly took_ms?: number;
-    readonly worker?: string;
-    readonly reason?: string;
-    readonly result?: { readonly payload: string; readonly summary?: string };
-  };
-}
 
 /** Options for the number of messages and the size of their bodies. */
 export const SHOWN_FLAGS: readonly FlagSpec[] = [
@@ -107,19 +79,19 @@ export const timeCell = (ms: number | undefined): string | undefined =>
   ms === undefined ? undefined : new Date(ms).toISOString();
 
 /** The table has a column with the reason of a dead letter, so it leaves out the long headers about it. JSON has them. */
-function headersCell({ properties: { headers = {} } }: ShownMessage): Cell {
+function headersCell({ properties: { headers = {} } }: Message): Cell {
   const others = Object.entries(headers).filter(([name]) => !isDeathHeader(name));
   return { json: toJsonText(headers), shown: toJsonText(Object.fromEntries(others)) };
 }
 
 /** Returns the consumer's reason for the last failure. */
-function failureOf({ properties, last_failure: last, job }: ShownMessage): string | undefined {
+function failureOf({ properties, last_failure: last, job }: Message): string | undefined {
   const reason = last === undefined ? properties.headers?.[FAILURE_REASON] : last.reason;
   return typeof reason === 'string' && reason !== '' ? reason : job?.reason;
 }
 
 /** Columns for the content of a message, wherever it is. */
-export const CONTENT_COLUMNS: readonly Column<ShownMessage>[] = [
+export const CONTENT_COLUMNS: readonly Column<Message>[] = [
   { name: 'job', value: message => message.job_name, isDetail: 'some' },
   { name: 'arguments', value: message => message.job_arguments, isDetail: 'some' },
   { name: 'jobId', value: message => message.job_id, isDetail: 'some' },

@@ -1,6 +1,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { at, type PathTo } from '../../http-api/paths.ts';
+import type { Task } from '../../http-api/services.ts';
+import { assert } from '../../lib/assert.ts';
 import { STEPS_WARNING } from '../../message/restarted-tasks.ts';
-import { type AdminClient, at, CONNECTION_FLAGS } from './admin-client.ts';
+import { type AdminClient, CONNECTION_FLAGS } from './admin-client.ts';
 import { complain, EXIT_OK, EXIT_PARTLY, inform, print } from './command.ts';
 import { JSON_FLAG } from './list-command.ts';
 import { type Flags, wholeUpTo } from './request-fields.ts';
@@ -10,24 +13,6 @@ const CHECK_MS = 500;
 const RATE_MAX = 1_000_000;
 /** The number of checks between two progress messages. */
 const SILENT_CHECKS = 10;
-
-/** A task in answers of the HTTP API. */
-export interface Task {
-  readonly id: string;
-  readonly kind: string;
-  readonly vhost: string;
-  readonly queue: string;
-  readonly to?: string;
-  readonly user: string;
-  readonly state: string;
-  readonly reason?: string;
-  readonly node?: string;
-  readonly done?: number;
-  readonly total: number;
-  readonly remarks: readonly string[];
-  readonly started_at: number;
-  readonly ended_at?: number;
-}
 
 /** Options for the rate of a task, and for waiting. */
 export const TASK_FLAGS: Flags = [
@@ -67,7 +52,7 @@ export const numbered = (count: number, what = 'message'): string => `${count} $
 /** Waits for the end of a task. If the command is interrupted, the task continues. */
 async function taskEnd(client: AdminClient, id: string, what: string): Promise<Task> {
   for (let checks = 1; ; checks++) {
-    const task = await client.api<Task>('GET', at`warren/jobs/${id}`);
+    const task = await client.api('GET', at('warren/jobs/:id', id));
     const { done = 0, total, state, reason } = task;
     if (task.ended_at !== undefined) return task;
     if (checks % SILENT_CHECKS === 0) {
@@ -78,4 +63,11 @@ async function taskEnd(client: AdminClient, id: string, what: string): Promise<T
     }
     await delay(Math.min(CHECK_MS, FIRST_CHECK_MS * 2 ** checks));
   }
+}
+
+/** Starts a task, and returns it. */
+export async function startTask(client: AdminClient, path: PathTo<'POST', Task>, request: object): Promise<Task> {
+  const answer = await client.api('POST', path, request);
+  assert('id' in answer, 'the node has started no bulk operation');
+  return answer;
 }

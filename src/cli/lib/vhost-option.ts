@@ -1,3 +1,4 @@
+import { at } from '../../http-api/paths.ts';
 import type { FlagSpec } from './arguments.ts';
 
 /** For lists, which by default show all virtual hosts. */
@@ -9,5 +10,5 @@ export const IN_VHOST: FlagSpec = { name: 'vhost', value: 'VHOST', help: 'virtua
 export const vhostIn = (flags: ReadonlyMap<string, string>): string => flags.get('vhost') ?? '/';
 
 /** Returns the path of a list in the HTTP API: that of the virtual host in `VHOST_FLAG`, or else that of all. */
-export const listPath = (list: string, flags: ReadonlyMap<string, string>): string =>
-  flags.has('vhost') ? `${list}/${encodeURIComponent(vhostIn(flags))}` : list;
+export const listPath = <List extends string>(list: List, flags: ReadonlyMap<string, string>) =>
+  flags.has('vhost') ? (`${list}/${at(':vhost', vhostIn(flags))}` as const) : list;

@@ -7,7 +7,7 @@ import type { BridgeMode } from '../../service-definitions/shovel/definition.ts'
 import { BRIDGE_PREFIX, bridgeOfMove, type KeptMove, MOVE, parseMove } from '../../service-definitions/shovel/move.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import { sendChange } from '../lib/change-command.ts';
-import { rowsOf } from '../lib/node-lists.ts';
+import { parametersOf, rowsOf } from '../lib/node-lists.ts';
 import { OtherBroker } from './other-broker.ts';
 import { keyOf } from './side.ts';
 
@@ -61,7 +61,7 @@ export async function readMove(client: AdminClient): Promise<Result<Move | undef
   const paused = new Set((await rowsOf(client, 'shovels')).filter(({ state }) => state === 'paused').map(keyOf));
   const bridges: StoredBridge[] = [];
   let uri: string | undefined;
-  for (const parameter of await rowsOf(client, 'parameters')) {
+  for (const parameter of await parametersOf(client, 'vhosts')) {
     const { vhost, name, value } = parameter;
     const fields = bridgeOfMove(parameter);
     if (vhost === undefined || typeof fields?.['src-uri'] !== 'string') continue;
@@ -76,7 +76,7 @@ export async function readMove(client: AdminClient): Promise<Result<Move | undef
 }
 
 async function keptMove(client: AdminClient): Promise<KeptMove | undefined> {
-  const kept = (await rowsOf(client, 'global-parameters')).find(({ name }) => name === MOVE.name);
+  const kept = (await parametersOf(client, 'cluster')).find(({ name }) => name === MOVE.name);
   return kept && parseMove(kept.value);
 }
 

@@ -12,7 +12,7 @@ import { rowsOf } from '../lib/node-lists.ts';
 import { WITHOUT_ASKING, warnOfPolicies } from '../lib/policy-warnings.ts';
 import { hasBegun, type Move, type WantedMove } from './bridges.ts';
 import { missingDefinitions, sharedMarks } from './missing-definitions.ts';
-import { type Entry, entriesOf, movedDefinitions } from './moved-definitions.ts';
+import { entriesOf, movedDefinitions } from './moved-definitions.ts';
 import type { Definitions, OtherBroker } from './other-broker.ts';
 import { keyOf, queueText, type SideQueue } from './side.ts';
 
@@ -44,7 +44,7 @@ export async function readDefinitions(client: AdminClient, move: WantedMove) {
 
 async function pausedWork(client: AdminClient): Promise<readonly unknown[]> {
   const shovels = (await rowsOf(client, 'shovels')).filter(({ state }) => state === 'paused');
-  const links = (await client.api<Entry[]>('GET', 'federation-links')).filter(({ status }) => status === 'paused');
+  const links = (await client.api('GET', 'federation-links')).filter(({ status }) => status === 'paused');
   return [
     ...shovels.map(one => [one.vhost, SHOVEL, one.name]),
     ...links.map(one => [one.vhost, UPSTREAM, one.upstream]),

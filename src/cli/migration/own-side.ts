@@ -1,6 +1,7 @@
-import type { JsonObject } from '../../broker/policies/json-value.ts';
 import type { Queue } from '../../gen/warren/v1/admin_pb.ts';
-import { type AdminClient, at } from '../lib/admin-client.ts';
+import type { Table } from '../../http-api/common.ts';
+import { at } from '../../http-api/paths.ts';
+import type { AdminClient } from '../lib/admin-client.ts';
 import { rowsOf } from '../lib/node-lists.ts';
 import { queueLimit } from './queue-limit.ts';
 import { isMeant, keyOf, type Side, type SideClient, type SideQueue } from './side.ts';
@@ -58,17 +59,16 @@ export class OwnSide implements Side {
     const names: string[] = [];
     for (const { vhost, name: exchange, type } of await rowsOf(this.#client, 'exchanges')) {
       if (type !== DELAYING || !isMeant(vhost, only)) continue;
-      const path = at`warren/delays/${vhost}/${exchange}`;
-      const { messages } = await this.#client.api<{ readonly messages: readonly unknown[] }>('GET', path);
+      const path = at('warren/delays/:vhost/:exchange', vhost, exchange);
+      const { messages } = await this.#client.api('GET', path);
       if (messages.length > 0) names.push(exchange);
     }
     return names;
   }
 
   /** Returns what the policies of each queue say together. */
-  async #policies(): Promise<ReadonlyMap<string, JsonObject>> {
-    type Row = { readonly vhost: string; readonly name: string; readonly effective_policy_definition: JsonObject };
-    const rows = await this.#client.api<readonly Row[]>('GET', 'queues?columns=vhost,name,effective_policy_definition');
+  async #policies(): Promise<ReadonlyMap<string, Table | undefined>> {
+    const rows = await this.#client.api('GET', 'queues?columns=vhost,name,effective_policy_definition');
     return new Map(rows.map(row => [keyOf(row), row.effective_policy_definition]));
   }
 }

@@ -52,7 +52,7 @@ export async function problemWith(
   queues: readonly SideQueue[],
 ): Promise<string | undefined> {
   const uri = other.uriOf(other.vhost ?? queues[0]?.vhost ?? '/');
-  const { problem } = await client.api<{ readonly problem?: string }>('POST', 'warren/cli/check-broker', { uri });
+  const { problem } = await client.api('POST', 'warren/cli/check-broker', { uri });
   return problem === undefined
     ? undefined
     : `${problem}: the nodes of this cluster must be able to log in at ${other.name}`;

@@ -3,16 +3,9 @@ import { EXIT, Fault, type Tools, untilCheckPasses } from './tool.ts';
 
 const ONLINE_TIMEOUT_MS = 300_000;
 
-interface NodeRow {
-  readonly name: string;
-  readonly running: boolean;
-  readonly mem_alarm: boolean;
-  readonly disk_free_alarm: boolean;
-}
-
 async function clusterOf(node: OwnNode) {
-  const nodes = (await node.ask('GET', '/nodes')) as readonly NodeRow[];
-  const { name } = (await node.ask('GET', '/cluster-name')) as { readonly name: string };
+  const nodes = await node.ask('GET', '/nodes');
+  const { name } = await node.ask('GET', '/cluster-name');
   const alarms = nodes.flatMap(row => [
     ...(row.mem_alarm ? [{ node: row.name, resource: 'memory' }] : []),
     ...(row.disk_free_alarm ? [{ node: row.name, resource: 'disk' }] : []),

@@ -1,5 +1,6 @@
+import { at } from '../../http-api/paths.ts';
 import { type Row, tableText } from './output.ts';
-import { at, type OwnNode, orMissing } from './own-node.ts';
+import { type OwnNode, orMissing } from './own-node.ts';
 import { checkVhost, parsed } from './parameters.ts';
 import { EXIT, Fault, type Tools } from './tool.ts';
 import type { Words } from './words.ts';
@@ -17,20 +18,17 @@ const limitsText = (names: readonly string[], limits: Limits | undefined): strin
 const said = ({ formatter }: Words, text: string): string =>
   formatter === 'json' ? `${JSON.stringify({ result: 'ok', value: text })}\n` : `${text}\n`;
 
-interface Limited {
-  readonly vhost?: string;
-  readonly user?: string;
-  readonly value: Limits;
-}
-
 const allLimits = async (
   node: OwnNode,
   words: Words,
   of: 'vhost' | 'user',
   names: readonly string[],
 ): Promise<string> => {
-  const all = (await node.ask('GET', `/${of}-limits`)) as readonly Limited[];
-  const rows: readonly Row[] = all.map(row => ({ [of]: row[of], limits: limitsText(names, row.value) }));
+  const all = await node.ask('GET', `/${of}-limits`);
+  const rows: readonly Row[] = all.map(row => ({
+    [of]: 'user' in row ? row.user : row.vhost,
+    limits: limitsText(names, row.value),
+  }));
   return tableText(words, [of, 'limits'], rows);
 };
 
@@ -56,7 +54,7 @@ export const LIMIT_TOOLS: Tools = {
     run: async (node, words) => {
       if (words.options.has('global')) return allLimits(node, words, 'vhost', OF_VHOSTS);
       await checkVhost(node, words.vhost);
-      const [found] = (await node.ask('GET', at`/vhost-limits/${words.vhost}`)) as readonly Limited[];
+      const [found] = await node.ask('GET', at('/vhost-limits/:vhost', words.vhost));
       return found === undefined ? tableText(words, [], []) : said(words, limitsText(OF_VHOSTS, found.value));
     },
   },
@@ -66,13 +64,15 @@ export const LIMIT_TOOLS: Tools = {
     run: async (node, { rest: [definition], vhost }) => {
       const value = checkLimits(OF_VHOSTS, parsed(definition!));
       await checkVhost(node, vhost);
-      await node.ask('PUT', at`/parameters/vhost-limits/${vhost}/limits`, { body: { value } });
+      await node.ask('PUT', at('/parameters/:component/:vhost/:name', 'vhost-limits', vhost, 'limits'), {
+        body: { value },
+      });
     },
   },
   clear_vhost_limits: {
     heading: ({ vhost }) => `Clearing vhost "${vhost}" limits ...`,
     run: async (node, { vhost }) => {
-      const path = at`/parameters/vhost-limits/${vhost}/limits`;
+      const path = at('/parameters/:component/:vhost/:name', 'vhost-limits', vhost, 'limits');
       await orMissing(node.ask('DELETE', path), EXIT.unavailable, 'Parameter does not exist');
     },
   },
@@ -85,8 +85,8 @@ export const LIMIT_TOOLS: Tools = {
     run: async (node, words) => {
       if (words.options.has('global')) return allLimits(node, words, 'user', OF_USERS);
       const user = words.options.get('user') ?? 'guest';
-      const asked = orMissing(node.ask('GET', at`/user-limits/${user}`), EXIT.unavailable, noUser(user));
-      const [found] = (await asked) as readonly Limited[];
+      const asked = orMissing(node.ask('GET', at('/user-limits/:user', user)), EXIT.unavailable, noUser(user));
+      const [found] = await asked;
       return said(words, limitsText(OF_USERS, found?.value));
     },
   },
@@ -96,7 +96,7 @@ export const LIMIT_TOOLS: Tools = {
     run: async (node, { rest: [user, definition] }) => {
       const limits = checkLimits(OF_USERS, parsed(definition!));
       for (const [name, value] of Object.entries(limits)) {
-        const path = at`/user-limits/${user!}/${name}`;
+        const path = at('/user-limits/:user/:limit', user!, name);
         await orMissing(node.ask('PUT', path, { body: { value } }), EXIT.unavailable, noUser(user!));
       }
     },
@@ -107,7 +107,7 @@ export const LIMIT_TOOLS: Tools = {
       `Clearing ${limit === 'all' ? 'all limits' : `"${limit}" limit`} for user "${user}" ...`,
     run: async (node, { rest: [user, limit] }) => {
       for (const name of limit === 'all' ? OF_USERS : [limit!]) {
-        const path = at`/user-limits/${user!}/${name}`;
+        const path = at('/user-limits/:user/:limit', user!, name);
         await orMissing(node.ask('DELETE', path), EXIT.unavailable, noUser(user!));
       }
     },

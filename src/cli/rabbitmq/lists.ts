@@ -1,5 +1,6 @@
+import { at } from '../../http-api/paths.ts';
 import { type Row, tableText } from './output.ts';
-import { at, type OwnNode, orMissing } from './own-node.ts';
+import { type OwnNode, orMissing } from './own-node.ts';
 import { EXIT, Fault, type Tool, type Tools } from './tool.ts';
 import type { Words } from './words.ts';
 
@@ -22,7 +23,7 @@ const field =
 
 const LISTS: Readonly<Record<string, List>> = {
   list_queues: {
-    path: vhost => at`/queues/${vhost}`,
+    path: vhost => at('/queues/:vhost', vhost),
     columns: ['name', 'messages'],
     more:
       'arguments auto_delete consumer_capacity consumer_utilisation consumers disk_reads disk_writes durable effective_policy_definition ' +
@@ -33,13 +34,13 @@ const LISTS: Readonly<Record<string, List>> = {
     heading: ({ vhost }) => `Timeout: 60.0 seconds ...\nListing queues for vhost ${vhost} ...`,
   },
   list_exchanges: {
-    path: vhost => at`/exchanges/${vhost}`,
+    path: vhost => at('/exchanges/:vhost', vhost),
     columns: ['name', 'type'],
     more: 'arguments auto_delete durable internal policy',
     heading: ({ vhost }) => `Listing exchanges for vhost ${vhost} ...`,
   },
   list_bindings: {
-    path: vhost => at`/bindings/${vhost}`,
+    path: vhost => at('/bindings/:vhost', vhost),
     columns: ['source', 'source_kind', 'destination', 'destination_type', 'routing_key', 'arguments'],
     more: '',
     fields: {
@@ -69,7 +70,7 @@ const LISTS: Readonly<Record<string, List>> = {
     heading: () => 'Listing channels ...',
   },
   list_consumers: {
-    path: vhost => at`/consumers/${vhost}`,
+    path: vhost => at('/consumers/:vhost', vhost),
     columns: ['queue_name', 'channel_pid', 'consumer_tag', 'ack_required', 'prefetch_count', 'active', 'arguments'],
     more: 'activity_status',
     fields: {
@@ -117,7 +118,7 @@ const toolOf = ({ path, columns: usual, more, fields = {}, heading }: List): Too
     const known = new Set([...usual, ...more.split(' '), ...Object.keys(fields), ...all.flatMap(Object.keys)]);
     const unknown = columns.filter(name => !known.has(name));
     if (unknown.length > 0) throw new Fault(EXIT.usage, `Info key(s) ${unknown.join(', ')} are not supported`);
-    const own = words.options.has('local') ? ((await node.ask('GET', '/overview')) as Row).node : undefined;
+    const own = words.options.has('local') ? (await node.ask('GET', '/overview')).node : undefined;
     const rows = all.filter(row => isWanted(row, words.options) && (own === undefined || row.node === own));
     const cell = (row: Row, column: string): unknown =>
       Object.hasOwn(fields, column) ? fields[column]!(row) : row[column];

@@ -1,6 +1,7 @@
+import { at } from '../../http-api/paths.ts';
 import { awaitQuorum, CRITICALITY_TOOLS, checkReady } from './checks.ts';
-import { type Row, tableText, unlessQuiet } from './output.ts';
-import { at, orMissing } from './own-node.ts';
+import { tableText, unlessQuiet } from './output.ts';
+import { orMissing } from './own-node.ts';
 import { EXIT, type Tool, type Tools } from './tool.ts';
 
 /**
@@ -45,7 +46,7 @@ export const UPGRADE_TOOLS: Tools = {
 const memberTool = (method: 'POST' | 'DELETE', word: 'add' | 'delete'): Tool => ({
   usage: '<queue> <node>',
   run: async (node, { rest: [queue, member], vhost }) => {
-    const path = `${at`/queues/quorum/${vhost}/${queue!}`}/replicas/${word}`;
+    const path = `${at('/queues/quorum/:vhost/:queue', vhost, queue!)}/replicas/${word}`;
     await orMissing(node.ask(method, path, { body: { node: member } }), EXIT.unavailable, 'not_found');
   },
 });
@@ -55,7 +56,7 @@ const nodeTool = (method: 'POST' | 'DELETE', word: 'grow' | 'shrink', usage: str
   usage,
   options: ['vhost-pattern', 'queue-pattern', 'errors-only'],
   run: async (node, { rest: [member] }) => {
-    const path = `${at`/queues/quorum/replicas/on/${member!}`}/${word}`;
+    const path = `${at('/queues/quorum/replicas/on/:node', member!)}/${word}`;
     await orMissing(node.ask(method, path, { body: {} }), EXIT.unavailable, `there is no node ${member}`);
   },
 });
@@ -69,8 +70,8 @@ export const QUEUE_TOOLS: Tools = {
     usage: '<queue>',
     heading: ({ rest: [queue] }, node) => `Status of quorum queue ${queue} on node ${node.name} ...`,
     run: async (node, words) => {
-      const path = `${at`/queues/quorum/${words.vhost}/${words.rest[0]!}`}/status`;
-      const rows = (await orMissing(node.ask('GET', path), EXIT.unavailable, 'not_found')) as readonly Row[];
+      const path = at('/queues/quorum/:vhost/:queue/status', words.vhost, words.rest[0]!);
+      const rows = await orMissing(node.ask('GET', path), EXIT.unavailable, 'not_found');
       return tableText(words, STATUS_COLUMNS, rows);
     },
   },

@@ -1,19 +1,16 @@
 import { writeFileSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import type { ImportResult } from '../../admin/definitions/definitions.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
+import { at } from '../../http-api/paths.ts';
+import type { ImportResult } from '../../http-api/settings.ts';
 import { longJsonText, parseLongJson } from '../../lib/exact-json.ts';
 import { decodeText, readTextFile } from '../../node/config/text-input.ts';
 import { inform } from '../lib/command.ts';
-import { type Row, tableText, unlessQuiet } from './output.ts';
-import { at, orMissing } from './own-node.ts';
+import { tableText, unlessQuiet } from './output.ts';
+import { orMissing } from './own-node.ts';
 import { parsed } from './parameters.ts';
 import { EXIT, Fault, type Tool, type Tools } from './tool.ts';
 
-/** The answer to an import with `results`. */
-interface Imported {
-  readonly results: readonly ImportResult[];
-}
 const SKIPPED: readonly ImportResult['outcome'][] = ['unsupported', 'dangling', 'differs'];
 
 /** The mode of files with password hashes, which only their owner can read. */
@@ -25,7 +22,11 @@ const shovelTool = (verb: string, ending: string): Tool => ({
   heading: ({ rest: [name], vhost }) => `${verb} shovel ${name} in vhost ${vhost}`,
   run: async (node, { rest: [name], vhost }) => {
     const missing = `there is no shovel ${name} in vhost ${vhost}`;
-    await orMissing(node.ask('DELETE', `${at`/shovels/vhost/${vhost}/${name!}`}${ending}`), EXIT.unavailable, missing);
+    await orMissing(
+      node.ask('DELETE', `${at('/shovels/vhost/:vhost/:name', vhost, name!)}${ending}`),
+      EXIT.unavailable,
+      missing,
+    );
   },
 });
 
@@ -33,7 +34,7 @@ const RESTART_LINK: Tool = {
   usage: '<link_id>',
   heading: ({ rest: [id], vhost }) => `Restarting federation link ${id} in vhost ${vhost}`,
   run: async (node, { rest: [id], vhost }) => {
-    const path = `${at`/federation-links/vhost/${vhost}/${id!}/${node.name}`}/restart`;
+    const path = at('/federation-links/vhost/:vhost/:id/:node/restart', vhost, id!, node.name);
     await orMissing(node.ask('DELETE', path), EXIT.unavailable, `there is no federation link ${id} in vhost ${vhost}`);
   },
 };
@@ -47,7 +48,7 @@ export const OBJECT_TOOLS: Tools = {
     usage: '<queue>',
     heading: ({ rest: [queue], vhost }) => `Purging queue '${queue}' in vhost '${vhost}' ...`,
     run: async (node, { rest: [queue], vhost }) => {
-      const path = `${at`/queues/${vhost}/${queue!}`}/contents`;
+      const path = at('/queues/:vhost/:queue/contents', vhost, queue!);
       await orMissing(node.ask('DELETE', path), EXIT.unavailable, 'not_found');
     },
   },
@@ -57,8 +58,8 @@ export const OBJECT_TOOLS: Tools = {
     heading: ({ rest: [queue], vhost }) => `Deleting queue '${queue}' on vhost '${vhost}' ...`,
     run: async (node, { rest: [queue], vhost, options }) => {
       const only = [...options.keys()].map(name => `${name}=true`).join('&');
-      const path = at`/queues/${vhost}/${queue!}`;
-      const { messages = 0 } = (await orMissing(node.ask('GET', path), EXIT.usage, 'Queue not found')) as Row;
+      const path = at('/queues/:vhost/:queue', vhost, queue!);
+      const { messages = 0 } = await orMissing(node.ask('GET', path), EXIT.usage, 'Queue not found');
       await node.ask('DELETE', `${path}?${only}`);
       return `Queue was successfully deleted with ${messages} ready messages\n`;
     },
@@ -67,7 +68,7 @@ export const OBJECT_TOOLS: Tools = {
     usage: '<connection> <explanation>',
     heading: ({ rest: [name, reason] }) => `Closing connection ${name}, reason: ${reason}...`,
     run: async (node, { rest: [name, reason] }) => {
-      const asked = node.ask('DELETE', at`/connections/${name!}`, { headers: { 'x-reason': reason! } });
+      const asked = node.ask('DELETE', at('/connections/:connection', name!), { headers: { 'x-reason': reason! } });
       await orMissing(asked, EXIT.unavailable, `there is no connection ${name}`);
     },
   },
@@ -77,10 +78,10 @@ export const OBJECT_TOOLS: Tools = {
     heading: ({ rest: [reason], vhost, options }) =>
       `Closing all connections in ${options.has('global') ? 'all vhosts' : `vhost ${vhost}`}, reason: ${reason}...`,
     run: async (node, { rest: [reason], vhost, options }) => {
-      const all = (await node.ask('GET', '/connections')) as readonly Row[];
+      const all = await node.ask('GET', '/connections');
       const wanted = all.filter(row => options.has('global') || row.vhost === vhost);
       for (const { name } of wanted) {
-        await node.ask('DELETE', at`/connections/${String(name)}`, { headers: { 'x-reason': reason! } });
+        await node.ask('DELETE', at('/connections/:connection', String(name)), { headers: { 'x-reason': reason! } });
       }
       return `Closed ${wanted.length} connections\n`;
     },
@@ -89,11 +90,7 @@ export const OBJECT_TOOLS: Tools = {
     usage: '[<column> ...]',
     heading: () => 'Listing feature flags ...',
     run: async (node, words) =>
-      tableText(
-        words,
-        words.rest.length > 0 ? words.rest : ['name', 'state'],
-        (await node.ask('GET', '/feature-flags')) as readonly Row[],
-      ),
+      tableText(words, words.rest.length > 0 ? words.rest : ['name', 'state'], await node.ask('GET', '/feature-flags')),
   },
   enable_feature_flag: {
     usage: '<all | feature_flag>',
@@ -101,7 +98,7 @@ export const OBJECT_TOOLS: Tools = {
       flag === 'all' ? 'Enabling all feature flags ...' : `Enabling feature flag "${flag}" ...`,
     run: async (node, { rest: [flag] }) => {
       const missing = `This feature flag is not supported by node ${node.name}`;
-      await orMissing(node.ask('PUT', `${at`/feature-flags/${flag!}`}/enable`, { body: {} }), EXIT.usage, missing);
+      await orMissing(node.ask('PUT', at('/feature-flags/:flag/enable', flag!), { body: {} }), EXIT.usage, missing);
     },
   },
   set_cluster_name: {
@@ -130,7 +127,7 @@ export const OBJECT_TOOLS: Tools = {
       const input = words.rest[0] === '-' ? decodeText(await buffer(process.stdin)) : readTextFile(words.rest[0]!);
       if (!input.ok) throw new Fault(EXIT.data, `File ${words.rest[0]} ${input.error}`);
       const body = parsed(input.value, parseLongJson);
-      const { results } = (await node.ask('POST', '/definitions?results=true', { body })) as Imported;
+      const { results } = (await node.ask('POST', '/definitions?results=true', { body }))!;
       const skipped = results.filter(({ outcome }) => SKIPPED.includes(outcome));
       for (const { item, detail } of skipped) inform(`Not imported: ${item}: ${detail}`);
       for (const { item, outcome, detail } of results)

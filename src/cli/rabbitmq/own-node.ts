@@ -4,6 +4,7 @@ import { type RequestOptions, request } from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import { type ConnectionOptions, checkServerIdentity } from 'node:tls';
 import { parseJson } from '../../broker/policies/json-value.ts';
+import type { Answer, Method } from '../../http-api/paths.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { type Config, SECRET_LENGTH_MIN } from '../../node/config/config.ts';
@@ -110,11 +111,11 @@ export class OwnNode {
    * Returns the answer of the HTTP API as JSON. Logs in with the secret of the cluster, as the user in the environment, with the node's
    * token, or as the first administrator. Rejects with an `ApiFault` if the API refuses.
    */
-  async ask(
-    method: 'GET' | 'PUT' | 'POST' | 'DELETE',
-    path: string,
+  async ask<M extends Method, P extends string>(
+    method: M,
+    path: P,
     { body, headers, login, parse = parseJson }: Asked = {},
-  ): Promise<unknown> {
+  ): Promise<AnswerAt<M, P>> {
     const send = (as: string): Promise<Response> =>
       this.#send(`/api${path}`, body === undefined ? undefined : longJsonText(body), {
         method,
@@ -131,7 +132,7 @@ export class OwnNode {
       this.warnings.push(quoted!.replace(/\\(.)/g, '$1'));
     }
     const text = await answer.text();
-    if (answer.ok) return parse(text);
+    if (answer.ok) return parse(text) as AnswerAt<M, P>;
     const { error = '', reason = text } = (parseJson(text) ?? {}) as {
       readonly error?: string;
       readonly reason?: string;
@@ -204,14 +205,13 @@ export class OwnNode {
   }
 }
 
-/** Returns a path of the HTTP API with encoded names. */
-export const at = (parts: TemplateStringsArray, ...names: readonly string[]): string =>
-  String.raw({ raw: parts }, ...names.map(encodeURIComponent));
+/** These tools write paths with a slash at the beginning. */
+type AnswerAt<M extends Method, P> = P extends `/${infer Rest}` ? Answer<M, Rest> : unknown;
 
 const isMissing = (error: unknown): boolean => error instanceof ApiFault && error.httpStatus === 404;
 
 /** Resolves with the answer. If the object does not exist, rejects with the error of RabbitMQ's tools. */
-export async function orMissing<Answer>(asked: Promise<Answer>, status: number, text: string): Promise<Answer> {
+export async function orMissing<T>(asked: Promise<T>, status: number, text: string): Promise<T> {
   try {
     return await asked;
   } catch (error) {

@@ -1,5 +1,6 @@
+import { at } from '../../http-api/paths.ts';
 import { type Row, tableText } from './output.ts';
-import { at, type OwnNode, orMissing } from './own-node.ts';
+import { type OwnNode, orMissing } from './own-node.ts';
 import { EXIT, Fault, type Tool, type Tools } from './tool.ts';
 
 const MISSING = 'Parameter does not exist';
@@ -14,7 +15,7 @@ export function parsed(text: string, parse: (text: string) => unknown = JSON.par
 }
 
 export async function checkVhost(node: OwnNode, vhost: string): Promise<void> {
-  await orMissing(node.ask('GET', at`/vhosts/${vhost}`), EXIT.data, `Virtual host '${vhost}' does not exist`);
+  await orMissing(node.ask('GET', at('/vhosts/:vhost', vhost)), EXIT.data, `Virtual host '${vhost}' does not exist`);
 }
 
 /** The values of this column are JSON in a text, with every formatter. */
@@ -35,7 +36,7 @@ const clearing = (
 
 function policyTools(
   kind: 'policy' | 'operator_policy',
-  path: string,
+  path: 'policies' | 'operator-policies',
   names: { one: string; set: string; list: string },
 ): Tools {
   return {
@@ -52,19 +53,19 @@ function policyTools(
           'apply-to': options.get('apply-to') ?? 'all',
         };
         await checkVhost(node, vhost);
-        await node.ask('PUT', at`/${path}/${vhost}/${name!}`, { body });
+        await node.ask('PUT', at(`/${path}/:vhost/:name`, vhost, name!), { body });
       },
     },
     [`clear_${kind}`]: clearing(
       ({ rest: [name], vhost }) => `Clearing ${names.one} "${name}" on vhost "${vhost}" ...`,
       '<name>',
-      ({ rest: [name], vhost }) => at`/${path}/${vhost}/${name!}`,
+      ({ rest: [name], vhost }) => at(`/${path}/:vhost/:name`, vhost, name!),
     ),
     [`list_${kind.replace('policy', 'policies')}`]: {
       heading: ({ vhost }) => `Listing ${names.list} for vhost "${vhost}" ...`,
       run: async (node, words) => {
         await checkVhost(node, words.vhost);
-        const rows = (await node.ask('GET', at`/${path}/${words.vhost}`)) as readonly Row[];
+        const rows = await node.ask('GET', at(`/${path}/:vhost`, words.vhost));
         const columns = ['vhost', 'name', 'pattern', 'apply-to', 'definition', 'priority'];
         return tableText(words, columns, withText('definition', rows));
       },
@@ -86,20 +87,20 @@ export const PARAMETER_TOOLS: Tools = {
     run: async (node, { rest: [component, name, value], vhost }) => {
       const body = { value: parsed(value!) };
       await checkVhost(node, vhost);
-      await node.ask('PUT', at`/parameters/${component!}/${vhost}/${name!}`, { body });
+      await node.ask('PUT', at('/parameters/:component/:vhost/:name', component!, vhost, name!), { body });
     },
   },
   clear_parameter: clearing(
     ({ rest: [component, name], vhost }) =>
       `Clearing runtime parameter "${name}" for component "${component}" on vhost "${vhost}" ...`,
     '<component_name> <name>',
-    ({ rest: [component, name], vhost }) => at`/parameters/${component!}/${vhost}/${name!}`,
+    ({ rest: [component, name], vhost }) => at('/parameters/:component/:vhost/:name', component!, vhost, name!),
   ),
   list_parameters: {
     heading: ({ vhost }) => `Listing runtime parameters for vhost "${vhost}" ...`,
     run: async (node, words) => {
       await checkVhost(node, words.vhost);
-      const rows = (await node.ask('GET', '/parameters')) as readonly Row[];
+      const rows = await node.ask('GET', '/parameters');
       const own = rows.filter(({ vhost }) => vhost === words.vhost);
       return tableText(words, ['component', 'name', 'value'], withText('value', own));
     },
@@ -108,21 +109,17 @@ export const PARAMETER_TOOLS: Tools = {
     usage: '<name> <value>',
     heading: ({ rest: [name, value] }) => `Setting global runtime parameter "${name}" to "${value}" ...`,
     run: async (node, { rest: [name, value] }) => {
-      await node.ask('PUT', at`/global-parameters/${name!}`, { body: { value: parsed(value!) } });
+      await node.ask('PUT', at('/global-parameters/:name', name!), { body: { value: parsed(value!) } });
     },
   },
   clear_global_parameter: clearing(
     ({ rest: [name] }) => `Clearing global runtime parameter "${name}" ...`,
     '<name>',
-    ({ rest: [name] }) => at`/global-parameters/${name!}`,
+    ({ rest: [name] }) => at('/global-parameters/:name', name!),
   ),
   list_global_parameters: {
     heading: () => 'Listing global runtime parameters ...',
     run: async (node, words) =>
-      tableText(
-        words,
-        ['name', 'value'],
-        withText('value', (await node.ask('GET', '/global-parameters')) as readonly Row[]),
-      ),
+      tableText(words, ['name', 'value'], withText('value', await node.ask('GET', '/global-parameters'))),
   },
 };

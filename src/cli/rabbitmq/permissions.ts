@@ -1,26 +1,27 @@
+import { at } from '../../http-api/paths.ts';
 import { type Row, tableText } from './output.ts';
-import { at, type OwnNode, orMissing, orNothing } from './own-node.ts';
+import { type OwnNode, orMissing, orNothing } from './own-node.ts';
 import { EXIT, type Tools } from './tool.ts';
 
 /** Reports a missing virtual host or user in RabbitMQ's words and order. */
 async function checkUserAndVhost(node: OwnNode, user: string, vhost: string): Promise<void> {
-  await orMissing(node.ask('GET', at`/vhosts/${vhost}`), EXIT.unavailable, `Virtual host ${vhost} does not exist`);
-  await orMissing(node.ask('GET', at`/users/${user}`), EXIT.noUser, `User ${user} does not exist`);
+  await orMissing(
+    node.ask('GET', at('/vhosts/:vhost', vhost)),
+    EXIT.unavailable,
+    `Virtual host ${vhost} does not exist`,
+  );
+  await orMissing(node.ask('GET', at('/users/:user', user)), EXIT.noUser, `User ${user} does not exist`);
 }
 
-const ofVhost = (node: OwnNode, vhost: string, kind: string): Promise<readonly Row[]> =>
+const ofVhost = (node: OwnNode, vhost: string, kind: 'permissions' | 'topic-permissions'): Promise<readonly Row[]> =>
   orMissing(
-    node.ask('GET', `${at`/vhosts/${vhost}`}/${kind}`),
+    node.ask('GET', `${at('/vhosts/:vhost', vhost)}/${kind}`),
     EXIT.data,
     `Virtual host '${vhost}' does not exist`,
-  ) as Promise<readonly Row[]>;
+  );
 
-const ofUser = (node: OwnNode, user: string, kind: string): Promise<readonly Row[]> =>
-  orMissing(
-    node.ask('GET', `${at`/users/${user}`}/${kind}`),
-    EXIT.unavailable,
-    `User "${user}" does not exist`,
-  ) as Promise<readonly Row[]>;
+const ofUser = (node: OwnNode, user: string, kind: 'permissions' | 'topic-permissions'): Promise<readonly Row[]> =>
+  orMissing(node.ask('GET', `${at('/users/:user', user)}/${kind}`), EXIT.unavailable, `User "${user}" does not exist`);
 
 export const PERMISSION_TOOLS: Tools = {
   list_permissions: {
@@ -39,7 +40,7 @@ export const PERMISSION_TOOLS: Tools = {
     heading: ({ rest: [user], vhost }) => `Setting permissions for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user, configure, write, read], vhost }) => {
       await checkUserAndVhost(node, user!, vhost);
-      await node.ask('PUT', at`/permissions/${vhost}/${user!}`, { body: { configure, write, read } });
+      await node.ask('PUT', at('/permissions/:vhost/:user', vhost, user!), { body: { configure, write, read } });
     },
   },
   clear_permissions: {
@@ -47,7 +48,7 @@ export const PERMISSION_TOOLS: Tools = {
     heading: ({ rest: [user], vhost }) => `Clearing permissions for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user], vhost }) => {
       await checkUserAndVhost(node, user!, vhost);
-      await orNothing(node.ask('DELETE', at`/permissions/${vhost}/${user!}`));
+      await orNothing(node.ask('DELETE', at('/permissions/:vhost/:user', vhost, user!)));
     },
   },
   list_topic_permissions: {
@@ -67,7 +68,7 @@ export const PERMISSION_TOOLS: Tools = {
       `Setting topic permissions on "${exchange}" for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user, exchange, write, read], vhost }) => {
       await checkUserAndVhost(node, user!, vhost);
-      await node.ask('PUT', at`/topic-permissions/${vhost}/${user!}`, { body: { exchange, write, read } });
+      await node.ask('PUT', at('/topic-permissions/:vhost/:user', vhost, user!), { body: { exchange, write, read } });
     },
   },
   clear_topic_permissions: {
@@ -76,7 +77,7 @@ export const PERMISSION_TOOLS: Tools = {
       `Clearing topic permissions${exchange === undefined ? '' : ` on "${exchange}"`} for user "${user}" in vhost "${vhost}" ...`,
     run: async (node, { rest: [user, exchange], vhost }) => {
       await checkUserAndVhost(node, user!, vhost);
-      const all = at`/topic-permissions/${vhost}/${user!}`;
+      const all = at('/topic-permissions/:vhost/:user', vhost, user!);
       await orNothing(node.ask('DELETE', exchange === undefined ? all : `${all}/${encodeURIComponent(exchange)}`));
     },
   },

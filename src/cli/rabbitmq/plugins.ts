@@ -1,6 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { BUILT_IN_PLUGINS } from '../../broker/port/rabbitmq-plugins.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
+import { at } from '../../http-api/paths.ts';
 import { activePlugins, OPTIONAL_PLUGINS, pluginsFile, pluginsIn } from '../../node/config/enabled-plugins.ts';
 import { unlessQuiet } from './output.ts';
 import { ApiFault, type OwnNode } from './own-node.ts';
@@ -11,13 +12,13 @@ import type { Words } from './words.ts';
  * The global parameter with the plugins that were enabled by name. It exists once a plugin was disabled, and only changes what `list`
  * shows, so that tools see the effect of `disable`.
  */
-const ENABLED = '/global-parameters/enabled_plugins';
+const ENABLED = at('/global-parameters/:name', 'enabled_plugins');
 const KNOWN = [...BUILT_IN_PLUGINS, ...OPTIONAL_PLUGINS.keys()];
 
 /** Returns all plugins if none was disabled, or if no node answers, as in the build of an image. */
 async function enabledByName(node: OwnNode): Promise<readonly string[]> {
   try {
-    const { value } = (await node.ask('GET', ENABLED)) as { readonly value: unknown };
+    const { value } = await node.ask('GET', ENABLED);
     return Array.isArray(value) ? BUILT_IN_PLUGINS.filter(name => value.includes(name)) : BUILT_IN_PLUGINS;
   } catch {
     return BUILT_IN_PLUGINS;

@@ -26,10 +26,7 @@ async function readMetrics(node: OwnNode): Promise<Metrics> {
 
 /** Returns the node's listeners. */
 async function listenersOf(node: OwnNode): Promise<readonly Listener[]> {
-  const { listeners, node: asked } = (await node.ask('GET', '/overview')) as {
-    readonly node: string;
-    readonly listeners: readonly (Omit<Listener, 'interface'> & { readonly ip_address: string })[];
-  };
+  const { listeners = [], node: asked = '' } = await node.ask('GET', '/overview');
   return listeners
     .filter(listener => listener.node === asked)
     .map(({ ip_address, port, protocol }) => ({ node: asked, interface: ip_address, port, protocol }));

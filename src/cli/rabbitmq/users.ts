@@ -1,15 +1,10 @@
+import type { UserRow } from '../../http-api/access.ts';
+import { at } from '../../http-api/paths.ts';
 import { SystemPasswordHasher } from '../../node/password-hasher.ts';
 import { readNewPassword, readPassword } from '../lib/passwords.ts';
 import { tableText, unlessQuiet } from './output.ts';
-import { ApiFault, at, type OwnNode, orMissing } from './own-node.ts';
+import { ApiFault, type OwnNode, orMissing } from './own-node.ts';
 import { EXIT, Fault, type Tools } from './tool.ts';
-
-interface UserRow {
-  readonly name: string;
-  readonly tags: readonly string[];
-  readonly password_hash: string;
-  readonly hashing_algorithm: string;
-}
 
 const ONLY_NEW = { 'if-none-match': '*' };
 
@@ -21,8 +16,8 @@ async function changeUser(
   user: string,
   change: (row: UserRow) => Readonly<Record<string, unknown>>,
 ): Promise<undefined> {
-  const row = (await orMissing(node.ask('GET', at`/users/${user}`), EXIT.noUser, noUser(user))) as UserRow;
-  await node.ask('PUT', at`/users/${user}`, { body: { tags: row.tags, ...change(row) } });
+  const row = await orMissing(node.ask('GET', at('/users/:user', user)), EXIT.noUser, noUser(user));
+  await node.ask('PUT', at('/users/:user', user), { body: { tags: row.tags, ...change(row) } });
 }
 
 async function newPassword(user: string): Promise<string> {
@@ -50,7 +45,7 @@ export const USER_TOOLS: Tools = {
   list_users: {
     heading: () => 'Listing users ...',
     run: async (node, words) => {
-      const users = (await node.ask('GET', '/users')) as readonly UserRow[];
+      const users = await node.ask('GET', '/users');
       return tableText(
         words,
         ['user', 'tags'],
@@ -65,7 +60,7 @@ export const USER_TOOLS: Tools = {
       const user = words.rest[0]!;
       const password = words.rest[1] ?? (await newPassword(user));
       try {
-        await node.ask('PUT', at`/users/${user}`, { body: { password, tags: [] }, headers: ONLY_NEW });
+        await node.ask('PUT', at('/users/:user', user), { body: { password, tags: [] }, headers: ONLY_NEW });
       } catch (error) {
         const isThere = error instanceof ApiFault && error.httpStatus === 412;
         throw isThere ? new Fault(EXIT.software, `User "${user}" already exists`) : error;
@@ -80,7 +75,7 @@ export const USER_TOOLS: Tools = {
     usage: '<username>',
     heading: ({ rest: [user] }) => `Deleting user "${user}" ...`,
     run: async (node, { rest: [user] }) => {
-      await orMissing(node.ask('DELETE', at`/users/${user!}`), EXIT.noUser, noUser(user!));
+      await orMissing(node.ask('DELETE', at('/users/:user', user!)), EXIT.noUser, noUser(user!));
     },
   },
   authenticate_user: {

@@ -1,5 +1,6 @@
-import { type Row, tableText } from './output.ts';
-import { ApiFault, at, type OwnNode, orMissing, orNothing } from './own-node.ts';
+import { at } from '../../http-api/paths.ts';
+import { tableText } from './output.ts';
+import { ApiFault, type OwnNode, orMissing, orNothing } from './own-node.ts';
 import { EXIT, type Tool, type Tools } from './tool.ts';
 
 const ONLY_NEW = { 'if-none-match': '*' };
@@ -7,20 +8,20 @@ const ONLY_NEW = { 'if-none-match': '*' };
 /** The HTTP API gives the creator of a virtual host all permissions in it. RabbitMQ's tools do not. */
 async function addVhost(node: OwnNode, vhost: string, body: Readonly<Record<string, unknown>>): Promise<void> {
   try {
-    await node.ask('PUT', at`/vhosts/${vhost}`, { body, headers: ONLY_NEW });
+    await node.ask('PUT', at('/vhosts/:vhost', vhost), { body, headers: ONLY_NEW });
   } catch (error) {
     if (error instanceof ApiFault && error.httpStatus === 412) return;
     throw error;
   }
-  const { name } = (await node.ask('GET', '/whoami')) as { readonly name: string };
-  await orNothing(node.ask('DELETE', at`/permissions/${vhost}/${name}`));
+  const { name } = await node.ask('GET', '/whoami');
+  await orNothing(node.ask('DELETE', at('/permissions/:vhost/:user', vhost, name)));
 }
 
 const tracing = (isOn: boolean): Tool => ({
   heading: ({ vhost }) => `${isOn ? 'Starting' : 'Stopping'} tracing for vhost "${vhost}" ...`,
   run: async (node, { vhost }) => {
-    await orMissing(node.ask('GET', at`/vhosts/${vhost}`), EXIT.data, `Virtual host '${vhost}' does not exist`);
-    await node.ask('PUT', at`/vhosts/${vhost}`, { body: { tracing: isOn } });
+    await orMissing(node.ask('GET', at('/vhosts/:vhost', vhost)), EXIT.data, `Virtual host '${vhost}' does not exist`);
+    await node.ask('PUT', at('/vhosts/:vhost', vhost), { body: { tracing: isOn } });
     return `Trace ${isOn ? 'enabled' : 'disabled'} for vhost ${vhost}\n`;
   },
 });
@@ -28,7 +29,7 @@ const tracing = (isOn: boolean): Tool => ({
 const protection = (isOn: boolean): Tool => ({
   usage: '<vhost>',
   run: async (node, { rest: [vhost] }) => {
-    const path = `${at`/vhosts/${vhost!}`}/deletion/protection`;
+    const path = at('/vhosts/:vhost/deletion/protection', vhost!);
     await orMissing(node.ask(isOn ? 'POST' : 'DELETE', path), EXIT.data, `Virtual host '${vhost}' does not exist`);
   },
 });
@@ -38,11 +39,7 @@ export const VHOST_TOOLS: Tools = {
     usage: '[<column> ...]',
     heading: () => 'Listing vhosts ...',
     run: async (node, words) =>
-      tableText(
-        words,
-        words.rest.length > 0 ? words.rest : ['name'],
-        (await node.ask('GET', '/vhosts')) as readonly Row[],
-      ),
+      tableText(words, words.rest.length > 0 ? words.rest : ['name'], await node.ask('GET', '/vhosts')),
   },
   add_vhost: {
     usage: '<vhost>',
@@ -61,7 +58,7 @@ export const VHOST_TOOLS: Tools = {
     heading: ({ rest: [vhost] }) => `Deleting vhost "${vhost}" ...`,
     run: async (node, { rest: [vhost] }) => {
       const missing = `Virtual host '${vhost}' does not exist`;
-      await orMissing(node.ask('DELETE', at`/vhosts/${vhost!}`), EXIT.data, missing);
+      await orMissing(node.ask('DELETE', at('/vhosts/:vhost', vhost!)), EXIT.data, missing);
     },
   },
   set_vhost_tags: {
@@ -69,8 +66,8 @@ export const VHOST_TOOLS: Tools = {
     heading: ({ rest: [vhost, ...tags] }) => `Setting tags for virtual host "${vhost}" to [${tags.join(', ')}] ...`,
     run: async (node, { rest: [vhost, ...tags] }) => {
       const missing = `Virtual host "${vhost}" does not exist`;
-      await orMissing(node.ask('GET', at`/vhosts/${vhost!}`), EXIT.data, missing);
-      await node.ask('PUT', at`/vhosts/${vhost!}`, { body: { tags: tags.join(',') } });
+      await orMissing(node.ask('GET', at('/vhosts/:vhost', vhost!)), EXIT.data, missing);
+      await node.ask('PUT', at('/vhosts/:vhost', vhost!), { body: { tags: tags.join(',') } });
     },
   },
   enable_vhost_protection_from_deletion: protection(true),

@@ -1,9 +1,10 @@
-import { type ImportResult, policiesIn } from '../../admin/definitions/definitions.ts';
+import { policiesIn } from '../../admin/definitions/definitions.ts';
 import type { DefinitionsImporter } from '../../admin/definitions/import.ts';
 import { PART_ENTRIES_MAX } from '../../admin/definitions/parts.ts';
 import type { Management } from '../../admin/management.ts';
 import { ADMINISTRATOR } from '../../admin/parameters/agreed-work.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
+import type { ImportResult } from '../../http-api/settings.ts';
 import type { FileEntry } from './definitions-file.ts';
 
 /** The results of entries, by their items. */

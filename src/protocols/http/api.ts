@@ -6,13 +6,14 @@ import { type Connection, Waits } from '../../admin/messages/waits.ts';
 import type { Broker } from '../../broker/port/broker.ts';
 import { NOT_SERVING } from '../../broker/port/broker-error.ts';
 import { hasTag, type Identity, missingTagText, withAllPermissions } from '../../broker/port/identity.ts';
+import type { Method } from '../../http-api/paths.ts';
 import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { Logger } from '../../lib/logger.ts';
 import { ENDPOINTS } from './endpoints.ts';
 import { BodyReader } from './requests/body.ts';
 import { Caller } from './requests/caller.ts';
-import type { Call, Endpoints, HttpResponse, Method } from './requests/endpoint.ts';
+import type { Call, Endpoints, HttpResponse } from './requests/endpoint.ts';
 import { toJsonText } from './requests/json.ts';
 import { mustBeNew, refuseExisting } from './requests/only-new.ts';
 import { isNotAuthorised, notAuthorised, Refusal, unavailable } from './requests/refusal.ts';
@@ -125,7 +126,7 @@ export class Api {
   }
 
   /** `actions` are those of the requested path. Throws a `Refusal`. */
-  async run(actions: Endpoints[string], request: Request): Promise<HttpResponse> {
+  async run(actions: Endpoints[string], request: Request): Promise<HttpResponse<unknown>> {
     const { method, body, caller } = request;
     const { body: check, run } = actions[method]!;
     const { broker, clock, logger, logins, page } = this.#deps;
@@ -161,7 +162,7 @@ export class Api {
     peerAddress: string,
     { method, path, body }: ApiRequest,
     hasGone: () => boolean,
-  ): Promise<HttpResponse> {
+  ): Promise<HttpResponse<unknown>> {
     const connection: Connection = {
       get isOver() {
         return hasGone();

@@ -89,6 +89,9 @@ export const ENDPOINTS: Endpoints = {
   ...VHOSTS,
   '/openapi.json': {
     about: 'This API as an OpenAPI 3 description, for tools',
-    GET: action('anybody', () => ok(openApi(ENDPOINTS))),
+    // The schemas are loaded on request, because most nodes never need them.
+    GET: action('anybody', async () =>
+      ok(openApi(ENDPOINTS, (await import('../../gen/answer-schemas.ts')).ANSWER_SCHEMAS)),
+    ),
   },
 };

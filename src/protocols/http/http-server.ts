@@ -3,6 +3,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import type { Socket } from 'node:net';
 import { readAuthorization } from '../../broker/port/authorization.ts';
 import { CERTIFIED, type CertificateLogin, type Identity, NO_IDENTITY } from '../../broker/port/identity.ts';
+import type { Method } from '../../http-api/paths.ts';
 import { attempt } from '../../lib/attempt.ts';
 import type { ConnectionRoom } from '../../lib/connection-room.ts';
 import { succeeded } from '../../lib/result.ts';
@@ -11,7 +12,7 @@ import { Api, type ApiDependencies, ROUTES } from './api.ts';
 import { PageFiles } from './page-files.ts';
 import { authenticate, hasToken, isByItself, isOfPage, isShownTo } from './requests/authentication.ts';
 import { Caller } from './requests/caller.ts';
-import { type Action, METHODS, type Method, methodsOf } from './requests/endpoint.ts';
+import { type Action, METHODS, methodsOf } from './requests/endpoint.ts';
 import { meantUrl } from './requests/paths.ts';
 import { parseQuery } from './requests/query.ts';
 import { badRequest, notFound, Refusal, Unauthenticated } from './requests/refusal.ts';

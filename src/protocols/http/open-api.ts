@@ -4,24 +4,48 @@ import type { JsonObject } from './requests/json.ts';
 
 const PARAMETER = /:(\w+)/g;
 
-/** Describes the endpoints below `/api` in OpenAPI 3.0. Answers are described by the manual only. */
-export const openApi = (endpoints: Endpoints): JsonObject => ({
+/** The parts of OpenAPI's schemas that describe answers. */
+export type Schema = {
+  readonly $ref?: string;
+  readonly type?: string;
+  readonly nullable?: boolean;
+  readonly anyOf?: readonly Schema[];
+  readonly items?: Schema;
+  readonly properties?: Schemas;
+  readonly required?: readonly string[];
+  readonly additionalProperties?: Schema;
+};
+type Schemas = Readonly<Record<string, Schema>>;
+
+/** The answers by the keys of `Answers`, and the named types to which they refer. */
+export type AnswerSchemas = Readonly<Record<'routes' | 'schemas', Schemas>>;
+
+/** Describes the endpoints below `/api` in OpenAPI 3.0. */
+export const openApi = (endpoints: Endpoints, { routes, schemas }: AnswerSchemas): JsonObject => ({
   openapi: '3.0.3',
   info: { title: 'The HTTP API of Warren', version: RABBITMQ_VERSION },
   servers: [{ url: '/api' }],
   components: {
+    schemas,
     securitySchemes: { password: { type: 'http', scheme: 'basic' }, token: { type: 'http', scheme: 'bearer' } },
   },
   security: [{ password: [] }, { token: [] }],
   paths: Object.fromEntries(
-    Object.entries(endpoints).map(([path, endpoint]) => [path.replace(PARAMETER, '{$1}'), pathItem(path, endpoint)]),
+    Object.entries(endpoints).map(([path, endpoint]) => [
+      path.replace(PARAMETER, '{$1}'),
+      pathItem(path, endpoint, routes),
+    ]),
   ),
 });
 
-function pathItem(path: string, endpoint: Endpoint): JsonObject {
+function pathItem(path: string, endpoint: Endpoint, answers: Schemas): JsonObject {
   const names = Array.from(path.matchAll(PARAMETER), ([, name]) => name!);
   const about = endpoint.about.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1');
-  const methods = methodsOf(endpoint).map(method => [method.toLowerCase(), operation(about, endpoint[method]!)]);
+  const media = path.endsWith('/events') ? 'text/event-stream' : 'application/json';
+  const methods = methodsOf(endpoint).map(method => {
+    const schema = answers[`${method} ${path.slice(1)}`];
+    return [method.toLowerCase(), operation(about, endpoint[method]!, schema && { [media]: { schema } })];
+  });
   return {
     ...(names.length > 0 && {
       parameters: names.map(name => ({ name, in: 'path', required: true, schema: { type: 'string' } })),
@@ -30,9 +54,12 @@ function pathItem(path: string, endpoint: Endpoint): JsonObject {
   };
 }
 
-const operation = (about: string, { tag, body }: Action): JsonObject => ({
+const operation = (about: string, { tag, body }: Action, content: JsonObject | undefined): JsonObject => ({
   summary: about,
   ...(tag === 'anybody' ? { security: [] } : tag !== 'user' && { description: `Needs the tag \`${tag}\`.` }),
   ...(body && { requestBody: { content: { 'application/json': { schema: body.schema } } } }),
-  responses: { '2XX': { description: 'Success' }, default: { description: 'The reason is in `reason`' } },
+  responses: {
+    '2XX': { description: 'Success', content },
+    default: { description: 'The reason is in `reason`' },
+  },
 });

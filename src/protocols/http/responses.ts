@@ -20,7 +20,10 @@ export function sendBytes(
 }
 
 /** Sends the answer of an endpoint. Rejects if a stream fails before its first byte, because a refusal can still be sent then. */
-export async function sendAnswer(response: ServerResponse, { status, body, headers }: HttpResponse): Promise<void> {
+export async function sendAnswer(
+  response: ServerResponse,
+  { status, body, headers }: HttpResponse<unknown>,
+): Promise<void> {
   const all = { 'cache-control': 'no-cache', vary: 'accept, accept-encoding, origin', ...headers };
   if (body === undefined) return sendBytes(response, status, all);
   if (typeof body === 'object' && !('length' in body)) return sendStream(response, status, all, body);

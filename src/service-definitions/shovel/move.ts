@@ -15,7 +15,7 @@ export const isOfMove = (name: string): boolean => name === MOVE.name || name.st
 export const BRIDGE_PREFIX = 'bridge-of-';
 
 /** Returns the fields of a shovel that `warren migrate` has made. Undefined for other parameters, and for the bridges of users. */
-export function bridgeOfMove({ component, name, value }: Parameter): JsonObject | undefined {
+export function bridgeOfMove({ component, name, value }: Omit<Parameter, 'vhost'>): JsonObject | undefined {
   const fields = component === SHOVEL && name.startsWith(BRIDGE_PREFIX) ? parseJson(value) : undefined;
   return isJsonObject(fields) && fields.bridge !== undefined ? fields : undefined;
 }

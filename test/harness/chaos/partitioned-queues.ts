@@ -1,5 +1,5 @@
-import { at } from '../../../src/cli/lib/admin-client.ts';
 import { connect, type Queue, type Warren } from '../../../src/client/client.ts';
+import { at } from '../../../src/http-api/paths.ts';
 import type { Random } from '../../../src/lib/random.ts';
 import { type Criterion, none, note, progress } from '../load/acceptance.ts';
 import { GroupWorker } from '../load/group-worker.ts';
@@ -168,11 +168,11 @@ export class PartitionedQueues {
   /** Asks for this number of partitions, and returns those of now. */
   async #changed(queue: string, parts: number): Promise<readonly PartitionRow[]> {
     const { nodes } = this.#cluster;
-    const path = at`queues/${'/'}/${queue}`;
+    const path = at('queues/:vhost/:queue', '/', queue);
     const answer = this.#cluster.ask(
       async client => {
         await client.api('PUT', `${path}/parts`, { parts });
-        const row = await client.api<PartitionRow & { parts?: readonly PartitionRow[] }>('GET', path);
+        const row = await client.api('GET', path);
         return row.parts ?? [row];
       },
       nodes[this.#random.integer(0, nodes.length - 1)]!.name,

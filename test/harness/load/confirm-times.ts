@@ -1,5 +1,5 @@
 import { type ConfirmChannel, connect } from 'amqplib';
-import { at } from '../../../src/cli/lib/admin-client.ts';
+import { at } from '../../../src/http-api/paths.ts';
 import type { WarrenCluster } from '../nodes/warren-cluster.ts';
 import { delay, nowMs } from '../waiting.ts';
 
@@ -57,9 +57,9 @@ export async function confirmTimesBesideChanges(
   const admin = await cluster.admin();
   let parts = 1;
   const ask = (): Promise<unknown> => {
-    if (change === 'move') return admin.api('PUT', at`queues/${'/'}/${CHANGED}/relocate`);
+    if (change === 'move') return admin.api('PUT', at('queues/:vhost/:queue/relocate', '/', CHANGED));
     parts = 4 - parts;
-    return admin.api('PUT', at`queues/${'/'}/${CHANGED}/parts`, { parts });
+    return admin.api('PUT', at('queues/:vhost/:queue/parts', '/', CHANGED), { parts });
   };
   let changes = 0;
   const changeNow = async (): Promise<void> => {

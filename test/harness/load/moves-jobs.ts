@@ -1,5 +1,5 @@
 import { type ChannelModel, type ConfirmChannel, type ConsumeMessage, connect } from 'amqplib';
-import { at } from '../../../src/cli/lib/admin-client.ts';
+import { at } from '../../../src/http-api/paths.ts';
 import type { WarrenCluster } from '../nodes/warren-cluster.ts';
 import { delay, eventually, nowMs } from '../waiting.ts';
 import { GroupLedger, type Job } from './group-ledger.ts';
@@ -132,7 +132,7 @@ export async function runMovedJobs(cluster: WarrenCluster, options: MovedJobsOpt
 /** Returns the reason if the queue has not moved. */
 const relocate = (cluster: WarrenCluster): Promise<string> =>
   cluster.ask(client =>
-    client.api('PUT', at`queues/${'/'}/${QUEUE}/relocate`).then(
+    client.api('PUT', at('queues/:vhost/:queue/relocate', '/', QUEUE)).then(
       () => '',
       (error: Error) => error.message,
     ),

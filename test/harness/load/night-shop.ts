@@ -3,6 +3,7 @@ import { copyFileSync, mkdirSync, openSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { connect, type Message } from 'amqplib';
+import { at } from '../../../src/http-api/paths.ts';
 import { asserted } from '../../../src/lib/assert.ts';
 import { getOrCreate } from '../../../src/lib/maps.ts';
 import type { Database } from '../../../src/services/outbox/database.ts';
@@ -256,13 +257,10 @@ export class NightShop {
   async #withoutSuccess(orders: readonly number[]): Promise<string[]> {
     const all = orders.map(order => `order-${order}`);
     const left = new Set(all);
+    const path = at('warren/results/:vhost/:queue', '/', 'jobs');
     for (let at = 0; at < all.length; ) {
       const ids = all.slice(at, at + RESULTS_PER_REQUEST);
-      const { results, read } = await this.#cluster.ask(client =>
-        client.api<{ results: Record<'id' | 'payload', string>[]; read: number }>('POST', 'warren/results/%2F/jobs', {
-          ids,
-        }),
-      );
+      const { results, read } = await this.#cluster.ask(client => client.api('POST', path, { ids }));
       for (const { id, payload } of results) if (JSON.parse(payload).status === 'SUCCESS') left.delete(id);
       at += read;
     }

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Channel, type ChannelModel, type ConfirmChannel, connect, type Message, type Options } from 'amqplib';
 import { listedStandbys } from '../../../src/cli/commands/cluster/standby.ts';
+import { at } from '../../../src/http-api/paths.ts';
 import { eventually } from '../waiting.ts';
 import { wholeCluster } from './cluster-members.ts';
 import { PROGRAM, type ServerCluster, type WarrenCluster } from './warren-cluster.ts';
@@ -440,7 +441,7 @@ export async function storeAdditions(cluster: ServerCluster): Promise<void> {
 /** The queue that is bound to the exchange `invoices`. */
 export async function queueOfWebhook(cluster: WarrenCluster): Promise<string | undefined> {
   const [binding] = await cluster.ask(client =>
-    client.api<{ readonly destination: string }[]>('GET', 'exchanges/%2F/invoices/bindings/source'),
+    client.api('GET', at('exchanges/:vhost/:exchange/bindings/source', '/', 'invoices')),
   );
   return binding?.destination;
 }

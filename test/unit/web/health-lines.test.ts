@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
+import type { Attention } from '../../../src/http-api/cluster.ts';
 import { dateTime } from '../../../web/src/lib/format.ts';
-import type { Attention } from '../../../web/src/lib/rows.ts';
 import { linesOf } from '../../../web/src/pages/overview/lines.ts';
 
 const queue = (name: string) => ({ kind: 'queue', vhost: '/', name }) as const;

@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { dateTime } from '../../../web/src/lib/format.ts';
 import { lifeOf, traceAddress } from '../../../web/src/pages/queue/message.ts';
 
-const message = (headers: object, more: object = {}) => ({
+const message = (headers: Record<string, unknown>, more: object = {}) => ({
   exchange: '',
   routing_key: 'parked',
   properties: { headers },

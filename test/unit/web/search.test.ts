@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
+import type { Message } from '../../../src/http-api/messages.ts';
 import { dateTime } from '../../../web/src/lib/format.ts';
 import { statusOf } from '../../../web/src/pages/queue/found.ts';
-import type { Message } from '../../../web/src/pages/queue/message.ts';
 import { keptOf, type SearchFields, searchOf } from '../../../web/src/pages/queue/search-fields.ts';
 import { searchText } from '../../../web/src/parts/searches.ts';
 

@@ -1,11 +1,14 @@
 import { expect, it } from 'vitest';
-import { type Copy, eventsOf } from '../../../web/src/pages/timeline/events.ts';
-import type { State } from '../../../web/src/pages/timeline/states.ts';
+import type { JobState } from '../../../src/http-api/jobs.ts';
+import type { FoundMessage } from '../../../src/http-api/messages.ts';
+import { eventsOf } from '../../../web/src/pages/timeline/events.ts';
 
-const copy = (fields: Partial<Copy>): Copy => ({
+const copy = (fields: Partial<FoundMessage>): FoundMessage => ({
   in: 'queue',
   queue: 'jobs',
-  position: 0,
+  position: '0',
+  delivery_count: 0,
+  vhost: '/',
   state: 'ready',
   redelivered: false,
   exchange: '',
@@ -17,7 +20,7 @@ const copy = (fields: Partial<Copy>): Copy => ({
   ...fields,
 });
 
-const titles = (state: Omit<State, 'queue'>, ...copies: Copy[]): string[] =>
+const titles = (state: Omit<JobState, 'queue'>, ...copies: FoundMessage[]): string[] =>
   eventsOf([{ queue: 'jobs', ...state }], copies).map(({ title }) => title);
 
 it('numbers the attempts that the queue still remembers', () => {

@@ -1,10 +1,17 @@
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { drawn, type Topology, type TopologyEdge, type TopologyNode } from '../../../web/src/pages/topology/graph.ts';
+import type { Topology, TopologyEdge, TopologyNode } from '../../../src/http-api/topology.ts';
+import { drawn } from '../../../web/src/pages/topology/graph.ts';
 import { runs } from '../../harness/runs.ts';
 
 const node = (id: string): TopologyNode => ({ id, name: id, vhost: '/', kind: 'queue', type: 'quorum' });
-const edge = (from: string, to: string, label: string): TopologyEdge => ({ from, to, label, kind: 'binding' });
+const edge = (from: string, to: string, label: string): TopologyEdge => ({
+  from,
+  to,
+  label,
+  kind: 'binding',
+  count: 1,
+});
 const STEPS = Array.from({ length: 21 }, (_, i) => i / 20);
 
 /** Points on a path of SVG. */

@@ -1,27 +1,17 @@
+import type { Access, VhostAccess } from '../../../src/http-api/access.ts';
 import { at } from './api.ts';
 import { usePolled } from './polled.ts';
 
 /** The interval between requests for permissions. They change rarely, and the node checks each request. */
 const EVERY_MS = 60_000;
 
-interface Access {
-  readonly configure: boolean;
-  readonly write: boolean;
-  readonly read: boolean;
-  /** Whether the user may see messages without taking them. */
-  readonly look: boolean;
-}
-
 const NOTHING: Access = { configure: false, write: false, read: false, look: false };
 
 /** The user's permissions for a queue or an exchange. The web UI hides actions that they do not allow. */
 export const useAccess = (vhost: string, name: string): Access =>
-  usePolled<Access>(at`warren/access/${vhost}/${name}`, EVERY_MS).data ?? NOTHING;
+  usePolled(at('warren/access/:vhost/:name', vhost, name), EVERY_MS).data ?? NOTHING;
 
-/** The virtual hosts in which the user has a permission for at least one name. */
-type Places = Readonly<Record<'declares_in' | 'writes_in' | 'reads_in', readonly string[]>>;
-
-const usePlaces = (): Places | undefined => usePolled<Places>('warren/access', EVERY_MS).data;
+const usePlaces = (): VhostAccess | undefined => usePolled('warren/access', EVERY_MS).data;
 
 /** Whether the user may declare objects in any virtual host. */
 export const useMayDeclare = (): boolean => (usePlaces()?.declares_in.length ?? 0) > 0;

@@ -1,3 +1,4 @@
+import { type Answer, type Method, type Names, type Path, at as pathAt } from '../../../src/http-api/paths.ts';
 import { heardTime } from './clock.ts';
 import { capitalized } from './format.ts';
 import { tokenHeader } from './token.ts';
@@ -15,18 +16,13 @@ export class ApiError extends Error {
 /** The session has ended, or belongs to another user by now. The web UI asks for a login. */
 export class SignedOutError extends ApiError {}
 
-type Method = 'GET' | 'PUT' | 'POST' | 'DELETE';
-
 /** A path below `/api`, with encoded names. */
-export function at(parts: TemplateStringsArray, ...names: readonly (string | number)[]): string {
-  return parts.reduce((path, part, i) => `${path}${encodedName(String(names[i - 1]))}${part}`);
-}
-
-function encodedName(name: string): string {
+export function at<Route extends string>(route: Route, ...names: Names<Route>): Path<Route> {
   // Browsers treat these names as parts of a relative path, even if they are encoded.
-  if (name === '.' || name === '..')
+  const name = names.find(one => one === '.' || one === '..');
+  if (name !== undefined)
     throw new ApiError(0, `Browsers cannot request an object named '${name}'; the command line can.`);
-  return encodeURIComponent(name);
+  return pathAt<Route>(route, ...names);
 }
 
 /** Whether the user was active since the last request. Periodic requests of the web UI do not extend the session. */
@@ -60,9 +56,14 @@ export function onSignedOut(heard: () => void): () => void {
   return () => signedOut.delete(heard);
 }
 
-export async function api<Answer>(method: Method, path: string, body?: unknown, signal?: AbortSignal): Promise<Answer> {
+export async function api<M extends Method, P extends string>(
+  method: M,
+  path: P,
+  body?: unknown,
+  signal?: AbortSignal,
+): Promise<Answer<M, P>> {
   const text = await apiText(method, path, body, signal);
-  return (text === '' ? undefined : JSON.parse(text)) as Answer;
+  return (text === '' ? undefined : JSON.parse(text)) as Answer<M, P>;
 }
 
 /** Creates an object; `what` names it, such as `a user called worker`. An existing one is not changed. */

@@ -15,8 +15,8 @@ export const perSecond = (value: number | undefined): string => (value === undef
 
 const UNITS = ['B', 'KB', 'MB', 'GB', 'TB'];
 
-export function bytes(value: number | undefined): string {
-  if (value === undefined) return '–';
+export function bytes(value: number | null | undefined): string {
+  if (value === undefined || value === null) return '–';
   let [size, unit] = [value, 0];
   while (size >= 1_000 && unit < UNITS.length - 1) {
     size /= 1_000;

@@ -1,19 +1,7 @@
+import type { Issuer } from '../../../src/http-api/access.ts';
 import { api, textOf } from './api.ts';
 import { keepToken, keptToken } from './token.ts';
 import { type TokenAnswer, tokenIn } from './token-answer.ts';
-
-/** The issuer of tokens for the web UI. The fields have the names of RabbitMQ and OpenID Connect. */
-export interface Issuer {
-  readonly oauth_enabled: boolean;
-  readonly oauth_client_id: string;
-  readonly oauth_provider_url: string;
-  readonly oauth_scopes: string;
-  readonly authorization_endpoint: string;
-  readonly token_endpoint: string;
-  /** Missing if the issuer cannot end sessions. */
-  readonly end_session_endpoint?: string;
-  readonly oauth_authorization_endpoint_params?: Readonly<Record<string, string>>;
-}
 
 /** Data that the web UI keeps while the user logs in at the issuer. */
 interface Errand {
@@ -27,7 +15,10 @@ const PLACE = 'warren.errand';
 const RENEW_MIN_MS = 5_000;
 const RENEW_MAX_MS = 3_600_000;
 
-export const findIssuer = (): Promise<Issuer> => api<Issuer>('GET', 'auth');
+export async function findIssuer(): Promise<Issuer | undefined> {
+  const found = await api('GET', 'auth');
+  return found.oauth_enabled ? found : undefined;
+}
 
 /** Opens the issuer's login page (RFC 6749, 4.1; RFC 7636). */
 export async function goToIssuer(issuer: Issuer): Promise<void> {
@@ -77,7 +68,9 @@ export async function comeBack(): Promise<string> {
 }
 
 async function askForToken(question: Readonly<Record<string, string>>): Promise<void> {
-  const { token_endpoint, oauth_client_id } = await findIssuer();
+  const issuer = await findIssuer();
+  if (issuer === undefined) throw new Error('The node has no issuer of tokens.');
+  const { token_endpoint, oauth_client_id } = issuer;
   const body = new URLSearchParams({ ...question, client_id: oauth_client_id });
   const response = await fetch(token_endpoint, { method: 'POST', body, credentials: 'omit' }).catch(() => undefined);
   if (response === undefined)
@@ -117,7 +110,7 @@ export function renewInTime(): void {
 export async function endOfSession(): Promise<string | undefined> {
   const login = keptToken()?.login;
   if (login === undefined) return undefined;
-  const { end_session_endpoint: place, oauth_client_id } = await findIssuer();
+  const { end_session_endpoint: place, oauth_client_id = '' } = (await findIssuer()) ?? {};
   if (place === undefined) return undefined;
   const url = new URL(place);
   url.searchParams.set('client_id', oauth_client_id);

@@ -1,4 +1,5 @@
 import { useCallback, useEffect, useRef, useState } from 'preact/hooks';
+import type { Answer } from '../../../src/http-api/paths.ts';
 import { ApiError, api, changeCount, onSignedOut } from './api.ts';
 
 /** The interval between requests. The nodes measure their numbers equally often. */
@@ -48,8 +49,8 @@ export function useSlowness(): number | undefined {
   return slowMs;
 }
 
-export interface Polled<Answer> {
-  readonly data: Answer | undefined;
+export interface Polled<Data> {
+  readonly data: Data | undefined;
   /** The error of the last request; `data` is then from an earlier one. */
   readonly error: ApiError | undefined;
   readonly reload: () => void;
@@ -103,17 +104,17 @@ export function useRepeated(run: (signal: AbortSignal) => Promise<void>, everyMs
 /** Requests without an answer, by path. Equal ones share an answer, unless the web UI has changed something in between. */
 const shared = new Map<string, Promise<unknown>>();
 
-function ask<Answer>(path: string): Promise<Answer> {
+function ask(path: string): Promise<unknown> {
   const key = `${changeCount()} ${path}`;
-  const known = shared.get(key) as Promise<Answer> | undefined;
+  const known = shared.get(key);
   if (known !== undefined) return known;
-  const answer = api<Answer>('GET', path).finally(() => shared.delete(key));
+  const answer = api('GET', path).finally(() => shared.delete(key));
   shared.set(key, answer);
   return answer;
 }
 
 /** The answer to a GET request, repeated while the web UI is visible. */
-export function usePolled<Answer>(path: string | undefined, everyMs = EVERY_MS): Polled<Answer> {
+export function usePolled<P extends string>(path: P | undefined, everyMs = EVERY_MS): Polled<Answer<'GET', P>> {
   const [, setTurn] = useState(0);
   const error = useRef<ApiError | undefined>(undefined);
   const asked = useRef(path);
@@ -124,7 +125,7 @@ export function usePolled<Answer>(path: string | undefined, everyMs = EVERY_MS):
   const run = async (signal: AbortSignal): Promise<void> => {
     if (path === undefined) return;
     try {
-      const answer = await ask<Answer>(path);
+      const answer = await ask(path);
       if (signal.aborted) return;
       remember(path, answer);
       error.current = undefined;
@@ -135,5 +136,9 @@ export function usePolled<Answer>(path: string | undefined, everyMs = EVERY_MS):
     setTurn(turn => turn + 1);
   };
   const reload = useRepeated(run, everyMs, path ?? '');
-  return { data: path === undefined ? undefined : (remembered.get(path) as Answer), error: error.current, reload };
+  return {
+    data: path === undefined ? undefined : (remembered.get(path) as Answer<'GET', P>),
+    error: error.current,
+    reload,
+  };
 }

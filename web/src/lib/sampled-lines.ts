@@ -1,4 +1,5 @@
-import { type Counters, type Sample, samplesOf } from './rows.ts';
+import type { Sample } from '../../../src/http-api/common.ts';
+import { type Counters, samplesOf } from './rows.ts';
 
 export interface Line {
   readonly label: string;

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { AuditEvent } from '../../../src/http-api/access.ts';
 import { localTime } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { refine, useRoute } from '../lib/route.ts';
@@ -9,38 +10,19 @@ import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { type Column, listed, Table } from '../parts/table.tsx';
 import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
 
-interface Event {
-  readonly time: string;
-  readonly event: string;
-  readonly node: string;
-  readonly user?: string;
-  readonly address?: string;
-  readonly protocol?: string;
-  readonly vhost?: string;
-  readonly object?: string;
-}
-
-interface Events {
-  /** Whether the node stores events. */
-  readonly enabled: boolean;
-  readonly events: readonly Event[];
-  /** Undefined if there are no earlier events. */
-  readonly next?: number;
-}
-
 const COUNT = 100;
 /** The maximum that the HTTP API returns at once. */
 const COUNT_MAX = 1_000;
 
 /** The fields that only some events have, such as the settings before and after a change. */
-function detailsOf({ time: _, event: __, node: ___, user, address, protocol, vhost, object, ...details }: Event) {
+function detailsOf({ time: _, event: __, node: ___, user, address, protocol, vhost, object, ...details }: AuditEvent) {
   const texts = Object.entries(details).map(([name, value]) => `${name}: ${textOf(value)}`);
   return texts.join(', ');
 }
 
 const textOf = (value: unknown): string => (typeof value === 'string' ? value : JSON.stringify(value));
 
-const COLUMNS: readonly Column<Event>[] = [
+const COLUMNS: readonly Column<AuditEvent>[] = [
   { title: 'Time', width: 182, value: ({ time }) => new Date(time) },
   { title: 'Event', widthMin: 136, value: ({ event }) => event },
   { title: 'User', widthMin: 68, value: ({ user }) => user },
@@ -70,7 +52,7 @@ export function AuditPage() {
   const names = [...FILTERS, ...TIMES].map(([name]) => name);
   const wanted = Object.entries({ vhost, ...Object.fromEntries(names.map(name => [name, query[name] ?? ''])) });
   const search = new URLSearchParams(wanted.filter(([, value]) => value !== ''));
-  const { data, error } = usePolled<Events>(`warren/audit?count=${count}&${search}`);
+  const { data, error } = usePolled(`warren/audit?count=${count}&${search}`);
   const events = data?.events ?? [];
   return (
     <Page isFull>

@@ -1,7 +1,8 @@
+import type { ChannelRow } from '../../../src/http-api/clients.ts';
 import { at } from '../lib/api.ts';
 import { plural } from '../lib/format.ts';
 import { href } from '../lib/route.ts';
-import { type ChannelRow, rateOf } from '../lib/rows.ts';
+import { rateOf } from '../lib/rows.ts';
 import { ColumnChoice } from '../parts/column-choice.tsx';
 import { CsvButton, everyRow } from '../parts/csv-button.tsx';
 import { Filter, NothingFound, useListQuery } from '../parts/filter.tsx';
@@ -125,14 +126,14 @@ export const CHANNEL_COLUMNS: readonly Column<ChannelRow>[] = [
 export function ChannelsPage() {
   const vhost = useChosenVhost();
   const { name, order, setOrder } = useListQuery({ sort: BY_CLIENT, isReverse: false });
-  const path = vhost === '' ? 'channels' : at`vhosts/${vhost}/channels`;
-  const rows = useServerRows<ChannelRow>(path, { name, order });
+  const path = vhost === '' ? 'channels' : at('vhosts/:vhost/channels', vhost);
+  const rows = useServerRows(path, { name, order });
   return (
     <Page isFull>
       <Heading title="Channels" note={rows.count === undefined ? '' : plural(rows.count, 'channel')}>
         <VhostChoice />
         <Filter label="Filter by name or address" />
-        <CsvButton name="channels" columns={ALL} rows={() => everyRow<ChannelRow>(path, { name, order })} />
+        <CsvButton name="channels" columns={ALL} rows={() => everyRow(path, { name, order })} />
         <ColumnChoice label="Channels" columns={ALL} />
       </Heading>
       {rows.count === undefined ? <Waiting error={rows.error} /> : <Outdated error={rows.error} />}

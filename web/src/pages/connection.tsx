@@ -3,7 +3,7 @@ import { at } from '../lib/api.ts';
 import { ago, bytes, count, dateTime, nodeName } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { go, href } from '../lib/route.ts';
-import { type ChannelRow, type ConnectionRow, clientName, measured } from '../lib/rows.ts';
+import { clientName, measured } from '../lib/rows.ts';
 import { isAdministrator, useUser } from '../lib/user.ts';
 import { Figure, Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { listed, Table } from '../parts/table.tsx';
@@ -16,8 +16,8 @@ const HEIGHT_MAX = 480;
 export function ConnectionPage({ name }: { readonly name: string }) {
   const user = useUser();
   const [isClosing, setClosing] = useState(false);
-  const { data: row, error } = usePolled<ConnectionRow>(at`connections/${name}`);
-  const { data: channels } = usePolled<readonly ChannelRow[]>(at`connections/${name}/channels`);
+  const { data: row, error } = usePolled(at('connections/:connection', name));
+  const { data: channels } = usePolled(at('connections/:connection/channels', name));
   if (row === undefined || error?.status === 404) {
     return (
       <Page>

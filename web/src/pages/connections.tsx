@@ -1,7 +1,8 @@
+import type { ConnectionRow } from '../../../src/http-api/clients.ts';
 import { at } from '../lib/api.ts';
 import { ago, nodeName, plural } from '../lib/format.ts';
 import { href } from '../lib/route.ts';
-import { type ConnectionRow, clientName, measured } from '../lib/rows.ts';
+import { clientName, measured } from '../lib/rows.ts';
 import { ColumnChoice } from '../parts/column-choice.tsx';
 import { CsvButton, everyRow } from '../parts/csv-button.tsx';
 import { Filter, NothingFound, useListQuery } from '../parts/filter.tsx';
@@ -73,14 +74,14 @@ const COLUMNS: readonly Column<ConnectionRow>[] = [
 export function ConnectionsPage() {
   const vhost = useChosenVhost();
   const { name, order, setOrder } = useListQuery({ sort: 'user_provided_name', isReverse: false });
-  const path = vhost === '' ? 'connections' : at`vhosts/${vhost}/connections`;
-  const rows = useServerRows<ConnectionRow>(path, { name, order });
+  const path = vhost === '' ? 'connections' : at('vhosts/:vhost/connections', vhost);
+  const rows = useServerRows(path, { name, order });
   return (
     <Page isFull>
       <Heading title="Connections" note={rows.count === undefined ? '' : plural(rows.count, 'connection')}>
         <VhostChoice />
         <Filter label="Filter by name or address" />
-        <CsvButton name="connections" columns={COLUMNS} rows={() => everyRow<ConnectionRow>(path, { name, order })} />
+        <CsvButton name="connections" columns={COLUMNS} rows={() => everyRow(path, { name, order })} />
         <ColumnChoice label="Connections" columns={COLUMNS} />
       </Heading>
       {rows.count === undefined ? <Waiting error={rows.error} /> : <Outdated error={rows.error} />}

@@ -1,4 +1,5 @@
 import { useRef, useState } from 'preact/hooks';
+import type { ImportAnswer } from '../../../src/http-api/settings.ts';
 import { api, at } from '../lib/api.ts';
 import { download } from '../lib/download.ts';
 import { plural } from '../lib/format.ts';
@@ -29,18 +30,7 @@ interface Chosen {
   readonly definitions: Readonly<Record<string, unknown>>;
 }
 
-/** The result for an entry that needs attention. */
-interface ImportResult {
-  readonly item: string;
-  readonly outcome: string;
-  readonly detail: string;
-}
-
-interface ImportAnswer {
-  readonly results: readonly ImportResult[];
-  readonly warnings: readonly string[];
-}
-const NO_ANSWER: ImportAnswer = { results: [], warnings: [] };
+const NO_ANSWER: ImportAnswer = { counts: {}, results: [], warnings: [] };
 
 export function DefinitionsPage() {
   const vhost = useChosenVhost();
@@ -48,7 +38,7 @@ export function DefinitionsPage() {
   const [{ results, warnings }, setAnswer] = useState(NO_ANSWER);
   const [problem, setProblem] = useState('');
   const input = useRef<HTMLInputElement>(null);
-  const path = vhost === '' ? 'definitions' : at`definitions/${vhost}`;
+  const path = vhost === '' ? 'definitions' : at('definitions/:vhost', vhost);
   const file = vhost === '' ? 'definitions.json' : `definitions of ${vhost.replaceAll('/', '_')}.json`;
   const read = async (file: File | undefined): Promise<void> => {
     if (file === undefined) return;
@@ -64,7 +54,7 @@ export function DefinitionsPage() {
     input.current!.value = '';
   };
   const run = async (): Promise<void> => {
-    setAnswer(await api<ImportAnswer>('POST', `${path}?results=true`, chosen!.content));
+    setAnswer((await api('POST', `${path}?results=true`, chosen!.content))!);
     say(`Imported ${chosen!.file}.`);
   };
   return (

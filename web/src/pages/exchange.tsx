@@ -1,10 +1,11 @@
 import { useState } from 'preact/hooks';
+import type { ExchangeRow } from '../../../src/http-api/topology.ts';
 import { useAccess } from '../lib/access.ts';
 import { api, at } from '../lib/api.ts';
 import { plural, rate, valueText } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { go, href } from '../lib/route.ts';
-import { type BindingRow, type ExchangeRow, type QueueRow, rateOf } from '../lib/rows.ts';
+import { rateOf } from '../lib/rows.ts';
 import { isAdministrator, useUser } from '../lib/user.ts';
 import { BindingList, traceHref } from '../parts/bindings.tsx';
 import { FormDialog } from '../parts/dialog.tsx';
@@ -21,7 +22,7 @@ export function ExchangePage({ vhost, path }: { readonly vhost: string; readonly
   const user = useUser();
   const may = useAccess(vhost, path);
   const [opened, setOpened] = useState<'publish' | 'delete' | undefined>();
-  const { data: exchange, error } = usePolled<ExchangeRow>(at`exchanges/${vhost}/${path}`, EVERY_MS);
+  const { data: exchange, error } = usePolled(at('exchanges/:vhost/:exchange', vhost, path), EVERY_MS);
   const title = (
     <>
       <small>
@@ -91,7 +92,7 @@ export function ExchangePage({ vhost, path }: { readonly vhost: string; readonly
       {type === 'x-delayed-message' && isAdministrator(user) && <DelayedMessages vhost={vhost} path={path} />}
       <BindingList
         title="Bindings to queues and exchanges"
-        path={at`exchanges/${vhost}/${path}/bindings/source`}
+        path={at('exchanges/:vhost/:exchange/bindings/source', vhost, path)}
         shows="destination"
         empty="It has no bindings: messages published to it are dropped, or sent to its alternate exchange."
         mayChange={may.read}
@@ -100,7 +101,7 @@ export function ExchangePage({ vhost, path }: { readonly vhost: string; readonly
       {name !== '' && (
         <BindingList
           title="Bindings from exchanges"
-          path={at`exchanges/${vhost}/${path}/bindings/destination`}
+          path={at('exchanges/:vhost/:exchange/bindings/destination', vhost, path)}
           shows="source"
           empty="No other exchange is bound to it."
           mayChange={may.write}
@@ -144,9 +145,9 @@ interface DeleteProps {
 }
 
 function DeleteExchange({ vhost, name, onClose }: DeleteProps) {
-  const place = at`exchanges/${vhost}/${name}`;
-  const { data: exchange } = usePolled<Pick<QueueRow, 'message_stats'>>(`${place}?columns=message_stats`);
-  const { data: bindings } = usePolled<readonly BindingRow[]>(`${place}/bindings/source`);
+  const place = at('exchanges/:vhost/:exchange', vhost, name);
+  const { data: exchange } = usePolled(`${place}?columns=message_stats`);
+  const { data: bindings } = usePolled(`${place}/bindings/source`);
   const run = async (): Promise<void> => {
     await api('DELETE', place);
     say(`Deleted ${name}.`);

@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
+import type { ExchangeRow } from '../../../src/http-api/topology.ts';
 import { useMayDeclare } from '../lib/access.ts';
 import { at, putNew } from '../lib/api.ts';
 import { plural } from '../lib/format.ts';
 import { go } from '../lib/route.ts';
-import { type ExchangeRow, rateOf } from '../lib/rows.ts';
+import { rateOf } from '../lib/rows.ts';
 import { exchangeHref, exchangeTitle } from '../parts/bindings.tsx';
 import { ColumnChoice } from '../parts/column-choice.tsx';
 import { CsvButton, everyRow } from '../parts/csv-button.tsx';
@@ -90,15 +91,15 @@ export function ExchangesPage() {
   const { name, order, setOrder } = useListQuery({ sort: 'name', isReverse: false });
   const mayDeclare = useMayDeclare();
   const [isDeclaring, setDeclaring] = useState(false);
-  const path = vhost === '' ? 'exchanges' : at`exchanges/${vhost}`;
-  const rows = useServerRows<ExchangeRow>(path, { name, order });
+  const path = vhost === '' ? 'exchanges' : at('exchanges/:vhost', vhost);
+  const rows = useServerRows(path, { name, order });
   const columns = columnsFor(vhosts.length > 1 && vhost === '');
   return (
     <Page isFull>
       <Heading title="Exchanges" note={rows.count === undefined ? '' : plural(rows.count, 'exchange')}>
         <VhostChoice />
         <Filter label="Filter by name" />
-        <CsvButton name="exchanges" columns={columns} rows={() => everyRow<ExchangeRow>(path, { name, order })} />
+        <CsvButton name="exchanges" columns={columns} rows={() => everyRow(path, { name, order })} />
         <ColumnChoice label="Exchanges" columns={columns} />
         {mayDeclare && (
           <button type="button" class="primary" onClick={() => setDeclaring(true)}>
@@ -142,7 +143,7 @@ function DeclareExchange({ onClose, onDone }: { readonly onClose: () => void; re
   const [isInternal, setInternal] = useState(false);
   const [more, setMore] = useState('');
   const run = async (): Promise<void> => {
-    await putNew(`an exchange called ${name}`, at`exchanges/${vhost}/${name}`, {
+    await putNew(`an exchange called ${name}`, at('exchanges/:vhost/:exchange', vhost, name), {
       type,
       durable: true,
       internal: isInternal,

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { FailedRow } from '../../../src/http-api/messages.ts';
 import { useAccess } from '../lib/access.ts';
 import { count, plural } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
@@ -8,21 +9,10 @@ import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { Tasks } from '../parts/tasks.tsx';
 import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
 import { Failures } from './failed/failures.tsx';
-import { type Died, diedText } from './queue/message.ts';
+import { diedText } from './queue/message.ts';
 import { FoundMessages } from './queue/messages.tsx';
 import { DeathFields, SearchForm, useDraft } from './queue/search.tsx';
 import { SOUGHT_IN_QUEUE, searchOf } from './queue/search-fields.ts';
-
-/** A queue that receives dead letters. */
-interface FailedRow {
-  readonly vhost: string;
-  readonly name: string;
-  readonly messages: number;
-  readonly sources: readonly string[];
-  readonly source_count: number;
-  /** The first message in the queue. */
-  readonly oldest?: Died;
-}
 
 /** The number of queues whose reasons are shown here. Other queues show them on their own pages. */
 const GROUPED_QUEUES = 5;
@@ -30,7 +20,7 @@ const GROUPED_QUEUES = 5;
 /** The queues with failed messages, and a search in all of them. */
 export function FailedPage() {
   const vhost = useChosenVhost();
-  const { data, error, reload } = usePolled<readonly FailedRow[]>('warren/failed-queues');
+  const { data, error, reload } = usePolled('warren/failed-queues');
   const queues = data?.filter(queue => vhost === '' || queue.vhost === vhost);
   /** Changes when the user repeats a search. */
   const [turn, setTurn] = useState(0);

@@ -1,20 +1,13 @@
 import { useState } from 'preact/hooks';
 import { api } from '../lib/api.ts';
 import { usePolled } from '../lib/polled.ts';
-import type { ClusterStatus } from '../lib/rows.ts';
 import { isAdministrator, useUser } from '../lib/user.ts';
 import { FormDialog } from '../parts/dialog.tsx';
 import { say } from '../parts/notices.tsx';
 import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 
-interface Flag {
-  readonly name: string;
-  readonly desc: string;
-  readonly state: string;
-}
-
 export function FeatureFlagsPage() {
-  const { data, error } = usePolled<readonly Flag[]>('feature-flags', 60_000);
+  const { data, error } = usePolled('feature-flags', 60_000);
   return (
     <Page>
       <Heading title="Feature flags" note="Features that all nodes of the cluster support" />
@@ -44,11 +37,11 @@ export function FeatureFlagsPage() {
 function Upgrade() {
   const user = useUser();
   const [isFinishing, setFinishing] = useState(false);
-  const { data, error, reload } = usePolled<ClusterStatus>('warren/cluster');
+  const { data, error, reload } = usePolled('warren/cluster');
   if (data === undefined) return <Waiting error={error} />;
   const { version, newestVersion, waitsFor } = data.upgrade;
   const finish = async (): Promise<void> => {
-    const answer = await api<{ readonly version: number }>('POST', 'warren/finish-upgrade');
+    const answer = await api('POST', 'warren/finish-upgrade');
     say(`The cluster now uses version ${answer.version}.`);
     reload();
   };

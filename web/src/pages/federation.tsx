@@ -1,3 +1,4 @@
+import type { FederationLink } from '../../../src/http-api/services.ts';
 import { api, at } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { dateTime } from '../lib/format.ts';
@@ -8,36 +9,25 @@ import { complain } from '../parts/notices.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
 
-interface Link {
-  readonly id: string;
-  readonly type: 'exchange' | 'queue';
-  readonly exchange?: string;
-  readonly queue?: string;
-  readonly vhost: string;
-  readonly upstream: string;
-  readonly status: string;
-  readonly error?: string;
-  readonly uri?: string;
-  readonly last_message?: string;
-  readonly messages_waiting?: number;
-  readonly messages_received?: number;
-}
-
-const nameOf = ({ type, exchange, queue }: Link): string => `${type} ${exchange ?? queue}`;
+const nameOf = ({ type, exchange, queue }: FederationLink): string => `${type} ${exchange ?? queue}`;
 
 /** The HTTP API has RabbitMQ's format, in UTC: `2026-12-26 14:05:09`. */
 const lastMs = (time: string): number => Date.parse(`${time.replace(' ', 'T')}Z`);
 
-async function change({ vhost, upstream }: Link, word: 'pause' | 'resume', reload: () => void): Promise<void> {
+async function change(
+  { vhost, upstream }: FederationLink,
+  word: 'pause' | 'resume',
+  reload: () => void,
+): Promise<void> {
   try {
-    await api('PUT', `${at`federation-upstreams/vhost/${vhost}/${upstream}`}/${word}`);
+    await api('PUT', `${at('federation-upstreams/vhost/:vhost/:name', vhost, upstream)}/${word}`);
     reload();
   } catch (error) {
     complain(error);
   }
 }
 
-const COLUMNS: readonly CsvColumn<Link>[] = [
+const COLUMNS: readonly CsvColumn<FederationLink>[] = [
   { title: 'Name', value: nameOf },
   { title: 'Virtual host', value: ({ vhost }) => vhost },
   { title: 'Upstream', value: ({ upstream }) => upstream },
@@ -51,8 +41,8 @@ const COLUMNS: readonly CsvColumn<Link>[] = [
 export function FederationPage() {
   const mayChange = mayWritePolicies(useUser());
   const vhost = useChosenVhost();
-  const path = vhost === '' ? 'federation-links' : at`federation-links/${vhost}`;
-  const { data, error, reload } = usePolled<readonly Link[]>(path);
+  const path = vhost === '' ? 'federation-links' : at('federation-links/:vhost', vhost);
+  const { data, error, reload } = usePolled(path);
   return (
     <Page>
       <Heading title="Federation" note="Exchanges and queues that receive messages of other clusters">
@@ -114,7 +104,7 @@ export function FederationPage() {
 }
 
 /** All links of an upstream are paused and resumed together. */
-function Change({ link, reload }: { readonly link: Link; readonly reload: () => void }) {
+function Change({ link, reload }: { readonly link: FederationLink; readonly reload: () => void }) {
   const isPaused = link.status === 'paused';
   return (
     <button

@@ -1,19 +1,19 @@
+import type { JobState } from '../../../src/http-api/jobs.ts';
 import { count, dateTime, runtime } from '../lib/format.ts';
 import { href } from '../lib/route.ts';
 import { Mark } from '../parts/small.tsx';
 import { progressText, RESULT_CHARS, resultText } from './queue/message.ts';
 import { CancelJob } from './timeline/cancel-job.tsx';
-import type { State } from './timeline/states.ts';
 import { Workflow } from './timeline/workflow.tsx';
 import { Timeline, useStates } from './timeline.tsx';
 
-function timeText({ at: endedMs, since, until, took_ms: tookMs }: State): string {
+function timeText({ at: endedMs, since, until, took_ms: tookMs }: JobState): string {
   if (endedMs !== undefined) return `${dateTime(endedMs)}${tookMs === undefined ? '' : `, after ${runtime(tookMs)}`}`;
   if (since !== undefined) return `since ${dateTime(since)}`;
   return until === undefined ? '' : `until ${dateTime(until)}`;
 }
 
-function detailText(state: State): string {
+function detailText(state: JobState): string {
   const { reason, sent_to: to, result, progress } = state;
   const target = to && `sent to ${to.exchange || to.routing_key}`;
   const given = result && resultText(result).slice(0, RESULT_CHARS);

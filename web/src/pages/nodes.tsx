@@ -1,20 +1,20 @@
 import type { ComponentChildren } from 'preact';
+import type { NodeRow, Overview, Shard } from '../../../src/http-api/cluster.ts';
 import { count, duration, nodeName, plural } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
-import type { ClusterStatus, NodeRow, Overview, Shard } from '../lib/rows.ts';
 import { type Period, PeriodChoice, periodQuery, usePeriod } from '../parts/period.tsx';
 import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { Resources } from './nodes/resources.tsx';
 import { Standbys } from './nodes/standbys.tsx';
-import { type Member, Standing } from './nodes/standing.tsx';
+import { Standing } from './nodes/standing.tsx';
 
 export function NodesPage() {
-  const { data: status, error } = usePolled<ClusterStatus>('warren/cluster');
+  const { data: status, error } = usePolled('warren/cluster');
   const period = usePeriod();
-  const { data: nodes } = usePolled<readonly NodeRow[]>(`nodes?${periodQuery(period, 'node_stats')}`);
-  const { data: overview } = usePolled<Overview>('overview?columns=listeners', 60_000);
-  const { data: members, reload: reloadMembers } = usePolled<readonly Member[]>('warren/members');
+  const { data: nodes } = usePolled(`nodes?${periodQuery(period, 'node_stats')}`);
+  const { data: overview } = usePolled('overview?columns=listeners', 60_000);
+  const { data: members, reload: reloadMembers } = usePolled('warren/members');
   if (status === undefined) {
     return (
       <Page>

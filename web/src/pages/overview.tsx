@@ -1,8 +1,9 @@
 import { useMemo } from 'preact/hooks';
+import type { NodeRow } from '../../../src/http-api/cluster.ts';
 import { bytes, count, duration, nodeName, perSecond, plural, rate } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
-import { type Attention, type NodeRow, type Overview, type QueueRow, rateOf } from '../lib/rows.ts';
+import { rateOf } from '../lib/rows.ts';
 import { sampledLines } from '../lib/sampled-lines.ts';
 import { isMonitor, useUser } from '../lib/user.ts';
 import { Chart } from '../parts/chart.tsx';
@@ -25,11 +26,9 @@ const COLUMNS = [
 export function OverviewPage() {
   const user = useUser();
   const period = usePeriod();
-  const { data, error } = usePolled<Overview>(
-    `overview?${periodQuery(period, 'lengths', 'msg_rates')}&columns=${COLUMNS}`,
-  );
-  const { data: attention, error: unknown, reload } = usePolled<readonly Attention[]>('warren/attention');
-  const { data: nodes } = usePolled<readonly NodeRow[]>(isMonitor(user) ? 'nodes' : undefined);
+  const { data, error } = usePolled(`overview?${periodQuery(period, 'lengths', 'msg_rates')}&columns=${COLUMNS}`);
+  const { data: attention, error: unknown, reload } = usePolled('warren/attention');
+  const { data: nodes } = usePolled(isMonitor(user) ? 'nodes' : undefined);
   const lengths = useMemo(() => sampledLines(data?.queue_totals, LENGTHS, 'level', period), [data]);
   const rates = useMemo(() => sampledLines(data?.message_stats, RATES, 'growth', period), [data]);
   if (data === undefined)
@@ -41,7 +40,7 @@ export function OverviewPage() {
   // There is no history for single virtual hosts.
   const hasPast = data.totals_of !== 'vhosts';
   const { queue_totals: totals, message_stats: stats, object_totals: objects } = data;
-  const { messages, messages_ready: ready, messages_unacknowledged: unacked } = totals as Record<string, number>;
+  const { messages, messages_ready: ready, messages_unacknowledged: unacked } = totals;
   const lostRate = rateOf(stats, 'drop_unroutable') ?? 0;
   const delayed = messages! - ready! - unacked!;
   return (
@@ -104,7 +103,7 @@ export function OverviewPage() {
 function LongestQueues() {
   const path =
     'queues?page=1&page_size=6&sort=messages&sort_reverse=true&columns=vhost,name,messages,consumers,message_stats.publish_details,message_stats.deliver_get_details';
-  const { data, error } = usePolled<{ readonly items: readonly QueueRow[] }>(path);
+  const { data, error } = usePolled(path);
   // The node keeps the order for some seconds, but returns current numbers.
   const rows = data?.items
     .filter(({ messages = 0 }) => messages > 0)

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Parameter } from '../../../src/http-api/settings.ts';
 import { api, at, putNew } from '../lib/api.ts';
 import { type Polled, usePolled } from '../lib/polled.ts';
 import { FormDialog } from '../parts/dialog.tsx';
@@ -8,14 +9,6 @@ import { Removal } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 
-interface Parameter {
-  /** Undefined for global parameters, which have no component either. */
-  readonly vhost?: string;
-  readonly component?: string;
-  readonly name: string;
-  readonly value: unknown;
-}
-
 /** Components that have pages of their own. */
 const ELSEWHERE = ['operator_policy', 'vhost-limits', 'schedule', 'shovel'];
 
@@ -23,17 +16,19 @@ const ELSEWHERE = ['operator_policy', 'vhost-limits', 'schedule', 'shovel'];
 const CLUSTER_ID = 'internal_cluster_id';
 
 const pathOf = ({ vhost, component = '', name }: Omit<Parameter, 'value'>): string =>
-  vhost === undefined ? at`global-parameters/${name}` : at`parameters/${component}/${vhost}/${name}`;
+  vhost === undefined
+    ? at('global-parameters/:name', name)
+    : at('parameters/:component/:vhost/:name', component, vhost, name);
 
 /** Hides the logins in URIs. Only the dialog that changes a value shows them. */
 const withoutLogins = (text: string): string => text.replace(/:\/\/[^"@]*@/g, '://');
 
-const put = (parameter: Parameter): Promise<void> => api('PUT', pathOf(parameter), { value: parameter.value });
+const put = (parameter: Parameter) => api('PUT', pathOf(parameter), { value: parameter.value });
 
 export function ParametersPage() {
   const vhost = useChosenVhost();
-  const ofVhosts = usePolled<readonly Parameter[]>('parameters');
-  const ofCluster = usePolled<readonly Parameter[]>('global-parameters');
+  const ofVhosts = usePolled('parameters');
+  const ofCluster = usePolled('global-parameters');
   const shown = ofVhosts.data?.filter(
     one => !ELSEWHERE.includes(one.component ?? '') && (vhost === '' || one.vhost === vhost),
   );

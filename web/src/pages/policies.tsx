@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Policy } from '../../../src/http-api/settings.ts';
 import { api, at } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { plural } from '../lib/format.ts';
@@ -10,14 +11,13 @@ import { Removal } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, VhostChoice } from '../parts/vhosts.tsx';
 import { EditPolicy } from './policies/edit-policy.tsx';
-import { type Kind, listOf, type Policy, pathOf } from './policies/policy.ts';
-import { type Preview, Warnings } from './policies/preview.tsx';
+import { type Kind, listOf, pathOf } from './policies/policy.ts';
+import { Warnings } from './policies/preview.tsx';
 import { givenText } from './policies/setting-text.ts';
 import { SharedLimits } from './policies/shared-limits.tsx';
 import { usePolicySettings } from './queues/argument-fields.tsx';
 
-const put = (kind: Kind, { vhost, name, ...body }: Policy): Promise<void> =>
-  api('PUT', pathOf(kind, { vhost, name }), body);
+const put = (kind: Kind, { vhost, name, ...body }: Policy) => api('PUT', pathOf(kind, { vhost, name }), body);
 
 interface RemoveProps {
   readonly kind: Kind;
@@ -28,7 +28,7 @@ interface RemoveProps {
 
 function RemovePolicy({ kind, policy, ...dialog }: RemoveProps) {
   const { vhost, name } = policy;
-  const { data: preview, error } = usePolled<Preview>(`warren/${kind}${at`/${vhost}/${name}/removal`}`);
+  const { data: preview, error } = usePolled(`warren/${kind}${at('/:vhost/:name/removal', vhost, name)}`);
   return (
     <Removal
       title={`Remove the policy ${name}?`}
@@ -56,10 +56,10 @@ function RemovePolicy({ kind, policy, ...dialog }: RemoveProps) {
 export function PoliciesPage() {
   const user = useUser();
   const vhost = useChosenVhost();
-  const suffix = vhost === '' ? '' : at`/${vhost}`;
-  const policies = usePolled<readonly Policy[]>(`policies${suffix}`);
-  const additive = usePolled<readonly Policy[]>(`${listOf('additive-policies')}${suffix}`);
-  const operators = usePolled<readonly Policy[]>(`operator-policies${suffix}`);
+  const suffix = vhost === '' ? '' : at('/:vhost', vhost);
+  const policies = usePolled(`policies${suffix}`);
+  const additive = usePolled(`${listOf('additive-policies')}${suffix}`);
+  const operators = usePolled(`operator-policies${suffix}`);
   // The form for a new policy can create both kinds.
   const reload = (): void => {
     policies.reload();

@@ -1,11 +1,12 @@
 import { useState } from 'preact/hooks';
+import type { QueueDetails } from '../../../src/http-api/queues.ts';
 import { useAccess } from '../lib/access.ts';
 import { at } from '../lib/api.ts';
 import { now } from '../lib/clock.ts';
 import { bytes, count, duration, nodeName, perSecond } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { go, href, useRoute } from '../lib/route.ts';
-import { type QueueRow, rateOf } from '../lib/rows.ts';
+import { rateOf } from '../lib/rows.ts';
 import { Menu, type MenuItem } from '../parts/menu.tsx';
 import { PeriodChoice, periodQuery, usePeriod } from '../parts/period.tsx';
 import { Figure, Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
@@ -53,12 +54,10 @@ export function QueuePage({ vhost, name }: QueueProps) {
   const may = useAccess(vhost, name);
   const mayPublish = useAccess(vhost, 'amq.default').write;
   const period = usePeriod(HISTORY_SECONDS);
-  const path = `${at`queues/${vhost}/${name}`}?${periodQuery(period, 'lengths', 'msg_rates')}`;
-  const { data: queue, error, reload } = usePolled<QueueRow>(path);
+  const path = `${at('queues/:vhost/:queue', vhost, name)}?${periodQuery(period, 'lengths', 'msg_rates')}` as const;
+  const { data: queue, error, reload } = usePolled(path);
   // The node sends this field only on request.
-  const { data: failed } = usePolled<Pick<QueueRow, 'has_dead_letters'>>(
-    `${at`queues/${vhost}/${name}`}?columns=has_dead_letters`,
-  );
+  const { data: failed } = usePolled(`${at('queues/:vhost/:queue', vhost, name)}?columns=has_dead_letters`);
   if (queue === undefined || error?.status === 404) {
     return (
       <Page>
@@ -169,7 +168,7 @@ const QueueTitle = ({ vhost, name }: QueueProps) => (
   </>
 );
 
-const QueueMarks = ({ queue }: { readonly queue: QueueRow }) => (
+const QueueMarks = ({ queue }: { readonly queue: QueueDetails }) => (
   <>
     {queue.type === 'stream' && <Mark>stream</Mark>}
     {queue.state === 'paused' && <Mark kind="warning">paused: delivers no messages</Mark>}

@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
+import type { QueueRow } from '../../../src/http-api/queues.ts';
 import { useMayDeclare } from '../lib/access.ts';
 import { at } from '../lib/api.ts';
 import { count, nodeName, plural } from '../lib/format.ts';
 import { href, refine, useRoute } from '../lib/route.ts';
-import { measured, type QueueRow, rateOf } from '../lib/rows.ts';
+import { measured, rateOf } from '../lib/rows.ts';
 import { ColumnChoice } from '../parts/column-choice.tsx';
 import { CsvButton, everyRow } from '../parts/csv-button.tsx';
 import { Filter, NothingFound, useListQuery } from '../parts/filter.tsx';
@@ -152,9 +153,9 @@ export function QueuesPage() {
   const where = query.only ?? '';
   const mayDeclare = useMayDeclare();
   const [isDeclaring, setDeclaring] = useState(false);
-  const path = vhost === '' ? 'queues' : at`queues/${vhost}`;
+  const path = vhost === '' ? 'queues' : at('queues/:vhost', vhost);
   const listQuery = { name, where, columns: COLUMNS, order };
-  const rows = useServerRows<QueueRow>(path, listQuery);
+  const rows = useServerRows(path, listQuery);
   const columns = columnsFor(vhosts.length > 1 && vhost === '');
   const selection = useQueueSelection(path, { name, where }, rows);
   return (
@@ -170,7 +171,7 @@ export function QueuesPage() {
         </select>
         <Filter label="Filter by name" />
         {where === '' && <LimitLink filter={name} vhost={vhost || rows.at(0)?.vhost} />}
-        <CsvButton name="queues" columns={columns} rows={() => everyRow<QueueRow>(path, listQuery)} />
+        <CsvButton name="queues" columns={columns} rows={() => everyRow(path, listQuery)} />
         <ColumnChoice label="Queues" columns={columns} />
         {mayDeclare && (
           <button type="button" class="primary" onClick={() => setDeclaring(true)}>

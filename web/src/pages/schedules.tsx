@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Schedule } from '../../../src/http-api/services.ts';
 import { api, at, putNew } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { dateTime, withDates } from '../lib/format.ts';
@@ -12,26 +13,13 @@ import { Removal } from '../parts/removal.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 
-interface Schedule {
-  readonly vhost: string;
-  readonly name: string;
-  readonly state: string;
-  readonly reason?: string;
-  readonly times?: string;
-  readonly zone?: string;
-  readonly exchange?: string;
-  readonly routing_key?: string;
-  readonly next: readonly string[];
-  readonly last?: string;
-}
-
 type Place = Pick<Schedule, 'vhost' | 'name'>;
 
 /** A definition is requested once, to restore the schedule. */
 const DEFINITION_EVERY_MS = 3_600_000;
 
-const definitionPath = ({ vhost, name }: Place): string => at`parameters/schedule/${vhost}/${name}`;
-const actionPath = ({ vhost, name }: Place, word: string): string => `${at`schedules/vhost/${vhost}/${name}`}/${word}`;
+const definitionPath = ({ vhost, name }: Place) => at('parameters/:component/:vhost/:name', 'schedule', vhost, name);
+const schedulePath = ({ vhost, name }: Place) => at('schedules/vhost/:vhost/:name', vhost, name);
 
 const local = (instant: string | undefined): string => (instant === undefined ? '' : dateTime(Date.parse(instant)));
 
@@ -40,7 +28,7 @@ const whereTo = ({ exchange, routing_key: key }: Schedule): string =>
 
 async function change(schedule: Place, word: 'pause' | 'resume', reload: () => void): Promise<void> {
   try {
-    await api('PUT', actionPath(schedule, word));
+    await api('PUT', `${schedulePath(schedule)}/${word}`);
     reload();
   } catch (error) {
     complain(error);
@@ -49,7 +37,7 @@ async function change(schedule: Place, word: 'pause' | 'resume', reload: () => v
 
 async function runNow(schedule: Place): Promise<void> {
   try {
-    const { routed } = await api<{ readonly routed: boolean }>('POST', actionPath(schedule, 'run'), {});
+    const { routed } = await api('POST', `${schedulePath(schedule)}/run`, {});
     say(routed ? `Published the message of ${schedule.name}.` : `No queue gets the message of ${schedule.name}.`);
   } catch (error) {
     complain(error);
@@ -71,7 +59,7 @@ const COLUMNS: readonly CsvColumn<Schedule>[] = [
 export function SchedulesPage() {
   const mayChange = mayWritePolicies(useUser());
   const vhost = useChosenVhost();
-  const { data, error, reload } = usePolled<readonly Schedule[]>(vhost === '' ? 'schedules' : at`schedules/${vhost}`);
+  const { data, error, reload } = usePolled(vhost === '' ? 'schedules' : at('schedules/:vhost', vhost));
   const [isAdding, setAdding] = useState(false);
   return (
     <Page>
@@ -183,15 +171,13 @@ interface RemoveProps {
 }
 
 function RemoveSchedule({ schedule, ...dialog }: RemoveProps) {
-  const { data } = usePolled<{ readonly value: unknown }>(definitionPath(schedule), DEFINITION_EVERY_MS);
+  const { data } = usePolled(definitionPath(schedule), DEFINITION_EVERY_MS);
   return (
     <Removal
       title={`Remove the schedule ${schedule.name}?`}
       remove={() => api('DELETE', definitionPath(schedule))}
       done={`Removed the schedule ${schedule.name}.`}
-      {...(data === undefined
-        ? {}
-        : { restore: () => api<void>('PUT', definitionPath(schedule), { value: data.value }) })}
+      {...(data === undefined ? {} : { restore: () => api('PUT', definitionPath(schedule), { value: data.value }) })}
       {...dialog}
     >
       <p>It publishes no more messages. Messages that it has already published stay in their queues.</p>

@@ -1,4 +1,5 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { FoundMessage, FoundPage, Message, SearchStage } from '../../../src/http-api/messages.ts';
 import { useAccess } from '../lib/access.ts';
 import { api, at } from '../lib/api.ts';
 import { count, dateTime, plural } from '../lib/format.ts';
@@ -7,9 +8,8 @@ import { Heading, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 import { MessageStates } from './message-states.tsx';
 import type { Found } from './queue/found.ts';
-import { type Browsed, useFoundMessages } from './queue/found-messages.ts';
+import { useFoundMessages } from './queue/found-messages.ts';
 import { MoreButton } from './queue/found-status.tsx';
-import type { Message } from './queue/message.ts';
 import { MessageRow } from './queue/message-row.tsx';
 import { SendThis } from './queue/messages.tsx';
 import { isFree } from './queue/wanted.ts';
@@ -17,31 +17,14 @@ import { isFree } from './queue/wanted.ts';
 /** The state of a message is requested in this many virtual hosts. */
 const VHOSTS_ASKED_MAX = 10;
 
-type Place = 'failed' | 'queue' | 'delayed' | 'past';
-
-interface FoundMessage extends Message {
-  readonly in: Place;
-  readonly vhost: string;
-  readonly queue?: string;
-  /** The exchange that delays the message. */
-  readonly delayed_by?: string;
-}
-
-/** One answer: the found messages, and the position to continue at. */
-interface Step extends Browsed<FoundMessage> {
-  readonly silent_queues: number;
-  readonly searching?: Place;
-  readonly searching_since?: number;
-}
-
-const SEARCHING: Readonly<Record<Place, string>> = {
+const SEARCHING: Readonly<Record<SearchStage, string>> = {
   failed: 'failed messages',
   queue: 'queues',
   delayed: 'delayed messages',
   past: 'past messages',
 };
 
-const TITLES: Readonly<Record<Place, string>> = {
+const TITLES: Readonly<Record<SearchStage, string>> = {
   failed: 'Dead-lettered to',
   queue: 'In queue',
   delayed: 'Delayed by exchange',
@@ -100,12 +83,12 @@ export function SearchPage() {
 }
 
 function FoundEverywhere({ text, vhost }: { readonly text: string; readonly vhost: string }) {
-  const [step, setStep] = useState<Omit<Step, 'messages'> | undefined>();
+  const [step, setStep] = useState<Omit<FoundPage, 'messages'> | undefined>();
   const [silent, setSilent] = useState(0);
-  const path = vhost === '' ? 'warren/find' : at`warren/find/${vhost}`;
+  const path = vhost === '' ? 'warren/find' : at('warren/find/:vhost', vhost);
   const { found, load, stop } = useFoundMessages<string, FoundMessage>(async (sought, after, wanted, signal) => {
     const search = { where: { '': sought }, match: 'part', after, count: wanted };
-    const answer = await api<Step>('POST', path, search, signal);
+    const answer = await api('POST', path, search, signal);
     setStep(answer);
     setSilent(before => before + answer.silent_queues);
     return answer;
@@ -144,7 +127,10 @@ function FoundEverywhere({ text, vhost }: { readonly text: string; readonly vhos
   );
 }
 
-function progressText({ messages = [], looked, isAll, isLooking }: Found, step: Omit<Step, 'messages'> | undefined) {
+function progressText(
+  { messages = [], looked, isAll, isLooking }: Found,
+  step: Omit<FoundPage, 'messages'> | undefined,
+) {
   if (isAll) return `${count(messages.length)} found among ${count(looked)}.`;
   const { searching, searching_since: since } = step ?? {};
   const now = searching === undefined ? '' : ` Now searching ${SEARCHING[searching]}`;
@@ -155,7 +141,7 @@ function progressText({ messages = [], looked, isAll, isLooking }: Found, step: 
 
 interface FoundPlace {
   /** The kind of place, the virtual host, and the name of the queue or exchange. */
-  readonly name: readonly [Place, string, string];
+  readonly name: readonly [SearchStage, string, string];
   readonly messages: readonly FoundMessage[];
 }
 
@@ -191,7 +177,10 @@ function FoundInPlace({ of: { name: place, messages }, text }: PlaceProps) {
     kind === 'delayed'
       ? href(['exchanges', vhost, name])
       : href(['queues', vhost, name], { tab, value: text, text: undefined });
-  const path = kind === 'delayed' ? at`warren/delays/${vhost}/${name}` : at`warren/queues/${vhost}/${name}/${tab}`;
+  const path =
+    kind === 'delayed'
+      ? at('warren/delays/:vhost/:exchange', vhost, name)
+      : at(`warren/queues/:vhost/:queue/${tab}`, vhost, name);
   return (
     <section aria-label={`${TITLES[kind]} ${name}`}>
       <h2>

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Shovel } from '../../../src/http-api/services.ts';
 import { putNew } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { count, plural } from '../lib/format.ts';
@@ -10,7 +11,7 @@ import { say } from '../parts/notices.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts, VhostChoice } from '../parts/vhosts.tsx';
 import { ShovelButtons } from './shovels/buttons.tsx';
-import { definitionPath, isWebhook, type Shovel, useShovels, webhookHref } from './shovels/shovel.ts';
+import { definitionPath, isWebhook, useShovels, webhookHref } from './shovels/shovel.ts';
 
 /** One end of a shovel as text. */
 function endOf(uri = '', queue: string | undefined, exchange: string | undefined): string {

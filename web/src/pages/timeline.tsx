@@ -1,15 +1,16 @@
 import { useEffect } from 'preact/hooks';
+import type { JobState, JobStates } from '../../../src/http-api/jobs.ts';
+import type { FoundMessage } from '../../../src/http-api/messages.ts';
 import { api, at } from '../lib/api.ts';
 import { dateTime } from '../lib/format.ts';
 import { type Polled, usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
-import { type Browsed, useFoundMessages } from './queue/found-messages.ts';
+import { useFoundMessages } from './queue/found-messages.ts';
 import { idOf, jobIdOf } from './queue/message.ts';
 import { useSettingValues } from './queue/setting-values.ts';
 import { CancelJob } from './timeline/cancel-job.tsx';
-import { type Copy, eventsOf, type JobEvent } from './timeline/events.ts';
-import type { State, States } from './timeline/states.ts';
+import { eventsOf, type JobEvent } from './timeline/events.ts';
 import { Workflow } from './timeline/workflow.tsx';
 
 /** The maximum number of queues for which missing records are named. */
@@ -21,8 +22,8 @@ interface JobProps {
 }
 
 /** The states of a message in the queues of a virtual host that track their messages. */
-export const useStates = (vhost: string, id: string): Polled<States> =>
-  usePolled(`${at`warren/messages/${vhost}/${id}`}?attempts=true`);
+export const useStates = (vhost: string, id: string): Polled<JobStates> =>
+  usePolled(`${at('warren/messages/:vhost/:id', vhost, id)}?attempts=true`);
 
 export function TimelinePage({ vhost, id }: JobProps) {
   const { data, error, reload } = useStates(vhost, id);
@@ -50,9 +51,9 @@ export function TimelinePage({ vhost, id }: JobProps) {
 }
 
 /** The recorded events of the job with this id, in all queues of a virtual host that the user may read. */
-export function Timeline({ vhost, id, states, silent_queues: silent }: JobProps & States) {
-  const { found, load, stop } = useFoundMessages<string, Copy>((sought, after, count, signal) =>
-    api<Browsed<Copy>>('POST', at`warren/find/${vhost}`, { where: { '': sought }, after, count, truncate: 0 }, signal),
+export function Timeline({ vhost, id, states, silent_queues: silent }: JobProps & JobStates) {
+  const { found, load, stop } = useFoundMessages<string, FoundMessage>((sought, after, count, signal) =>
+    api('POST', at('warren/find/:vhost', vhost), { where: { '': sought }, after, count, truncate: 0 }, signal),
   );
   // The search takes time, so it is repeated only when the job has left a queue or entered one.
   const stays = JSON.stringify(states.map(state => [state.queue, state.at, state.earlier_ends?.at(-1)?.at]));
@@ -103,7 +104,7 @@ export function Timeline({ vhost, id, states, silent_queues: silent }: JobProps 
 }
 
 /** The queues in which the job ran or waits, without those that only received its dead letter. */
-function workQueues(states: readonly State[], copies: readonly Copy[]): readonly string[] {
+function workQueues(states: readonly JobState[], copies: readonly FoundMessage[]): readonly string[] {
   const isForDeadLetters = (queue: string): boolean =>
     copies.some(copy => copy.queue === queue && copy.died !== undefined);
   const tracking = states.map(({ queue }) => queue).filter(queue => !isForDeadLetters(queue));

@@ -1,16 +1,15 @@
 import { useRef, useState } from 'preact/hooks';
+import type { FindingRow, Topology, TopologyNode } from '../../../src/http-api/topology.ts';
 import { at } from '../lib/api.ts';
 import { count, plural, rate } from '../lib/format.ts';
 import { EVERY_MS, usePolled } from '../lib/polled.ts';
 import { go, href, refine, useRoute } from '../lib/route.ts';
-import type { Finding } from '../lib/rows.ts';
 import { exchangeHref } from '../parts/bindings.tsx';
 import { Filter } from '../parts/filter.tsx';
 import { nameQuery } from '../parts/server-rows.ts';
 import { Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { useChosenVhost, useVhosts } from '../parts/vhosts.tsx';
 import { expressionOf } from './topology/expression.ts';
-import type { Topology, TopologyNode } from './topology/graph.ts';
 import { TopologyMap } from './topology/map.tsx';
 
 /** The size from which a topology is requested less often, because it costs the node time. */
@@ -26,16 +25,16 @@ export function TopologyPage() {
   const { around = '', depth = '2', filter = '' } = query;
   // Empty for all.
   const vhost = chosenVhost || (around === '' ? '' : vhosts[0]!);
-  const ofVhost = vhost === '' ? '' : at`/${vhost}`;
+  const ofVhost = vhost === '' ? '' : at('/:vhost', vhost);
   const [chosen, choose] = useState<string | undefined>();
   const focus = new URLSearchParams(around === '' ? nameQuery(filter) : { around, depth });
   // The last drawing stays until the next one is ready.
   const last = useRef<{ readonly data?: Topology; readonly subject: string }>({ subject: '' });
   const everyMs = last.current.data !== undefined && sizeOf(last.current.data) > MANY ? MANY_EVERY_MS : EVERY_MS;
-  const { data: answer, error } = usePolled<Topology>(`warren/topology${ofVhost}?${focus}`, everyMs);
+  const { data: answer, error } = usePolled(`warren/topology${ofVhost}?${focus}`, everyMs);
   if (answer !== undefined) last.current = { data: answer, subject: `${vhost} ${focus}` };
   const { data, subject } = last.current;
-  const { data: findings } = usePolled<readonly Finding[]>(`warren/findings${ofVhost}`, FINDINGS_EVERY_MS);
+  const { data: findings } = usePolled(`warren/findings${ofVhost}`, FINDINGS_EVERY_MS);
   const node = data?.nodes.find(({ id }) => id === chosen);
   const open = ({ vhost, name, members = 1 }: TopologyNode): void => {
     if (members > 1) go(['topology', vhost], { filter: expressionOf(name) });
@@ -182,7 +181,7 @@ function Keys({ id, topology: { nodes, edges } }: { readonly id: string; readonl
 }
 
 interface FindingsProps {
-  readonly findings: readonly Finding[] | undefined;
+  readonly findings: readonly FindingRow[] | undefined;
 }
 
 const Findings = ({ findings }: FindingsProps) => (

@@ -1,31 +1,13 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { RouteEnd, RouteStep, RouteTrace } from '../../../src/http-api/topology.ts';
 import { api, at, textOf } from '../lib/api.ts';
 import { plural } from '../lib/format.ts';
 import { usePolled, useRepeated } from '../lib/polled.ts';
 import { go, href, useRoute } from '../lib/route.ts';
-import type { ExchangeRow } from '../lib/rows.ts';
 import { exchangeHref, exchangeTitle } from '../parts/bindings.tsx';
 import { AreaField, ChoiceField, objectOf, TextField } from '../parts/fields.tsx';
 import { Heading, Page } from '../parts/small.tsx';
 import { useOneVhost, useVhosts } from '../parts/vhosts.tsx';
-
-interface End {
-  readonly kind: 'exchange' | 'queue';
-  readonly name: string;
-}
-
-interface Step {
-  readonly from: End;
-  readonly to: End;
-  readonly reason: string;
-  readonly taken: boolean;
-}
-
-interface Trace {
-  readonly steps: readonly Step[];
-  readonly queues: readonly string[];
-  readonly outcome: string;
-}
 
 const EVERY_MS = 60_000;
 
@@ -36,7 +18,7 @@ interface Question {
 }
 
 interface Found {
-  readonly trace?: Trace;
+  readonly trace?: RouteTrace;
   readonly problem?: string;
 }
 
@@ -48,7 +30,7 @@ async function answerTo(vhost: string, question: Question, signal: AbortSignal):
       routing_key: key,
       headers: objectOf(headers, 'Headers'),
     };
-    return { trace: await api<Trace>('POST', at`warren/trace-route/${vhost}`, body, signal) };
+    return { trace: await api('POST', at('warren/trace-route/:vhost', vhost), body, signal) };
   } catch (error) {
     return { problem: textOf(error) };
   }
@@ -63,7 +45,7 @@ export function TracePage() {
   const isAsked = query.ask === '1' || query.key !== undefined;
   const [typed, setTyped] = useState<Question>({ exchange, key, headers });
   const [{ trace, problem }, setFound] = useState<Found>({});
-  const { data: exchanges } = usePolled<readonly ExchangeRow[]>(`${at`exchanges/${vhost}`}?columns=name`, EVERY_MS);
+  const { data: exchanges } = usePolled(`${at('exchanges/:vhost', vhost)}?columns=name`, EVERY_MS);
   const question = JSON.stringify([vhost, exchange, key, headers, isAsked]);
   useEffect(() => {
     setTyped({ exchange, key, headers });
@@ -129,7 +111,7 @@ export function TracePage() {
   );
 }
 
-function Answer({ vhost, trace: { steps, queues, outcome } }: { readonly vhost: string; readonly trace: Trace }) {
+function Answer({ vhost, trace: { steps, queues, outcome } }: { readonly vhost: string; readonly trace: RouteTrace }) {
   const taken = steps.filter(step => step.taken);
   const others = steps.filter(step => !step.taken);
   return (
@@ -161,7 +143,7 @@ function Answer({ vhost, trace: { steps, queues, outcome } }: { readonly vhost: 
   );
 }
 
-const StepRow = ({ vhost, step: { from, to, reason } }: { readonly vhost: string; readonly step: Step }) => (
+const StepRow = ({ vhost, step: { from, to, reason } }: { readonly vhost: string; readonly step: RouteStep }) => (
   <li>
     <span class="hop">
       <EndLink vhost={vhost} end={from} /> → <EndLink vhost={vhost} end={to} />
@@ -170,7 +152,7 @@ const StepRow = ({ vhost, step: { from, to, reason } }: { readonly vhost: string
   </li>
 );
 
-const EndLink = ({ vhost, end: { kind, name } }: { readonly vhost: string; readonly end: End }) => (
+const EndLink = ({ vhost, end: { kind, name } }: { readonly vhost: string; readonly end: RouteEnd }) => (
   <a class={kind} href={kind === 'queue' ? href(['queues', vhost, name]) : exchangeHref(vhost, name)}>
     {exchangeTitle(name)}
   </a>

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { UserRow } from '../../../src/http-api/access.ts';
 import { api, at } from '../lib/api.ts';
 import { usePolled } from '../lib/polled.ts';
 import { go, href } from '../lib/route.ts';
@@ -8,7 +9,7 @@ import { TextField } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
 import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { Permissions, TopicPermissions } from './user/permissions.tsx';
-import { TagChoice, type UserRow } from './user/records.tsx';
+import { TagChoice } from './user/records.tsx';
 
 const LIMITS = [
   ['max-connections', 'Maximum connections'],
@@ -18,7 +19,7 @@ const LIMITS = [
 type Opened = 'password' | 'change' | 'delete';
 
 export function UserPage({ name }: { readonly name: string }) {
-  const { data: user, error, reload } = usePolled<UserRow>(at`users/${name}`);
+  const { data: user, error, reload } = usePolled(at('users/:user', name));
   const [opened, setOpened] = useState<Opened | undefined>();
   const title = (
     <>
@@ -69,7 +70,7 @@ const LAST =
 /** Whether this user is the last one who can administer the cluster. */
 function useIsLastAdministrator({ name, tags }: UserRow): boolean {
   const asker = useUser();
-  const { data: users = [] } = usePolled<readonly UserRow[]>('users?columns=name,tags,password_hash');
+  const { data: users = [] } = usePolled('users?columns=name,tags,password_hash');
   const isOther = (other: UserRow): boolean =>
     other.name !== name && isAdministrator(other) && other.password_hash !== '';
   return tags.includes('administrator') && asker.name === name && !users.some(isOther);
@@ -84,7 +85,7 @@ interface ActionProps {
 function SetPassword({ user: { name, tags }, onClose, onDone }: ActionProps) {
   const [password, setPassword] = useState('');
   const run = async (): Promise<void> => {
-    await api('PUT', at`users/${name}`, { tags, password });
+    await api('PUT', at('users/:user', name), { tags, password });
     onDone();
     say(`${name} has a new password.`);
   };
@@ -112,11 +113,11 @@ function ChangeUser({ user, onClose, onDone }: ActionProps) {
   );
   const run = async (): Promise<void> => {
     // The password would be deleted if the request had no hash.
-    await api('PUT', at`users/${name}`, { tags, password_hash, hashing_algorithm });
+    await api('PUT', at('users/:user', name), { tags, password_hash, hashing_algorithm });
     for (const [limit] of LIMITS) {
       if (limits[limit] === String(user.limits[limit] ?? '')) continue;
-      if (limits[limit] === '') await api('DELETE', at`user-limits/${name}/${limit}`);
-      else await api('PUT', at`user-limits/${name}/${limit}`, { value: Number(limits[limit]) });
+      if (limits[limit] === '') await api('DELETE', at('user-limits/:user/:limit', name, limit));
+      else await api('PUT', at('user-limits/:user/:limit', name, limit), { value: Number(limits[limit]) });
     }
     onDone();
     say(`Changed ${name}.`);
@@ -146,7 +147,7 @@ function DeleteUser({ user, onClose }: ActionProps) {
   const { name } = user;
   const isLast = useIsLastAdministrator(user);
   const run = async (): Promise<void> => {
-    await api('DELETE', at`users/${name}`);
+    await api('DELETE', at('users/:user', name));
     say(`Deleted ${name}.`);
     go(['users']);
   };

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { UserRow } from '../../../src/http-api/access.ts';
 import { at, putNew } from '../lib/api.ts';
 import { usePolled } from '../lib/polled.ts';
 import { go, href } from '../lib/route.ts';
@@ -12,12 +13,12 @@ import { Heading, Mark, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { type Column, Table } from '../parts/table.tsx';
 import { useVhosts } from '../parts/vhosts.tsx';
 import { PRESETS, type Preset } from './user/presets.ts';
-import { type Permission, TagChoice, type UserRow } from './user/records.tsx';
+import { TagChoice } from './user/records.tsx';
 
 export function UsersPage() {
   const { name: part, order, setOrder } = useListQuery({ sort: 'name', isReverse: false });
-  const rows = useServerRows<UserRow>('users', { name: part, order });
-  const { data: permissions } = usePolled<readonly Permission[]>('permissions');
+  const rows = useServerRows('users', { name: part, order });
+  const { data: permissions } = usePolled('permissions');
   const [isMaking, setMaking] = useState(false);
   const vhostsOf = (name: string): readonly string[] | undefined =>
     permissions?.filter(({ user }) => user === name).map(({ vhost }) => vhost);
@@ -56,7 +57,7 @@ export function UsersPage() {
     <Page isFull>
       <Heading title="Users">
         <Filter label="Filter by name" />
-        <CsvButton name="users" columns={columns} rows={() => everyRow<UserRow>('users', { name: part, order })} />
+        <CsvButton name="users" columns={columns} rows={() => everyRow('users', { name: part, order })} />
         <button type="button" class="primary" onClick={() => setMaking(true)}>
           New user
         </button>
@@ -87,7 +88,7 @@ function NewUser({ onClose, onDone }: { readonly onClose: () => void; readonly o
   const run = async (): Promise<void> => {
     const { patterns, tags: needed } = PRESETS[preset];
     const user = { password, tags: [...new Set([...tags, ...needed])], permissions: { [vhost]: patterns } };
-    await putNew(`a user called ${name}`, at`users/${name}`, user);
+    await putNew(`a user called ${name}`, at('users/:user', name), user);
     onDone();
     say(`Created ${name}.`);
     go(['users', name]);

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Vhost } from '../../../src/http-api/access.ts';
 import { api, at, putNew } from '../lib/api.ts';
 import type { CsvColumn } from '../lib/csv.ts';
 import { usePolled } from '../lib/polled.ts';
@@ -8,29 +9,17 @@ import { ChoiceField, TextField } from '../parts/fields.tsx';
 import { say } from '../parts/notices.tsx';
 import { ActionsTitle, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 
-interface Vhost {
-  readonly name: string;
-  readonly description: string;
-  readonly tags: readonly string[];
-  readonly default_queue_type: string;
-}
-
-interface Limits {
-  readonly vhost: string;
-  readonly value: Readonly<Record<string, number>>;
-}
-
 const LIMITS = [
   ['max-connections', 'Maximum connections'],
   ['max-queues', 'Maximum queues'],
 ] as const;
 
 export function VhostsPage() {
-  const { data, error, reload } = usePolled<readonly Vhost[]>('vhosts');
-  const { data: limits, reload: reloadLimits } = usePolled<readonly Limits[]>('vhost-limits');
+  const { data, error, reload } = usePolled('vhosts');
+  const { data: limits, reload: reloadLimits } = usePolled('vhost-limits');
   const [edited, setEdited] = useState<Vhost | 'new' | undefined>();
   const [deleted, setDeleted] = useState<Vhost | undefined>();
-  const limitsOf = (name: string): Limits['value'] => limits?.find(({ vhost }) => vhost === name)?.value ?? {};
+  const limitsOf = (name: string) => limits?.find(({ vhost }) => vhost === name)?.value ?? {};
   const changed = (): void => {
     reload();
     reloadLimits();
@@ -101,7 +90,7 @@ export function VhostsPage() {
 
 interface EditProps {
   readonly vhost: Vhost | undefined;
-  readonly limits: Limits['value'];
+  readonly limits: Readonly<Record<string, number>>;
   readonly onClose: () => void;
   readonly onDone: () => void;
 }
@@ -117,15 +106,15 @@ function EditVhost({ vhost, limits, onClose, onDone }: EditProps) {
   const run = async (): Promise<void> => {
     const type = queueType === initialType ? {} : { default_queue_type: queueType };
     if (vhost === undefined) {
-      await putNew(`a virtual host called ${name}`, at`vhosts/${name}`, { description, ...type });
+      await putNew(`a virtual host called ${name}`, at('vhosts/:vhost', name), { description, ...type });
     } else {
-      await api('PUT', at`vhosts/${name}`, { description, ...type, tags: vhost.tags });
+      await api('PUT', at('vhosts/:vhost', name), { description, ...type, tags: vhost.tags });
     }
     for (const [limit] of LIMITS) {
       const value = given[limit] ?? '';
       if (value === String(limits[limit] ?? '')) continue;
-      if (value === '') await api('DELETE', at`vhost-limits/${name}/${limit}`);
-      else await api('PUT', at`vhost-limits/${name}/${limit}`, { value: Number(value) });
+      if (value === '') await api('DELETE', at('vhost-limits/:vhost/:limit', name, limit));
+      else await api('PUT', at('vhost-limits/:vhost/:limit', name, limit), { value: Number(value) });
     }
     onDone();
     say(vhost === undefined ? `Created ${name}.` : `Changed ${name}.`);
@@ -174,9 +163,9 @@ interface DeleteProps {
 
 function DeleteVhost({ name, onClose, onDone }: DeleteProps) {
   const [typed, setTyped] = useState('');
-  const { data } = usePolled<{ readonly total_count: number }>(`${at`queues/${name}`}?page=1&page_size=1&columns=name`);
+  const { data } = usePolled(`${at('queues/:vhost', name)}?page=1&page_size=1&columns=name`);
   const run = async (): Promise<void> => {
-    await api('DELETE', at`vhosts/${name}`);
+    await api('DELETE', at('vhosts/:vhost', name));
     onDone();
     say(`Deleted ${name}.`);
   };

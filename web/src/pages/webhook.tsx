@@ -6,7 +6,7 @@ import { href } from '../lib/route.ts';
 import { mayWritePolicies, useUser } from '../lib/user.ts';
 import { Figure, Heading, Outdated, Page, Waiting } from '../parts/small.tsx';
 import { ShovelButtons } from './shovels/buttons.tsx';
-import { isWebhook, type Place, type Shovel } from './shovels/shovel.ts';
+import { isWebhook, type Place } from './shovels/shovel.ts';
 import { EditWebhook } from './webhooks/edit-webhook.tsx';
 import { Endpoints } from './webhooks/endpoints.tsx';
 import { Source, WebhookState } from './webhooks/marks.tsx';
@@ -16,7 +16,7 @@ const SINCE_START = 'Since the webhook last started';
 
 export function WebhookPage({ vhost, name }: Place) {
   const mayChange = mayWritePolicies(useUser());
-  const { data: webhook, error, reload } = usePolled<Shovel>(at`shovels/vhost/${vhost}/${name}`);
+  const { data: webhook, error, reload } = usePolled(at('shovels/vhost/:vhost/:name', vhost, name));
   const [isEditing, setEditing] = useState(false);
   const title = (
     <>

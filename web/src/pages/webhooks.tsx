@@ -1,8 +1,9 @@
 import { useState } from 'preact/hooks';
+import type { Shovel } from '../../../src/http-api/services.ts';
 import { mayWritePolicies, useUser } from '../lib/user.ts';
 import { Count, Heading, Outdated, Page, Rate, Waiting } from '../parts/small.tsx';
 import { VhostChoice } from '../parts/vhosts.tsx';
-import { isWebhook, type Shovel, useShovels, webhookHref } from './shovels/shovel.ts';
+import { isWebhook, useShovels, webhookHref } from './shovels/shovel.ts';
 import { EditWebhook } from './webhooks/edit-webhook.tsx';
 import { Answer, endpointsOf } from './webhooks/endpoints.tsx';
 import { Source, WebhookState } from './webhooks/marks.tsx';

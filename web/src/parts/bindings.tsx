@@ -1,10 +1,12 @@
 import { useState } from 'preact/hooks';
+import type { PathTo } from '../../../src/http-api/paths.ts';
+import type { BindingRow } from '../../../src/http-api/topology.ts';
 import { useAccess, useMayReach } from '../lib/access.ts';
 import { api, at } from '../lib/api.ts';
 import { rate, valueText } from '../lib/format.ts';
 import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
-import { type BindingRow, type QueueRow, rateOf } from '../lib/rows.ts';
+import { rateOf } from '../lib/rows.ts';
 import { CsvButton } from './csv-button.tsx';
 import { FormDialog } from './dialog.tsx';
 import { AreaField, ChoiceField, objectOf, TextField } from './fields.tsx';
@@ -28,9 +30,9 @@ export const exchangeHref = (vhost: string, name: string): string => href(['exch
 const isFixed = ({ source }: BindingRow): boolean => source === '';
 
 const pathBetween = ({ vhost, source, destination, destination_type: type }: BindingRow): string =>
-  at`bindings/${vhost}/e/${source}/${type === 'queue' ? 'q' : 'e'}/${destination}`;
+  at(`bindings/:vhost/e/:source/${type === 'queue' ? 'q' : 'e'}/:destination`, vhost, source, destination);
 
-const bind = (row: BindingRow): Promise<void> =>
+const bind = (row: BindingRow) =>
   api('POST', pathBetween(row), { routing_key: row.routing_key, arguments: row.arguments });
 
 interface UnbindProps {
@@ -39,19 +41,20 @@ interface UnbindProps {
   readonly onDone: () => void;
 }
 
-type Traffic = Pick<QueueRow, 'message_stats'>;
-
 function Unbind({ row, onClose, onDone }: UnbindProps) {
   const { vhost, source, destination, destination_type: type, routing_key: key } = row;
-  const { data: exchange } = usePolled<Traffic>(`${at`exchanges/${vhost}/${source}`}?columns=message_stats`);
-  const end = type === 'queue' ? at`queues/${vhost}/${destination}` : at`exchanges/${vhost}/${destination}`;
-  const { data: target } = usePolled<Traffic>(`${end}?columns=message_stats`);
+  const { data: exchange } = usePolled(`${at('exchanges/:vhost/:exchange', vhost, source)}?columns=message_stats`);
+  const end =
+    type === 'queue'
+      ? at('queues/:vhost/:queue', vhost, destination)
+      : at('exchanges/:vhost/:exchange', vhost, destination);
+  const { data: target } = usePolled(`${end}?columns=message_stats`);
   const into = rateOf(target?.message_stats, type === 'queue' ? 'publish' : 'publish_in');
   return (
     <Removal
       title={`Unbind ${destination} from ${source}?`}
       action="Unbind"
-      remove={() => api('DELETE', `${pathBetween(row)}${at`/${row.properties_key}`}`)}
+      remove={() => api('DELETE', `${pathBetween(row)}${at('/:key', row.properties_key)}`)}
       done={`Removed the binding from ${source} to ${destination}.`}
       restore={() => bind(row)}
       onClose={onClose}
@@ -96,7 +99,7 @@ function UnbindButton({ row, shows, onPress }: UnbindButtonProps) {
 interface BindingsProps {
   readonly title: string;
   /** The path of the list in the HTTP API. */
-  readonly path: string;
+  readonly path: PathTo<'GET', readonly BindingRow[]>;
   /** The end that the list shows; the other one is the subject of the page. */
   readonly shows: 'source' | 'destination';
   readonly empty: string;
@@ -106,7 +109,7 @@ interface BindingsProps {
 }
 
 export function BindingList({ title, path, shows, empty, mayChange, ends }: BindingsProps) {
-  const { data, error, reload } = usePolled<readonly BindingRow[]>(path, EVERY_MS);
+  const { data, error, reload } = usePolled(path, EVERY_MS);
   const [isBinding, setBinding] = useState(false);
   const [unbound, setUnbound] = useState<BindingRow | undefined>();
   const mayReachOthers = useMayReach(ends?.vhost ?? '', shows === 'source' ? 'read' : 'write');

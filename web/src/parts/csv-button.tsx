@@ -1,21 +1,18 @@
-import { api } from '../lib/api.ts';
+import type { RowAt } from '../../../src/http-api/paths.ts';
 import { type CsvColumn, csvOf, decimalSign } from '../lib/csv.ts';
 import { save } from '../lib/download.ts';
 import { complain } from './notices.tsx';
-import { type ListQuery, pagePath } from './server-rows.ts';
+import { askPage, type ListQuery, pagePath } from './server-rows.ts';
 
 const PAGE_ROWS = 500;
 /** Excel needs it to recognise UTF-8. */
 const BYTE_ORDER_MARK = '\uFEFF';
 
 /** Requests all rows of a list with its filter and order. */
-export async function everyRow<Row>(path: string, query: ListQuery): Promise<readonly Row[]> {
-  const rows: Row[] = [];
+export async function everyRow<List extends string>(path: List, query: ListQuery) {
+  const rows: RowAt<List>[] = [];
   for (let page = 1, pages = 1; page <= pages; page++) {
-    const answer = await api<{ readonly page_count: number; readonly items: readonly Row[] }>(
-      'GET',
-      pagePath(path, query, page, PAGE_ROWS),
-    );
+    const answer = await askPage<List>(pagePath(path, query, page, PAGE_ROWS));
     rows.push(...answer.items);
     pages = answer.page_count;
   }

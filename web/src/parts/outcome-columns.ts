@@ -1,4 +1,4 @@
-import type { ConsumerRow } from '../lib/rows.ts';
+import type { ConsumerRow } from '../../../src/http-api/clients.ts';
 import type { Column } from './table.tsx';
 
 /** The outcomes of all messages of a consumer so far. */

@@ -1,4 +1,6 @@
 import type { ComponentChildren } from 'preact';
+import type { Page } from '../../../src/http-api/common.ts';
+import type { PathTo } from '../../../src/http-api/paths.ts';
 import { usePolled } from '../lib/polled.ts';
 import { FormDialog } from './dialog.tsx';
 import { say } from './notices.tsx';
@@ -7,11 +9,11 @@ interface RemovalProps {
   /** The question, such as `Remove the policy short?` */
   readonly title: string;
   readonly action?: string;
-  readonly remove: () => Promise<void>;
+  readonly remove: () => Promise<unknown>;
   /** The notice after the removal. */
   readonly done: string;
   /** Restores the object; other effects of its removal stay. */
-  readonly restore?: () => Promise<void>;
+  readonly restore?: () => Promise<unknown>;
   readonly onDone: () => void;
   readonly onClose: () => void;
   /** The effects of the removal. */
@@ -38,7 +40,7 @@ export function Removal(props: RemovalProps) {
 }
 
 /** The number of rows that match a condition such as `policy=short`; undefined before the first answer. */
-export function useRowCount(list: string, where: string): number | undefined {
-  const query = new URLSearchParams({ page: '1', page_size: '1', columns: 'name', where });
-  return usePolled<{ readonly filtered_count: number }>(`${list}?${query}`).data?.filtered_count;
+export function useRowCount(list: PathTo<'GET', Page<unknown>>, where: string): number | undefined {
+  const query = new URLSearchParams({ page_size: '1', columns: 'name', where });
+  return usePolled(`${list}?page=1&${query}`).data?.filtered_count;
 }

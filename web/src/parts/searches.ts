@@ -1,28 +1,12 @@
+import type { TaskSearch } from '../../../src/http-api/services.ts';
 import { dateTime } from '../lib/format.ts';
 
 /** The criteria for messages, in the format of the HTTP API. */
-export interface Search {
-  /** Headers with their values. An empty name means any header, an empty value any value. */
-  readonly where?: Readonly<Record<string, string>>;
-  readonly key?: string;
-  readonly text?: string;
-  readonly reason?: string;
+export interface Search
+  extends Pick<TaskSearch, 'where' | 'key' | 'text' | 'reason' | 'match' | 'failure' | 'failed_in'> {
   /** The message died at or after `since`, and before `until`. */
   readonly since?: number;
   readonly until?: number;
-  /** Ignores case, and matches parts of values and texts. */
-  readonly match?: 'part';
-  /** A reason from consumers, and the queue in which messages failed: see `FailureGroup`. */
-  readonly failure?: string;
-  readonly failed_in?: string;
-}
-
-/** The messages of a task. */
-export interface TaskSearch extends Omit<Search, 'since' | 'until'> {
-  readonly before?: number;
-  readonly after?: number;
-  /** The number of messages that were selected one by one. */
-  readonly chosen?: number;
 }
 
 /** The reason of a death, in the words before the name of the queue. */

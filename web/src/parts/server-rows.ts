@@ -1,4 +1,6 @@
 import { useCallback, useMemo, useRef, useState } from 'preact/hooks';
+import type { Page } from '../../../src/http-api/common.ts';
+import type { RowAt } from '../../../src/http-api/paths.ts';
 import { ApiError, api } from '../lib/api.ts';
 import { now } from '../lib/clock.ts';
 import { expressionOf } from '../lib/name-filter.ts';
@@ -9,12 +11,6 @@ const PAGE_ROWS = 100;
 /** The number of rows from which a sorted list is requested less often, because sorting costs the node time. */
 const SORTED_ROWS_MANY = 5_000;
 const SORTED_EVERY_MS = 15_000;
-
-interface Page<Row> {
-  readonly filtered_count: number;
-  readonly total_count: number;
-  readonly items: readonly Row[];
-}
 
 export interface ListQuery {
   /** A part of the name, or a regular expression between slashes. */
@@ -38,14 +34,23 @@ export function nameQuery(name: string): Readonly<Record<string, string>> {
   return name === '' ? {} : { name };
 }
 
-export function pagePath(path: string, { name, where, columns, order }: ListQuery, page: number, size: number) {
-  const query = new URLSearchParams({ page: String(page), page_size: String(size), ...nameQuery(name) });
+export function pagePath<List extends string>(
+  path: List,
+  { name, where, columns, order }: ListQuery,
+  page: number,
+  size: number,
+) {
+  const query = new URLSearchParams({ page_size: String(size), ...nameQuery(name) });
   if (where) query.set('where', where);
   if (columns) query.set('columns', columns);
   if (order.sort !== '' && order.sort !== 'name') query.set('sort', order.sort);
   if (order.isReverse) query.set('sort_reverse', 'true');
-  return `${path}?${query}`;
+  return `${path}?page=${page}&${query}` as const;
 }
+
+/** Requests a page of any list. */
+export const askPage = <List extends string>(path: `${List}?page=${string}`, signal?: AbortSignal) =>
+  api<'GET', string>('GET', path, undefined, signal) as Promise<Page<RowAt<List>>>;
 
 /** The part of an error message that concerns the user's regular expression. */
 function refusalOf({ status, message }: ApiError, { name }: ListQuery): ApiError | undefined {
@@ -79,9 +84,9 @@ function inPlace<Row>(before: readonly Row[] | undefined, fresh: readonly Row[])
 }
 
 /** A long list. The node sorts and filters it, and sends only the visible pages. */
-export function useServerRows<Row>(path: string, query: ListQuery): ServerRows<Row> {
+export function useServerRows<List extends string>(path: List, query: ListQuery): ServerRows<RowAt<List>> {
   const key = pagePath(path, query, 1, PAGE_ROWS);
-  const [held, setHeld] = useState<Held<Row>>({ ...NOTHING, key });
+  const [held, setHeld] = useState<Held<RowAt<List>>>({ ...NOTHING, key });
   const sight = useRef({ first: 1, last: 1 });
   const asked = useRef(key);
   if (asked.current !== key) {
@@ -94,7 +99,7 @@ export function useServerRows<Row>(path: string, query: ListQuery): ServerRows<R
     const numbers = Array.from({ length: last - first + 1 }, (_, i) => first + i);
     try {
       const pages = await Promise.all(
-        numbers.map(number => api<Page<Row>>('GET', pagePath(path, query, number, PAGE_ROWS), undefined, signal)),
+        numbers.map(number => askPage<List>(pagePath(path, query, number, PAGE_ROWS), signal)),
       );
       const { filtered_count: count, total_count: total } = pages[0]!;
       setHeld(before => {

@@ -1,4 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { PathTo } from '../../../src/http-api/paths.ts';
+import type { Task, TaskSearch } from '../../../src/http-api/services.ts';
 import { useAccess } from '../lib/access.ts';
 import { api, at } from '../lib/api.ts';
 import { now } from '../lib/clock.ts';
@@ -7,26 +9,7 @@ import { usePolled } from '../lib/polled.ts';
 import { href } from '../lib/route.ts';
 import { useUser } from '../lib/user.ts';
 import { complain, say } from './notices.tsx';
-import { searchText, type TaskSearch } from './searches.ts';
-
-/** A bulk operation, which the cluster continues when the web UI is closed. */
-export interface Task {
-  readonly id: string;
-  readonly kind: string;
-  readonly vhost: string;
-  readonly queue: string;
-  readonly to?: string;
-  readonly search: TaskSearch;
-  readonly user: string;
-  readonly state: string;
-  readonly reason?: string;
-  readonly node?: string;
-  readonly done?: number;
-  readonly total: number;
-  readonly remarks: readonly string[];
-  readonly started_at: number;
-  readonly ended_at?: number;
-}
+import { searchText } from './searches.ts';
 
 const EVERY_MS = 1_000;
 /** The time for which the latest task is shown after its end. */
@@ -39,8 +22,9 @@ const IDLE_EVERY_MS = 5_000;
 /** The lists of tasks on the page, which are refreshed when a task begins. */
 const lists = new Set<() => void>();
 
-export async function startTask(path: string, order: object): Promise<Task> {
-  const task = await api<Task>('POST', path, order);
+export async function startTask(path: PathTo<'POST', Task>, order: object): Promise<Task> {
+  const task = await api('POST', path, order);
+  if (!('id' in task)) throw new Error('The node has started no bulk operation.');
   for (const look of lists) look();
   return task;
 }
@@ -52,12 +36,12 @@ const isOver = ({ ended_at: endedAt }: Task): boolean => endedAt !== undefined;
  * it. Returns undefined if the result is unknown.
  */
 export async function reported({ id }: Task, did: string, what = 'message'): Promise<Task | undefined> {
-  const path = at`warren/jobs/${id}`;
+  const path = at('warren/jobs/:id', id);
   try {
     for (let waitedMs = 0; ; waitedMs += LOOK_MS) {
       const isSoon = waitedMs < SOON_MS;
       await new Promise(resolve => setTimeout(resolve, isSoon ? LOOK_MS : EVERY_MS));
-      const task = await api<Task>('GET', path);
+      const task = await api('GET', path);
       if (!isOver(task)) continue;
       tell(task, did, what);
       if (isSoon && isClean(task)) await api('DELETE', path);
@@ -79,7 +63,7 @@ function tell(task: Task, did: string, what: string): void {
 
 async function end(task: Task, reload: () => void): Promise<void> {
   try {
-    await api('DELETE', at`warren/jobs/${task.id}`);
+    await api('DELETE', at('warren/jobs/:id', task.id));
     if (!isOver(task)) say('Stopping the operation. Its changes so far are not undone.');
     reload();
   } catch (error) {
@@ -97,7 +81,7 @@ interface TasksProps {
 
 /** The tasks of one queue or of all, with buttons that stop them. */
 export function Tasks({ of, isShown = () => true }: TasksProps) {
-  const { data: all = [], reload } = usePolled<readonly Task[]>('warren/jobs', IDLE_EVERY_MS);
+  const { data: all = [], reload } = usePolled('warren/jobs', IDLE_EVERY_MS);
   useEffect(() => {
     lists.add(reload);
     return () => void lists.delete(reload);

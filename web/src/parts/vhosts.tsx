@@ -4,7 +4,7 @@ import { refine, useRoute, vhostIn } from '../lib/route.ts';
 const EVERY_MS = 30_000;
 
 export function useVhosts(): readonly string[] {
-  const { data } = usePolled<readonly { readonly name: string }[]>('vhosts?columns=name', EVERY_MS);
+  const { data } = usePolled('vhosts?columns=name', EVERY_MS);
   return data?.map(({ name }) => name) ?? ['/'];
 }
 

@@ -1,5 +1,6 @@
 import type { MemberStanding } from '../../../broker/operators/member-row.ts';
-import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
+import { at } from '../../../http-api/paths.ts';
+import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
 import type { FlagSpec } from '../../lib/arguments.ts';
 import { type Command, EXIT_OK } from '../../lib/command.ts';
 import { nameInPath } from '../../lib/topology-names.ts';
@@ -8,8 +9,8 @@ import { PROGRESS_FLAG, Progress, pause, shardsText } from './progress.ts';
 
 const UNDO_FLAG: FlagSpec = { name: 'undo', help: 'cancel the drain: the node gets its share of shards again' };
 
-export const setStanding = (client: AdminClient, name: string, standing: MemberStanding): Promise<void> =>
-  client.api('PUT', at`warren/members/${nameInPath('NODE', name)}`, { standing });
+export const setStanding = (client: AdminClient, name: string, standing: MemberStanding) =>
+  client.api('PUT', at('warren/members/:node', nameInPath('NODE', name)), { standing });
 
 /** Removes all replicas from a node, and waits until others have them. */
 export async function emptied(client: AdminClient, name: string, progress: Progress): Promise<void> {

@@ -1,8 +1,8 @@
 import { durationText, messagesText } from '../../../broker/operators/problem.ts';
-import type { DroppingQueue } from '../../../broker/operators/standby-row.ts';
+import { at } from '../../../http-api/paths.ts';
 import { pause, SystemClock } from '../../../lib/clock.ts';
 import { type FailoverReport, type Promotion, promoteDataDirectory } from '../../../node/store/failover.ts';
-import { type AdminClient, at, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
+import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
 import { AdminError } from '../../lib/admin-error.ts';
 import type { Given } from '../../lib/arguments.ts';
 import { type Command, complain, EXIT_OK, inform, print, printLines } from '../../lib/command.ts';
@@ -90,10 +90,10 @@ export const TAKE_OVER_COMMAND: Command = {
 const switchOver = (standby: string, flags: Flags): Promise<number> =>
   withAdmin(flags, async client => {
     const wait_ms = durationMs('wait', flags.get('wait') ?? '60s');
-    const path = at`warren/standbys/${standby}/take-over`;
+    const path = at('warren/standbys/:standby/take-over', standby);
     const body = { wait_ms, ...(flags.has(FORCE) && { force: true }) };
     await printDroppingQueues(client);
-    const answer = client.api<{ readonly unacked: number }>('POST', path, body);
+    const answer = client.api('POST', path, body);
     const [{ unacked }] = await Promise.all([answer, printSteps(client, standby, answer)]);
     const left = unacked === 0 ? [] : [`Clients still had ${messagesText(unacked)}, which will be delivered again.`];
     printLines([...left, `${standby} has everything, and is promoted: point clients to it.`]);
@@ -101,8 +101,7 @@ const switchOver = (standby: string, flags: Flags): Promise<number> =>
   });
 
 async function printDroppingQueues(client: AdminClient): Promise<void> {
-  type Preview = { readonly dropping_queues: readonly DroppingQueue[] };
-  const preview = await client.api<Preview>('GET', 'warren/standbys/take-over').catch(error => {
+  const preview = await client.api('GET', 'warren/standbys/take-over').catch(error => {
     // Nodes of 0.5.0 lack the route. The switchover itself reports all other errors.
     if (!(error instanceof AdminError)) throw error;
   });
@@ -132,16 +131,11 @@ async function printSteps(client: AdminClient, standby: string, answer: Promise<
   }
 }
 
-interface Cancelled {
-  readonly standby: string | null;
-  readonly may_have_taken_over: boolean;
-}
-
 async function cancelSwitchover(flags: Flags): Promise<number> {
   const other = ['at', ACCEPT_LOSS, AS_COPY, FORCE].find(name => flags.has(name));
   if (other !== undefined) return complain(`--${CANCEL} and --${other} exclude each other`);
   return withAdmin(flags, async client => {
-    const { standby, may_have_taken_over } = await client.api<Cancelled>('DELETE', 'warren/standbys/take-over');
+    const { standby, may_have_taken_over } = await client.api('DELETE', 'warren/standbys/take-over');
     if (standby === null) print('No switchover is in progress: nothing was changed.\n');
     else print(`The switchover to ${standby} is cancelled: the primary serves clients again.\n`);
     if (may_have_taken_over)

@@ -9,7 +9,7 @@ export async function recoverShard(flags: ReadonlyMap<string, string>, isForReal
   if (flags.has('config') || flags.has('instance'))
     return complain('--shard asks the running cluster: name a node with --address, not with --config or --instance');
   return withAdmin(flags, async client => {
-    const recovery = await client.api<ShardRecovery>('POST', 'warren/recover-shard', { shard, accept_loss: isForReal });
+    const recovery = await client.api('POST', 'warren/recover-shard', { shard, accept_loss: isForReal });
     if (flags.has('json')) print(`${JSON.stringify({ ...recovery, isDone: isForReal })}\n`);
     else printLines(isForReal ? done(recovery) : warning(recovery));
     return EXIT_OK;

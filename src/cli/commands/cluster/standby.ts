@@ -1,21 +1,9 @@
 import { durationText } from '../../../broker/operators/problem.ts';
+import type { Standby } from '../../../http-api/cluster.ts';
 import type { AdminClient } from '../../lib/admin-client.ts';
 import { AdminError } from '../../lib/admin-error.ts';
 import { listCommand } from '../../lib/list-command.ts';
 import type { Column } from '../../lib/table.ts';
-
-interface Standby {
-  readonly name: string;
-  readonly address: string;
-  readonly state: string;
-  readonly has_everything_until: string | null;
-  readonly can_return_to: string | null;
-  readonly behind_ms: number;
-  readonly delay_ms: number;
-  /** Only during a switchover to this standby. */
-  readonly switchover?: 'waiting' | 'handed over';
-  readonly awaited_messages?: number | null;
-}
 
 export const STANDBY_COLUMNS: readonly Column<Standby>[] = [
   { name: 'name', value: ({ name }) => name },
@@ -30,7 +18,7 @@ export const STANDBY_COLUMNS: readonly Column<Standby>[] = [
 const secondsText = (ms: number): string => (ms < 60_000 ? `${(ms / 1_000).toFixed(1)} s` : durationText(ms));
 
 export const listedStandbys = (client: AdminClient): Promise<readonly Standby[]> =>
-  client.api<readonly Standby[]>('GET', 'warren/standbys');
+  client.api('GET', 'warren/standbys');
 
 /** Returns an empty list if the user may not see them, or if the node is outside a cluster. */
 export async function knownStandbys(client: AdminClient): Promise<readonly Standby[]> {

@@ -6,7 +6,6 @@
 import { create, type MessageInitShape } from '@bufbuild/protobuf';
 import { status } from '@grpc/grpc-js';
 import { COMMAND_LISTS as LISTS } from '../../../admin/command-lists.ts';
-import type { ImportOutcome } from '../../../admin/definitions/definitions.ts';
 import type { DefinitionsImporter } from '../../../admin/definitions/import.ts';
 import { explainToken } from '../../../admin/diagnostics/login-help.ts';
 import { idOf } from '../../../admin/diagnostics/topology-graph.ts';
@@ -32,6 +31,7 @@ import {
   ImportResult_Outcome,
   type ListFindingsRequest,
 } from '../../../gen/warren/v1/admin_pb.ts';
+import type { ImportOutcome } from '../../../http-api/settings.ts';
 import { utf8Encode } from '../../../lib/bytes.ts';
 import { failed, succeeded } from '../../../lib/result.ts';
 import { fromFieldTable } from '../field-mapping.ts';

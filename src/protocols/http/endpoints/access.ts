@@ -1,4 +1,5 @@
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 
 /** Lists the vhosts for each kind of permission that the caller has there. An empty pattern allows nothing. */
@@ -20,10 +21,10 @@ const showAccess = action('management', (call: Call) => {
 });
 
 /** Pages use this to hide actions that the caller may not perform. */
-export const ACCESS: Endpoints = {
+export const ACCESS = declared({
   '/warren/access': { about: 'The virtual hosts in which the caller has each kind of permission', GET: listAccess },
   '/warren/access/:vhost/:name': {
     about: 'Whether the caller has permission to configure, write and read this name',
     GET: showAccess,
   },
-};
+});

@@ -2,7 +2,7 @@ import type { AgreedWork } from '../../../admin/parameters/agreed-work.ts';
 import { noSuch } from '../../../broker/port/broker-error.ts';
 import type { NameInVhost } from '../../../service-definitions/consent/consent.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
-import { type Action, action, type Call, NO_CONTENT } from '../requests/endpoint.ts';
+import { action, type Call, NO_CONTENT } from '../requests/endpoint.ts';
 import { notFound } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 
@@ -17,7 +17,7 @@ export function findWork(call: Call, kind: Kind): NameInVhost {
 }
 
 /** Requires the same tag as defining the work. In RabbitMQ, `monitoring` is enough to delete a shovel. */
-export const changeWork = (kind: Kind, change: 'pause' | 'resume' | 'delete'): Action =>
+export const changeWork = (kind: Kind, change: 'pause' | 'resume' | 'delete') =>
   action('policymaker', async (call: Call) => {
     orRefuse(await call.management[kind][change](findWork(call, kind), setterOf(call)));
     return NO_CONTENT;

@@ -1,7 +1,8 @@
 import { EMPTY_TABLE } from '../../../message/field-table.ts';
 import { encodeProperties } from '../../../message/properties.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { unavailable } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 
@@ -11,8 +12,8 @@ const BODY = Buffer.from('test_message');
 /** Sends a message through a queue of the vhost and reads it back. */
 const test = action('management', async (call: Call) => {
   const isAlive = await inSession(call, vhostOf(call), async (session, connection) => {
-    const declared = { name: QUEUE, passive: false, durable: false, exclusive: false, autoDelete: false };
-    orRefuse(await session.declareQueue({ ...declared, arguments: EMPTY_TABLE }));
+    const queue = { name: QUEUE, passive: false, durable: false, exclusive: false, autoDelete: false };
+    orRefuse(await session.declareQueue({ ...queue, arguments: EMPTY_TABLE }));
     if (!connection.mayPublish) return false;
     session.publish({
       exchange: '',
@@ -32,9 +33,9 @@ const test = action('management', async (call: Call) => {
   return ok({ status: 'ok' });
 });
 
-export const ALIVENESS_TEST: Endpoints = {
+export const ALIVENESS_TEST = declared({
   '/aliveness-test/:vhost': {
     about: 'Sends a message through the queue `aliveness-test`, and reads it back',
     GET: test,
   },
-};
+});

@@ -1,8 +1,7 @@
-import type { AuditEvent } from '../../../broker/audit/events.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { optional } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { time } from '../requests/search-fields.ts';
 import { numberOf } from './browsing.ts';
@@ -20,11 +19,9 @@ const listEvents = action('auditor', async ({ management, query }: Call) => {
   const count = numberOf(query, 'count', COUNT, COUNT_MAX);
   const search = { user, object, vhost, event, sinceMs, untilMs };
   const { events, next } = orRefuse(await management.audit.find(search, before, Math.max(1, count)));
-  return ok({ enabled: management.audit.isGrowing, events: events.map(rowOf), next });
+  return ok({ enabled: management.audit.isGrowing, events, next });
 });
 
-const rowOf = (event: AuditEvent): JsonObject => ({ ...event }) as unknown as JsonObject;
-
-export const AUDIT: Endpoints = {
+export const AUDIT = declared({
   '/warren/audit': { about: 'Events of the [audit trail](operate/audit.md), the latest first', GET: listEvents },
-};
+});

@@ -1,10 +1,10 @@
 import { type BindingRow, bindingRowsOfExchange, bindingRowsOfQueue } from '../../../admin/lists/topology-rows.ts';
 import type { FieldTable } from '../../../message/field-table.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, created, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, table, text, usually } from '../requests/fields.ts';
-import { answerList } from '../requests/list-answer.ts';
-import { withoutPage } from '../requests/list-query.ts';
+import { answerWhole } from '../requests/list-answer.ts';
 import { notFound } from '../requests/refusal.ts';
 import { compareTexts, exchangeNamed, vhostOf, visible } from '../requests/vhost-scope.ts';
 import { bindingJson, bindingNamed, propertiesKey } from '../rows/binding-row.ts';
@@ -15,13 +15,8 @@ const compareRows = (a: BindingRow, b: BindingRow): number =>
   compareTexts(a.destination, b.destination) ||
   compareTexts(a.routingKey, b.routingKey);
 
-/** Answers with all bindings and ignores the requested page, because RabbitMQ has no pages of bindings. */
-export function answerBindings(call: Call, rows: readonly BindingRow[]): Promise<HttpResponse> {
-  return answerList(
-    { ...call, query: withoutPage(call.query) },
-    { items: rows, rowOf: bindingJson, nameOf: ({ routingKey }) => routingKey, compare: compareRows },
-  );
-}
+export const answerBindings = (call: Call, rows: readonly BindingRow[]) =>
+  answerWhole(call, { items: rows, rowOf: bindingJson, nameOf: ({ routingKey }) => routingKey, compare: compareRows });
 
 const listBindings = action('management', async (call: Call) => {
   const vhost = call.path.vhost === undefined ? undefined : vhostOf(call);
@@ -107,7 +102,7 @@ function change(
 
 const allBindings = { about: 'All bindings, or those of a virtual host', GET: listBindings };
 
-export const BINDINGS: Endpoints = {
+export const BINDINGS = declared({
   '/bindings': allBindings,
   '/bindings/:vhost': allBindings,
   '/bindings/:vhost/e/:source/q/:destination': {
@@ -130,4 +125,4 @@ export const BINDINGS: Endpoints = {
     GET: showBinding('exchange'),
     DELETE: unbind('exchange'),
   },
-};
+});

@@ -11,9 +11,9 @@ import { decodeMessageBlock } from '../../../message/message-block.ts';
 import { decodeProperties, trackedIdOf } from '../../../message/properties.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
-import { action, type Call, type Endpoints, type HttpResponse, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, type HttpResponse, ok } from '../requests/endpoint.ts';
 import { fields, optional, text, usually, whole } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { badRequest, notAuthorised, notFound, type Refusal, refusalOf } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { deathJson, payloadJson, progressJson, propertiesJson } from '../rows/message-row.ts';
@@ -176,7 +176,7 @@ export function numberOf(query: Call['query'], name: string, usual: number, max:
 /** The name of a job may stand behind the part of its body that is shown. With `truncate` 0, no body is read. */
 export const bytesToRead = (truncate: number): number => (truncate === 0 ? 0 : Math.max(truncate, NAME_WITHIN_BYTES));
 
-export function messageJson(row: QueuedMessageRow, truncate: number): JsonObject {
+export function messageJson(row: QueuedMessageRow, truncate: number) {
   const { isReady, restsUntilMs, returns, failure, progress, expiresMs, cameMs, status, result, block } = row;
   const { exchange, routingKey, properties, body } = decodeMessageBlock(block);
   const bodyBytes = bodyBytesOf(row);
@@ -202,10 +202,10 @@ export function messageJson(row: QueuedMessageRow, truncate: number): JsonObject
     expires_at: expiresMs && Math.round(expiresMs),
     stored_at: cameMs && Math.round(cameMs),
     job: status && stateJson({ ...status, result }, truncate),
-  };
+  } as const;
 }
 
-export const BROWSING: Endpoints = {
+export const BROWSING = declared({
   '/warren/queues/:vhost/:queue/messages': {
     about: 'The messages of a queue in order, including unacknowledged ones',
     GET: browse,
@@ -223,4 +223,4 @@ export const BROWSING: Endpoints = {
     GET: listGroups,
   },
   '/warren/queues/:vhost/:queue/messages/:position/body': { about: 'The whole body of a message', GET: downloadBody },
-};
+});

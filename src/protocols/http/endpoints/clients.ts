@@ -7,10 +7,9 @@ import {
   type ConsumerRow,
   connectionName,
 } from '../../../broker/session/listing/client-listing.ts';
-import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import type { Json } from '../requests/json.ts';
-import { answerList } from '../requests/list-answer.ts';
-import { withoutPage } from '../requests/list-query.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { answerList, answerWhole } from '../requests/list-answer.ts';
 import { badRequest, notAuthorised, notFound, unavailable } from '../requests/refusal.ts';
 import { compareTexts, visible } from '../requests/vhost-scope.ts';
 import { channelJson, channelName, connectionJson, consumerJson, getterJson } from '../rows/client-rows.ts';
@@ -29,7 +28,7 @@ export function seen<Row extends { readonly user: string; readonly vhost: string
 const connectionsOf = async (call: Call): Promise<readonly ConnectionRow[]> =>
   seen(call, await call.management.allClients('connections'));
 
-const answerConnections = (call: Call, items: readonly ConnectionRow[]): Promise<HttpResponse> =>
+const answerConnections = (call: Call, items: readonly ConnectionRow[]) =>
   answerList(call, {
     items,
     rowOf: row => connectionJson(call, row),
@@ -133,7 +132,7 @@ const byId = async ({ management }: Call): Promise<Connections> =>
 const connectionOf = (connections: Connections, { owner }: { readonly owner: ConnectionOwner }) =>
   connections.get(connectionId(owner));
 
-async function answerChannels(call: Call, isWanted: (row: ChannelRow) => boolean): Promise<HttpResponse> {
+async function answerChannels(call: Call, isWanted: (row: ChannelRow) => boolean) {
   const connections = await byId(call);
   const nameOf = (row: ChannelRow): string => channelName(connectionOf(connections, row), row);
   return answerList(call, {
@@ -196,7 +195,7 @@ export async function allConsumers(call: Call): Promise<readonly ConnectedConsum
 }
 
 /** Returns the clients with unacknowledged messages that they got from the queue without a consumer. */
-export async function gettersOf(call: Call, queue: { readonly vhost: string; readonly name: string }): Promise<Json[]> {
+export async function gettersOf(call: Call, queue: { readonly vhost: string; readonly name: string }) {
   const connections = await byId(call);
   const channels = (await call.management.allClients('channels')).filter(({ vhost }) => vhost === queue.vhost);
   return channels.flatMap(row =>
@@ -210,18 +209,14 @@ interface ConnectedConsumer extends ConsumerRow {
   readonly connection: ConnectionRow | undefined;
 }
 
-/** Answers with all consumers and ignores the requested page, because RabbitMQ has no pages of consumers. */
 const listConsumers = action('management', async (call: Call) => {
   const rows = (await allConsumers(call)).map(row => ({ ...row, user: row.connection?.user ?? '' }));
-  return answerList(
-    { ...call, query: withoutPage(call.query) },
-    {
-      items: seen(call, rows),
-      rowOf: row => consumerJson(call, row, row.connection),
-      nameOf: ({ tag }) => tag,
-      compare: (a, b) => compareTexts(a.queue, b.queue) || compareTexts(a.tag, b.tag),
-    },
-  );
+  return answerWhole(call, {
+    items: seen(call, rows),
+    rowOf: row => consumerJson(call, row, row.connection),
+    nameOf: ({ tag }) => tag,
+    compare: (a, b) => compareTexts(a.queue, b.queue) || compareTexts(a.tag, b.tag),
+  });
 });
 
 const allConnections = { about: 'The connections to all nodes', GET: listConnections };
@@ -229,7 +224,7 @@ const allChannels = { about: 'The channels of all connections', GET: listChannel
 
 const everyConsumer = { about: 'The consumers of all channels', GET: listConsumers };
 
-export const CLIENTS: Endpoints = {
+export const CLIENTS = declared({
   '/connections': allConnections,
   '/vhosts/:vhost/connections': allConnections,
   '/connections/:connection': {
@@ -250,4 +245,4 @@ export const CLIENTS: Endpoints = {
   '/channels/:channel': { about: 'A channel, with its consumers', GET: showChannel },
   '/consumers': everyConsumer,
   '/consumers/:vhost': everyConsumer,
-};
+});

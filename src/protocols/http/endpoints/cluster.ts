@@ -6,8 +6,8 @@ import { alarmsIn, type NodeFacts } from '../../../broker/operators/node-facts.t
 import type { Samples } from '../../../broker/operators/samples.ts';
 import { BUILT_IN_PLUGINS } from '../../../broker/port/rabbitmq-plugins.ts';
 import { RABBITMQ_VERSION } from '../../../broker/port/rabbitmq-version.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
-import type { JsonObject } from '../requests/json.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { columnsOf, picked } from '../requests/list-query.ts';
 import { notFound } from '../requests/refusal.ts';
 import { sampleRange } from '../requests/sample-range.ts';
@@ -27,7 +27,7 @@ const PROCESSES_MAX = 1_048_576;
 const EXCHANGE_TYPES = exchangeTypeNames().map(name => ({ name, description: '', enabled: true }));
 const AUTH_MECHANISMS = ['PLAIN', 'AMQPLAIN'].map(name => ({ name, description: '', enabled: true }));
 
-const MESSAGE_STATS = Object.keys(messageCounters({}));
+const MESSAGE_STATS = Object.keys(messageCounters({})) as (keyof ReturnType<typeof messageCounters>)[];
 const CHURN_RATES = [
   'connection_created',
   'connection_closed',
@@ -36,16 +36,16 @@ const CHURN_RATES = [
   'queue_declared',
   'queue_created',
   'queue_deleted',
-];
+] as const;
 const NO_SAMPLES: Samples = { timesMs: [], numbers: {} };
-const NODE_STATS = ['mem_used', 'sockets_used', 'proc_used'];
+const NODE_STATS = ['mem_used', 'sockets_used', 'proc_used'] as const;
 
 const overview = action('management', async (call: Call) => {
   const { broker, management, caller } = call;
   const state = await management.state();
   const { nodeName, version } = broker.serverInfo;
   const numbers = countersNow(state);
-  const answer: JsonObject = {
+  const answer = {
     management_version: RABBITMQ_VERSION,
     rates_mode: 'basic',
     exchange_types: EXCHANGE_TYPES,
@@ -68,7 +68,7 @@ const overview = action('management', async (call: Call) => {
     ...(caller.has('monitoring') ? { node: rabbitName(nodeName), ...listeners(state) } : {}),
   };
   const columns = columnsOf(call.query);
-  return ok(columns === undefined ? answer : picked(answer, columns));
+  return ok(picked(answer, columns));
 });
 
 const vhostsInSight = (call: Call): readonly { readonly vhost: string }[] =>
@@ -81,27 +81,27 @@ const vhostsInSight = (call: Call): readonly { readonly vhost: string }[] =>
 const seesAll = (call: Call): boolean =>
   call.caller.has('monitoring') || vhostsInSight(call).length === call.management.topology.vhosts().length;
 
-function totalsOfCluster(call: Call, state: ClusterState): JsonObject {
+function totalsOfCluster(call: Call, state: ClusterState) {
   const { management, clock } = call;
   const numbers = countersNow(state);
   const messages = pastOf(call, 'msg_rates', MESSAGE_STATS, numbers);
   const lengths = only(lengthsNow(state, management.past, clock.wallMs()), QUEUE_TOTALS);
   return {
-    totals_of: 'cluster',
+    totals_of: 'cluster' as const,
     message_stats: counterFields(only(numbers, MESSAGE_STATS), ratesNow(state), messages),
     queue_totals: counterFields(lengths, lengthRates(call), pastOf(call, 'lengths', QUEUE_TOTALS)),
   };
 }
 
-async function totalsInSight(call: Call): Promise<JsonObject> {
+async function totalsInSight(call: Call) {
   const { management, share } = call;
   const queues = vhostsInSight(call).flatMap(({ vhost }) => management.topology.shownQueues(vhost));
   const sums = await sumsOf(management, queues, share.begin(), () => '');
-  const { message_stats: stats = {}, ...totals } = sums.get('') ?? NO_QUEUES;
-  return { totals_of: 'vhosts', message_stats: stats, queue_totals: totals };
+  const { message_stats: stats, ...totals } = sums.get('') ?? NO_QUEUES;
+  return { totals_of: 'vhosts' as const, message_stats: stats, queue_totals: totals };
 }
 
-async function objectTotals(call: Call, { nodes }: ClusterState): Promise<JsonObject> {
+async function objectTotals(call: Call, { nodes }: ClusterState) {
   const { management, caller } = call;
   const { topology } = management;
   const sum = (count: 'connections' | 'channels' | 'consumers'): number =>
@@ -143,7 +143,7 @@ function lengthRates({ management, clock }: Call): Counters {
   return Object.fromEntries(Object.entries(numbers).map(([name, lengths]) => [name, rateOf(lengths)]));
 }
 
-function listeners({ nodes }: ClusterState): JsonObject {
+function listeners({ nodes }: ClusterState) {
   const all = nodes.flatMap(({ name, facts }) =>
     (facts?.listeners ?? []).map(listener => ({ node: rabbitName(name), ...listener })),
   );
@@ -169,7 +169,7 @@ function listeners({ nodes }: ClusterState): JsonObject {
 }
 
 /** The changes per hour in bytes, and the milliseconds until publishers are blocked. */
-function forecastJson(facts: NodeFacts): JsonObject {
+function forecastJson(facts: NodeFacts) {
   const { diskFreePerHour, memoryPerHour } = facts.trends;
   const { disk, memory } = alarmsIn(facts);
   return {
@@ -181,10 +181,10 @@ function forecastJson(facts: NodeFacts): JsonObject {
 }
 
 /** If a node does not answer, its row has only the fields that other nodes know. */
-function nodeJson({ name, up, pid, diskAlarm, memoryAlarm, facts, samples }: MemberState): JsonObject {
+function nodeJson({ name, up, pid, diskAlarm, memoryAlarm, facts, samples }: MemberState) {
   const alarms = { mem_alarm: memoryAlarm, disk_free_alarm: diskAlarm };
   const about = { name: rabbitName(name), type: 'disc', running: up, ...alarms, partitions: [] };
-  if (facts === undefined) return about;
+  if (facts === undefined) return { ...about };
   const { dataDir, totals, residentBytes } = facts;
   return {
     ...about,
@@ -231,8 +231,7 @@ const listNodes = action('monitoring', async (call: Call) => {
   const { query } = call;
   const { nodes } = await clusterState(call);
   const columns = columnsOf(query);
-  const rows = nodes.map(nodeJson);
-  return ok(columns === undefined ? rows : rows.map(row => picked(row, columns)));
+  return ok(nodes.map(node => picked(nodeJson(node), columns)));
 });
 
 async function findNode(call: Call): Promise<MemberState> {
@@ -243,7 +242,7 @@ async function findNode(call: Call): Promise<MemberState> {
 
 const showNode = action('monitoring', async (call: Call) => {
   const member = await findNode(call);
-  const { columns, memory } = call.query;
+  const { memory } = call.query;
   const asked = call.path.node!;
   const row = {
     ...nodeJson(member),
@@ -251,7 +250,7 @@ const showNode = action('monitoring', async (call: Call) => {
     ...(asked === member.name ? {} : { name: asked }),
     ...(memory === 'true' ? memoryJson(member) : {}),
   };
-  return ok(columns === undefined ? row : picked(row, columnsOf(call.query)!));
+  return ok(picked(row, columnsOf(call.query)));
 });
 
 const showMemory = action('monitoring', async (call: Call) => ok(memoryJson(await findNode(call))));
@@ -263,7 +262,7 @@ const effectiveSettings = action('administrator', ({ settings }: Call) => ({
   body: settings.map(({ path, value }) => `${path}: ${value}\n`).join(''),
 }));
 
-export const CLUSTER: Endpoints = {
+export const CLUSTER = declared({
   '/overview': { about: 'Totals of the cluster, its listeners and message rates', GET: overview },
   '/version': {
     about: 'The version of RabbitMQ whose API this is',
@@ -282,4 +281,4 @@ export const CLUSTER: Endpoints = {
     about: 'The script of the web UI',
     GET: action('management', () => ok([{ javascript: 'dispatcher.js' }])),
   },
-};
+});

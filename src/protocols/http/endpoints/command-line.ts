@@ -23,7 +23,8 @@ import type { Result } from '../../../broker/port/broker.ts';
 import { tableToJson } from '../../../broker/records/json-arguments.ts';
 import { failed } from '../../../lib/result.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, type HttpResponse, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, type HttpResponse, ok } from '../requests/endpoint.ts';
 import {
   type BodyCheck,
   condition,
@@ -57,14 +58,13 @@ const LISTS = {
   'operator-policies': (management: Management, vhost?: string) => policies(management, vhost, OPERATOR_POLICY),
 };
 
-/** The rows of each list in answers. Arguments, definitions and values are strings with JSON, so that they keep their order and digits. */
-export type ListedRows = {
-  readonly [Name in keyof typeof LISTS]: ReturnType<(typeof LISTS)[Name]> extends AsyncIterable<ListPage<infer Row>>
-    ? { readonly [Field in keyof Row]: Field extends 'arguments' ? string : Row[Field] }
-    : never;
-};
+/** A row with its arguments as JSON text. */
+type Written<Row> = { readonly [Field in keyof Row]: Field extends 'arguments' ? string : Row[Field] };
+type RowIn<Pages> = Pages extends AsyncIterable<ListPage<infer Row>> ? Written<Row> : never;
 
-async function answerPages(pages: AsyncIterable<ListPage<object>>): Promise<HttpResponse> {
+async function answerPages<Pages extends AsyncIterable<ListPage<object>>>(
+  pages: Pages,
+): Promise<HttpResponse<ListPage<RowIn<Pages>>[]>> {
   const pieces: Uint8Array[] = [];
   for await (const page of pages) {
     const json = JSON.stringify(page, (_, value) => (value instanceof Map ? tableToJson(value) : value));
@@ -94,7 +94,7 @@ const showTopology = action('monitoring', async ({ management, query }: Call) =>
   if (!management.topology.hasVhost(vhost)) throw notFound({ code: 'no-vhost', vhost });
   const graph = await management.topologyGraph({ vhost, around: kind && idOf(kind, name), depth });
   if (graph === undefined) throw notFound({ code: `no-${kind!}`, vhost, name });
-  return { status: 200, body: JSON.stringify({ ...graph, findings: await management.findings(vhost) }) };
+  return ok({ ...graph, findings: await management.findings(vhost) });
 });
 
 /** `run` may resolve with warnings about parts of the change that have no effect. */
@@ -175,7 +175,7 @@ const makeChange = action('administrator', async ({ management, body }: Call) =>
   return ok({ remarks: Array.isArray(warnings) ? warnings : [] });
 });
 
-export const COMMAND_LINE: Endpoints = {
+export const COMMAND_LINE = declared({
   '/warren/cli/lists/:list': {
     about: 'For the command line: a list such as `connections`, of all virtual hosts',
     GET: list,
@@ -203,4 +203,4 @@ export const COMMAND_LINE: Endpoints = {
       fields({ token: text }),
     ),
   },
-};
+});

@@ -1,6 +1,7 @@
 import { parseMessagePosition } from '../../../admin/messages/queued-message.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, optional, texts } from '../requests/fields.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
@@ -50,7 +51,7 @@ const reject = action(
   fields({ positions: texts }),
 );
 
-export const DEAD_LETTERS: Endpoints = {
+export const DEAD_LETTERS = declared({
   '/warren/queues/:vhost/:queue/reject': { about: 'Dead-letters the messages at `positions`', POST: reject },
   '/warren/dead-letters': {
     about: '[Deleted queues](reference/dead-letters.md#when-the-queue-is-deleted) whose dead letters cannot be sent',
@@ -62,4 +63,4 @@ export const DEAD_LETTERS: Endpoints = {
     GET: listLeft,
     DELETE: dropLeft,
   },
-};
+});

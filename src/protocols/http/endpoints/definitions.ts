@@ -1,16 +1,9 @@
-import type { ImportResult } from '../../../admin/definitions/definitions.ts';
 import { DefinitionsReader } from '../../../admin/definitions/reader.ts';
+import type { ImportResult } from '../../../http-api/settings.ts';
 import type { DefinitionsBody } from '../requests/body.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import {
-  action,
-  type Call,
-  type Endpoints,
-  type HttpResponse,
-  NO_CONTENT,
-  ok,
-  withWarnings,
-} from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, type HttpResponse, NO_CONTENT, ok, withWarnings } from '../requests/endpoint.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 
@@ -65,11 +58,9 @@ const importDefinitions = action('administrator', async (call: Call) => {
   if (failed.length > 0) throw badRequest(failed.join('; '));
   const warnings = await deadLettersNowhere(call, vhost);
   if (warnings.length > 0) logger.warn({ warnings }, 'some queues have dead letters without a target queue');
-  const warned = (response: HttpResponse): HttpResponse => withWarnings(response, ofPolicies.warnings);
+  const warned = <Answer = never>(response: HttpResponse<Answer>) => withWarnings(response, ofPolicies.warnings);
   if (call.query.results === 'true') {
-    return warned(
-      ok({ counts, results: results.map(result => ({ ...result })), warnings: [...ofPolicies.warnings, ...warnings] }),
-    );
+    return warned(ok({ counts, results, warnings: [...ofPolicies.warnings, ...warnings] }));
   }
   if (redirect !== undefined) return warned({ status: 303, headers: { location: redirect } });
   const skipped = SKIPPED.reduce((sum, outcome) => sum + (counts[outcome] ?? 0), 0);
@@ -108,8 +99,8 @@ const definitions = {
   POST: { ...importDefinitions, bodyKind: 'definitions' },
 } as const;
 
-export const DEFINITIONS: Endpoints = {
+export const DEFINITIONS = declared({
   '/definitions': definitions,
   '/definitions/:vhost': definitions,
   '/all-configuration': definitions,
-};
+});

@@ -2,7 +2,8 @@ import { delayedCursorText, delayedId, parseDelayedCursor, parseDelayedId } from
 import type { DelayedRow } from '../../../admin/rows/delayed-messages.ts';
 import { delayQueue } from '../../../broker/topology/delay-queues.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, optional, texts } from '../requests/fields.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed, vhostOf } from '../requests/vhost-scope.ts';
@@ -62,11 +63,11 @@ const downloadBody = action('management', async (call: Call) => {
 });
 
 /** Messages that a delayed exchange holds back, as `warren delays` lists and cancels them. */
-export const DELAYS: Endpoints = {
+export const DELAYS = declared({
   '/warren/delays/:vhost/:exchange': {
     about: '[Delayed messages](use/delays.md) of an exchange; `DELETE` cancels those in `ids`, or with `?all=true` all',
     GET: listDelayed,
     DELETE: cancelDelayed,
   },
   '/warren/delays/:vhost/:exchange/:id/body': { about: 'The whole body of a delayed message', GET: downloadBody },
-};
+});

@@ -1,9 +1,9 @@
 import type { GraphId } from '../../../admin/diagnostics/topology-graph.ts';
 import { isOfCluster, type Problem } from '../../../broker/operators/problem.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, table, text, texts, usually } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { nameFilter } from '../requests/list-query.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed, vhostOf, visible } from '../requests/vhost-scope.ts';
@@ -40,12 +40,7 @@ const trace = action(
     const vhost = vhostOf(call, true);
     const { exchange, routing_key: routingKey, headers } = call.body;
     const request = { vhost, exchange: exchangeNamed(exchange), routingKey, headers };
-    const { steps, queues, outcome } = orRefuse(call.management.traceRoute(request));
-    return ok({
-      steps: steps.map(({ from, to, reason, taken }) => ({ from: { ...from }, to: { ...to }, reason, taken })),
-      queues,
-      outcome,
-    });
+    return ok(orRefuse(call.management.traceRoute(request)));
   },
   fields({ exchange: text, routing_key: usually('', text), headers: table }),
 );
@@ -73,8 +68,8 @@ const showTopology = action('management', async (call: Call) => {
     depth: Math.min(Number(depth), DEPTH_MAX),
     isWanted: nameFilter(query),
   };
-  const nodes: JsonObject[] = [];
-  const edges: JsonObject[] = [];
+  const nodes = [];
+  const edges = [];
   let leftOut = 0;
   for (const vhost of vhostsOf(call)) {
     if (nodes.length >= NODES_OF_ALL) {
@@ -136,11 +131,11 @@ const showUse = action(
 const FINDINGS_MAX = 1_000;
 
 const listFindings = action('management', async (call: Call) => {
-  const rows: JsonObject[] = [];
+  const rows = [];
   for (const vhost of vhostsOf(call)) {
     if (rows.length >= FINDINGS_MAX) break;
     const findings = await call.management.findings(vhost, call.query.kind);
-    rows.push(...findings.map(({ kind, text, about }) => ({ vhost, kind, text, about: { ...about } })));
+    rows.push(...findings.map(finding => ({ vhost, ...finding })));
   }
   return ok(rows);
 });
@@ -153,7 +148,7 @@ const mistakes = {
   GET: listFindings,
 };
 
-export const DIAGNOSTICS: Endpoints = {
+export const DIAGNOSTICS = declared({
   '/warren/attention': {
     about: 'The problems that [`warren status`](reference/cli.md#status) lists, each with the next step',
     GET: listProblems,
@@ -171,4 +166,4 @@ export const DIAGNOSTICS: Endpoints = {
   },
   '/warren/findings': mistakes,
   '/warren/findings/:vhost': mistakes,
-};
+});

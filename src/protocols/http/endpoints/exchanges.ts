@@ -2,9 +2,10 @@ import { bindingRowsOfExchange } from '../../../admin/lists/topology-rows.ts';
 import type { PolicyWords } from '../../../admin/parameters/parameter-administration.ts';
 import type { ExchangeRecord } from '../../../broker/records/topology-records.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, created, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { condition, fields, flag, table, text, usually } from '../requests/fields.ts';
-import { type JsonObject, tableJson } from '../requests/json.ts';
+import { tableJson } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { columnsOf, picked } from '../requests/list-query.ts';
 import { notFound } from '../requests/refusal.ts';
@@ -14,9 +15,9 @@ import { answerBindings } from './bindings.ts';
 import { PUBLISH } from './messages.ts';
 
 /** Returns a function that creates the rows of these exchanges, with message rates. */
-async function rowsOf(call: Call, records: readonly ExchangeRecord[]): Promise<(record: ExchangeRecord) => JsonObject> {
+async function rowsOf(call: Call, records: readonly ExchangeRecord[]) {
   const traffic = await call.management.exchangeTraffic(records);
-  return record => {
+  return (record: ExchangeRecord) => {
     const { published = 0, routed = 0, dropped = 0, returned = 0, lostKeys } = traffic.get(record.id) ?? {};
     const counters = {
       publish_in: published,
@@ -30,7 +31,7 @@ async function rowsOf(call: Call, records: readonly ExchangeRecord[]): Promise<(
   };
 }
 
-const exchangeJson = ({ management }: Call, record: ExchangeRecord): JsonObject => ({
+const exchangeJson = ({ management }: Call, record: ExchangeRecord) => ({
   name: record.name,
   vhost: record.vhost,
   type: record.type,
@@ -41,7 +42,7 @@ const exchangeJson = ({ management }: Call, record: ExchangeRecord): JsonObject 
   ...policiesJson(management.parameters.ofExchange(record)),
 });
 
-const policiesJson = ({ policy, additivePolicies }: PolicyWords): JsonObject => ({
+const policiesJson = ({ policy, additivePolicies }: PolicyWords) => ({
   policy: policy ?? null,
   additive_policies: additivePolicies,
 });
@@ -54,7 +55,7 @@ function findExchange(call: Call): ExchangeRecord {
 }
 
 const listExchanges = action('management', (call: Call) => {
-  let rowOf = (record: ExchangeRecord): JsonObject => exchangeJson(call, record);
+  let rowOf: Awaited<ReturnType<typeof rowsOf>>;
   return answerList(call, {
     items: visible(call, call.management.topology.exchanges(call.path.vhost)),
     rowOf: record => rowOf(record),
@@ -70,7 +71,7 @@ const showExchange = action('management', async (call: Call) => {
   const record = findExchange(call);
   const row = (await rowsOf(call, [record]))(record);
   const columns = columnsOf(call.query);
-  return ok(columns === undefined ? row : picked(row, columns));
+  return ok(picked(row, columns));
 });
 
 const declareExchange = action(
@@ -110,7 +111,7 @@ const listBindingsOf = (end: 'source' | 'destination') =>
 
 const allExchanges = { about: 'All exchanges, or those of a virtual host', GET: listExchanges };
 
-export const EXCHANGES: Endpoints = {
+export const EXCHANGES = declared({
   '/exchanges': allExchanges,
   '/exchanges/:vhost': allExchanges,
   '/exchanges/:vhost/:exchange': {
@@ -128,4 +129,4 @@ export const EXCHANGES: Endpoints = {
     about: 'Bindings that bring messages to an exchange',
     GET: listBindingsOf('destination'),
   },
-};
+});

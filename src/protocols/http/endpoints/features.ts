@@ -1,6 +1,7 @@
 import { CLUSTER_NAME, givenClusterName } from '../../../broker/policies/cluster-name.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, text } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
 
@@ -46,7 +47,7 @@ const putClusterName = action(
   fields({ name: text }),
 );
 
-export const FEATURES: Endpoints = {
+export const FEATURES = declared({
   '/feature-flags': { about: 'The feature flags of RabbitMQ, which are all enabled', GET: listFlags },
   '/feature-flags/:flag/enable': { about: 'Has no effect, because all feature flags are enabled', PUT: enableFlag },
   '/deprecated-features': { about: 'An empty list', GET: action('management', () => ok([])) },
@@ -61,4 +62,4 @@ export const FEATURES: Endpoints = {
     about: 'Has no effect, because the cluster balances its leaders itself',
     POST: action('administrator', () => NO_CONTENT),
   },
-};
+});

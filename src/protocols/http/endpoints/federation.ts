@@ -1,8 +1,8 @@
 import type { LinkStatus } from '../../../admin/parameters/federation-links.ts';
 import { shownState } from '../../../broker/operators/link-row.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
-import { type Action, action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
-import type { JsonObject } from '../requests/json.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { notFound } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { rabbitName } from '../rows/node-names.ts';
@@ -10,12 +10,12 @@ import { changeWork } from './agreed-work.ts';
 import { timestampOf } from './shovels.ts';
 
 /** RabbitMQ's fields, followed by our own. The status of a link that cannot connect is `error`, as in RabbitMQ. */
-function linkJson({ id, vhost, link, state, reason, run }: LinkStatus): JsonObject {
+function linkJson({ id, vhost, link, state, reason, run }: LinkStatus) {
   const { type, name, upstreamName, upstream } = link;
   return {
-    [type]: name,
-    [`upstream_${type}`]: upstreamName,
-    ...(type === 'queue' && { consumer_tag: upstream.consumerTag }),
+    ...(type === 'queue'
+      ? { queue: name, upstream_queue: upstreamName, consumer_tag: upstream.consumerTag }
+      : { exchange: name, upstream_exchange: upstreamName }),
     type,
     vhost,
     upstream: upstream.name,
@@ -37,7 +37,7 @@ const statusOf = ({ state, run }: Pick<LinkStatus, 'state' | 'run'>): string =>
 
 const isDown = (status: LinkStatus): boolean => !['running', 'starting'].includes(statusOf(status));
 
-const list = (isMeant: (status: LinkStatus) => boolean): Action =>
+const list = (isMeant: (status: LinkStatus) => boolean) =>
   action('monitoring', async (call: Call) =>
     ok(
       visible(call, await call.management.federation.list())
@@ -62,7 +62,7 @@ const restartLink = action('policymaker', async (call: Call) => {
 const everyLink = { about: 'The links of [federation](operate/federation.md)', GET: allLinks };
 const brokenLinks = { about: 'The links of federation that are not running', GET: linksDown };
 
-export const FEDERATION: Endpoints = {
+export const FEDERATION = declared({
   '/federation-links': everyLink,
   '/federation-links/:vhost': everyLink,
   '/federation-links/state/down': brokenLinks,
@@ -79,4 +79,4 @@ export const FEDERATION: Endpoints = {
     about: 'Starts the links of an upstream',
     PUT: changeWork('upstreams', 'resume'),
   },
-};
+});

@@ -1,6 +1,7 @@
 import { whyNeeded } from '../../../admin/diagnostics/needed-by.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
-import { action, type Call, type Endpoints, type HttpResponse, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, type HttpResponse, ok } from '../requests/endpoint.ts';
 import { type JsonObject, toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { memberNamed, ownMember, rabbitName } from '../rows/node-names.ts';
@@ -27,7 +28,7 @@ function listedAs(probed: string): string {
   return pattern === undefined ? probed : probed.replace(pattern, listed!);
 }
 
-function alarms({ nodes }: ClusterState, isWanted: (name: string) => boolean = () => true): HttpResponse {
+function alarms({ nodes }: ClusterState, isWanted: (name: string) => boolean = () => true) {
   const found = nodes
     .filter(({ name }) => isWanted(name))
     .flatMap(({ name, diskAlarm, memoryAlarm }) => [
@@ -37,11 +38,11 @@ function alarms({ nodes }: ClusterState, isWanted: (name: string) => boolean = (
   return found.length === 0 ? ok(GOOD) : bad('There are alarms in effect', { alarms: found });
 }
 
-const check = (run: (call: Call, state: ClusterState) => HttpResponse) =>
+const check = <Answer>(run: (call: Call, state: ClusterState) => HttpResponse<Answer>) =>
   action('management', async (call: Call) => run(call, await call.management.state()));
 
 /** A health check that needs no credentials, as in RabbitMQ 4. */
-const openCheck = (run: (call: Call, state: ClusterState) => HttpResponse) =>
+const openCheck = <Answer>(run: (call: Call, state: ClusterState) => HttpResponse<Answer>) =>
   action('anybody', async (call: Call) => run(call, await call.management.state()));
 
 const isServing = openCheck((_call, { waiting }) =>
@@ -119,7 +120,7 @@ const allMembers = openCheck((_call, { nodes }) => {
 const nodeHealth = check((call, state) => {
   const member = call.path.node === undefined ? ownMember(call, state) : memberNamed(call, state, call.path.node);
   if (member === undefined) throw notFound(`node '${call.path.node}'`);
-  return member.up ? ok(GOOD) : ok({ status: 'failed', reason: `node ${member.name} does not answer` });
+  return ok(member.up ? { status: 'ok' } : { status: 'failed', reason: `node ${member.name} does not answer` });
 });
 
 const leaderless = { about: 'Fails if a shard has no leader', GET: withoutLeader };
@@ -127,7 +128,7 @@ const service = { about: 'Fails while this node cannot serve clients', GET: isSe
 
 const health = { about: 'The status is `failed` if the node does not answer', GET: nodeHealth };
 
-export const HEALTH_CHECKS: Endpoints = {
+export const HEALTH_CHECKS = declared({
   '/health/checks/alarms': {
     about: 'Fails if a node is short of memory or disk space',
     GET: check((_call, state) => alarms(state)),
@@ -176,4 +177,4 @@ export const HEALTH_CHECKS: Endpoints = {
   },
   '/healthchecks/node': health,
   '/healthchecks/node/:node': health,
-};
+});

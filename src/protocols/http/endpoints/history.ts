@@ -1,6 +1,7 @@
 import type { BrokerError } from '../../../broker/port/broker-error.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, flag, optional, text, usually, whole } from '../requests/fields.ts';
 import { KEPT_FIELDS, keptOrder } from '../requests/kept-fields.ts';
 import { refusalOf } from '../requests/refusal.ts';
@@ -85,7 +86,7 @@ const replay = action(
   }),
 );
 
-export const HISTORY: Endpoints = {
+export const HISTORY = declared({
   '/warren/queues/:vhost/:queue/history': {
     about:
       'The numbers of [past messages](use/history.md#search-past-messages) over time; `POST` returns matching ones among the next thousands, backwards with `newest_first`',
@@ -101,4 +102,4 @@ export const HISTORY: Endpoints = {
       'Replays past messages in a [bulk operation](use/dead-letters.md#bulk-operations); with `dry_run`, returns their number',
     POST: replay,
   },
-};
+});

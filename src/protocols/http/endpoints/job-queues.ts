@@ -1,6 +1,7 @@
 import type { JsonObject } from '../../../broker/policies/json-value.ts';
 import { inSession, orRefuse, setterOf } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, object, optional, table } from '../requests/fields.ts';
 import { tableJson } from '../requests/json.ts';
 import { mustBeNew } from '../requests/only-new.ts';
@@ -23,10 +24,10 @@ const declare = action(
       settings: call.body.settings as JsonObject | undefined,
       arguments: call.body.arguments,
     };
-    const declared = await call.management.jobQueues.declare(request, access, missing =>
+    const outcome = await call.management.jobQueues.declare(request, access, missing =>
       inSession(call, queue.vhost, session => session.declareQueue(missing)),
     );
-    const { created, changes, effective, warnings } = orRefuse(declared);
+    const { created, changes, effective, warnings } = orRefuse(outcome);
     return ok({ created, changes, effective_arguments: tableJson(effective), warnings });
   },
   fields({ settings: optional(object), arguments: table }),
@@ -55,7 +56,7 @@ const unschedule = action('user', async (call: Call) => {
 });
 
 /** Applications call these routes, so permissions decide instead of tags. */
-export const JOB_QUEUES: Endpoints = {
+export const JOB_QUEUES = declared({
   '/warren/job-queues/:vhost/:queue': {
     about: 'Declares a [job queue](reference/job-queues.md), or changes its settings',
     PUT: declare,
@@ -65,4 +66,4 @@ export const JOB_QUEUES: Endpoints = {
     PUT: schedule,
     DELETE: unschedule,
   },
-};
+});

@@ -3,28 +3,31 @@ import type { UserRecord, VhostRecord } from '../../../broker/access/access-reco
 import { isJsonObject, type JsonValue } from '../../../broker/policies/json-value.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import type { Caller } from '../requests/caller.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, whole } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
 import { vhostNotFound } from '../requests/vhost-scope.ts';
 import { findUser } from './users.ts';
 
-function limitsJson(limits: object, names: Readonly<Record<string, string>>): JsonObject {
+function limitsJson<Name extends string>(
+  limits: object,
+  names: Readonly<Record<Name, string>>,
+): Partial<Record<Name, number>> {
   const values = new Map(Object.entries(limits));
-  const all = Object.entries(names).map(([name, field]) => [name, values.get(field)]);
+  const all = Object.entries<string>(names).map(([name, field]) => [name, values.get(field)]);
   return Object.fromEntries(all.filter(([, value]) => value !== undefined));
 }
 
-export const limitsOfVhost = ({ limits }: VhostRecord): JsonObject => limitsJson(limits, LIMIT_FIELDS.vhost);
+export const limitsOfVhost = ({ limits }: VhostRecord) => limitsJson(limits, LIMIT_FIELDS.vhost);
 
 /** Vhosts without limits are left out. */
-const vhostRows = (records: readonly VhostRecord[]): JsonObject[] =>
+const vhostRows = (records: readonly VhostRecord[]) =>
   records
     .map(record => ({ vhost: record.vhost, value: limitsOfVhost(record) }))
     .filter(({ value }) => Object.keys(value).length > 0);
 
-const userRows = (records: readonly UserRecord[]): JsonObject[] =>
+const userRows = (records: readonly UserRecord[]) =>
   records
     .map(({ user, limits }) => ({ user, value: limitsJson(limits, LIMIT_FIELDS.user) }))
     .filter(({ value }) => Object.keys(value).length > 0);
@@ -65,7 +68,7 @@ export async function setLimitsOfVhost(call: Call, value: JsonValue): Promise<vo
 
 const isLimit = (value: JsonValue | undefined): boolean => typeof value === 'number' && Number.isInteger(value);
 
-export const LIMITS: Endpoints = {
+export const LIMITS = declared({
   '/vhost-limits': {
     about: 'The limits of all virtual hosts',
     GET: action('management', ({ management, caller }: Call) =>
@@ -103,4 +106,4 @@ export const LIMITS: Endpoints = {
     'user',
     call => findUser(call).user,
   ),
-};
+});

@@ -1,4 +1,5 @@
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { memberNamed, ownMember } from '../rows/node-names.ts';
 
@@ -35,7 +36,7 @@ const listSources = action('monitoring', async (call: Call) => {
   return ok([]);
 });
 
-export const LOGIN_ATTEMPTS: Endpoints = {
+export const LOGIN_ATTEMPTS = declared({
   '/auth/attempts/:node': {
     about: 'The numbers of logins to a node by protocol; `DELETE` resets them',
     GET: listAttempts,
@@ -46,4 +47,4 @@ export const LOGIN_ATTEMPTS: Endpoints = {
     GET: listSources,
     DELETE: resetAttempts,
   },
-};
+});

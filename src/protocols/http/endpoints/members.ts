@@ -1,7 +1,8 @@
 import { GIVEN_STANDINGS } from '../../../broker/operators/member-row.ts';
 import { standbyState } from '../../../broker/operators/standby-row.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, flag, oneOf, usually, whole } from '../requests/fields.ts';
 import { notFound } from '../requests/refusal.ts';
 
@@ -49,8 +50,8 @@ const listStandbys = action('monitoring', async ({ management }: Call) => {
       behind_ms: Math.round(row.behindMs),
       delay_ms: row.delayMs,
       ...(row.isHandedOver
-        ? { switchover: 'handed over' }
-        : row.isPrepared && { switchover: 'waiting', awaited_messages: awaitedMessages }),
+        ? { switchover: 'handed over' as const }
+        : row.isPrepared && { switchover: 'waiting' as const, awaited_messages: awaitedMessages }),
     })),
   );
 });
@@ -68,7 +69,7 @@ const switchover = action(
 );
 
 const previewSwitchover = action('administrator', async ({ management }: Call) =>
-  ok({ dropping_queues: orRefuse(await management.work.previewSwitchover()).map(queue => ({ ...queue })) }),
+  ok({ dropping_queues: orRefuse(await management.work.previewSwitchover()) }),
 );
 
 const cancelSwitchover = action('administrator', async ({ management }: Call) => {
@@ -77,7 +78,7 @@ const cancelSwitchover = action('administrator', async ({ management }: Call) =>
 });
 
 /** Members of the cluster, with the fields of `warren cluster members --json`. */
-export const MEMBERS: Endpoints = {
+export const MEMBERS = declared({
   '/warren/members': { about: 'The nodes of the cluster, as `warren cluster members` lists them', GET: listMembers },
   '/warren/members/:node': {
     about: 'The `standing` of a node: `leaving` drains it, `staying` cancels that, `removed` removes it',
@@ -104,4 +105,4 @@ export const MEMBERS: Endpoints = {
     about: 'Enables the new features after an [upgrade](operate/upgrade.md)',
     POST: finishUpgrade,
   },
-};
+});

@@ -1,7 +1,9 @@
 import { type MessageStates, queuesWith } from '../../../admin/messages/message-states.ts';
 import type { Wait } from '../../../admin/messages/waits.ts';
+import type { Job } from '../../../http-api/jobs.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT } from '../requests/endpoint.ts';
+import { declared, type Unwritten } from '../requests/declared.ts';
+import { action, type Call, type HttpResponse, NO_CONTENT } from '../requests/endpoint.ts';
 import { toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { stateJson } from '../rows/message-state.ts';
@@ -23,7 +25,7 @@ const HEADERS = {
 };
 
 /** Sends the state of a message now and after each change, as server-sent events. The answer ends with the message. */
-async function messageEvents(call: Call): Promise<HttpResponse> {
+async function messageEvents(call: Call): Promise<HttpResponse<ReturnType<typeof stateJson>>> {
   if (call.headers['last-event-id'] === END) return NO_CONTENT;
   // The wait begins first, so that it also ends if the node loses its place during the first read.
   const wait = beginWait(call);
@@ -78,7 +80,8 @@ async function* eventsOf(call: Call, first: MessageStates, wait: Wait): AsyncGen
 
 /** The JSON text of each state by its queue. */
 function textsOf({ found }: MessageStates, queue: string | undefined): Map<string, string> {
-  if (found.length === 0) return new Map([['', toJsonText({ queue, state: 'unknown', attempts: 0 })]]);
+  if (found.length === 0)
+    return new Map([['', toJsonText({ queue, state: 'unknown', attempts: 0 } satisfies Unwritten<Job>)]]);
   return new Map(found.map(status => [status.queue, toJsonText(stateJson(status))]));
 }
 
@@ -91,9 +94,9 @@ function mayGoOn(call: Call, { asked }: MessageStates): boolean {
   return asked.every(({ name }) => access.queue('read', name) === undefined);
 }
 
-export const MESSAGE_EVENTS: Endpoints = {
+export const MESSAGE_EVENTS = declared({
   '/warren/messages/:vhost/:id/events': {
     about: 'The state of a message [after each change](use/job-state.md#watch-a-job), as server-sent events',
     GET: action('user', messageEvents),
   },
-};
+});

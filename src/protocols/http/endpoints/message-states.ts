@@ -2,9 +2,9 @@ import { type MessageStates, queuesWith } from '../../../admin/messages/message-
 import { STOPPING, type Wait } from '../../../admin/messages/waits.ts';
 import type { Result } from '../../../broker/port/broker.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { condition, fields, optional, text, usually } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { notFound, tooMany, unavailable } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { stateJson } from '../rows/message-state.ts';
@@ -57,8 +57,8 @@ async function statesFor(call: Call, isCancelled: boolean): Promise<MessageState
   }
 }
 
-const statesJson = ({ found, knownSinceMs, silent }: MessageStates): JsonObject => ({
-  states: found.map(status => stateJson(status)),
+const statesJson = ({ found, knownSinceMs, silent }: MessageStates) => ({
+  states: found.map(status => ({ ...stateJson(status), queue: status.queue })),
   ...(silent.length > 0 && { silent_queues: silent }),
   tracked_since: knownSinceMs && Math.round(knownSinceMs),
 });
@@ -84,7 +84,7 @@ const giveResult = action(
 );
 
 /** Every user can ask, because the permission to read a queue decides. */
-export const MESSAGE_STATES: Endpoints = {
+export const MESSAGE_STATES = declared({
   '/warren/messages/:vhost/:id': {
     about:
       'The [state of a message](use/job-state.md) by its id; with `?wait`, when it has ended; `DELETE` cancels it first',
@@ -95,4 +95,4 @@ export const MESSAGE_STATES: Endpoints = {
     about: 'Stores the [result of a message](use/job-state.md#job-results)',
     PUT: giveResult,
   },
-};
+});

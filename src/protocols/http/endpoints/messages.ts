@@ -4,9 +4,8 @@ import { utf8Decode } from '../../../lib/bytes.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
 import { type BasicProperties, decodeProperties, withDeliveryCount } from '../../../message/properties.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
-import { type Action, action, type Call, ok } from '../requests/endpoint.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { bytesOfBase64, fields, object, oneOf, optional, text, whole } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { badRequest, refusalOf, unavailable } from '../requests/refusal.ts';
 import { exchangeNamed, vhostOf } from '../requests/vhost-scope.ts';
 import { payloadJson, propertiesJson, propertiesOf } from '../rows/message-row.ts';
@@ -28,7 +27,7 @@ const publish = action(
   },
   fields({ properties: object, routing_key: text, payload: text, payload_encoding: oneOf('string', 'base64') }),
 );
-export const PUBLISH: Action = { ...publish, bodyKind: 'message' };
+export const PUBLISH = { ...publish, bodyKind: 'message' as const };
 
 /** Publishes a message, and waits until it is stored. Returns false if it is unroutable. */
 export function publishMessage(
@@ -114,7 +113,7 @@ export const GET_MESSAGES = action(
 const CONSUMER = 1;
 
 async function take(session: BrokerSession, queue: string, count: number, form: GetBody) {
-  const rows: JsonObject[] = [];
+  const rows = [];
   let [last, bytes] = [0, 0];
   while (rows.length < count && bytes < BYTES_MAX) {
     const got = orRefuse(await session.get({ queue, autoAck: false, consumer: CONSUMER, isForOperator: true }));
@@ -122,13 +121,13 @@ async function take(session: BrokerSession, queue: string, count: number, form: 
     const { number } = got.delivery;
     last = number;
     const row = messageJson(got.delivery, got.messagesLeft, form);
-    bytes += row.payload_bytes as number;
+    bytes += row.payload_bytes;
     rows.push(row);
   }
   return { rows, last };
 }
 
-function messageJson(delivery: Delivery, messagesLeft: number, { encoding, truncate }: GetBody): JsonObject {
+function messageJson(delivery: Delivery, messagesLeft: number, { encoding, truncate }: GetBody) {
   const { content, more, redelivered, deliveryCount, isCountShown } = delivery;
   const { exchange, routingKey, properties: stored, body } = decodeMessageBlock(content);
   const properties = isCountShown && deliveryCount > 0 ? withDeliveryCount(stored, deliveryCount) : stored;

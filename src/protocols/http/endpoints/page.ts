@@ -7,7 +7,8 @@ import type { Broker } from '../../../broker/port/broker.ts';
 import { succeeded } from '../../../lib/result.ts';
 import { authenticate, isOfPage } from '../requests/authentication.ts';
 import { Caller } from '../requests/caller.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, text } from '../requests/fields.ts';
 import { fieldJson } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
@@ -65,18 +66,20 @@ const logOut = action('anybody', async ({ management, sessions, headers, isSecur
 
 /** RabbitMQ's fields, and the addresses of the issuer. */
 const tellIssuer = action('anybody', ({ issuer }: Call) =>
-  ok({
-    oauth_enabled: issuer !== undefined,
-    ...(issuer !== undefined && {
-      oauth_client_id: issuer.clientId,
-      oauth_provider_url: issuer.issuer,
-      oauth_scopes: issuer.scopes,
-      authorization_endpoint: issuer.authorizationUrl,
-      token_endpoint: issuer.tokenUrl,
-      end_session_endpoint: issuer.logoutUrl,
-      oauth_authorization_endpoint_params: issuer.parameters,
-    }),
-  }),
+  ok(
+    issuer === undefined
+      ? { oauth_enabled: false }
+      : {
+          oauth_enabled: true,
+          oauth_client_id: issuer.clientId,
+          oauth_provider_url: issuer.issuer,
+          oauth_scopes: issuer.scopes,
+          authorization_endpoint: issuer.authorizationUrl,
+          token_endpoint: issuer.tokenUrl,
+          end_session_endpoint: issuer.logoutUrl,
+          oauth_authorization_endpoint_params: issuer.parameters,
+        },
+  ),
 );
 
 const givenJson = ({ value, source, policy }: GivenValue) => ({
@@ -126,7 +129,7 @@ const listNumbers = action('management', () =>
   ok(
     Object.values(QUEUE_NUMBERS).map(({ json, unit, meaning, page }) => ({
       field: json,
-      unit: unit ?? 'messages',
+      unit: unit ?? ('messages' as const),
       meaning,
       panel: page?.[0] ?? null,
       title: page?.[1] ?? null,
@@ -135,7 +138,7 @@ const listNumbers = action('management', () =>
 );
 
 /** Requests that only the page sends; RabbitMQ's API does not have most of them. */
-export const PAGE: Endpoints = {
+export const PAGE = declared({
   '/login': { about: 'Checks a user name and a password', POST: checkLogin },
   '/auth': {
     about: 'The address where the web UI gets its [tokens](operate/oauth2.md#login-to-the-web-ui)',
@@ -165,4 +168,4 @@ export const PAGE: Endpoints = {
     about: 'The settings in force, and whether each comes from an argument or a policy',
     GET: listSettings,
   },
-};
+});

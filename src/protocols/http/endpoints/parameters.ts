@@ -15,18 +15,9 @@ import { SCHEDULE } from '../../../service-definitions/schedule/definition.ts';
 import { SHOVEL } from '../../../service-definitions/shovel/consent.ts';
 import { isOfMove } from '../../../service-definitions/shovel/move.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
-import {
-  action,
-  type Call,
-  created,
-  type Endpoints,
-  NO_CONTENT,
-  ok,
-  stored,
-  withWarnings,
-} from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, created, NO_CONTENT, ok, stored, withWarnings } from '../requests/endpoint.ts';
 import { anything, fields } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { compareNames, vhostOf, visible } from '../requests/vhost-scope.ts';
@@ -36,7 +27,7 @@ interface VhostParameter extends Parameter {
   readonly vhost: string;
 }
 
-const parameterJson = ({ vhost, component, name, value }: Parameter): JsonObject => ({
+const parameterJson = ({ vhost, component, name, value }: Parameter) => ({
   ...(vhost === undefined ? {} : { vhost, component }),
   name,
   value: parseJson(value) ?? null,
@@ -180,7 +171,7 @@ const oneParameter = {
 
 const someParameters = { about: 'Parameters of virtual hosts', GET: listParameters };
 
-export const PARAMETERS: Endpoints = {
+export const PARAMETERS = declared({
   '/parameters': someParameters,
   '/parameters/:component': someParameters,
   '/parameters/:component/:vhost': someParameters,
@@ -190,4 +181,4 @@ export const PARAMETERS: Endpoints = {
   },
   '/global-parameters': { about: 'Parameters of the cluster', GET: listGlobalParameters },
   '/global-parameters/:name': { about: 'A parameter of the cluster', ...oneParameter },
-};
+});

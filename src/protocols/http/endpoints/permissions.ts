@@ -1,8 +1,8 @@
 import type { PermissionRecord, TopicPermissionRecord } from '../../../broker/access/access-records.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, created, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, text } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { compareTexts, exchangeNamed } from '../requests/vhost-scope.ts';
@@ -11,7 +11,7 @@ import { findVhost } from './vhosts.ts';
 
 type AnyPermission = PermissionRecord | TopicPermissionRecord;
 
-const permissionJson = ({ kind: _, ...permission }: AnyPermission): JsonObject => ({ ...permission });
+const permissionJson = <Permission extends AnyPermission>({ kind: _, ...permission }: Permission) => permission;
 
 /** Lists all permissions, or those of the user or the vhost in the path. */
 function answerPermissions<Permission extends AnyPermission>(call: Call, all: readonly Permission[]) {
@@ -20,7 +20,7 @@ function answerPermissions<Permission extends AnyPermission>(call: Call, all: re
   if (vhost !== undefined) findVhost(call);
   return answerList(call, {
     items: all.filter(one => (user ?? one.user) === one.user && (vhost ?? one.vhost) === one.vhost),
-    rowOf: permissionJson,
+    rowOf: one => permissionJson(one),
     nameOf: one => one.user,
     compare: (a, b) => compareTexts(a.vhost, b.vhost) || compareTexts(a.user, b.user),
   });
@@ -104,7 +104,7 @@ const showTopicPermissions = action('administrator', (call: Call) => ok(topicPer
 const somePermissions = { about: 'Permissions to configure, write and read', GET: listPermissions };
 const someTopicPermissions = { about: 'Topic permissions', GET: listTopicPermissions };
 
-export const PERMISSIONS: Endpoints = {
+export const PERMISSIONS = declared({
   '/permissions': somePermissions,
   '/users/:user/permissions': somePermissions,
   '/vhosts/:vhost/permissions': somePermissions,
@@ -128,4 +128,4 @@ export const PERMISSIONS: Endpoints = {
     GET: showTopicPermissions,
     DELETE: clearTopicPermissions,
   },
-};
+});

@@ -10,14 +10,15 @@ import {
 import { policyValue } from '../../../broker/policies/policy.ts';
 import { orRefuse } from '../requests/broker-session.ts';
 import type { Tag } from '../requests/caller.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok, stored, withWarnings } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok, stored, withWarnings } from '../requests/endpoint.ts';
 import { anything, fields, flag, listOf, oneOf, optional, text, usually, whole } from '../requests/fields.ts';
-import { fieldJson, type JsonObject } from '../requests/json.ts';
+import { fieldJson } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { notFound } from '../requests/refusal.ts';
 import { compareNames, vhostOf, visible } from '../requests/vhost-scope.ts';
 
-const policyJson = ({ vhost, name, pattern, applyTo, definition, priority }: PolicyRow): JsonObject => ({
+const policyJson = ({ vhost, name, pattern, applyTo, definition, priority }: PolicyRow) => ({
   vhost,
   name,
   pattern,
@@ -36,10 +37,10 @@ const policyBody = fields({
 const givenIn = (body: object): PolicyFields =>
   Object.fromEntries(Object.entries(body).filter(([, value]) => value !== undefined));
 
-const previewJson = ({ first, losses, remarks, ...counts }: PolicyPreview): JsonObject => ({
+const previewJson = ({ first, losses, remarks, ...counts }: PolicyPreview) => ({
   ...counts,
   remarks: remarks.length === 0 ? undefined : remarks,
-  losses: losses.map(loss => ({ ...loss })),
+  losses,
   first: first.map(({ queue, policyBefore, changes, losses: ownLosses, surplus: own }) => ({
     queue,
     policy_before: policyBefore ?? null,
@@ -53,9 +54,7 @@ const previewJson = ({ first, losses, remarks, ...counts }: PolicyPreview): Json
   })),
 });
 
-function policyEndpoints(collection: string, component: PolicyComponent, writer: Tag): Endpoints {
-  // RabbitMQ has no additive policies.
-  const path = component === ADDITIVE_POLICY ? `/warren/${collection}` : `/${collection}`;
+function policyEndpoints(component: PolicyComponent, writer: Tag) {
   const list = action('management', (call: Call) => {
     const vhost = call.path.vhost === undefined ? undefined : vhostOf(call);
     return answerList(call, {
@@ -79,22 +78,21 @@ function policyEndpoints(collection: string, component: PolicyComponent, writer:
     },
     policyBody,
   );
-  const all = { about: '[Policies](operate/policies.md)', GET: list };
+
   return {
-    [`/warren/${collection}/:vhost/:name/preview`]: {
+    preview: {
       about: 'The queues that the policy would change, and the number of messages that would be deleted',
       POST: preview,
     },
-    [`/warren/${collection}/:vhost/:name/removal`]: {
+    removal: {
       about: 'The same for the removal of the policy',
       GET: action(writer, async (call: Call) => {
         const { vhost, name } = find(call);
         return ok(previewJson(orRefuse(await call.management.policyPreviews.of({ vhost, component, name }))));
       }),
     },
-    [path]: all,
-    [`${path}/:vhost`]: all,
-    [`${path}/:vhost/:name`]: {
+    all: { about: '[Policies](operate/policies.md)', GET: list },
+    one: {
       about: 'A policy; `PUT` creates or changes it, `DELETE` removes it',
       GET: action('management', (call: Call) => ok(policyJson(find(call)))),
       PUT: action(
@@ -138,13 +136,29 @@ const listWarnings = action(
   fields({ changes: listOf(changeBody), is_import: usually(false, flag) }),
 );
 
-export const POLICIES: Endpoints = {
+const usual = policyEndpoints(POLICY, 'policymaker');
+const additive = policyEndpoints(ADDITIVE_POLICY, 'policymaker');
+const ofOperators = policyEndpoints(OPERATOR_POLICY, 'administrator');
+
+export const POLICIES = declared({
   '/warren/policy-warnings': {
     about:
       'The [warnings](operate/policies.md#warnings) for changes of several policies, each with its new `value` as JSON text, or none for a removal',
     POST: listWarnings,
   },
-  ...policyEndpoints('policies', POLICY, 'policymaker'),
-  ...policyEndpoints('additive-policies', ADDITIVE_POLICY, 'policymaker'),
-  ...policyEndpoints('operator-policies', OPERATOR_POLICY, 'administrator'),
-};
+  '/warren/policies/:vhost/:name/preview': usual.preview,
+  '/warren/policies/:vhost/:name/removal': usual.removal,
+  '/policies': usual.all,
+  '/policies/:vhost': usual.all,
+  '/policies/:vhost/:name': usual.one,
+  '/warren/additive-policies/:vhost/:name/preview': additive.preview,
+  '/warren/additive-policies/:vhost/:name/removal': additive.removal,
+  '/warren/additive-policies': additive.all,
+  '/warren/additive-policies/:vhost': additive.all,
+  '/warren/additive-policies/:vhost/:name': additive.one,
+  '/warren/operator-policies/:vhost/:name/preview': ofOperators.preview,
+  '/warren/operator-policies/:vhost/:name/removal': ofOperators.removal,
+  '/operator-policies': ofOperators.all,
+  '/operator-policies/:vhost': ofOperators.all,
+  '/operator-policies/:vhost/:name': ofOperators.one,
+});

@@ -11,7 +11,8 @@ import { queueKind } from '../../../broker/session/listing/traffic.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
 import { decodeProperties } from '../../../message/properties.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, created, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { condition, fields, flag, number, oneOf, optional, table, usually, whole } from '../requests/fields.ts';
 import type { JsonObject } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
@@ -46,7 +47,7 @@ const listQueuesOfUser = action('management', async (call: Call) => {
   );
 });
 
-async function answerQueues(call: Call, queues: readonly QueueRecord[]): Promise<HttpResponse> {
+async function answerQueues(call: Call, queues: readonly QueueRecord[]) {
   const { management } = call;
   const items = visible(call, queues, condition(call.query, 'every-vhost'));
   const { columns, where, sort } = call.query;
@@ -62,8 +63,9 @@ async function answerQueues(call: Call, queues: readonly QueueRecord[]): Promise
     items,
     rowOf: (record, fields) => {
       const own = queueJson(rowOf(record), management.parameters, fields);
-      const told = hasMembers(record) ? { ...own, ...replicasOf(cluster!, rowOf(record)) } : own;
-      const row = hasFailed?.(record) ? { ...told, [DEAD_LETTERS]: true } : told;
+      const replicas = hasMembers(record) ? replicasOf(cluster!, rowOf(record)) : undefined;
+      const more = { ...replicas, ...(hasFailed?.(record) && { [DEAD_LETTERS]: true }) };
+      const row = Object.assign(own, more);
       return sampled?.(record, row) ?? row;
     },
     nameOf: ({ name }) => name,
@@ -99,7 +101,7 @@ const showQueue = action('management', async (call: Call) => {
     ...(await consumersOf(call, record, rowOf(record).counts)),
     ...(record.siblings && { parts: (await call.management.partitionRows(record)).map(partitionJson) }),
   };
-  return ok(columns === undefined ? row : picked(row, columns));
+  return ok(picked(row, columns));
 });
 
 /** The property `timestamp` of the first message that is ready: seconds since 1970. */
@@ -112,7 +114,7 @@ async function headTimestamp({ management }: Call, { vhost, name }: QueueRecord,
 }
 
 /** The members and the leader of a queue, in the fields of RabbitMQ's quorum queues. */
-function replicasOf({ nodes, shards }: ClusterState, { record: queue, leader }: QueueRow): JsonObject {
+function replicasOf({ nodes, shards }: ClusterState, { record: queue, leader }: QueueRow) {
   if (queue.home.kind !== 'shard') return {};
   // Earlier messages may still be in another shard.
   const own: number[] = placesOf(queue).flatMap(partition =>
@@ -124,11 +126,7 @@ function replicasOf({ nodes, shards }: ClusterState, { record: queue, leader }: 
 }
 
 /** Returns the consumers of the queue, and the clients with unacknowledged messages. All nodes are asked, but only if there are any. */
-async function consumersOf(
-  call: Call,
-  { id, vhost, name }: QueueRecord,
-  counts: QueueRow['counts'],
-): Promise<JsonObject> {
+async function consumersOf(call: Call, { id, vhost, name }: QueueRecord, counts: QueueRow['counts']) {
   const all = (counts?.consumers ?? 0) === 0 ? [] : await allConsumers(call);
   const consumers = all.filter(row => row.vhost === vhost && row.queue === name);
   // A suspect has its last attempt alone.
@@ -149,7 +147,7 @@ async function consumersOf(
   };
 }
 
-type Sampled = (record: QueueRecord, row: JsonObject) => JsonObject;
+type Sampled = <Row extends JsonObject>(record: QueueRecord, row: Row) => Row;
 
 /** Returns a function that adds samples of counters to the rows of these queues. Undefined if the query asks for none. */
 async function samplesFor(
@@ -213,11 +211,11 @@ const purgeQueue = action('management', async (call: Call) => {
 });
 
 /** Answers with the number of deleted messages only on request, because RabbitMQ has no such answer. */
-const gone = ({ query }: Call, { messageCount }: { readonly messageCount: number }): HttpResponse =>
+const gone = ({ query }: Call, { messageCount }: { readonly messageCount: number }) =>
   condition(query, 'counted') ? ok({ messages: messageCount }) : NO_CONTENT;
 
 /** Carries out an operator's order about the queue in the path. */
-export async function orderQueue(call: Call, wanted: QueueOrder): Promise<HttpResponse> {
+export async function orderQueue(call: Call, wanted: QueueOrder) {
   const { vhost, name } = findQueue(call);
   await inSession(call, vhost, async session => orRefuse(await session.orderQueue(name, wanted)));
   return NO_CONTENT;
@@ -248,10 +246,7 @@ const putRate = action(
 const deleteRate = action('management', (call: Call) => orderQueue(call, order('rate', undefined)));
 
 /** Undefined restores the groups' concurrency and turns in the arguments and policies of the queue. */
-async function setTurns(
-  call: Call,
-  turns: Parameters<Call['management']['parameters']['setTurns']>[1],
-): Promise<HttpResponse> {
+async function setTurns(call: Call, turns: Parameters<Call['management']['parameters']['setTurns']>[1]) {
   orRefuse(await call.management.parameters.setTurns(findQueue(call), turns));
   return NO_CONTENT;
 }
@@ -287,7 +282,7 @@ const listBindingsOfQueue = action('management', async (call: Call) => {
 
 const allQueues = { about: 'All queues, or those of a virtual host', GET: listQueues };
 
-export const QUEUES: Endpoints = {
+export const QUEUES = declared({
   '/queues': allQueues,
   '/queues/detailed': allQueues,
   '/users/:user/queues': { about: 'The exclusive queues of the connections of a user', GET: listQueuesOfUser },
@@ -341,4 +336,4 @@ export const QUEUES: Endpoints = {
     about: 'Gets messages from a queue; `ackmode` says whether they return to it',
     POST: GET_MESSAGES,
   },
-};
+});

@@ -1,5 +1,6 @@
 import { order } from '../../../broker/session/declaring/queue-orders.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, oneOf } from '../requests/fields.ts';
 import { findQueue, orderQueue } from './queues.ts';
 
@@ -7,7 +8,7 @@ import { findQueue, orderQueue } from './queues.ts';
 const listReleases = action('management', async (call: Call) => {
   const rows = await call.management.lists.workerReleases(findQueue(call).id);
   const sorted = rows.toSorted((a, b) => a.release.localeCompare(b.release, 'en', { numeric: true }));
-  return ok(sorted.map(row => ({ ...row })));
+  return ok(sorted);
 });
 
 const forgetRelease = action('management', (call: Call) =>
@@ -21,7 +22,7 @@ const setCanaryShare = action(
   fields({ messages: oneOf('all', 'none') }),
 );
 
-export const RELEASES: Endpoints = {
+export const RELEASES = declared({
   '/warren/queues/:vhost/:queue/releases': {
     about:
       'The [releases](use/deploying-workers.md#jobs-that-need-the-new-release) of the workers of a queue, and the messages that wait for each',
@@ -33,4 +34,4 @@ export const RELEASES: Endpoints = {
     PUT: setCanaryShare,
     DELETE: forgetRelease,
   },
-};
+});

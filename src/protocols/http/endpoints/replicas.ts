@@ -1,5 +1,6 @@
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
-import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, text } from '../requests/fields.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { memberNamed, rabbitName } from '../rows/node-names.ts';
@@ -62,7 +63,7 @@ const shrink = action('administrator', async (call: Call): Promise<HttpResponse>
 });
 
 /** Requests of RabbitMQ's tools for the replicas of quorum queues. */
-export const REPLICAS: Endpoints = {
+export const REPLICAS = declared({
   '/queues/quorum/:vhost/:queue/status': { about: 'The nodes with replicas of a queue', GET: showReplicas },
   '/queues/quorum/:vhost/:queue/replicas/add': {
     about: 'Succeeds if this node has a replica of the queue',
@@ -77,4 +78,4 @@ export const REPLICAS: Endpoints = {
     POST: grow,
   },
   '/queues/quorum/replicas/on/:node/shrink': { about: 'Succeeds if this node has no replicas', DELETE: shrink },
-};
+});

@@ -10,9 +10,10 @@ import { type BasicProperties, decodeProperties, encodeProperties } from '../../
 import { restartedProperties, withoutTaskHeaders } from '../../../message/restarted-tasks.ts';
 import { encodeSentBack } from '../../../message/sent-back.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { type Action, action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { type FieldValues, fields, flag, object, optional, text, usually } from '../requests/fields.ts';
-import { fieldJson, type JsonObject, toJsonText } from '../requests/json.ts';
+import { fieldJson, toJsonText } from '../requests/json.ts';
 import { badRequest, notFound } from '../requests/refusal.ts';
 import { exchangeNamed } from '../requests/vhost-scope.ts';
 import { payloadJson, propertiesJson, propertiesOf } from '../rows/message-row.ts';
@@ -41,7 +42,7 @@ async function publishedAt({ management, path }: Call, queue: QueueRecord): Prom
 }
 
 /** Returns a message for editing. Large and binary bodies are left out. */
-async function draftOf(call: Call, queue: QueueRecord): Promise<JsonObject> {
+async function draftOf(call: Call, queue: QueueRecord) {
   const { row, exchange, routingKey, properties } = await publishedAt(call, queue);
   const { body } = decodeMessageBlock(row.block);
   const { payload, payload_encoding: encoding } = payloadJson(Buffer.from(body), false);
@@ -142,7 +143,7 @@ async function replaceMessage(call: Call<Changed>, queue: QueueRecord): Promise<
 const NO_POSITION = { position: Number.MAX_SAFE_INTEGER };
 
 /** Publishes a changed copy of a message. With `remove`, the copy replaces the original. */
-const resend: Action = {
+const resend = {
   ...action(
     'management',
     async (call: Call<Changed & { readonly remove: boolean }>) => {
@@ -152,7 +153,7 @@ const resend: Action = {
     },
     fields({ ...CHANGED, remove: usually(false, flag) }),
   ),
-  bodyKind: 'message',
+  bodyKind: 'message' as const,
 };
 
 const keptStream = (call: Call): QueueRecord => {
@@ -160,16 +161,16 @@ const keptStream = (call: Call): QueueRecord => {
   return orRefuse(call.management.kept.streamOf(vhost, name));
 };
 
-const resendKept: Action = {
+const resendKept = {
   ...action(
     'management',
     async (call: Call<Changed>) => ok({ routed: await sendAgain(call, keptStream(call)), removed: false }),
     fields(CHANGED),
   ),
-  bodyKind: 'message',
+  bodyKind: 'message' as const,
 };
 
-export const RESENDING: Endpoints = {
+export const RESENDING = declared({
   '/warren/queues/:vhost/:queue/messages/:position/resend': {
     about:
       'A message as it was first published; `POST` publishes it with changes, and with `remove` deletes the old one',
@@ -181,4 +182,4 @@ export const RESENDING: Endpoints = {
     GET: action('management', async (call: Call) => ok(await draftOf(call, keptStream(call)))),
     POST: resendKept,
   },
-};
+});

@@ -1,7 +1,8 @@
 import { CONTENT_TYPE_BYTES_MAX, type ResultPage } from '../../../broker/operators/message-status.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import {
   bytesOfBase64,
   fields,
@@ -28,10 +29,10 @@ function queueOf(call: Call): QueueRecord {
   return orRefuse(management.results.queue(management.accessOf(caller.identity, vhost), vhost, path.queue!));
 }
 
-const answerWith = (ids: readonly string[], { found, read }: ResultPage): HttpResponse =>
+const answerWith = (ids: readonly string[], { found, read }: ResultPage) =>
   ok({
     results: found.map(({ index, version, contentType, body }) => ({
-      id: ids[index],
+      id: ids[index]!,
       version,
       content_type: contentType,
       ...payloadJson(Buffer.from(body, 'base64'), false),
@@ -40,7 +41,7 @@ const answerWith = (ids: readonly string[], { found, read }: ResultPage): HttpRe
   });
 
 /** With `?wait`, answers when the version of the result differs from `?version`, or when there is one if that is missing. */
-async function readOne(call: Call): Promise<HttpResponse> {
+async function readOne(call: Call) {
   const { management, clock, path, query } = call;
   const ids = [path.id!];
   const endMs = clock.monotonicMs() + Math.min(usually(0, number)(query.wait, 'wait'), WAIT_MAX_S) * 1_000;
@@ -98,7 +99,7 @@ const write = action(
 );
 
 /** Every user can ask, because the permission to read the queue decides. */
-export const RESULTS: Endpoints = {
+export const RESULTS = declared({
   '/warren/results/:vhost/:queue': {
     about: 'Reads the [results of many ids](reference/job-state.md#results-under-any-id)',
     POST: readMany,
@@ -113,4 +114,4 @@ export const RESULTS: Endpoints = {
       return NO_CONTENT;
     }),
   },
-};
+});

@@ -3,15 +3,15 @@ import type { ScheduleStatus } from '../../../admin/parameters/schedule-administ
 import { noSuch } from '../../../broker/port/broker-error.ts';
 import { runProperties } from '../../../service-definitions/schedule/run-properties.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
-import type { JsonObject } from '../requests/json.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { notFound } from '../requests/refusal.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { rabbitName } from '../rows/node-names.ts';
 import { changeWork, findWork } from './agreed-work.ts';
 import { publishMessage } from './messages.ts';
 
-function scheduleJson({ vhost, name, state, reason, definition, next, lastMs, node }: ScheduleStatus): JsonObject {
+function scheduleJson({ vhost, name, state, reason, definition, next, lastMs, node }: ScheduleStatus) {
   return {
     name,
     vhost,
@@ -57,7 +57,7 @@ const allSchedules = {
   GET: listSchedules,
 };
 
-export const SCHEDULES: Endpoints = {
+export const SCHEDULES = declared({
   '/schedules': allSchedules,
   '/schedules/:vhost': allSchedules,
   '/schedules/vhost/:vhost/:name': {
@@ -74,4 +74,4 @@ export const SCHEDULES: Endpoints = {
     PUT: changeWork('schedules', 'resume'),
   },
   '/schedules/vhost/:vhost/:name/run': { about: 'Publishes the message of a schedule now', POST: runNow },
-};
+});

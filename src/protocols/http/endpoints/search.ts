@@ -5,9 +5,9 @@ import type { SessionAccess } from '../../../broker/access/session-access.ts';
 import { delayingGroup } from '../../../broker/topology/delay-queues.ts';
 import { getOrCreate } from '../../../lib/maps.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, optional, text, usually, whole } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { bytesToRead, cursorIn, messageJson, refusalToSee, SHOWN_BYTES, SHOWN_COUNT } from './browsing.ts';
@@ -55,13 +55,13 @@ function sightOf({ caller, management }: Call): MaySee {
   };
 }
 
-function foundJson({ stage, queue, row }: FoundMessage, truncate: number): JsonObject {
+function foundJson({ stage, queue, row }: FoundMessage, truncate: number) {
   const { vhost, name } = queue;
   const message = messageJson(row, truncate);
   if (stage !== 'delayed') return { in: stage, vhost, queue: name, ...message };
   const { expires_at: dueAt, ...others } = message;
   const position = delayedId({ shard: delayingGroup(queue.id), position: row.position });
-  return { in: stage, vhost, ...others, delayed_by: name, position, state: 'delayed', due_at: dueAt };
+  return { in: stage, vhost, ...others, delayed_by: name, position, state: 'delayed' as const, due_at: dueAt };
 }
 
 const searchAll = {
@@ -71,7 +71,7 @@ const searchAll = {
 };
 
 /** Searches the whole cluster or one virtual host. */
-export const SEARCH: Endpoints = {
+export const SEARCH = declared({
   '/warren/find': searchAll,
   '/warren/find/:vhost': searchAll,
-};
+});

@@ -1,12 +1,12 @@
 import type { SharedLimitRow } from '../../../admin/parameters/shared-limit-administration.ts';
 import type { NameInVhost } from '../../../service-definitions/consent/consent.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, number, optional, whole } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 
-const limitJson = ({ vhost, name, perSecond, atOnce, queues }: SharedLimitRow): JsonObject => ({
+const limitJson = ({ vhost, name, perSecond, atOnce, queues }: SharedLimitRow) => ({
   vhost,
   name,
   per_second: perSecond ?? null,
@@ -24,7 +24,7 @@ const nameInVhostOf = (call: Call): NameInVhost => ({ vhost: vhostOf(call), name
 
 const all = { about: '[Shared limits](use/queues.md#shared-limits), with their queues and what these use', GET: list };
 
-export const SHARED_LIMITS: Endpoints = {
+export const SHARED_LIMITS = declared({
   '/warren/shared-limits': all,
   '/warren/shared-limits/:vhost': all,
   '/warren/shared-limits/:vhost/:name': {
@@ -43,4 +43,4 @@ export const SHARED_LIMITS: Endpoints = {
       return NO_CONTENT;
     }),
   },
-};
+});

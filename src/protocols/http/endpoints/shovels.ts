@@ -3,9 +3,9 @@ import type { WebhookCounts } from '../../../broker/operators/shovel-row.ts';
 import { noSuch } from '../../../broker/port/broker-error.ts';
 import { SHOVEL } from '../../../service-definitions/shovel/consent.ts';
 import { orRefuse, setterOf } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { fields, flag, optional, text, usually } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { notFound } from '../requests/refusal.ts';
 import { visible } from '../requests/vhost-scope.ts';
 import { rabbitName } from '../rows/node-names.ts';
@@ -21,7 +21,7 @@ const RABBITMQ_STATES = {
 } as const satisfies Record<ShovelStatus['state'], string>;
 
 /** RabbitMQ's fields, if known. `node` is the node that answers; it is shown if no node runs the shovel. */
-function shovelJson(node: string, status: ShovelStatus): JsonObject {
+function shovelJson(node: string, status: ShovelStatus) {
   const { vhost, name, state, reason, definition, sourceUri, destinationUri, run } = status;
   const { source, destination } = definition ?? {};
   const hasExchange = source?.queue === undefined && source?.table === undefined;
@@ -54,7 +54,7 @@ function shovelJson(node: string, status: ShovelStatus): JsonObject {
   };
 }
 
-const callsJson = ({ callsPerSecond, failedCalls, resting, restingCount, lastAnswers }: WebhookCounts): JsonObject => ({
+const callsJson = ({ callsPerSecond, failedCalls, resting, restingCount, lastAnswers }: WebhookCounts) => ({
   calls_per_second: Math.round(callsPerSecond * 10) / 10,
   failed_calls: failedCalls,
   endpoints_resting: restingCount,
@@ -106,7 +106,7 @@ const resume = changeWork('shovels', 'resume');
 
 const allShovels = { about: '[Shovels](operate/shovels.md) and their states', GET: listShovels };
 
-export const SHOVELS: Endpoints = {
+export const SHOVELS = declared({
   '/shovels': allShovels,
   '/shovels/:vhost': allShovels,
   '/shovels/vhost/:vhost/:name': {
@@ -125,4 +125,4 @@ export const SHOVELS: Endpoints = {
       'The secret for the [signatures](use/webhooks.md) of a shovel, or of the customer with this `key` or `endpoint`',
     POST: secret,
   },
-};
+});

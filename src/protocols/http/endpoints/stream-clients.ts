@@ -1,7 +1,7 @@
 import { splitAddress } from '../../../broker/port/connection-link.ts';
 import { type ConnectionRow, connectionName } from '../../../broker/session/listing/client-listing.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
-import type { JsonObject } from '../requests/json.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { notFound } from '../requests/refusal.ts';
 import { compareTexts } from '../requests/vhost-scope.ts';
@@ -33,13 +33,13 @@ const consumersOf = ({ stream }: ConnectionRow) =>
     };
   });
 
-function connectionDetails({ management }: Call, row: ConnectionRow): JsonObject {
+function connectionDetails({ management }: Call, row: ConnectionRow) {
   const { host, port } = splitAddress(row.peerAddress);
   const node = rabbitName(management.nodeName(row.owner.node));
   return { name: connectionName(row), node, user: row.user, peer_host: host, peer_port: port };
 }
 
-const listOf = (rowsOf: (connection: ConnectionRow) => readonly (JsonObject & { readonly stream: string })[]) =>
+const listOf = <Row extends { readonly stream: string }>(rowsOf: (connection: ConnectionRow) => readonly Row[]) =>
   action('management', async (call: Call) => {
     const all = (await connectionsOf(call)).flatMap(connection => rowsOf(connection).map(row => ({ connection, row })));
     return answerList(call, {
@@ -68,7 +68,7 @@ const connections = {
 const publishers = { about: 'The publishers with the stream protocol', GET: listOf(publishersOf) };
 const consumers = { about: 'The subscriptions with the stream protocol', GET: listOf(consumersOf) };
 
-export const STREAM_CLIENTS: Endpoints = {
+export const STREAM_CLIENTS = declared({
   '/stream/connections': connections,
   '/stream/connections/:vhost': connections,
   '/stream/connections/:vhost/:connection': {
@@ -82,4 +82,4 @@ export const STREAM_CLIENTS: Endpoints = {
   '/stream/consumers': consumers,
   '/stream/consumers/:vhost': consumers,
   '/stream/connections/:vhost/:connection/consumers': consumers,
-};
+});

@@ -1,7 +1,8 @@
 import { createSuperStream, PARTITIONS_MAX } from '../../../broker/service/stream-declarations.ts';
 import { order } from '../../../broker/session/declaring/queue-orders.ts';
 import { inSession, orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, optional, table, text, whole } from '../requests/fields.ts';
 import { badRequest, refusalOf } from '../requests/refusal.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
@@ -31,7 +32,7 @@ const listOffsets = action('management', async (call: Call) => {
   return ok(Array.from(offsets, ([name, offset]) => ({ name, offset })).sort((a, b) => a.offset - b.offset));
 });
 
-export const STREAMS: Endpoints = {
+export const STREAMS = declared({
   '/stream/super-streams/:vhost/:name': {
     about:
       'Creates a [super stream](reference/stream-protocol.md#super-streams), with a number of partitions or with binding keys between commas',
@@ -45,4 +46,4 @@ export const STREAMS: Endpoints = {
     about: 'Deletes a stored offset, if it exists',
     DELETE: action('management', (call: Call) => orderQueue(call, order('deleteOffset', call.path.name!))),
   },
-};
+});

@@ -4,16 +4,16 @@ import { type MessageSearch, searchIn } from '../../../broker/operators/message-
 import { type BrokerError, brokerErrorText } from '../../../broker/port/broker-error.ts';
 import type { ClearingKind } from '../../../service-definitions/requests/clearing-request.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, type Endpoints, type HttpResponse, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { type FieldValues, fields, flag, optional, text, texts, usually, whole } from '../requests/fields.ts';
-import { type JsonObject, toJsonText } from '../requests/json.ts';
 import { notFound, refusalOf } from '../requests/refusal.ts';
 import { SEARCH_FIELDS, searchOrder } from '../requests/search-fields.ts';
 import { vhostOf, visible } from '../requests/vhost-scope.ts';
 import { findQueue } from './queues.ts';
 
 /** The conditions for the messages of a task. Tasks of all kinds store them in the same way. */
-function soughtBy({ request }: TaskStatus['order']): JsonObject {
+function soughtBy({ request }: TaskStatus['order']) {
   const { where, beforeMs, afterMs, failure, ...others } = searchIn(request as MessageSearch);
   const { positions } = request;
   return {
@@ -27,7 +27,7 @@ function soughtBy({ request }: TaskStatus['order']): JsonObject {
   };
 }
 
-const taskJson = ({ vhost, id, order, endedMs, ...task }: TaskStatus): JsonObject => ({
+const taskJson = ({ vhost, id, order, endedMs, ...task }: TaskStatus) => ({
   id,
   kind: order.kind,
   vhost,
@@ -70,14 +70,10 @@ function orderOf<To extends string | undefined>(
 export async function begun(
   { management }: Pick<Call, 'management'>,
   { id, missing }: { readonly id: string; readonly missing?: readonly string[] },
-): Promise<HttpResponse> {
+) {
   const task = (await management.tasks.list()).find(one => one.id === id);
   if (task === undefined) throw notFound(`bulk operation '${id}'`);
-  return {
-    status: 201,
-    body: toJsonText({ ...taskJson(task), missing }),
-    headers: { location: `/api/warren/jobs/${id}` },
-  };
+  return { ...ok({ ...taskJson(task), missing }), status: 201, headers: { location: `/api/warren/jobs/${id}` } };
 }
 
 const redrive = action(
@@ -137,9 +133,10 @@ const clear = (kind: ClearingKind, permission: 'configure' | 'read') =>
   );
 
 /** The conditions of a task can quote messages, so they are left out for users who may not see those. */
-function shownTask({ management, caller }: Call, task: TaskStatus): JsonObject {
+function shownTask({ management, caller }: Call, task: TaskStatus) {
   const maySee = management.sightOf(caller.identity).includes(task.vhost, task.order.queue);
-  return { ...taskJson(task), ...(!maySee && { search: {} }) };
+  const row = taskJson(task);
+  return { ...row, search: { ...(maySee && row.search) } };
 }
 
 const listJobs = action('management', async (call: Call) =>
@@ -162,7 +159,7 @@ const stop = action('management', async (call: Call) => {
   return NO_CONTENT;
 });
 
-export const TASKS: Endpoints = {
+export const TASKS = declared({
   '/queues/:vhost/:queue/redrive': {
     about: '[Sends failed messages back](use/dead-letters.md#redrive) in a bulk operation',
     POST: redrive,
@@ -192,4 +189,4 @@ export const TASKS: Endpoints = {
     GET: action('management', async (call: Call) => ok(shownTask(call, await findTask(call)))),
     DELETE: stop,
   },
-};
+});

@@ -4,15 +4,15 @@ import { HASHINGS, type UserRecord } from '../../../broker/access/access-records
 import type { UserChange } from '../../../broker/access/administration.ts';
 import { splitNames } from '../../../lib/typed-values.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, created, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { type Field, fields, oneOf, optional, pairs, text, texts, usually } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { mustBeNew } from '../requests/only-new.ts';
 import { badRequest, notFound, refusalOf } from '../requests/refusal.ts';
 import { compareTexts } from '../requests/vhost-scope.ts';
 
-const userJson = ({ user, password, tags, limits }: UserRecord): JsonObject => ({
+const userJson = ({ user, password, tags, limits }: UserRecord) => ({
   name: user,
   password_hash: password?.hash ?? '',
   hashing_algorithm: password?.hashing ?? HASHINGS[0],
@@ -150,7 +150,7 @@ const explainLogin = action(
   fields({ password: optional(text) }),
 );
 
-export const USERS: Endpoints = {
+export const USERS = declared({
   '/users': { about: 'All users', GET: listUsers },
   '/users/without-permissions': {
     about: 'Users without permissions in any virtual host',
@@ -173,4 +173,4 @@ export const USERS: Endpoints = {
     PUT: putUser,
     DELETE: deleteUser,
   },
-};
+});

@@ -1,10 +1,11 @@
 import { changeVhost } from '../../../admin/access-changes.ts';
 import type { VhostRecord } from '../../../broker/access/access-records.ts';
 import { DEFAULT_QUEUE_TYPES, defaultQueueTypeSetting } from '../../../broker/policies/vhost-settings.ts';
+import type { QueueSums } from '../../../http-api/queues.ts';
 import { orRefuse } from '../requests/broker-session.ts';
-import { action, type Call, created, type Endpoints, NO_CONTENT, ok } from '../requests/endpoint.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, created, NO_CONTENT, ok } from '../requests/endpoint.ts';
 import { fields, flag, oneOf, optional, text } from '../requests/fields.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { answerList } from '../requests/list-answer.ts';
 import { notFound } from '../requests/refusal.ts';
 import { compareTexts } from '../requests/vhost-scope.ts';
@@ -15,7 +16,7 @@ import { tags } from './users.ts';
 /** The data for the rows of vhosts, in addition to their records. */
 interface VhostContext {
   readonly nodes: readonly string[];
-  readonly sums: ReadonlyMap<string, JsonObject>;
+  readonly sums: ReadonlyMap<string, QueueSums>;
 }
 
 async function vhostContext({ management, share }: Call, vhost?: string): Promise<VhostContext> {
@@ -26,11 +27,7 @@ async function vhostContext({ management, share }: Call, vhost?: string): Promis
   };
 }
 
-function vhostJson(
-  { management }: Call,
-  { vhost, description, tags }: VhostRecord,
-  { nodes, sums }: VhostContext,
-): JsonObject {
+function vhostJson({ management }: Call, { vhost, description, tags }: VhostRecord, { nodes, sums }: VhostContext) {
   const queueType = management.parameters.usualQueueType(vhost);
   const isProtected = management.parameters.isProtected(vhost);
   return {
@@ -61,7 +58,8 @@ const listVhosts = action('management', async (call: Call) => {
   const isMonitor = caller.has('monitoring');
   return answerList(call, {
     items: management.administration.view.vhosts().filter(({ vhost }) => isMonitor || caller.sees(vhost)),
-    rowOf: record => (around === undefined ? { name: record.vhost } : vhostJson(call, record, around)),
+    rowOf: record =>
+      around === undefined ? ({ name: record.vhost } as ReturnType<typeof vhostJson>) : vhostJson(call, record, around),
     nameOf: ({ vhost }) => vhost,
     compare: (a, b) => compareTexts(a.vhost, b.vhost),
   });
@@ -120,7 +118,7 @@ const protect = (isOn: boolean) =>
     return NO_CONTENT;
   });
 
-export const VHOSTS: Endpoints = {
+export const VHOSTS = declared({
   '/vhosts': { about: 'The virtual hosts that the caller can see', GET: listVhosts },
   '/vhosts/:vhost': {
     about: 'A virtual host; `PUT` creates or changes it, `DELETE` deletes it with all that it contains',
@@ -133,4 +131,4 @@ export const VHOSTS: Endpoints = {
     POST: protect(true),
     DELETE: protect(false),
   },
-};
+});

@@ -3,8 +3,8 @@ import { JOB_ID } from '../../../broker/operators/message-search.ts';
 import { commandIn, shellQuote } from '../../../broker/operators/problem.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
 import { TASK_EXPIRED } from '../../../message/restarted-tasks.ts';
-import { action, type Call, type Endpoints, ok } from '../requests/endpoint.ts';
-import type { JsonObject } from '../requests/json.ts';
+import { declared } from '../requests/declared.ts';
+import { action, type Call, ok } from '../requests/endpoint.ts';
 import { vhostOf } from '../requests/vhost-scope.ts';
 import { stateJson } from '../rows/message-state.ts';
 import { refusalToSee } from './browsing.ts';
@@ -18,7 +18,7 @@ function redriveOf(vhost: string, { id, status }: Step): string | undefined {
   return commandIn(vhost, `messages redrive ${hasExpired ? '--without-expiration ' : ''}--where ${where}`, queue);
 }
 
-function stepJson(vhost: string, step: Step): JsonObject {
+function stepJson(vhost: string, step: Step) {
   const { id, queue, parent, depth, named, status } = step;
   return {
     id,
@@ -41,9 +41,9 @@ const workflow = action('management', async (call: Call) => {
   return ok({ workflow: id, jobs: steps.map(step => stepJson(vhost, step)), complete: isComplete, gaps });
 });
 
-export const WORKFLOWS: Endpoints = {
+export const WORKFLOWS = declared({
   '/warren/messages/:vhost/:id/workflow': {
     about: 'All jobs of the [workflow](use/workflows.md) that has this job, as a tree',
     GET: workflow,
   },
-};
+});

@@ -4,6 +4,7 @@ import type { Management } from '../../../admin/management.ts';
 import type { Connection, Waits } from '../../../admin/messages/waits.ts';
 import type { Broker } from '../../../broker/port/broker.ts';
 import type { LoginAttempts } from '../../../broker/service/login-attempts.ts';
+import type { Method } from '../../../http-api/paths.ts';
 import type { Clock } from '../../../lib/clock.ts';
 import type { Logger } from '../../../lib/logger.ts';
 import type { IdleQueues } from '../state/idle-queues.ts';
@@ -12,7 +13,7 @@ import type { PageSessions } from '../state/page-sessions.ts';
 import type { BodyKind } from './body.ts';
 import type { Caller, Tag } from './caller.ts';
 import type { BodyCheck } from './fields.ts';
-import { type Json, toJsonText } from './json.ts';
+import { toJsonText } from './json.ts';
 
 /** Services of the server that every action can use. */
 interface ActionContext {
@@ -51,14 +52,19 @@ export interface Call<Body = unknown> extends ActionContext {
   readonly connection: Connection;
 }
 
-export interface HttpResponse {
+export interface HttpResponse<Answer = never> {
+  /** The type of the JSON in the body. It exists only for the compiler. */
+  readonly answer?: Answer;
   readonly status: number;
   /** The body as JSON text, as the bytes of that text in pieces, or as a stream of any bytes. */
   readonly body?: string | readonly Uint8Array[] | AsyncIterable<Uint8Array>;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-export const ok = (value: Json): HttpResponse => ({ status: 200, body: toJsonText(value) });
+export const ok = <const Answer>(value: Answer): HttpResponse<Answer> => ({
+  status: 200,
+  body: toJsonText(value),
+});
 /** `location` is the address of the new object. */
 export const created = (location?: string): HttpResponse =>
   location === undefined ? { status: 201 } : { status: 201, headers: { location } };
@@ -71,7 +77,10 @@ export const stored = (wasThere: boolean, warnings: readonly string[]): HttpResp
 const WARNING_LENGTH_MAX = 3_000;
 
 /** Adds the header `Warning`, if there are any. The first ones must be the most important. */
-export function withWarnings(response: HttpResponse, warnings: readonly string[]): HttpResponse {
+export function withWarnings<Answer = never>(
+  response: HttpResponse<Answer>,
+  warnings: readonly string[],
+): HttpResponse<Answer> {
   if (warnings.length === 0) return response;
   const quote = (text: string): string => `299 - "${text.replace(/["\\]/g, '\\$&').replace(/[^ -~]/g, '?')}"`;
   const quoted: string[] = [];
@@ -88,18 +97,17 @@ export function withWarnings(response: HttpResponse, warnings: readonly string[]
 }
 
 /** The handler of one method at one path. */
-export interface Action {
+export interface Action<Answer = unknown> {
   /** The tag that every caller needs. `run` checks the permissions for names. */
   readonly tag: Tag | 'anybody';
   /** Undefined if the action ignores the body. */
   readonly body?: BodyCheck<unknown>;
   /** The size limit of the body. Undefined for the default. */
   readonly bodyKind?: BodyKind;
-  readonly run: (call: Call<never>) => HttpResponse | Promise<HttpResponse>;
+  readonly run: (call: Call<never>) => HttpResponse<Answer> | Promise<HttpResponse<Answer>>;
 }
 
-export const METHODS = ['GET', 'PUT', 'POST', 'DELETE'] as const;
-export type Method = (typeof METHODS)[number];
+export const METHODS: readonly Method[] = ['GET', 'PUT', 'POST', 'DELETE'];
 
 /** The actions of one path by method. */
 export interface Endpoint extends Readonly<Partial<Record<Method, Action>>> {
@@ -113,8 +121,10 @@ export type Endpoints = Readonly<Record<string, Endpoint>>;
 /** Returns the methods of an endpoint. */
 export const methodsOf = (endpoint: Endpoint): Method[] => METHODS.filter(method => endpoint[method] !== undefined);
 
-export const action = <Body = unknown>(
+type AnswerIn<Response> = Response extends unknown ? Exclude<Response['answer' & keyof Response], undefined> : never;
+
+export const action = <Body, Response extends HttpResponse<unknown>>(
   tag: Action['tag'],
-  run: (call: Call<Body>) => HttpResponse | Promise<HttpResponse>,
+  run: (call: Call<Body>) => Response | Promise<Response>,
   body?: BodyCheck<Body>,
-): Action => ({ tag, run, ...(body === undefined ? {} : { body }) });
+) => ({ tag, run, ...(body === undefined ? {} : { body }) }) as Action<AnswerIn<Response>>;

@@ -22,10 +22,10 @@ class LongInteger {
 }
 
 /** Writes JSON like `JSON.stringify`, with all digits of long integers. */
-export function toJsonText(value: Json): string {
+export function toJsonText(value: unknown): string {
   isExact = true;
   const text = JSON.stringify(value);
-  return isExact ? text : exactText(value);
+  return isExact ? text : exactText(value as Json);
 }
 
 function exactText(value: Json): string {

@@ -1,7 +1,8 @@
 import type { Slices } from '../../../admin/lists/loop-share.ts';
 import { sorted } from '../../../admin/lists/sorted.ts';
+import type { Page } from '../../../http-api/common.ts';
 import type { Call, HttpResponse } from './endpoint.ts';
-import { type Json, type JsonObject, toJsonText } from './json.ts';
+import { type Json, toJsonText } from './json.ts';
 import {
   compareValues,
   type Fields,
@@ -11,13 +12,14 @@ import {
   type PageQuery,
   picked,
   valueAt,
+  withoutPage,
 } from './list-query.ts';
 import { Refusal } from './refusal.ts';
 
-export interface List<Item> {
+export interface List<Item, Row extends object = object> {
   readonly items: readonly Item[];
   /** Returns the row of an item. It may leave out fields that are not requested. */
-  readonly rowOf: (item: Item, fields: Fields) => JsonObject;
+  readonly rowOf: (item: Item, fields: Fields) => Row;
   /** The text to compare with the query's `name`. */
   readonly nameOf: (item: Item) => string;
   /** A second text to compare with `name`, if the item has one. */
@@ -38,7 +40,10 @@ const COMMA = 0x2c;
  * Answers with a list or a page of it, in slices of the event loop. Only the rows of the answer are created, unless the list is sorted or
  * filtered by one of their fields.
  */
-export async function answerList<Item>({ query: asked, share }: Call, list: List<Item>): Promise<HttpResponse> {
+export async function answerList<Item, Row extends object>(
+  { query: asked, share }: Call,
+  list: List<Item, Row>,
+): Promise<HttpResponse<readonly Row[] | Page<Row>>> {
   const query = listQuery(asked);
   const slices = share.begin();
   const { page } = query;
@@ -51,7 +56,7 @@ export async function answerList<Item>({ query: asked, share }: Call, list: List
     throw new Refusal(400, 'page_out_of_range', reason);
   }
   const shown = inOrder.slice((page.number - 1) * page.size, page.number * page.size);
-  const about = {
+  const about: Omit<Page<Row>, 'items'> = {
     filtered_count: wanted.length,
     item_count: shown.length,
     page: page.number,
@@ -61,6 +66,11 @@ export async function answerList<Item>({ query: asked, share }: Call, list: List
   };
   const head = `${toJsonText(about).slice(0, -1)},"items":[`;
   return { status: 200, body: await rowsText(list, shown, query, slices, head, ']}') };
+}
+
+/** Answers with all rows and ignores the requested page, for lists that have no pages in RabbitMQ. */
+export function answerWhole<Item, Row extends object>(call: Call, list: List<Item, Row>) {
+  return answerList({ ...call, query: withoutPage(call.query) }, list) as Promise<HttpResponse<readonly Row[]>>;
 }
 
 async function filtered<Item>(

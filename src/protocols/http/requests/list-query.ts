@@ -21,7 +21,7 @@ export interface PageQuery {
 
 export interface Conditions {
   readonly fields: Fields;
-  readonly hold: (row: JsonObject) => boolean;
+  readonly hold: (row: object) => boolean;
 }
 
 /** Names of the fields that a row must have. Undefined for all fields. */
@@ -79,7 +79,7 @@ function conditions(where: string): Conditions {
       throw badRequest(`where: '${part}' is not a condition such as consumers=0, messages>0 or type=stream`);
     }
     const path = field.split('.');
-    const holds = (row: JsonObject): boolean => {
+    const holds = (row: object): boolean => {
       const value = valueAt(row, path);
       if (sign === '>') return Number(value ?? 0) > Number(wanted);
       return isNumber ? Number(value ?? 0) === Number(wanted) : String(value ?? '') === wanted;
@@ -105,17 +105,18 @@ export function nameFilter({ name = '', use_regex }: Query): ((candidate: string
 const wholeNumber = (text: string | undefined): number | undefined =>
   text !== undefined && /^-?\d{1,9}$/.test(text) ? Number(text) : undefined;
 
-export function valueAt(value: Json | undefined, path: Path): Json | undefined {
+export function valueAt(value: unknown, path: Path): Json | undefined {
   let found = value;
   for (const name of path) {
     if (typeof found !== 'object' || found === null || !Object.hasOwn(found, name)) return undefined;
     found = (found as JsonObject)[name];
   }
-  return found;
+  return found as Json | undefined;
 }
 
-/** Returns the row with only the fields at these paths. Paths without a value are left out. */
-export function picked(row: JsonObject, columns: readonly Path[]): JsonObject {
+/** Returns the row with only the fields at these paths. Paths without a value are left out. The type stays that of the whole row. */
+export function picked<Row extends object>(row: Row, columns: readonly Path[] | undefined): Row {
+  if (columns === undefined) return row;
   const fields: Record<string, Json> = {};
   for (const path of columns) {
     const value = valueAt(row, path);
@@ -128,7 +129,7 @@ export function picked(row: JsonObject, columns: readonly Path[]): JsonObject {
     }
     place[path.at(-1)!] = value;
   }
-  return fields;
+  return fields as Row;
 }
 
 /** Compares values for sorting. Values of different types are ordered by type. */

@@ -3,14 +3,14 @@ import { unescape as percentDecoded } from 'node:querystring';
 import type { BindingRow } from '../../../admin/lists/topology-rows.ts';
 import { tableKey } from '../../../broker/records/field-table-codec.ts';
 import type { FieldTable } from '../../../message/field-table.ts';
-import { type JsonObject, tableJson } from '../requests/json.ts';
+import { tableJson } from '../requests/json.ts';
 
 /**
  * Characters of the hash of a binding's arguments. It can be short, because few bindings of an exchange have the same destination and key.
  */
 const HASH_LENGTH = 22;
 
-export const bindingJson = (row: BindingRow): JsonObject => ({
+export const bindingJson = (row: BindingRow) => ({
   source: row.source,
   vhost: row.vhost,
   destination: row.destination,

@@ -12,7 +12,7 @@ import {
 import { ByteReader } from '../../../lib/bytes.ts';
 import { getOrCreate } from '../../../lib/maps.ts';
 import type { Call } from '../requests/endpoint.ts';
-import { type JsonObject, tableJson } from '../requests/json.ts';
+import { tableJson } from '../requests/json.ts';
 import { counterFields } from './counter-fields.ts';
 import { rabbitName } from './node-names.ts';
 import { erlangTime } from './queue-row.ts';
@@ -22,7 +22,7 @@ export const channelName = (
   { owner, channel }: ChannelRow | ConsumerRow,
 ): string => `${connection === undefined ? connectionId(owner) : connectionName(connection)} (${channel})`;
 
-export function connectionJson({ management, rates }: Call, row: ConnectionRow): JsonObject {
+export function connectionJson({ management, rates }: Call, row: ConnectionRow) {
   const { owner, user, vhost, protocol, clientName, details, state, channels, connectedAtMs, link } = row;
   const peer = splitAddress(row.peerAddress);
   const local = splitAddress(link?.localAddress);
@@ -67,13 +67,13 @@ export function connectionJson({ management, rates }: Call, row: ConnectionRow):
   };
 }
 
-const connectionDetails = (row: ConnectionRow | undefined): JsonObject => {
+const connectionDetails = (row: ConnectionRow | undefined) => {
   const { host, port } = splitAddress(row?.peerAddress);
   const name = row === undefined ? '' : connectionName(row);
   return { name, peer_host: host, peer_port: port, user_provided_name: row?.clientName };
 };
 
-export function channelJson(call: Call, row: ChannelRow, connection: ConnectionRow | undefined): JsonObject {
+export function channelJson(call: Call, row: ChannelRow, connection: ConnectionRow | undefined) {
   const { owner, traffic = {} } = row;
   const counters = messageCounters(traffic);
   return {
@@ -106,7 +106,7 @@ function channelDetails(
   management: Call['management'],
   row: ConsumerRow | ChannelRow,
   connection: ConnectionRow | undefined,
-): JsonObject {
+) {
   const { name, ...peer } = connectionDetails(connection);
   return {
     name: channelName(connection, row),
@@ -122,7 +122,7 @@ function channelDetails(
 export function deliveriesJson(
   { management, rates }: Call,
   rows: readonly (ConsumerRow & { readonly connection: ConnectionRow | undefined })[],
-): JsonObject[] {
+) {
   const channels = new Map<string, (typeof rows)[number][]>();
   for (const row of rows) getOrCreate(channels, `${connectionId(row.owner)} ${row.channel}`, () => []).push(row);
   return [...channels].map(([key, consumers]) => {
@@ -153,17 +153,13 @@ export const getterJson = (
   row: ChannelRow,
   { unacked, heldForMs }: GotRow,
   connection: ConnectionRow | undefined,
-): JsonObject => ({
+) => ({
   channel_details: channelDetails(management, row, connection),
   messages_unacknowledged: unacked,
   unacknowledged_since: sinceText(clock, heldForMs),
 });
 
-export function consumerJson(
-  { management, clock }: Call,
-  row: ConsumerRow,
-  connection: ConnectionRow | undefined,
-): JsonObject {
+export function consumerJson({ management, clock }: Call, row: ConsumerRow, connection: ConnectionRow | undefined) {
   return {
     consumer_tag: row.tag,
     queue: { name: row.queue, vhost: row.vhost },

@@ -1,10 +1,9 @@
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
-import type { JsonObject } from '../requests/json.ts';
 
 /**
  * The state of the cluster with the fields of `warren status --json`. The list of queues is left out for users who may not see their names.
  */
-export function clusterJson(state: ClusterState, maySeeQueues: boolean): JsonObject {
+export function clusterJson(state: ClusterState, maySeeQueues: boolean) {
   const { cluster, nodes, shards, upgrade, queueCount, messages, waiting, brokenLinks } = state;
   const { stuckQueues, droppingQueues } = state;
   return {

@@ -1,34 +1,42 @@
 import type { Counters } from '../../../admin/lists/counters.ts';
 import type { Samples } from '../../../broker/operators/samples.ts';
+import type { Sampled } from '../../../http-api/common.ts';
 import type { JsonObject } from '../requests/json.ts';
 
 /**
  * Returns a field for each counter and, as `NAME_details`, its rate and its samples, if any. Tools expect a number for each rate, so an
  * unknown rate is 0 with `measured: false`. Without `rates`, all are unknown.
  */
-export function counterFields(counters: Counters, rates: Counters | undefined, samples?: Samples): JsonObject {
-  const fields: Record<string, number | JsonObject> = {};
-  for (const [name, count] of Object.entries(counters)) {
-    fields[name] = count;
+export function counterFields<Name extends string>(
+  counters: Readonly<Record<Name, number>>,
+  rates: Counters | undefined,
+  samples?: Samples,
+) {
+  const detailsOf = (name: string, count: number) => {
     // The rate of a counter that is 0 is known to be 0.
     const rate = rates && (rates[name] ?? (count === 0 ? 0 : undefined));
-    fields[`${name}_details`] = {
-      ...(rate === undefined ? { rate: 0, measured: false } : { rate }),
-      ...sampled(samples, name),
-    };
+    return { ...(rate === undefined ? { rate: 0, measured: false } : { rate }), ...sampled(samples, name) };
+  };
+  const fields: Record<string, unknown> = {};
+  for (const [name, count] of Object.entries<number>(counters)) {
+    fields[name] = count;
+    fields[`${name}_details`] = detailsOf(name, count);
   }
-  return fields;
+  return fields as Record<Name, number> & Record<`${Name}_details`, ReturnType<typeof detailsOf>>;
 }
 
 /** Adds samples to the `_details` of the row's fields. */
-export function withSamples(row: JsonObject, samples: Samples): JsonObject {
+export function withSamples<Row extends JsonObject>(
+  row: Row,
+  samples: Samples,
+): Row & Partial<Record<`${keyof Row & string}_details`, Sampled>> {
   const details = Object.keys(samples.numbers)
     .filter(name => row[name] !== undefined)
     .map(name => [`${name}_details`, { ...(row[`${name}_details`] as JsonObject), ...sampled(samples, name) }]);
   return { ...row, ...Object.fromEntries(details) };
 }
 
-function sampled(samples: Samples | undefined, name: string): JsonObject {
+function sampled(samples: Samples | undefined, name: string) {
   const numbers = samples?.numbers[name];
   if (samples === undefined || numbers === undefined || numbers.length === 0) return {};
   const { timesMs } = samples;
@@ -48,6 +56,6 @@ function sampled(samples: Samples | undefined, name: string): JsonObject {
 
 const twoDigits = (number: number): number => Math.round(number * 100) / 100;
 
-export function only(counters: Counters, names: readonly string[]): Counters {
-  return Object.fromEntries(names.map(name => [name, counters[name] ?? 0]));
+export function only<Name extends string>(counters: Counters, names: readonly Name[]) {
+  return Object.fromEntries(names.map(name => [name, counters[name] ?? 0])) as Record<Name, number>;
 }

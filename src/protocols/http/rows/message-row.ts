@@ -1,10 +1,11 @@
 import type { SavedProgress } from '../../../broker/operators/queued-message.ts';
 import type { Author } from '../../../broker/port/broker.ts';
+import type { Payload } from '../../../http-api/jobs.ts';
 import { attempt } from '../../../lib/attempt.ts';
 import type { Death } from '../../../message/first-life.ts';
 import type { BasicProperties } from '../../../message/properties.ts';
 import { table, text, whole } from '../requests/fields.ts';
-import { type JsonObject, tableJson } from '../requests/json.ts';
+import { tableJson } from '../requests/json.ts';
 import { badRequest } from '../requests/refusal.ts';
 
 const TEXT_BYTES_MAX = 255;
@@ -55,32 +56,32 @@ function shortText(name: string, value: unknown): string {
   return given;
 }
 
-export function propertiesJson(properties: BasicProperties): JsonObject {
+export function propertiesJson(properties: BasicProperties) {
   const { headers, timestamp } = properties;
   const named = Object.entries({ ...TEXTS, ...OCTETS }).flatMap(([name, property]) => {
     const value = properties[property];
     return value === undefined ? [] : [[name, value] as const];
   });
   return {
-    ...Object.fromEntries(named),
+    ...(Object.fromEntries(named) as Partial<Record<keyof typeof TEXTS, string> & Record<keyof typeof OCTETS, number>>),
     ...(timestamp === undefined ? {} : { timestamp: Number(timestamp) }),
     ...(headers === undefined ? {} : { headers: tableJson(headers) }),
   };
 }
 
-export const deathJson = ({ queue, reason, atMs }: Death): JsonObject => ({
+export const deathJson = ({ queue, reason, atMs }: Death) => ({
   queue,
   reason,
   at: atMs && Math.round(atMs),
 });
 
-export const progressJson = ({ percent, timeMs }: SavedProgress): JsonObject => ({
+export const progressJson = ({ percent, timeMs }: SavedProgress) => ({
   progress_percent: percent,
   progress_at: Math.round(timeMs),
 });
 
 /** The payload as text or base64. `isCut` says that `bytes` is only its beginning, which may end within a character. */
-export function payloadJson(bytes: Buffer, isCut: boolean, encoding: 'auto' | 'base64' = 'auto'): JsonObject {
+export function payloadJson(bytes: Buffer, isCut: boolean, encoding: 'auto' | 'base64' = 'auto'): Payload {
   const text = encoding === 'auto' ? textOf(bytes, isCut) : undefined;
   if (text !== undefined) return { payload: text, payload_encoding: 'string' };
   return { payload: bytes.toString('base64'), payload_encoding: 'base64' };

@@ -2,16 +2,15 @@ import type { QueueStatus } from '../../../admin/messages/message-states.ts';
 import { STATE_NAMES } from '../../../admin/messages/state-names.ts';
 import type { FailedAttemptView, MessageResult } from '../../../broker/operators/message-status.ts';
 import { celeryResultOf } from '../../../message/job-name.ts';
-import type { JsonObject } from '../requests/json.ts';
 import { payloadJson, progressJson } from './message-row.ts';
 
-/** The field with the time of the state. */
-const TIMES: { readonly [State in QueueStatus['state']]?: string } = { running: 'since', delayed: 'until' };
+const timeJson = (state: QueueStatus['state'], ms: number) =>
+  state === 'running' ? { since: ms } : state === 'delayed' ? { until: ms } : { at: ms };
 
 /** A longer summary of a result is cut. */
 const SUMMARY_LENGTH_MAX = 1_024;
 
-const attemptJson = ({ queue, atMs, tookMs, worker, reason }: FailedAttemptView): JsonObject => ({
+const attemptJson = ({ queue, atMs, tookMs, worker, reason }: FailedAttemptView) => ({
   queue,
   at: Math.round(atMs),
   took_ms: tookMs,
@@ -19,7 +18,7 @@ const attemptJson = ({ queue, atMs, tookMs, worker, reason }: FailedAttemptView)
   reason,
 });
 
-function resultJson({ contentType, body, isCut = false }: MessageResult, truncate: number): JsonObject {
+function resultJson({ contentType, body, isCut = false }: MessageResult, truncate: number) {
   const bytes = Buffer.from(body, 'base64');
   return {
     content_type: contentType,
@@ -28,17 +27,16 @@ function resultJson({ contentType, body, isCut = false }: MessageResult, truncat
   };
 }
 
-/** `queue` may be missing if the answer names it elsewhere. `truncate`: the maximum number of bytes of the result. */
-export function stateJson(
-  status: Pick<QueueStatus, 'state' | 'atMs' | 'attempts'> & Partial<QueueStatus>,
-  truncate = Number.POSITIVE_INFINITY,
-): JsonObject {
+/** `queue` may be missing if the answer names it elsewhere. */
+type Status = Pick<QueueStatus, 'state' | 'atMs' | 'attempts'> & Partial<QueueStatus>;
+
+function statusJson(status: Status, truncate: number) {
   const { queue, state, atMs, attempts, worker, reason, exchange, routingKey, isCancelled, result } = status;
-  const { tookMs, progress, progressText, failedAttempts, earlier } = status;
+  const { tookMs, progress, progressText } = status;
   return {
     queue,
     state: STATE_NAMES[state] ?? state,
-    ...(atMs > 0 && { [TIMES[state] ?? 'at']: Math.round(atMs) }),
+    ...(atMs > 0 && timeJson(state, Math.round(atMs))),
     took_ms: tookMs,
     attempts,
     worker,
@@ -48,10 +46,15 @@ export function stateJson(
     ...(isCancelled && { cancelled: true }),
     ...(status.isDeadLetter && { dead_letter: true }),
     ...(result && { result: resultJson(result, truncate) }),
-    failed_attempts: failedAttempts?.map(attemptJson),
-    earlier_attempts: earlier?.attempts.map(attemptJson),
-    earlier_ends: earlier?.ends.map(end => stateJson(end)),
     progress: progressText,
     ...(progress && progressJson(progress)),
   };
 }
+
+/** `truncate`: the maximum number of bytes of the result. */
+export const stateJson = (status: Status, truncate = Number.POSITIVE_INFINITY) => ({
+  ...statusJson(status, truncate),
+  failed_attempts: status.failedAttempts?.map(attemptJson),
+  earlier_attempts: status.earlier?.attempts.map(attemptJson),
+  earlier_ends: status.earlier?.ends.map(end => statusJson(end, truncate)),
+});

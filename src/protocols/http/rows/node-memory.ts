@@ -1,5 +1,4 @@
 import type { MemberState } from '../../../broker/operators/cluster-state.ts';
-import type { JsonObject } from '../requests/json.ts';
 
 /** The categories of an Erlang node's memory. Tools expect all of them; those without a counterpart here are 0. */
 const CATEGORIES = [
@@ -30,8 +29,8 @@ const CATEGORIES = [
   'reserved_unallocated',
 ] as const;
 
-export function memoryJson({ facts }: MemberState): JsonObject {
-  if (facts === undefined) return { memory: 'not_available' };
+export function memoryJson({ facts }: MemberState) {
+  if (facts === undefined) return { memory: 'not_available' as const };
   const { heapBytes, bufferBytes, residentBytes } = facts;
   const held = heapBytes + bufferBytes;
   return {

@@ -1,27 +1,27 @@
 import type { Slices } from '../../../admin/lists/loop-share.ts';
 import type { Management } from '../../../admin/management.ts';
 import type { QueueRecord } from '../../../broker/records/topology-records.ts';
+import type { QueueSums } from '../../../http-api/queues.ts';
 import { getOrCreate } from '../../../lib/maps.ts';
 import type { Json, JsonObject } from '../requests/json.ts';
 import { queueJson } from './queue-row.ts';
 
-/** Fields of queues that can be added up. */
-const LENGTHS = ['messages', 'messages_ready', 'messages_unacknowledged'] as const;
-const SUMMED = [...LENGTHS, ...LENGTHS.map(name => `${name}_details`), 'message_stats'];
-const WANTED: ReadonlySet<string> = new Set(SUMMED);
-
 type Sum = Record<string, Json>;
 
-const noQueues = (): Sum =>
-  Object.fromEntries([
-    ...LENGTHS.flatMap((name): [string, Json][] => [
-      [name, 0],
-      [`${name}_details`, { rate: 0 }],
-    ]),
-    ['message_stats', {}],
-  ]);
+const noQueues = (): QueueSums => ({
+  messages: 0,
+  messages_details: { rate: 0 },
+  messages_ready: 0,
+  messages_ready_details: { rate: 0 },
+  messages_unacknowledged: 0,
+  messages_unacknowledged_details: { rate: 0 },
+  message_stats: {},
+});
 
-export const NO_QUEUES: JsonObject = noQueues();
+export const NO_QUEUES = noQueues();
+
+/** Fields of queues that can be added up. */
+const SUMMED: ReadonlySet<string> = new Set(Object.keys(NO_QUEUES));
 
 /** Adds up the lengths and message counts of queues, by vhost or another key. */
 export async function sumsOf(
@@ -29,12 +29,12 @@ export async function sumsOf(
   queues: readonly QueueRecord[],
   slices: Slices,
   nameOf = ({ vhost }: QueueRecord): string => vhost,
-): Promise<ReadonlyMap<string, JsonObject>> {
+): Promise<ReadonlyMap<string, QueueSums>> {
   const rowOf = await management.queueRows(queues);
-  const sums = new Map<string, Sum>();
+  const sums = new Map<string, QueueSums>();
   for (const queue of queues) {
     const sum = getOrCreate(sums, nameOf(queue), noQueues);
-    const row = queueJson(rowOf(queue), management.parameters, WANTED);
+    const row: JsonObject = queueJson(rowOf(queue), management.parameters, SUMMED);
     for (const field of SUMMED) add(sum, field, row[field]);
     if (slices.isOver) await slices.pause();
   }

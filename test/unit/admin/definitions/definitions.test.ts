@@ -1,10 +1,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, describe, expect, it } from 'vitest';
-import type { ImportResult } from '../../../../src/admin/definitions/definitions.ts';
 import { definitionParts } from '../../../../src/admin/definitions/parts.ts';
 import { DefinitionsReader } from '../../../../src/admin/definitions/reader.ts';
 import type { Management } from '../../../../src/admin/management.ts';
+import type { ImportResult } from '../../../../src/http-api/settings.ts';
 import type { FieldTable } from '../../../../src/message/field-table.ts';
 import type { LocalGateway } from '../../../harness/broker/local-gateway.ts';
 import { exported, localManagement } from '../../../harness/broker/management.ts';

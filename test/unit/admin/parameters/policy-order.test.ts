@@ -1,7 +1,7 @@
 import { beforeEach, expect, it } from 'vitest';
-import type { ImportResult } from '../../../../src/admin/definitions/definitions.ts';
 import { definitionParts } from '../../../../src/admin/definitions/parts.ts';
 import { ADDITIVE_POLICY } from '../../../../src/broker/policies/parameter-records.ts';
+import type { ImportResult } from '../../../../src/http-api/settings.ts';
 import { failed } from '../../../../src/lib/result.ts';
 import { type LocalManagement, localManagement } from '../../../harness/broker/management.ts';
 import { declareQueueIn } from '../../../harness/broker/metadata.ts';

@@ -49,7 +49,9 @@ it('tells the port for other nodes from a node of an earlier release', async () 
   earlier.addService({ getStatus: grpcMethod(AdminService.method.getStatus) }, { getStatus });
   const ask = async (node: Server): Promise<number> => {
     onTestFinished(() => node.forceShutdown());
-    return withAdmin(new Map([['address', `127.0.0.1:${await listen(node)}`]]), client => client.api('GET', 'users'));
+    return withAdmin(new Map([['address', `127.0.0.1:${await listen(node)}`]]), client =>
+      client.api('GET', 'users').then(() => 0),
+    );
   };
   await expect(ask(other)).rejects.toThrow('takes no commands, and may be the port for other nodes');
   await expect(ask(earlier)).rejects.toThrow('runs an earlier release');

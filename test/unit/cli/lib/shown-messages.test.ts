@@ -1,6 +1,7 @@
 import { expect, it } from 'vitest';
-import { CONTENT_COLUMNS, type ShownMessage } from '../../../../src/cli/lib/shown-messages.ts';
+import { CONTENT_COLUMNS } from '../../../../src/cli/lib/shown-messages.ts';
 import { jsonTable, textTable } from '../../../../src/cli/lib/table.ts';
+import type { Message } from '../../../../src/http-api/messages.ts';
 import { fromJsonText } from '../../../../src/protocols/http/requests/json.ts';
 
 it('people read in a few words why a message died, and programs all that its headers say', () => {
@@ -15,7 +16,7 @@ it('people read in a few words why a message died, and programs all that its hea
     },
     "died": { "queue": "payments", "reason": "rejected" }
   }`;
-  const rows = [fromJsonText(answer) as ShownMessage];
+  const rows = [fromJsonText(answer) as Message];
   const columns = CONTENT_COLUMNS.filter(({ name }) => ['died', 'failure', 'headers'].includes(name));
   expect(textTable(columns, rows).split('\n')[1]).toBe(
     'rejected in payments  invalid IBAN DE44  {"customer":9007199254740993}',

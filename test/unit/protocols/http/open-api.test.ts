@@ -1,20 +1,25 @@
 import { expect, it } from 'vitest';
+import { ANSWER_SCHEMAS } from '../../../../src/gen/answer-schemas.ts';
 import { ENDPOINTS } from '../../../../src/protocols/http/endpoints.ts';
 import { openApi } from '../../../../src/protocols/http/open-api.ts';
 import { action, NO_CONTENT } from '../../../../src/protocols/http/requests/endpoint.ts';
 import { fields, flag, optional, text, whole } from '../../../../src/protocols/http/requests/fields.ts';
+import { httpContract } from '../../../harness/clients/http-contract.ts';
 
 const responses = { '2XX': { description: 'Success' }, default: { description: 'The reason is in `reason`' } };
 
 it('describes the parameters, the tag and the fields of a request', () => {
   const body = fields({ name: text, count: whole(1, 9), force: optional(flag) });
-  const described = openApi({
-    '/queues/:vhost': {
-      about: 'Moves [queues](queues.md)',
-      GET: action('anybody', () => NO_CONTENT),
-      PUT: action('monitoring', () => NO_CONTENT, body),
+  const described = openApi(
+    {
+      '/queues/:vhost': {
+        about: 'Moves [queues](queues.md)',
+        GET: action('anybody', () => NO_CONTENT),
+        PUT: action('monitoring', () => NO_CONTENT, body),
+      },
     },
-  });
+    { routes: {}, schemas: {} },
+  );
   expect(described.paths).toEqual({
     '/queues/{vhost}': {
       parameters: [{ name: 'vhost', in: 'path', required: true, schema: { type: 'string' } }],
@@ -48,4 +53,9 @@ it('is served by each node, and describes each endpoint', async () => {
   expect(status).toBe(200);
   const { paths } = JSON.parse(body as string) as { readonly paths: object };
   expect(Object.keys(paths)).toEqual(Object.keys(ENDPOINTS).map(path => path.replace(/:(\w+)/g, '{$1}')));
+});
+
+it('declares answers only for routes that exist', () => {
+  const { routes } = httpContract();
+  expect(Object.keys(ANSWER_SCHEMAS.routes).filter(route => !(route in routes))).toEqual([]);
 });

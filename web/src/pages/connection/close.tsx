@@ -28,8 +28,8 @@ export function CloseConnection({ name, client, held, onDone, onClose }: ClosePr
   const run = async (): Promise<void> => {
     // 0 ends an earlier suspension.
     const seconds = isSuspended ? Math.round(Number(minutes) * 60) : 0;
-    const path = `${at`connections/${name}`}${maySuspend ? `?rest=${seconds}` : ''}`;
-    const refusal = await api<{ readonly reason: string } | undefined>('DELETE', path);
+    const path = at('connections/:connection', name);
+    const refusal = await api('DELETE', maySuspend ? (`${path}?rest=${seconds}` as const) : path);
     const rest =
       refusal === undefined
         ? ` It is suspended for ${plural(Number(minutes), 'minute')}.`

@@ -1,7 +1,7 @@
+import type { ConsumerRow } from '../../../../src/http-api/clients.ts';
 import { at } from '../../lib/api.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
-import type { ConsumerRow } from '../../lib/rows.ts';
 import { lagColumns } from '../../parts/lag-columns.ts';
 import { OUTCOME_COLUMNS } from '../../parts/outcome-columns.ts';
 import { Count, HeldFor, Waiting } from '../../parts/small.tsx';
@@ -30,7 +30,7 @@ const COLUMNS: readonly Column<ConsumerRow>[] = [
 
 /** The queues from which a client receives messages, and the number of messages that it holds. */
 export function ConsumersOf({ vhost, connection }: { readonly vhost: string; readonly connection: string }) {
-  const { data, error } = usePolled<readonly ConsumerRow[]>(at`consumers/${vhost}`);
+  const { data, error } = usePolled(at('consumers/:vhost', vhost));
   const own = data?.filter(({ channel_details: details }) => details.connection_name === connection);
   const resting = own?.find(({ rests_until: until }) => until !== undefined);
   return (

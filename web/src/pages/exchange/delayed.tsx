@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { DelayedPage } from '../../../../src/http-api/messages.ts';
 import { api, at } from '../../lib/api.ts';
 import { bytes, dateTime, plural } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
@@ -6,25 +7,13 @@ import { FormDialog } from '../../parts/dialog.tsx';
 import { say } from '../../parts/notices.tsx';
 import { ActionsTitle, Waiting } from '../../parts/small.tsx';
 
-interface Delayed {
-  readonly messages: readonly {
-    readonly id: string;
-    readonly due_at: number;
-    readonly routing_key: string;
-    readonly message_id?: string;
-    readonly job_name?: string;
-    readonly payload_bytes: number;
-  }[];
-  readonly next?: string;
-}
-
 /** The first messages that an exchange delays. */
 export function DelayedMessages({ vhost, path }: { readonly vhost: string; readonly path: string }) {
-  const place = at`warren/delays/${vhost}/${path}`;
-  const { data, error, reload } = usePolled<Delayed>(place);
-  const [cancelled, setCancelled] = useState<Delayed['messages'][number] | undefined>();
+  const place = at('warren/delays/:vhost/:exchange', vhost, path);
+  const { data, error, reload } = usePolled(place);
+  const [cancelled, setCancelled] = useState<DelayedPage['messages'][number] | undefined>();
   const cancel = async (id: string): Promise<void> => {
-    const answer = await api<{ readonly cancelled: number }>('DELETE', place, { ids: [id] });
+    const answer = await api('DELETE', place, { ids: [id] });
     say(answer.cancelled === 0 ? 'The message is no longer delayed.' : 'The message will not be sent.');
     reload();
   };

@@ -1,23 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { FailureGroup } from '../../../../src/http-api/messages.ts';
 import { type ApiError, api, at } from '../../lib/api.ts';
-
-/** Messages of a queue that failed for the same reason, apart from numbers and ids. */
-export interface FailureGroup {
-  readonly failed_in: string;
-  readonly failure: string;
-  readonly messages: number;
-  /** In ms since 1970. */
-  readonly first?: number;
-  readonly last?: number;
-  /** Whether the messages are still in the queue in which they failed. */
-  readonly retried: boolean;
-}
-
-interface Answer {
-  readonly groups: readonly FailureGroup[];
-  readonly looked: number;
-  readonly next?: string;
-}
 
 export interface Grouped {
   /** The largest group first. Undefined before the first answer. */
@@ -42,15 +25,15 @@ export function useFailureGroups(vhost: string, name: string, turn: unknown): Gr
     const abort = new AbortController();
     const hasGroups = grouped.groups !== undefined;
     setGrouped(before => ({ ...before, isLooking: true }));
-    const path = at`warren/queues/${vhost}/${name}/failures`;
+    const path = at('warren/queues/:vhost/:queue/failures', vhost, name);
     const lookAtAll = async (): Promise<void> => {
       const found = new Map<string, FailureGroup>();
       let [after, looked] = ['', 0];
       do {
-        const answer = await api<Answer>('GET', `${path}${after}`, undefined, abort.signal);
+        const answer = await api('GET', `${path}?${after}`, undefined, abort.signal);
         for (const group of answer.groups) add(found, group);
         looked += answer.looked;
-        after = answer.next === undefined ? '' : `?after=${encodeURIComponent(answer.next)}`;
+        after = answer.next === undefined ? '' : `after=${encodeURIComponent(answer.next)}`;
         const isLooking = after !== '' && looked < LOOKED_MAX;
         if (isLooking && hasGroups) continue;
         const groups = [...found.values()].sort((a, b) => b.messages - a.messages);

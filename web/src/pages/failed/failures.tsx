@@ -1,12 +1,13 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { FailureGroup } from '../../../../src/http-api/messages.ts';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { useAccess } from '../../lib/access.ts';
 import { count, dateTime } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { DIED } from '../../parts/searches.ts';
 import { ActionsTitle, Outdated, Waiting } from '../../parts/small.tsx';
 import { DeleteMessages, RedriveMessages } from '../queue/message-tasks.tsx';
-import { type FailureGroup, useFailureGroups } from './failure-groups.ts';
+import { useFailureGroups } from './failure-groups.ts';
 
 /** After a change, queues with more messages are searched later. */
 const FEW = 50_000;

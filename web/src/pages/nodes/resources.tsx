@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks';
+import type { MemoryUse, NodeRow } from '../../../../src/http-api/cluster.ts';
 import { bytes, roughly } from '../../lib/format.ts';
-import type { Counters, MemoryUse, NodeRow } from '../../lib/rows.ts';
 import { sampledLines } from '../../lib/sampled-lines.ts';
 import { Chart } from '../../parts/chart.tsx';
 import type { Period } from '../../parts/period.tsx';
@@ -22,8 +22,8 @@ export function trendText(perHour: number | undefined, alarmInMs: number | undef
 
 /** Disk space and memory of a node: now, in the past, and when they will be used up. */
 export function Resources({ of: row, period }: { readonly of: NodeRow; readonly period: Period }) {
-  const disk = useMemo(() => sampledLines(row as unknown as Counters, DISK, 'level', period), [row]);
-  const memory = useMemo(() => sampledLines(row as unknown as Counters, MEMORY, 'level', period), [row]);
+  const disk = useMemo(() => sampledLines(row, DISK, 'level', period), [row]);
+  const memory = useMemo(() => sampledLines(row, MEMORY, 'level', period), [row]);
   const stopped = <Mark kind="bad">publishers are blocked</Mark>;
   return (
     <>

@@ -10,17 +10,9 @@ const STATES = {
   unknown: ['does not answer', 'warning'],
 } as const;
 
-interface Standby {
-  readonly name: string;
-  readonly address: string;
-  readonly state: keyof typeof STATES;
-  readonly has_everything_until: string | null;
-  readonly behind_ms: number;
-}
-
 /** The standbys in other sites. Empty if there are none. */
 export function Standbys() {
-  const { data: standbys = [], error } = usePolled<readonly Standby[]>('warren/standbys');
+  const { data: standbys = [], error } = usePolled('warren/standbys');
   if (standbys.length === 0) return null;
   const title = standbys.length === 1 ? 'Standby' : 'Standbys';
   return (

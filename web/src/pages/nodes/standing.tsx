@@ -1,19 +1,10 @@
 import { useState } from 'preact/hooks';
+import type { Member } from '../../../../src/http-api/cluster.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
 import { isAdministrator, useUser } from '../../lib/user.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { complain, say } from '../../parts/notices.tsx';
-
-export interface Member {
-  readonly name: string;
-  readonly up: boolean;
-  /** Empty if the node has no zone. */
-  readonly zone: string;
-  readonly shards: number;
-  readonly leaving: boolean;
-  readonly neededBy: readonly number[];
-}
 
 interface StandingProps {
   readonly member: Member;
@@ -22,8 +13,8 @@ interface StandingProps {
   readonly onDone: () => void;
 }
 
-const change = (name: string, standing: 'staying' | 'leaving' | 'removed'): Promise<void> =>
-  api('PUT', at`warren/members/${name}`, { standing });
+const change = (name: string, standing: 'staying' | 'leaving' | 'removed') =>
+  api('PUT', at('warren/members/:node', name), { standing });
 
 /** Whether a node stays in the cluster, and the actions that change it. */
 export function Standing({ member, count, onDone }: StandingProps) {

@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
+import type { Attention, NodeRow } from '../../../../src/http-api/cluster.ts';
 import { api, at } from '../../lib/api.ts';
 import { count, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
-import type { Attention, NodeRow } from '../../lib/rows.ts';
 import { exchangeHref, traceHref } from '../../parts/bindings.tsx';
 import { complain, say } from '../../parts/notices.tsx';
 import { type Line, linesOf } from './lines.ts';
@@ -120,7 +120,7 @@ function Remedy({
   }
   if (kind !== 'paused' || only === undefined || about.length > 1) return command ? <code>{command}</code> : null;
   const resume = async (): Promise<void> => {
-    await api('PUT', at`queues/${only.vhost ?? '/'}/${only.name}/resume`);
+    await api('PUT', at('queues/:vhost/:queue/resume', only.vhost ?? '/', only.name));
     say(`Resumed ${only.name}.`);
     onChange();
   };

@@ -1,8 +1,10 @@
+import type { Attention } from '../../../../src/http-api/cluster.ts';
 import { capitalized, count, withDates } from '../../lib/format.ts';
-import type { Attention } from '../../lib/rows.ts';
 
 /** One problem, or several of one kind. */
-export interface Line extends Pick<Attention, 'level' | 'text' | 'next' | 'command' | 'kind'> {
+export interface Line extends Pick<Attention, 'level' | 'text' | 'next'> {
+  readonly command?: string | undefined;
+  readonly kind?: string | undefined;
   readonly about: readonly NonNullable<Attention['about']>[];
   /** The number of problems that are not in `about`. */
   readonly more: number;

@@ -1,6 +1,6 @@
 import { useEffect, useMemo, useState } from 'preact/hooks';
+import type { Attention } from '../../../../src/http-api/cluster.ts';
 import { usePolled } from '../../lib/polled.ts';
-import type { Attention } from '../../lib/rows.ts';
 import { type Line, linesOf } from './lines.ts';
 
 /** The interval between requests on pages that do not show the problems themselves. */
@@ -16,7 +16,7 @@ export function useProblems(): readonly Line[] {
     const timer = setTimeout(() => setDue(true), FIRST_MS);
     return () => clearTimeout(timer);
   }, []);
-  const { data = NONE } = usePolled<readonly Attention[]>(isDue ? 'warren/attention' : undefined, EVERY_MS);
+  const { data = NONE } = usePolled(isDue ? 'warren/attention' : undefined, EVERY_MS);
   return useMemo(() => linesOf(data).filter(({ level }) => level !== 'note'), [data]);
 }
 

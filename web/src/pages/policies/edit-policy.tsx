@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Policy, QueueArgument } from '../../../../src/http-api/settings.ts';
 import { api, at, putNew } from '../../lib/api.ts';
 import { capitalized } from '../../lib/format.ts';
 import { useRoute } from '../../lib/route.ts';
@@ -6,14 +7,8 @@ import { FormDialog } from '../../parts/dialog.tsx';
 import { AreaField, ChoiceField, objectOf, TextField, Tick } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
 import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
-import {
-  ArgumentFields,
-  argumentsOf,
-  type QueueArgument,
-  type Typed,
-  usePolicySettings,
-} from '../queues/argument-fields.tsx';
-import { type Kind, type Policy, pathOf } from './policy.ts';
+import { ArgumentFields, argumentsOf, type Typed, usePolicySettings } from '../queues/argument-fields.tsx';
+import { type Kind, pathOf } from './policy.ts';
 import { PolicyPreview } from './preview.tsx';
 
 const APPLY_TO = [
@@ -136,7 +131,11 @@ function PolicyForm({
         {...(limited !== undefined && { first: LIMIT })}
       />
       {hasMore && <AreaField label="More settings" rows={2} value={more} onChange={setMore} hint="As JSON" />}
-      <PolicyPreview path={`warren/${kind}${at`/${vhost}/${name || 'new'}/preview`}`} bodyOf={bodyOf} known={known} />
+      <PolicyPreview
+        path={`warren/${kind}${at('/:vhost/:name/preview', vhost, name || 'new')}`}
+        bodyOf={bodyOf}
+        known={known}
+      />
     </FormDialog>
   );
 }

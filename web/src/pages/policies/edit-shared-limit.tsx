@@ -1,24 +1,15 @@
 import { useState } from 'preact/hooks';
+import type { SharedLimit } from '../../../../src/http-api/settings.ts';
 import { api, at } from '../../lib/api.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { ChoiceField, TextField } from '../../parts/fields.tsx';
 import { say } from '../../parts/notices.tsx';
 import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
 
-export interface SharedLimit {
-  readonly vhost: string;
-  readonly name: string;
-  readonly per_second: number | null;
-  readonly at_once: number | null;
-  readonly running: number;
-  readonly workers: number;
-  readonly queues: readonly { readonly queue: string; readonly running: number; readonly waiting: boolean }[];
-}
-
 type Place = Pick<SharedLimit, 'vhost' | 'name'>;
 type Values = Pick<SharedLimit, 'per_second' | 'at_once'>;
 
-export const limitPath = ({ vhost, name }: Place): string => at`warren/shared-limits/${vhost}/${name}`;
+export const limitPath = ({ vhost, name }: Place): string => at('warren/shared-limits/:vhost/:name', vhost, name);
 
 export const limitBody = ({ per_second: perSecond, at_once: atOnce }: Values): unknown => ({
   per_second: perSecond ?? undefined,
@@ -27,7 +18,7 @@ export const limitBody = ({ per_second: perSecond, at_once: atOnce }: Values): u
 
 /** One request both creates and changes a limit. */
 async function refuseExisting({ vhost, name }: Place): Promise<void> {
-  const limits = await api<readonly SharedLimit[]>('GET', at`warren/shared-limits/${vhost}`);
+  const limits = await api('GET', at('warren/shared-limits/:vhost', vhost));
   if (limits.some(one => one.name === name)) {
     throw new Error(`A shared limit called ${name} exists already. Nothing was changed.`);
   }

@@ -1,19 +1,6 @@
+import type { Loss, TotalLoss } from '../../../../src/http-api/settings.ts';
 import { plural } from '../../lib/format.ts';
 import { timeText } from './setting-text.ts';
-
-/** A loss of messages that the change would cause. */
-export interface Loss {
-  readonly kind: keyof typeof TEXTS;
-  readonly messages: number;
-  readonly ms?: number;
-  /** The target of the dead letters. */
-  readonly to?: string;
-}
-
-/** The sum for all queues. */
-export interface TotalLoss extends Loss {
-  readonly queues: number;
-}
 
 const TEXTS = {
   deleted: (of: TotalLoss) =>

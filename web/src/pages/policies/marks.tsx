@@ -1,9 +1,5 @@
+import type { WithPolicies } from '../../../../src/http-api/topology.ts';
 import { Mark } from '../../parts/small.tsx';
-
-interface WithPolicies {
-  readonly policy: string | null;
-  readonly additive_policies?: readonly string[];
-}
 
 /** The names of the policies of a queue or an exchange. */
 export function PolicyMarks({ of: { policy, additive_policies: additive = [] } }: { readonly of: WithPolicies }) {

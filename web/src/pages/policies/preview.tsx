@@ -1,28 +1,13 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { PathTo } from '../../../../src/http-api/paths.ts';
+import type { Preview, QueueArgument } from '../../../../src/http-api/settings.ts';
 import { api, textOf } from '../../lib/api.ts';
 import { capitalized, count, plural } from '../../lib/format.ts';
-import type { QueueArgument } from '../queues/argument-fields.tsx';
-import { isDanger, type Loss, lossText, ownLossText, type TotalLoss } from './losses.ts';
+import { isDanger, lossText, ownLossText } from './losses.ts';
 import { settingText } from './setting-text.ts';
 
-export interface Preview {
-  /** The number of queues to which the policy would apply. */
-  readonly queues: number;
-  readonly exchanges: number;
-  readonly changed: number;
-  readonly losses: readonly TotalLoss[];
-  /** Sentences about settings that would be lost or have no effect. */
-  readonly remarks?: readonly string[];
-  readonly first: readonly {
-    readonly queue: string;
-    readonly policy_before: string | null;
-    readonly losses: readonly Loss[];
-    readonly changes: readonly { readonly name: string; readonly before: unknown; readonly after: unknown }[];
-  }[];
-}
-
 interface PreviewProps {
-  readonly path: string;
+  readonly path: PathTo<'POST', Preview>;
   /** Throws while the form is incomplete. */
   readonly bodyOf: () => object;
   readonly known: readonly QueueArgument[];
@@ -40,7 +25,7 @@ export function PolicyPreview({ path, bodyOf, known }: PreviewProps) {
     const abort = new AbortController();
     const ask = async (): Promise<void> => {
       try {
-        setPreview(await api<Preview>('POST', path, JSON.parse(body), abort.signal));
+        setPreview(await api('POST', path, JSON.parse(body), abort.signal));
         setProblem('');
       } catch (error) {
         if (abort.signal.aborted) return;

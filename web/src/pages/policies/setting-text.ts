@@ -1,13 +1,8 @@
+import type { QueueArgument } from '../../../../src/http-api/settings.ts';
 import { bytes, duration, valueText } from '../../lib/format.ts';
 
 /** The part of an argument's description that decides on its unit. */
-export interface Measured {
-  readonly name: string;
-  /** The name in policies. */
-  readonly policy_key: string | null;
-  readonly label: string;
-  readonly unit: 'ms' | 'bytes' | null;
-}
+export type Measured = Pick<QueueArgument, 'name' | 'policy_key' | 'label' | 'unit'>;
 
 const MINUTE_MS = 60_000;
 

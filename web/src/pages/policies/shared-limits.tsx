@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { SharedLimit } from '../../../../src/http-api/settings.ts';
 import { api, at } from '../../lib/api.ts';
 import { count } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
@@ -7,7 +8,7 @@ import { mayWritePolicies, useUser } from '../../lib/user.ts';
 import { Removal } from '../../parts/removal.tsx';
 import { ActionsTitle, Count, Outdated, Waiting } from '../../parts/small.tsx';
 import { useChosenVhost } from '../../parts/vhosts.tsx';
-import { EditSharedLimit, limitBody, limitPath, type SharedLimit } from './edit-shared-limit.tsx';
+import { EditSharedLimit, limitBody, limitPath } from './edit-shared-limit.tsx';
 
 /** The maximum number of waiting queues that a row names. */
 const NAMED_MAX = 5;
@@ -16,8 +17,8 @@ const NAMED_MAX = 5;
 export function SharedLimits() {
   const mayChange = mayWritePolicies(useUser());
   const vhost = useChosenVhost();
-  const path = vhost === '' ? 'warren/shared-limits' : at`warren/shared-limits/${vhost}`;
-  const { data, error, reload } = usePolled<readonly SharedLimit[]>(path);
+  const path = vhost === '' ? 'warren/shared-limits' : at('warren/shared-limits/:vhost', vhost);
+  const { data, error, reload } = usePolled(path);
   const [isAdding, setAdding] = useState(false);
   return (
     <section class="panel" aria-label="Shared limits">

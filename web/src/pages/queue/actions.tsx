@@ -1,8 +1,8 @@
 import { useState } from 'preact/hooks';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
 import { go } from '../../lib/route.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
@@ -19,7 +19,7 @@ export interface ActionProps {
 export function PurgeQueue({ queue, onClose, onDone }: ActionProps) {
   const { vhost, name, messages_ready: ready = 0, messages_resting: delayed = 0 } = queue;
   const run = async (): Promise<void> => {
-    await api('DELETE', at`queues/${vhost}/${name}/contents`);
+    await api('DELETE', at('queues/:vhost/:queue/contents', vhost, name));
     onDone();
     say(`Purged ${name}.`);
   };
@@ -43,8 +43,8 @@ export function PauseButton({ queue, onDone }: Pick<ActionProps, 'queue' | 'onDo
   const isPaused = queue.state === 'paused';
   const run = async (): Promise<void> => {
     const path = isPaused
-      ? at`queues/${queue.vhost}/${queue.name}/resume`
-      : at`queues/${queue.vhost}/${queue.name}/pause`;
+      ? at('queues/:vhost/:queue/resume', queue.vhost, queue.name)
+      : at('queues/:vhost/:queue/pause', queue.vhost, queue.name);
     try {
       await api('PUT', path);
       say(isPaused ? `Resumed ${queue.name}.` : `Paused ${queue.name}: it accepts messages, but delivers none.`);
@@ -64,7 +64,7 @@ export function DeleteQueue({ queue: { vhost, name }, onClose }: Omit<ActionProp
   const use = useQueueUse([{ vhost, name }]);
   const [typed, setTyped] = useState('');
   const run = async (): Promise<void> => {
-    await api('DELETE', at`queues/${vhost}/${name}`);
+    await api('DELETE', at('queues/:vhost/:queue', vhost, name));
     say(`Deleted ${name}.`);
     go(['queues']);
   };
@@ -98,7 +98,7 @@ export function MoveMessages({ queue: { vhost, name, messages_ready: ready = 0 }
   const all = `all ${plural(ready, 'message')}`;
   const run = async (): Promise<void> => {
     const count = number === '' ? undefined : Number(number);
-    await startTask(at`warren/queues/${vhost}/${name}/move`, { to, count, wait: false });
+    await startTask(at('warren/queues/:vhost/:queue/move', vhost, name), { to, count, wait: false });
     onDone();
   };
   return (

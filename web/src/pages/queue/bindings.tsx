@@ -10,7 +10,7 @@ interface BindingsProps {
 export const Bindings = ({ vhost, name, mayBind }: BindingsProps) => (
   <BindingList
     title="Bindings"
-    path={at`queues/${vhost}/${name}/bindings`}
+    path={at('queues/:vhost/:queue/bindings', vhost, name)}
     shows="source"
     empty="No exchange is bound to it."
     mayChange={mayBind}

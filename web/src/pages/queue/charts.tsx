@@ -1,6 +1,6 @@
 import { useMemo } from 'preact/hooks';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { count, rate, runtime } from '../../lib/format.ts';
-import type { Counters, QueueRow } from '../../lib/rows.ts';
 import { jobTimes, sampledLines } from '../../lib/sampled-lines.ts';
 import { Chart } from '../../parts/chart.tsx';
 import { LENGTHS, RATES } from '../../parts/message-lines.ts';
@@ -12,7 +12,7 @@ export function QueueCharts({
   readonly queue: QueueRow;
   readonly period: { readonly every: number };
 }) {
-  const lengths = useMemo(() => sampledLines(queue as unknown as Counters, LENGTHS, 'level', period), [queue]);
+  const lengths = useMemo(() => sampledLines(queue, LENGTHS, 'level', period), [queue]);
   const rates = useMemo(() => sampledLines(queue.message_stats, RATES, 'growth', period), [queue]);
   const times = useMemo(() => jobTimes(queue.message_stats, period), [queue]);
   return (

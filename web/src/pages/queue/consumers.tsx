@@ -1,6 +1,7 @@
 import { useState } from 'preact/hooks';
+import type { ConsumerRow, HolderRow } from '../../../../src/http-api/clients.ts';
+import type { QueueDetails } from '../../../../src/http-api/queues.ts';
 import { href } from '../../lib/route.ts';
-import type { ConsumerRow, HolderRow, QueueRow } from '../../lib/rows.ts';
 import { isAdministrator, useUser } from '../../lib/user.ts';
 import { lagColumns } from '../../parts/lag-columns.ts';
 import { OUTCOME_COLUMNS } from '../../parts/outcome-columns.ts';
@@ -84,12 +85,10 @@ function worstFirst(one: Taker, other: Taker): number {
   return a === b ? (other.messages_failed ?? 0) - (one.messages_failed ?? 0) : a - b;
 }
 
-export function Consumers({ of: queue }: { readonly of: QueueRow }) {
+export function Consumers({ of: queue }: { readonly of: QueueDetails }) {
   const [closing, setClosing] = useState<Taker | undefined>();
   const mayClose = isAdministrator(useUser());
-  const takers: readonly Taker[] = [...(queue.consumer_details ?? []), ...(queue.getter_details ?? [])].sort(
-    worstFirst,
-  );
+  const takers: readonly Taker[] = [...queue.consumer_details, ...queue.getter_details].sort(worstFirst);
   return (
     <section class="panel">
       <h2>Consumers</h2>

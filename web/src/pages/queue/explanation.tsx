@@ -3,22 +3,12 @@ import { count, withDates } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { SharedLimitWait } from './shared-limit-wait.tsx';
 
-interface Explained {
-  readonly of: 'messages' | 'consumer';
-  readonly reason: string;
-  readonly text: string;
-  readonly messages?: number;
-  readonly consumer_tag?: string;
-  readonly connection_name?: string;
-  readonly client_name?: string;
-}
-
 /** Reasons about which `Why` or `SharedLimitWait` says more. */
 const TOLD: ReadonlySet<string> = new Set(['none', 'consumers', 'rate', 'shared-limit']);
 
 /** Why messages of the queue wait, and why each of its consumers gets none. */
 export function Explanation({ vhost, name }: { readonly vhost: string; readonly name: string }) {
-  const { data = [] } = usePolled<readonly Explained[]>(at`warren/queues/${vhost}/${name}/explanation`);
+  const { data = [] } = usePolled(at('warren/queues/:vhost/:queue/explanation', vhost, name));
   const consumers = data.filter(({ of }) => of === 'consumer');
   const messages = data.filter(({ of, reason }) => of === 'messages' && !TOLD.has(reason));
   const limited = data.find(({ of, reason }) => of === 'messages' && reason === 'shared-limit');

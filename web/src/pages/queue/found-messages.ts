@@ -1,19 +1,10 @@
 import { useRef, useState } from 'preact/hooks';
+import type { Message } from '../../../../src/http-api/messages.ts';
 import { ApiError } from '../../lib/api.ts';
-import type { Found } from './found.ts';
-import type { Message } from './message.ts';
+import type { Found, Place } from './found.ts';
 
-type Place = Message['position'];
-
-export interface Browsed<Row extends Message = Message> {
-  readonly messages: readonly Row[];
-  /** The position at which the next page begins. */
-  readonly next?: Place;
-  /** The number of found messages that no client holds. */
-  readonly free?: number;
-  /** The number of messages that the search has read. */
-  readonly looked?: number;
-}
+/** The fields that all pages of messages have in common. */
+type Browsed<Row> = { readonly messages: readonly Row[]; readonly next?: Place; readonly looked?: number };
 
 const PAGE_MESSAGES = 50;
 const NOTHING: Found<never> = {

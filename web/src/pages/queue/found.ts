@@ -1,11 +1,14 @@
+import type { Message } from '../../../../src/http-api/messages.ts';
 import { count } from '../../lib/format.ts';
-import type { Message } from './message.ts';
+
+/** The position at which a list of messages continues. In a history, it is a number. */
+export type Place = string | number;
 
 /** The results so far. */
 export interface Found<Row extends Message = Message> {
   /** Undefined before the first answer. */
   readonly messages: readonly Row[] | undefined;
-  readonly next: Message['position'] | undefined;
+  readonly next: Place | undefined;
   /** The number of searched messages. */
   readonly looked: number;
   /** Whether all messages were searched. */

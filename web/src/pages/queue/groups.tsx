@@ -1,27 +1,10 @@
+import type { GroupRow } from '../../../../src/http-api/queues.ts';
 import { at } from '../../lib/api.ts';
 import { duration, plural } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
 import { Count, Waiting } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
-
-interface GroupRow {
-  readonly name: string;
-  readonly messages: number;
-  readonly out: number;
-  readonly ready_ms?: number;
-  readonly first: 'held' | 'resting' | 'paced' | 'ready';
-  readonly held_ms?: number;
-  readonly waits_ms?: number;
-  readonly consumer_tag?: string;
-  readonly connection_name?: string;
-  readonly client_name?: string;
-}
-
-interface Groups {
-  readonly group_count: number;
-  readonly groups: readonly GroupRow[];
-}
 
 const HEIGHT_MAX = 320;
 
@@ -56,7 +39,7 @@ function First({ of: row }: { readonly of: GroupRow }) {
 
 /** The groups with most messages, and the clients that hold their first one. */
 export function LongestGroups({ vhost, name }: { readonly vhost: string; readonly name: string }) {
-  const { data, error } = usePolled<Groups>(at`warren/queues/${vhost}/${name}/groups`);
+  const { data, error } = usePolled(at('warren/queues/:vhost/:queue/groups', vhost, name));
   return (
     <section class="panel">
       <h2>Longest groups {data !== undefined && <small>of {plural(data.group_count, 'group')}</small>}</h2>

@@ -1,19 +1,19 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { useAccess } from '../../lib/access.ts';
 import { api, at } from '../../lib/api.ts';
 import { count } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { Tick } from '../../parts/fields.tsx';
 import { Waiting } from '../../parts/small.tsx';
-import { type Browsed, useFoundMessages } from './found-messages.ts';
+import { useFoundMessages } from './found-messages.ts';
 import { FoundStatus, MoreButton } from './found-status.tsx';
 import { KeptHeadings, MessageRow } from './message-row.tsx';
 import { ReplayMessages } from './replay.tsx';
 import { SearchForm, StateField, TimeFields, useDraft } from './search.tsx';
 import { type Kept, keptOf, SOUGHT_IN_HISTORY } from './search-fields.ts';
-import { type Came, cameQuery, TimeLine } from './time-line.tsx';
+import { cameQuery, TimeLine } from './time-line.tsx';
 
 interface HistoryProps {
   readonly queue: QueueRow;
@@ -24,15 +24,15 @@ interface HistoryProps {
 /** All messages of the retention period, also acknowledged ones. */
 export function History({ queue, mayReplay, onReplay }: HistoryProps) {
   const { vhost, name } = queue;
-  const path = at`warren/queues/${vhost}/${name}/history`;
+  const path = at('warren/queues/:vhost/:queue/history', vhost, name);
   const mayEdit = useAccess(vhost, name).read;
   const draft = useDraft(SOUGHT_IN_HISTORY, () => look());
   const kept = keptOf(draft.fields);
   const [chosen, setChosen] = useState<ReadonlySet<number>>(new Set());
   const [isReplaying, setReplaying] = useState(false);
-  const { data: came } = usePolled<Came>(`${path}${cameQuery(kept)}`);
+  const { data: came } = usePolled(`${path}?${cameQuery(kept)}`);
   const { found, load, stop } = useFoundMessages<Kept>((sought, after, wanted, signal) =>
-    api<Browsed>('POST', path, { ...sought, after, count: wanted, newest_first: true }, signal),
+    api('POST', path, { ...sought, after, count: wanted, newest_first: true }, signal),
   );
   const { messages, error } = found;
   const look = (): void => {

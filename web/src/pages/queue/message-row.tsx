@@ -1,5 +1,7 @@
 import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import type { FoundMessage, Message, Original } from '../../../../src/http-api/messages.ts';
+import type { Path, PathTo } from '../../../../src/http-api/paths.ts';
 import { api, apiFile, at } from '../../lib/api.ts';
 import { now } from '../../lib/clock.ts';
 import { copy } from '../../lib/copy.ts';
@@ -13,27 +15,25 @@ import { Mark } from '../../parts/small.tsx';
 import {
   diedText,
   failureOf,
-  type Headers,
   idOf,
   jobText,
   lifeOf,
   MADE_BY_DEATHS,
-  type Message,
   progressText,
   RESULT_CHARS,
   resultText,
   traceAddress,
   wasRetried,
 } from './message.ts';
-import { type Original, Resend } from './resend.tsx';
+import { Resend } from './resend.tsx';
 
 /** Larger bodies can only be downloaded. */
 const READ_BYTES_MAX = 64 * 1024;
 
 interface MessageProps {
   /** The path of this queue's messages in the HTTP API. */
-  readonly place: string;
-  readonly message: Message;
+  readonly place: Path<`warren/queues/:vhost/:queue/${'messages' | 'history'}` | 'warren/delays/:vhost/:exchange'>;
+  readonly message: Message & Pick<FoundMessage, 'due_at'>;
   /** Whether the message is in a history or a stream. */
   readonly isKept?: boolean;
   readonly mayEdit: boolean;
@@ -43,7 +43,6 @@ interface MessageProps {
   readonly children?: ComponentChildren;
 }
 
-/** `place` begins with `warren/queues/VHOST` or `warren/delays/VHOST`. */
 const vhostOfPlace = (place: string): string => decodeURIComponent(place.split('/')[2]!);
 
 /** The headings of the columns of `MessageRow`, for a list of past messages. */
@@ -136,7 +135,7 @@ function MessageBody({ place, message, mayEdit, onGone, children }: Omit<Message
   const [original, setOriginal] = useState<Original | undefined>();
   const { payload_encoding: encoding, payload_bytes: size, properties, expires_at: expiresAt } = message;
   const [payload, setPayload] = useState(message.payload);
-  const { headers = {}, ...others } = properties as { readonly headers?: Headers };
+  const { headers = {}, ...others } = properties;
   const life = lifeOf(message);
   const id = idOf(message);
   const trace = traceAddress(headers, useUser().traceLink);
@@ -144,14 +143,15 @@ function MessageBody({ place, message, mayEdit, onGone, children }: Omit<Message
   const shownBytes =
     encoding === 'string' ? new TextEncoder().encode(payload).length : Math.floor((payload.length * 3) / 4);
   const isCut = size > shownBytes + 2;
-  const bodyPath = `${place}${at`/${message.position}/body`}`;
+  const bodyPath = `${place}${at('/:position/body', message.position)}`;
   const whole = async (): Promise<string> => (isCut ? (await apiFile(bodyPath)).text() : payload);
   useEffect(() => {
     // Lists have only the beginning of a body. If the message has left its queue, the beginning stays.
     if (isCut && encoding === 'string' && size <= READ_BYTES_MAX) whole().then(setPayload, () => {});
   }, []);
-  const resendPath = `${place}${at`/${message.position}/resend`}`;
-  const edit = async (): Promise<void> => setOriginal(await api<Original>('GET', resendPath));
+  // Delayed messages cannot be edited.
+  const resendPath = `${place}${at('/:position/resend', message.position)}` as PathTo<'GET', Original>;
+  const edit = async (): Promise<void> => setOriginal(await api('GET', resendPath));
   const copyAll = async (): Promise<void> => {
     await copy(await whole());
     say(`Copied ${bytes(encoding === 'string' ? size : payload.length)}.`);

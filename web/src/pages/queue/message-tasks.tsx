@@ -1,13 +1,15 @@
 import { useState } from 'preact/hooks';
+import type { Message } from '../../../../src/http-api/messages.ts';
+import type { PathTo } from '../../../../src/http-api/paths.ts';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
+import type { Task } from '../../../../src/http-api/services.ts';
 import { at } from '../../lib/api.ts';
 import { count, plural } from '../../lib/format.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField, Tick } from '../../parts/fields.tsx';
 import { searchText } from '../../parts/searches.ts';
 import { reported, startTask } from '../../parts/tasks.tsx';
 import { HOW_MANY } from './actions.tsx';
-import type { Message } from './message.ts';
 import { useQueueNames } from './queue-names.ts';
 import { type Counted, useCounted, useExpired, type Wanted } from './wanted.ts';
 
@@ -57,7 +59,7 @@ const orderOf = ({ search }: Wanted, { positions }: Counted): object =>
 /** Starts a task, and returns the positions of the messages that have left the queue. */
 async function run(
   { onDone }: Pick<TaskProps, 'onDone'>,
-  path: string,
+  path: PathTo<'POST', Task>,
   order: object,
   { positions }: Counted,
   did: string,
@@ -85,7 +87,7 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
     const which = isPart ? { ...counted, positions: undefined } : counted;
     const how = { to: to === '' ? undefined : to, count: given(number), rate: given(rate) };
     const order = { ...orderOf(wanted, which), ...how, without_expiration: expired === 'own' && isPatient };
-    await run({ onDone }, at`queues/${vhost}/${name}/redrive`, order, which, 'Sent back');
+    await run({ onDone }, at('queues/:vhost/:queue/redrive', vhost, name), order, which, 'Sent back');
   };
   const isEverything = wanted.chosen === undefined && wanted.search === undefined;
   return (
@@ -140,7 +142,7 @@ export function RedriveMessages({ queue, wanted = {}, onClose, onDone }: TaskPro
 export function DeleteMessages({ queue, wanted = {}, onClose, onDone }: TaskProps) {
   const { vhost, name } = queue;
   const counted = useCounted(queue, wanted);
-  const path = at`warren/queues/${vhost}/${name}/delete-messages`;
+  const path = at('warren/queues/:vhost/:queue/delete-messages', vhost, name);
   return (
     <FormDialog
       title={`Delete ${wantedText(wanted, counted)}?`}

@@ -1,41 +1,10 @@
+import type { Job, JobResult } from '../../../../src/http-api/jobs.ts';
+import type { Died, Message } from '../../../../src/http-api/messages.ts';
 import { now } from '../../lib/clock.ts';
 import { dateTime, roughly, runtime } from '../../lib/format.ts';
 import { DIED } from '../../parts/searches.ts';
 
 export type Headers = Readonly<Record<string, unknown>>;
-
-export interface Message {
-  readonly position: number | string;
-  readonly state: 'ready' | 'unacked' | 'resting' | 'delayed';
-  readonly redelivered: boolean;
-  /** What the job is, if its message says so. Only Celery's tasks have arguments. */
-  readonly job_name?: string;
-  readonly job_arguments?: string;
-  readonly job_id?: string;
-  readonly exchange: string;
-  readonly routing_key: string;
-  readonly properties: Readonly<Record<string, unknown>>;
-  readonly payload: string;
-  readonly payload_encoding: 'string' | 'base64';
-  readonly payload_bytes: number;
-  readonly expires_at?: number;
-  /** The end of its delay. */
-  readonly due_at?: number;
-  /** The number of earlier deliveries. */
-  readonly delivery_count?: number;
-  readonly last_failure?: LastFailure;
-  /** The last saved progress: the part of the job that is done, if known, and the time. */
-  readonly progress_percent?: number;
-  readonly progress_at?: number;
-  /** The earliest time of the next delivery. */
-  readonly rests_until?: number;
-  /** The arrival time. In queues, the error can be some percent of the age. */
-  readonly stored_at?: number;
-  /** Set for a dead letter. */
-  readonly died?: Died;
-  /** The present state of a past message, or how it ended, if its queue tracks it. */
-  readonly job?: Job;
-}
 
 /** The suffix of the id of a retry that a worker has published. */
 const RETRY = /(?<=.)#retry-\d+$/s;
@@ -55,22 +24,6 @@ export const isRetry = (message: Pick<Message, 'properties'>): boolean => RETRY.
 export const wasRetried = ({ state, reason }: Pick<Job, 'state' | 'reason'>): boolean =>
   state === 'failed' && reason?.startsWith('retried after ') === true;
 
-interface Job {
-  readonly state: string;
-  readonly at?: number;
-  readonly took_ms?: number;
-  readonly worker?: string;
-  readonly reason?: string;
-  readonly result?: JobResult;
-}
-
-export interface JobResult {
-  readonly payload: string;
-  readonly payload_encoding: string;
-  /** The value or the exception of a Celery task. */
-  readonly summary?: string;
-}
-
 /** Longer results are cut in lists. */
 export const RESULT_CHARS = 300;
 
@@ -79,19 +32,6 @@ export const resultText = ({ payload, payload_encoding: encoding, summary }: Job
 
 export const jobText = ({ state, took_ms: tookMs }: Job): string =>
   tookMs === undefined ? state : `${state} in ${runtime(tookMs)}`;
-
-/** The last failed attempt at a message that is still in its queue. */
-interface LastFailure {
-  readonly at: number;
-  readonly worker: string;
-  readonly reason: string;
-}
-
-export interface Died {
-  readonly queue: string;
-  readonly reason: string;
-  readonly at?: number;
-}
 
 interface Death {
   readonly queue?: string;
@@ -117,8 +57,7 @@ const listIn = <Entry>(headers: Headers, name: string): readonly Entry[] => {
   return Array.isArray(entries) ? entries : [];
 };
 
-export const headersOf = ({ properties }: Pick<Message, 'properties'>): Headers =>
-  (properties.headers ?? {}) as Headers;
+export const headersOf = ({ properties }: Pick<Message, 'properties'>): Headers => properties.headers ?? {};
 
 const deathsIn = (headers: Headers): readonly Death[] => listIn(headers, 'x-death');
 
@@ -131,7 +70,7 @@ export const diedText = ({ queue, reason, at }: Died): string =>
 
 /** Why the message failed, in the words of its consumer if it has said so. */
 export function failureOf({ died, properties }: Pick<Message, 'died' | 'properties'>): string {
-  const { headers = {} } = properties as { readonly headers?: Headers };
+  const { headers = {} } = properties;
   const reason = headers['x-failure-reason'];
   return typeof reason === 'string' && reason !== '' ? reason : died === undefined ? '' : diedText(died);
 }
@@ -153,7 +92,7 @@ const failureText = ({ queue, reason = '' }: Death | SentBack): string => `${que
 
 /** The known history of a message, the latest event first. */
 export const lifeOf = (message: Pick<Message, 'properties' | 'exchange' | 'routing_key'> & Partial<Message>) => {
-  const { headers = {} } = message.properties as { readonly headers?: Headers };
+  const { headers = {} } = message.properties;
   return [
     ...endOf(message),
     ...inQueue(message),
@@ -244,9 +183,8 @@ export function traceAddress({ traceparent }: Headers, link: string | null | und
 
 /** Whether the message had an expiration of its own at its last death. */
 export const hadExpiration = ({ properties }: Message): boolean =>
-  deathsIn((properties as { readonly headers?: Headers }).headers ?? {})[0]?.['original-expiration'] !== undefined;
+  deathsIn(properties.headers ?? {})[0]?.['original-expiration'] !== undefined;
 
 /** Whether a dead letter has expired in its queue, or in a Celery worker. */
 export const hasExpired = ({ died, properties }: Message): boolean =>
-  died?.reason === 'expired' ||
-  (properties as { readonly headers?: Headers }).headers?.['x-failure-reason'] === 'the task has expired';
+  died?.reason === 'expired' || properties.headers?.['x-failure-reason'] === 'the task has expired';

@@ -1,14 +1,15 @@
 import { useEffect, useRef, useState } from 'preact/hooks';
+import type { Message, MessagePage } from '../../../../src/http-api/messages.ts';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { useAccess } from '../../lib/access.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { Tick } from '../../parts/fields.tsx';
 import type { Search } from '../../parts/searches.ts';
 import { Waiting } from '../../parts/small.tsx';
-import { type Browsed, useFoundMessages } from './found-messages.ts';
+import type { Place } from './found.ts';
+import { useFoundMessages } from './found-messages.ts';
 import { FoundStatus, MoreButton } from './found-status.tsx';
-import type { Message } from './message.ts';
 import { MessageRow } from './message-row.tsx';
 import { DeleteMessages, RedriveMessages } from './message-tasks.tsx';
 import { DeathFields, SearchForm, useDraft } from './search.tsx';
@@ -122,7 +123,7 @@ export function FoundMessages({ queue, search, mayMove, mayDelete, onMoved, agai
               />
             )}
             <MessageRow
-              place={at`warren/queues/${vhost}/${name}/messages`}
+              place={at('warren/queues/:vhost/:queue/messages', vhost, name)}
               message={message}
               mayEdit={mayEdit}
               onGone={mayDelete && isFree(message) ? () => done([message.position]) : undefined}
@@ -203,14 +204,19 @@ function WantedActions({ queue, wanted, mayMove, onChooseAll, onOpen, onDone }: 
 function pageOf(
   { vhost, name }: MessagesProps['queue'],
   search: Search | undefined,
-  after: Message['position'] | undefined,
+  after: Place | undefined,
   wanted: number,
   signal: AbortSignal,
-): Promise<Browsed> {
+): Promise<MessagePage> {
   if (search !== undefined) {
-    return api<Browsed>('POST', at`warren/queues/${vhost}/${name}/find`, { ...search, after, count: wanted }, signal);
+    return api(
+      'POST',
+      at('warren/queues/:vhost/:queue/find', vhost, name),
+      { ...search, after, count: wanted },
+      signal,
+    );
   }
   const from = after === undefined ? '' : `&after=${encodeURIComponent(after)}`;
-  const path = `${at`warren/queues/${vhost}/${name}/messages`}?count=${wanted}${from}`;
-  return api<Browsed>('GET', path, undefined, signal);
+  const path = `${at('warren/queues/:vhost/:queue/messages', vhost, name)}?count=${wanted}${from}` as const;
+  return api('GET', path, undefined, signal);
 }

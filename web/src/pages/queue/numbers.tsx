@@ -1,26 +1,15 @@
+import type { QueueNumber, QueueRow } from '../../../../src/http-api/queues.ts';
 import { now } from '../../lib/clock.ts';
 import { bytes, count, duration } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { Figure } from '../../parts/small.tsx';
-
-/** A number of queues, as the node describes it. */
-interface QueueNumber {
-  /** The field in the row of a queue, such as `message_stats.expired`. */
-  readonly field: string;
-  readonly unit: 'messages' | 'bytes' | 'time' | 'consumers' | 'share';
-  readonly meaning: string;
-  /** Null: another part of the page shows it. */
-  readonly panel: string | null;
-  readonly title: string | null;
-}
 
 /** The interval between requests for the list of numbers, which changes only with a release. */
 const EVERY_MS = 3_600_000;
 
 /** Numbers of the queue by panel, except those that are 0 or unknown. */
 export function Numbers({ queue }: { readonly queue: QueueRow }) {
-  const { data = [] } = usePolled<readonly QueueNumber[]>('warren/queue-numbers', EVERY_MS);
+  const { data = [] } = usePolled('warren/queue-numbers', EVERY_MS);
   const told = data.filter(number => number.panel !== null && Boolean(numberIn(queue, number)));
   return (
     <section class="columns">

@@ -1,5 +1,5 @@
+import type { PartitionRow } from '../../../../src/http-api/queues.ts';
 import { nodeName } from '../../lib/format.ts';
-import type { PartitionRow } from '../../lib/rows.ts';
 import { Count } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
 

@@ -20,11 +20,11 @@ export function Publish({ vhost, exchange, routingKey, onClose, onDone }: Publis
   });
   const run = async (): Promise<void> => {
     const { properties, ...others } = message.read();
-    const { routed } = await api<{ readonly routed: boolean }>(
-      'POST',
-      at`exchanges/${vhost}/${exchange || 'amq.default'}/publish`,
-      { ...others, payload_encoding: 'string', properties: { delivery_mode: 2, ...properties } },
-    );
+    const { routed } = await api('POST', at('exchanges/:vhost/:exchange/publish', vhost, exchange || 'amq.default'), {
+      ...others,
+      payload_encoding: 'string',
+      properties: { delivery_mode: 2, ...properties },
+    });
     if (!routed) throw new Error(NOT_ROUTED);
     onDone();
     say('Published.');

@@ -8,7 +8,7 @@ const EVERY_MS = 60_000;
 /** The queues of the virtual host whose names contain the text. */
 export function useQueueNames(vhost: string, part: string): readonly string[] {
   const query = { name: part, columns: 'name', order: { sort: 'name', isReverse: false } };
-  const path = pagePath(at`queues/${vhost}`, query, 1, SUGGESTED_MAX);
-  const { data } = usePolled<{ readonly items: readonly { readonly name: string }[] }>(path, EVERY_MS);
+  const path = pagePath(at('queues/:vhost', vhost), query, 1, SUGGESTED_MAX);
+  const { data } = usePolled(path, EVERY_MS);
   return data?.items.map(({ name }) => name) ?? [];
 }

@@ -9,7 +9,7 @@ import type { ActionProps } from './actions.tsx';
 export function SetRate({ queue: { vhost, name, rate_limit: limit }, onClose, onDone }: ActionProps) {
   const [rate, setRate] = useState(limit === undefined ? '' : String(limit));
   const run = async (): Promise<void> => {
-    const path = at`queues/${vhost}/${name}/rate`;
+    const path = at('queues/:vhost/:queue/rate', vhost, name);
     await (rate === '' ? api('DELETE', path) : api('PUT', path, { rate: Number(rate) }));
     onDone();
     say(rate === '' ? `Reset the rate limit of ${name}.` : `Limited ${name} to ${rate}/s.`);

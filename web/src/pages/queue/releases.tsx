@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { ReleaseRow } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
@@ -6,16 +7,6 @@ import { FormDialog } from '../../parts/dialog.tsx';
 import { complain, say } from '../../parts/notices.tsx';
 import { Count } from '../../parts/small.tsx';
 import { type Column, listed, Table } from '../../parts/table.tsx';
-
-interface ReleaseRow {
-  readonly release: string;
-  readonly workers: number;
-  readonly waiting: number;
-  /** In queues with `x-release-start`. */
-  readonly share?: number;
-  readonly done?: number;
-  readonly failed?: number;
-}
 
 interface ReleasesProps {
   readonly vhost: string;
@@ -39,12 +30,12 @@ const CANARY_SHARES: readonly Column<ReleaseRow>[] = [
 
 /** The releases of the workers, and the messages that need one. Queues without releases have no such panel. */
 export function Releases({ vhost, name, mayChange }: ReleasesProps) {
-  const path = at`warren/queues/${vhost}/${name}/releases`;
-  const { data = [], reload } = usePolled<readonly ReleaseRow[]>(path);
+  const path = at('warren/queues/:vhost/:queue/releases', vhost, name);
+  const { data = [], reload } = usePolled(path);
   const [forgotten, setForgotten] = useState<ReleaseRow | undefined>();
   if (data.every(({ release }) => release === '')) return null;
   const hasCanary = data.some(({ share }) => share !== undefined);
-  const ownPath = (release: string): string => `${path}/${at`${release}`}`;
+  const ownPath = (release: string): string => `${path}/${at(':release', release)}`;
   const change = async (release: string, messages: 'all' | 'none'): Promise<void> => {
     try {
       await api('PUT', ownPath(release), { messages });

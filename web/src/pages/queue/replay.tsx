@@ -1,7 +1,8 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { Path } from '../../../../src/http-api/paths.ts';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
 import { count, dateTime, plural } from '../../lib/format.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField } from '../../parts/fields.tsx';
 import { searchText } from '../../parts/searches.ts';
@@ -17,7 +18,10 @@ interface ReplayProps {
 }
 
 /** The number of matching messages, counted while the dialog is open. */
-function useCount(path: string, kept: Kept): { readonly found: number; readonly isAll: boolean } {
+function useCount(
+  path: Path<'warren/queues/:vhost/:queue/replay'>,
+  kept: Kept,
+): { readonly found: number; readonly isAll: boolean } {
   const [counted, setCounted] = useState({ found: 0, isAll: false });
   useEffect(() => {
     const abort = new AbortController();
@@ -25,12 +29,8 @@ function useCount(path: string, kept: Kept): { readonly found: number; readonly 
       let [found, after] = [0, undefined as number | undefined];
       do {
         const order = { ...kept, dry_run: true, after };
-        const part = await api<{ readonly messages: number; readonly next?: number }>(
-          'POST',
-          path,
-          order,
-          abort.signal,
-        );
+        const part = await api('POST', path, order, abort.signal);
+        if ('id' in part) throw new Error('The node has started the replay.');
         found += part.messages;
         after = part.next;
         setCounted({ found, isAll: after === undefined });
@@ -46,7 +46,7 @@ function useCount(path: string, kept: Kept): { readonly found: number; readonly 
 /** Starts a task that replays messages. It continues if the web UI is closed: see `Tasks`. */
 export function ReplayMessages({ queue, kept, onClose, onDone }: ReplayProps) {
   const { vhost, name, type } = queue;
-  const path = at`warren/queues/${vhost}/${name}/replay`;
+  const path = at('warren/queues/:vhost/:queue/replay', vhost, name);
   const isStream = type === 'stream';
   const [to, setTo] = useState('');
   const [rate, setRate] = useState('');

@@ -1,20 +1,16 @@
 import { useState } from 'preact/hooks';
+import type { Original } from '../../../../src/http-api/messages.ts';
+import type { PathTo } from '../../../../src/http-api/paths.ts';
 import { api } from '../../lib/api.ts';
 import { bytes } from '../../lib/format.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField, Tick } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
-import { type MessageForm, NOT_ROUTED, useMessageFields } from './message-fields.tsx';
-
-/** A message as it was before its first death. */
-export interface Original extends MessageForm {
-  readonly exchange: string;
-  readonly payload_bytes: number;
-}
+import { NOT_ROUTED, useMessageFields } from './message-fields.tsx';
 
 interface ResendProps {
   /** The path for the request. */
-  readonly path: string;
+  readonly path: PathTo<'GET', Original>;
   readonly original: Original;
   /** Whether the message is a dead letter. It can then be deleted when the new one is published. */
   readonly hasDied: boolean;
@@ -29,7 +25,7 @@ export function Resend({ path, original, hasDied, onClose, onGone }: ResendProps
   const message = useMessageFields(original);
   const run = async (): Promise<void> => {
     const order = { exchange, ...message.read(), ...(onGone && { remove: isRemoved }) };
-    const sent = await api<{ readonly routed: boolean; readonly removed: boolean }>('POST', path, order);
+    const sent = await api('POST', path, order);
     if (!sent.routed) throw new Error(NOT_ROUTED);
     if (sent.removed) {
       onGone?.();

@@ -1,28 +1,14 @@
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { at } from '../../lib/api.ts';
-
 import { usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { Mark, Waiting } from '../../parts/small.tsx';
 import { givenText } from '../policies/setting-text.ts';
 import { useQueueArguments } from '../queues/argument-fields.tsx';
 
-interface GivenValue {
-  readonly value: unknown;
-  readonly source: string;
-  readonly policy?: string | null;
-}
-
-interface Setting extends GivenValue {
-  readonly setting: string;
-  readonly no_effect?: string | null;
-  /** Other values for the setting that do not apply. */
-  readonly overrides?: readonly GivenValue[];
-}
-
 /** The effective settings of a queue, with the argument or policy that sets each. */
 export function Settings({ queue }: { readonly queue: QueueRow }) {
-  const { data, error } = usePolled<readonly Setting[]>(at`warren/queues/${queue.vhost}/${queue.name}/settings`);
+  const { data, error } = usePolled(at('warren/queues/:vhost/:queue/settings', queue.vhost, queue.name));
   const given = Object.entries(queue.arguments);
   const known = useQueueArguments(queue.type === 'stream' ? 'streams' : 'queues');
   const shown = (name: string, value: unknown): string => givenText(known, name, value);

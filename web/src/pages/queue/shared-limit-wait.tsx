@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
+import type { SharedLimit } from '../../../../src/http-api/settings.ts';
 import { at } from '../../lib/api.ts';
 import { count, plural } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { mayWritePolicies, useUser } from '../../lib/user.ts';
-import { EditSharedLimit, type SharedLimit } from '../policies/edit-shared-limit.tsx';
+import { EditSharedLimit } from '../policies/edit-shared-limit.tsx';
 import { useSettingValues } from './setting-values.ts';
 
 interface WaitProps {
@@ -25,7 +26,7 @@ export function SharedLimitWait({ vhost, queue, messages }: WaitProps) {
   const [isEditing, setEditing] = useState(false);
   const isNeeded = messages !== undefined || isEditing;
   const name = useSettingValues(vhost, isNeeded ? queue : undefined)?.get('x-shared-limit') as string | undefined;
-  const { data, reload } = usePolled<readonly SharedLimit[]>(isNeeded ? at`warren/shared-limits/${vhost}` : undefined);
+  const { data, reload } = usePolled(isNeeded ? at('warren/shared-limits/:vhost', vhost) : undefined);
   const limit = data?.find(one => one.name === name);
   const isKnown = name !== undefined && data !== undefined;
   return (

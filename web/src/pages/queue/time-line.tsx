@@ -1,14 +1,9 @@
+import type { PastCounts } from '../../../../src/http-api/messages.ts';
 import { dateTime, plural } from '../../lib/format.ts';
 import type { Kept, SearchFields } from './search-fields.ts';
 
-/** The numbers of messages by arrival time. */
-export interface Came {
-  readonly until: number;
-  readonly parts: readonly { readonly at: number; readonly count: number }[];
-}
-
 interface TimeLineProps {
-  readonly came: Came | undefined;
+  readonly came: PastCounts | undefined;
   readonly kept: Kept;
   readonly onChoose: (times: Pick<SearchFields, 'since' | 'until'>) => void;
 }
@@ -16,7 +11,7 @@ interface TimeLineProps {
 const PARTS = 60;
 
 export const cameQuery = ({ since, until }: Kept): string =>
-  [`?parts=${PARTS}`, since === undefined ? '' : `&since=${since}`, until === undefined ? '' : `&until=${until}`].join(
+  [`parts=${PARTS}`, since === undefined ? '' : `&since=${since}`, until === undefined ? '' : `&until=${until}`].join(
     '',
   );
 

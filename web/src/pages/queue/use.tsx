@@ -1,26 +1,15 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { Usage } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
 import { complain } from '../../parts/notices.tsx';
-
-interface Use {
-  readonly messages: number;
-  readonly messages_ready: number;
-  readonly messages_resting: number;
-  readonly consumers: number;
-  /** Queues whose leader does not answer. */
-  readonly uncounted_queues: number;
-  /** Some of the queues that send dead letters to these queues. */
-  readonly dead_letter_sources: readonly string[];
-  readonly dead_letter_source_count: number;
-}
 
 interface QueueName {
   readonly vhost: string;
   readonly name: string;
 }
 
-const NOTHING: Use = {
+const NOTHING: Usage = {
   messages: 0,
   messages_ready: 0,
   messages_resting: 0,
@@ -30,10 +19,10 @@ const NOTHING: Use = {
   dead_letter_source_count: 0,
 };
 
-export const isInUse = (use: Use): boolean =>
+export const isInUse = (use: Usage): boolean =>
   use.messages + use.consumers + use.uncounted_queues + use.dead_letter_source_count > 0;
 
-const together = (a: Use, b: Use): Use => ({
+const together = (a: Usage, b: Usage): Usage => ({
   messages: a.messages + b.messages,
   messages_ready: a.messages_ready + b.messages_ready,
   messages_resting: a.messages_resting + b.messages_resting,
@@ -44,13 +33,13 @@ const together = (a: Use, b: Use): Use => ({
 });
 
 /** The messages and consumers of queues, and the queues that send dead letters to them. Undefined before the first answer. */
-export function useQueueUse(queues: readonly QueueName[]): Use | undefined {
-  const [use, setUse] = useState<Use | undefined>();
+export function useQueueUse(queues: readonly QueueName[]): Usage | undefined {
+  const [use, setUse] = useState<Usage | undefined>();
   useEffect(() => {
     const abort = new AbortController();
-    const usesIn = async (vhost: string): Promise<Use> => {
+    const usesIn = async (vhost: string): Promise<Usage> => {
       const names = queues.filter(queue => queue.vhost === vhost).map(({ name }) => name);
-      return api<Use>('POST', at`warren/queue-use/${vhost}`, { queues: names }, abort.signal);
+      return api('POST', at('warren/queue-use/:vhost', vhost), { queues: names }, abort.signal);
     };
     Promise.all([...new Set(queues.map(({ vhost }) => vhost))].map(usesIn))
       .then(uses => setUse(uses.reduce(together)))
@@ -64,7 +53,7 @@ export function useQueueUse(queues: readonly QueueName[]): Use | undefined {
   return use;
 }
 
-export function QueueUse({ of: use }: { readonly of: Use | undefined }) {
+export function QueueUse({ of: use }: { readonly of: Usage | undefined }) {
   if (use === undefined) return <p class="waiting">Loading…</p>;
   const { messages, consumers, uncounted_queues: uncounted, dead_letter_sources: sources } = use;
   const more = use.dead_letter_source_count - sources.length;

@@ -1,10 +1,10 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { Message } from '../../../../src/http-api/messages.ts';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api, at } from '../../lib/api.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import type { Search } from '../../parts/searches.ts';
 import type { Found } from './found.ts';
-import type { Browsed } from './found-messages.ts';
-import { hadExpiration, hasExpired, type Message } from './message.ts';
+import { hadExpiration, hasExpired } from './message.ts';
 
 type Queue = Pick<QueueRow, 'vhost' | 'name' | 'messages' | 'messages_ready'>;
 
@@ -49,10 +49,10 @@ export function useCounted(queue: Queue, { chosen, search, found }: Wanted): Cou
     const countAll = async (): Promise<void> => {
       let [after, { places, count, looked }] = [found?.next, known];
       do {
-        const path = at`warren/queues/${queue.vhost}/${queue.name}/find`;
+        const path = at('warren/queues/:vhost/:queue/find', queue.vhost, queue.name);
         // Counting without positions is much faster.
         const order = { ...search, after, count: places.length > POSITIONS_MAX ? 0 : PAGE_MESSAGES, truncate: 0 };
-        const page = await api<Browsed>('POST', path, order, abort.signal);
+        const page = await api('POST', path, order, abort.signal);
         after = page.next;
         places = [...places, ...placesOf(page.messages)];
         count += page.free ?? 0;
@@ -84,7 +84,7 @@ export function useExpired({ vhost, name }: Queue, { chosen, search, found }: Wa
     if (shown !== undefined) return;
     const abort = new AbortController();
     const order = { reason: 'expired', count: 1, truncate: 0 };
-    api<Browsed>('POST', at`warren/queues/${vhost}/${name}/find`, order, abort.signal)
+    api('POST', at('warren/queues/:vhost/:queue/find', vhost, name), order, abort.signal)
       .then(({ messages }) => setOne(messages[0]))
       .catch(() => {});
     return () => abort.abort();

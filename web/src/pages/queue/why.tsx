@@ -1,7 +1,9 @@
+import type { HolderRow } from '../../../../src/http-api/clients.ts';
+import type { QueueConsumer, QueueDetails } from '../../../../src/http-api/queues.ts';
 import { now } from '../../lib/clock.ts';
 import { count, duration, perSecond, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
-import { type ConsumerRow, type HolderRow, measured, type QueueRow, rateOf } from '../../lib/rows.ts';
+import { measured, rateOf } from '../../lib/rows.ts';
 
 /** The time after which a consumer with a full prefetch counts as slow. */
 const STUCK_MS = 10_000;
@@ -12,7 +14,7 @@ const heldMs = ({ unacknowledged_since: since }: HolderRow): number =>
   since === undefined ? 0 : now() - Date.parse(since);
 
 /** Whether the consumer gets no message before it has acknowledged one. */
-const isFull = ({ prefetch_count: prefetch, messages_unacknowledged: held, holds_suspect: isAlone }: ConsumerRow) =>
+const isFull = ({ prefetch_count: prefetch, messages_unacknowledged: held, holds_suspect: isAlone }: QueueConsumer) =>
   isAlone === true || (prefetch > 0 && held >= prefetch);
 
 const Client = ({ of }: { readonly of: HolderRow }) => {
@@ -21,7 +23,7 @@ const Client = ({ of }: { readonly of: HolderRow }) => {
 };
 
 interface WhyProps {
-  readonly queue: QueueRow;
+  readonly queue: QueueDetails;
   /** Opens a dialog for another rate. Undefined if the user may not set it. */
   readonly onRate: (() => void) | undefined;
 }
@@ -29,8 +31,8 @@ interface WhyProps {
 /** The reasons for which messages wait, as far as the numbers of the queue show them. */
 export function Why({ queue, onRate }: WhyProps) {
   if (queue.state === 'down') return null;
-  const getters = (queue.getter_details ?? []).filter(getter => heldMs(getter) >= STUCK_MS);
-  const resting = (queue.consumer_details ?? []).filter(({ rests_until: until }) => until !== undefined);
+  const getters = queue.getter_details.filter(getter => heldMs(getter) >= STUCK_MS);
+  const resting = queue.consumer_details.filter(({ rests_until: until }) => until !== undefined);
   return (
     <>
       <Reason queue={queue} onRate={onRate} />
@@ -55,7 +57,7 @@ export function Why({ queue, onRate }: WhyProps) {
 }
 
 /** Says that a client gets no messages, and how to end this. */
-export const Suspension = ({ consumer }: { readonly consumer: ConsumerRow }) => (
+export const Suspension = ({ consumer }: { readonly consumer: QueueConsumer }) => (
   <p class="note">
     <Client of={consumer} /> is suspended by an administrator for another{' '}
     {duration(Date.parse(consumer.rests_until!) - now())}. To resume it now, close its connection without “Suspend
@@ -65,7 +67,7 @@ export const Suspension = ({ consumer }: { readonly consumer: ConsumerRow }) => 
 
 function Reason({ queue, onRate }: WhyProps) {
   const { messages_ready: ready = 0, messages_behind: behind, consumers = 0, state } = queue;
-  const working = (queue.consumer_details ?? []).filter(({ active }) => active);
+  const working = queue.consumer_details.filter(({ active }) => active);
   const [slowest] = working.toSorted((a, b) => heldMs(b) - heldMs(a));
   if (ready > 0) {
     // `Explanation` names these reasons.
@@ -98,7 +100,7 @@ function Reason({ queue, onRate }: WhyProps) {
   return ready === 0 ? null : <Growth of={queue} />;
 }
 
-function Full({ slowest, isOnly }: { readonly slowest: ConsumerRow; readonly isOnly: boolean }) {
+function Full({ slowest, isOnly }: { readonly slowest: QueueConsumer; readonly isOnly: boolean }) {
   if (slowest.holds_suspect) {
     return (
       <p class="warning">
@@ -115,7 +117,7 @@ function Full({ slowest, isOnly }: { readonly slowest: ConsumerRow; readonly isO
   );
 }
 
-function Growth({ of: queue }: { readonly of: QueueRow }) {
+function Growth({ of: queue }: { readonly of: QueueDetails }) {
   const { messages_ready: ready, messages_details: growth, message_stats: stats } = queue;
   const change = growth && measured(growth);
   if (change === undefined || change <= 0) return null;

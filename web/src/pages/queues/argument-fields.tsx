@@ -1,20 +1,9 @@
 import { useState } from 'preact/hooks';
+import type { QueueArgument } from '../../../../src/http-api/settings.ts';
 import { capitalized } from '../../lib/format.ts';
 import { usePolled } from '../../lib/polled.ts';
 import { ChoiceField, TextField, Tick } from '../../parts/fields.tsx';
-import { fieldUnit, type Measured } from '../policies/setting-text.ts';
-
-/** An argument for new queues, as the node describes it. */
-export interface QueueArgument extends Measured {
-  /** Sentences with names between backquotes. */
-  readonly meaning: string;
-  readonly form: 'number' | 'text' | 'boolean';
-  readonly choices: readonly string[] | null;
-  readonly queues: boolean;
-  readonly streams: boolean;
-  /** Whether operator policies may set it. */
-  readonly operator_policies: boolean;
-}
+import { fieldUnit } from '../policies/setting-text.ts';
 
 /** The entered values by the names of their arguments. */
 export type Typed = Readonly<Record<string, string>>;
@@ -25,13 +14,13 @@ const QUEUE_TYPE = 'x-queue-type';
 const EVERY_MS = 3_600_000;
 
 export function useQueueArguments(kind: 'queues' | 'streams'): readonly QueueArgument[] {
-  const { data = [] } = usePolled<readonly QueueArgument[]>('warren/queue-arguments', EVERY_MS);
+  const { data = [] } = usePolled('warren/queue-arguments', EVERY_MS);
   return data.filter(argument => argument[kind] && argument.name !== QUEUE_TYPE);
 }
 
 /** The settings for queues in policies. Undefined before the first answer. */
 export function usePolicySettings(): readonly QueueArgument[] | undefined {
-  const { data } = usePolled<readonly QueueArgument[]>('warren/queue-arguments', EVERY_MS);
+  const { data } = usePolled('warren/queue-arguments', EVERY_MS);
   return data?.filter(argument => argument.policy_key !== null);
 }
 

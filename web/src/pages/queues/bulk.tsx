@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Task } from '../../../../src/http-api/services.ts';
 import { api, at } from '../../lib/api.ts';
 import { count, plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
@@ -6,7 +7,7 @@ import { mayWritePolicies, useUser } from '../../lib/user.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
-import { reported, startTask, type Task } from '../../parts/tasks.tsx';
+import { reported, startTask } from '../../parts/tasks.tsx';
 import { patternOfNames } from '../policies/limit-link.tsx';
 import { QueueUse, useQueueUse } from '../queue/use.tsx';
 import type { QueueName, QueueSelection } from './selection.ts';
@@ -22,13 +23,13 @@ const ACTIONS = {
     title: 'Purge',
     done: 'Purged',
     text: 'All their messages are deleted, except unacknowledged ones. This cannot be undone.',
-    path: (vhost: string) => at`warren/purge-queues/${vhost}`,
+    path: (vhost: string) => at('warren/purge-queues/:vhost', vhost),
   },
   delete: {
     title: 'Delete',
     done: 'Deleted',
     text: 'The queues are deleted with all their messages and bindings. This cannot be undone.',
-    path: (vhost: string) => at`warren/delete-queues/${vhost}`,
+    path: (vhost: string) => at('warren/delete-queues/:vhost', vhost),
   },
 } as const;
 
@@ -82,7 +83,7 @@ const LIMITED_MAX = 100;
 async function changeAll(
   queues: readonly QueueName[],
   did: string,
-  change: (queue: QueueName) => Promise<void>,
+  change: (queue: QueueName) => Promise<unknown>,
 ): Promise<void> {
   let done = 0;
   const run = async (queue: QueueName): Promise<void> => {
@@ -98,7 +99,7 @@ async function changeAll(
 
 const pauseAll = (queues: readonly QueueName[], how: 'pause' | 'resume'): Promise<void> =>
   changeAll(queues, how === 'pause' ? 'Paused' : 'Resumed', ({ vhost, name }) =>
-    api('PUT', `${at`queues/${vhost}/${name}`}/${how}`),
+    api('PUT', `${at('queues/:vhost/:queue', vhost, name)}/${how}`),
   ).catch(complain);
 
 /** Opens a new policy that limits exactly these queues. */
@@ -123,10 +124,10 @@ interface RateProps {
 function RateDialog({ queues, onDone, onClose }: RateProps) {
   const [rate, setRate] = useState('');
   const run = async (): Promise<void> => {
-    const set = ({ vhost, name }: QueueName): Promise<void> =>
+    const set = ({ vhost, name }: QueueName) =>
       rate === ''
-        ? api('DELETE', at`queues/${vhost}/${name}/rate`)
-        : api('PUT', at`queues/${vhost}/${name}/rate`, { rate: Number(rate) });
+        ? api('DELETE', at('queues/:vhost/:queue/rate', vhost, name))
+        : api('PUT', at('queues/:vhost/:queue/rate', vhost, name), { rate: Number(rate) });
     await changeAll(queues, 'Set the rate limit of', set).finally(onDone);
   };
   return (

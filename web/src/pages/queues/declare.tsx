@@ -22,7 +22,7 @@ interface DeclareProps {
 /** An existing queue stays as it is. */
 async function makeIfMissing(vhost: string, name: string): Promise<void> {
   try {
-    await putNew(`a queue called ${name}`, at`queues/${vhost}/${name}`, {
+    await putNew(`a queue called ${name}`, at('queues/:vhost/:queue', vhost, name), {
       durable: true,
       arguments: { 'x-queue-type': 'quorum' },
     });
@@ -45,7 +45,7 @@ export function DeclareQueue({ onClose, onDone }: DeclareProps) {
   const isJobs = kind === 'jobs';
   const known = useQueueArguments(isStream ? 'streams' : 'queues');
   const createJobQueue = (): Promise<void> =>
-    putNew(`a queue called ${name}`, at`warren/job-queues/${vhost}/${name}`, {
+    putNew(`a queue called ${name}`, at('warren/job-queues/:vhost/:queue', vhost, name), {
       settings: objectOf(settings, 'Settings'),
       arguments: objectOf(more, 'More arguments'),
     });
@@ -57,7 +57,10 @@ export function DeclareQueue({ onClose, onDone }: DeclareProps) {
       ...objectOf(more, 'More arguments'),
     };
     if (retries.isOn && !isStream) await makeIfMissing(vhost, failedQueue(retries, name));
-    await putNew(`a queue called ${name}`, at`queues/${vhost}/${name}`, { durable: true, arguments: given });
+    await putNew(`a queue called ${name}`, at('queues/:vhost/:queue', vhost, name), {
+      durable: true,
+      arguments: given,
+    });
   };
   const run = async (): Promise<void> => {
     await (isJobs ? createJobQueue() : createQueue());

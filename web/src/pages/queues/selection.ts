@@ -1,7 +1,8 @@
 import { useState } from 'preact/hooks';
+import type { Path } from '../../../../src/http-api/paths.ts';
+import type { QueueRow } from '../../../../src/http-api/queues.ts';
 import { api } from '../../lib/api.ts';
 import { EVERY_MS, useRepeated } from '../../lib/polled.ts';
-import type { QueueRow } from '../../lib/rows.ts';
 import { complain } from '../../parts/notices.tsx';
 import { type ListQuery, pagePath, type ServerRows } from '../../parts/server-rows.ts';
 import type { Selection } from '../../parts/table.tsx';
@@ -30,7 +31,7 @@ const NONE: Selected['queues'] = new Map();
 
 /** The selected queues. All matching queues can be selected, also those on other pages. */
 export function useQueueSelection(
-  path: string,
+  path: Path<'queues' | 'queues/:vhost'>,
   filter: Pick<ListQuery, 'name' | 'where'>,
   rows: ServerRows<QueueRow>,
 ): QueueSelection {
@@ -47,12 +48,7 @@ export function useQueueSelection(
   async function* fitting(signal?: AbortSignal): AsyncGenerator<readonly QueueName[]> {
     const query = { ...filter, columns: 'vhost,name', order: { sort: 'name', isReverse: false } };
     for (let page = 1, pages = 1; page <= pages; page++) {
-      const answer = await api<{ readonly page_count: number; readonly items: readonly QueueName[] }>(
-        'GET',
-        pagePath(path, query, page, PAGE_ROWS),
-        undefined,
-        signal,
-      );
+      const answer = await api('GET', pagePath(path, query, page, PAGE_ROWS), undefined, signal);
       pages = answer.page_count;
       yield answer.items;
     }

@@ -1,14 +1,15 @@
 import { useState } from 'preact/hooks';
+import type { Shovel } from '../../../../src/http-api/services.ts';
 import { api, at } from '../../lib/api.ts';
 import { plural } from '../../lib/format.ts';
 import { complain } from '../../parts/notices.tsx';
 import { Removal } from '../../parts/removal.tsx';
 import { useDefinition } from './definition.ts';
-import { definitionPath, isWebhook, type Place, type Shovel } from './shovel.ts';
+import { definitionPath, isWebhook, type Place } from './shovel.ts';
 
 async function change({ vhost, name }: Place, word: 'pause' | 'resume', reload: () => void): Promise<void> {
   try {
-    await api('PUT', `${at`shovels/vhost/${vhost}/${name}`}/${word}`);
+    await api('PUT', `${at('shovels/vhost/:vhost/:name', vhost, name)}/${word}`);
     reload();
   } catch (error) {
     complain(error);
@@ -30,7 +31,7 @@ function RemoveShovel({ shovel, ...dialog }: RemoveProps) {
       title={`Remove the ${kind} ${name}?`}
       remove={() => api('DELETE', definitionPath(shovel))}
       done={`Removed the ${kind} ${name}.`}
-      {...(value === undefined ? {} : { restore: () => api<void>('PUT', definitionPath(shovel), { value }) })}
+      {...(value === undefined ? {} : { restore: () => api('PUT', definitionPath(shovel), { value }) })}
       {...dialog}
     >
       <p>

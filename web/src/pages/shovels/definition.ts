@@ -13,14 +13,17 @@ interface Loaded {
 export const listIn = (definition: Definition, field: string): readonly string[] =>
   [definition[field] ?? []].flat().map(String);
 
+/** A parameter can have any JSON value, but the node accepts only objects for shovels. */
+export const askDefinition = async (place: Place) => (await api('GET', definitionPath(place))).value as Definition;
+
 /** Requests the definition of a shovel once. It contains secrets, so it is not kept like polled answers. */
 export function useDefinition(place: Place | undefined): Loaded {
   const path = place && definitionPath(place);
   const [loaded, setLoaded] = useState<Loaded>({});
   useEffect(() => {
-    if (path === undefined) return;
-    api<{ readonly value: Definition }>('GET', path).then(
-      ({ value }) => setLoaded({ definition: value }),
+    if (place === undefined) return;
+    askDefinition(place).then(
+      definition => setLoaded({ definition }),
       error => setLoaded({ error }),
     );
   }, [path]);

@@ -1,24 +1,24 @@
 import { useState } from 'preact/hooks';
+import type { JobState } from '../../../../src/http-api/jobs.ts';
 import { api, at } from '../../lib/api.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
-import type { State } from './states.ts';
 
 interface CancelProps {
   readonly vhost: string;
   readonly id: string;
-  readonly states: readonly State[];
+  readonly states: readonly JobState[];
   readonly onCancelled: () => void;
 }
 
 /** Whether a worker can still get the job, at least after a redrive. */
-const mayRun = ({ state, cancelled, sent_to: target }: State): boolean =>
+const mayRun = ({ state, cancelled, sent_to: target }: JobState): boolean =>
   !cancelled && state !== 'cancelled' && (target !== undefined || ['waiting', 'delayed', 'running'].includes(state));
 
 /** A user sees a state only with the permission to read its queue, which also allows the cancellation. */
 export function CancelJob({ vhost, id, states, onCancelled }: CancelProps) {
   const [isAsked, setAsked] = useState(false);
   const cancel = async (): Promise<void> => {
-    await api('DELETE', at`warren/messages/${vhost}/${id}`);
+    await api('DELETE', at('warren/messages/:vhost/:id', vhost, id));
     onCancelled();
   };
   return (

@@ -1,8 +1,9 @@
+import type { Attempt, JobState, JobStatus } from '../../../../src/http-api/jobs.ts';
+import type { FoundMessage } from '../../../../src/http-api/messages.ts';
 import { dateTime, runtime } from '../../lib/format.ts';
 import {
   headersOf,
   isRetry,
-  type Message,
   progressText,
   REASONS,
   RESULT_CHARS,
@@ -10,20 +11,11 @@ import {
   type SentBack,
   sentBacksOf,
 } from '../queue/message.ts';
-import type { Attempt, State, Status } from './states.ts';
 
 /**
  * The timeline of a job joins two records. Queues that track their messages know the attempts and the ends. The messages themselves, in
  * queues and histories, tell when they arrived and who sent them back. Nothing is shown that neither has.
  */
-
-/** A message with the id of the job, in a queue or in its history. */
-export interface Copy extends Message {
-  readonly in: string;
-  readonly queue?: string;
-  /** The exchange that delays the message. */
-  readonly delayed_by?: string;
-}
 
 export interface JobEvent {
   /** Undefined for a present state whose start is unknown. */
@@ -62,17 +54,17 @@ const failure = (queue: string, number: number, attempt: Partial<Attempt>): JobE
   text: attempt.reason,
 });
 
-function targetText({ exchange, routing_key: key }: NonNullable<Status['sent_to']>): string {
+function targetText({ exchange, routing_key: key }: NonNullable<JobStatus['sent_to']>): string {
   if (exchange === '') return key === undefined ? 'the default exchange' : key;
   return `exchange ${exchange}${key === undefined ? '' : ` with the key ${key}`}`;
 }
 
 /** Whether a status includes an attempt that is not among the failed ones. */
-const isAttempt = ({ state, took_ms: tookMs }: Status): boolean =>
+const isAttempt = ({ state, took_ms: tookMs }: JobStatus): boolean =>
   tookMs !== undefined || ['running', 'done', 'delivered', 'failed'].includes(state);
 
 /** `number`: that of the last attempt. */
-function eventsOfStatus(queue: string, number: number, status: Status): JobEvent[] {
+function eventsOfStatus(queue: string, number: number, status: JobStatus): JobEvent[] {
   const { state, at, worker, took_ms: tookMs, result, sent_to: target, cause = '' } = status;
   const deadLetter: JobEvent[] =
     target === undefined
@@ -113,7 +105,7 @@ function eventsOfStatus(queue: string, number: number, status: Status): JobEvent
 }
 
 /** Each start of the job counts its attempts from 1. The queue may have forgotten the first ones. */
-function eventsOfQueue(state: State): JobEvent[] {
+function eventsOfQueue(state: JobState): JobEvent[] {
   const { queue, earlier_ends: ends = [], earlier_attempts: earlier = [], failed_attempts: failed = [] } = state;
   let left = [...earlier, ...failed];
   return [...ends, state].flatMap(status => {
@@ -129,7 +121,7 @@ function eventsOfQueue(state: State): JobEvent[] {
 }
 
 /** The returns of a message, the latest first. The keys tell apart returns within one second. */
-const returnsOf = (copy: Copy): { readonly sent: SentBack; readonly key: string }[] =>
+const returnsOf = (copy: FoundMessage): { readonly sent: SentBack; readonly key: string }[] =>
   sentBacksOf(copy).map((sent, i, all) => {
     const inSameSecond = all.slice(i).filter(({ time }) => time === sent.time).length;
     return { sent, key: JSON.stringify([sent.time, sent.user, inSameSecond]) };
@@ -143,14 +135,14 @@ const sentBack = ({ user, queue }: SentBack, at: number | undefined): JobEvent =
 });
 
 /** How the message came to its queue, unless it is a dead letter or was sent back. */
-function published(copy: Copy, title: string): JobEvent {
+function published(copy: FoundMessage, title: string): JobEvent {
   const { exchange, routing_key: key, queue, stored_at: at } = copy;
   const text = exchange === '' ? undefined : `to exchange ${exchange} with the key ${key}`;
   return { at, kind: 'plain', title, queue, text };
 }
 
 /** The last death in the headers of a message, which have no duration. */
-function deadLettered(copy: Copy): JobEvent {
+function deadLettered(copy: FoundMessage): JobEvent {
   const { queue, reason, at } = copy.died!;
   const { 'x-failure-worker': worker, 'x-failure-reason': said } = headersOf(copy) as Record<
     string,
@@ -161,7 +153,7 @@ function deadLettered(copy: Copy): JobEvent {
 }
 
 /** The state of a message in a queue that does not track it. */
-function untracked(copy: Copy): JobEvent[] {
+function untracked(copy: FoundMessage): JobEvent[] {
   const { queue, state, last_failure: last, due_at: dueAt = copy.rests_until } = copy;
   const delay = dueAt === undefined ? 'Waiting' : `Delayed until ${dateTime(dueAt)}`;
   const now: JobEvent = { at: undefined, kind: 'now', title: state === 'unacked' ? 'In progress' : delay, queue };
@@ -170,14 +162,18 @@ function untracked(copy: Copy): JobEvent[] {
 }
 
 /** The start of the first attempt at the present message. */
-function firstAttemptAt({ failed_attempts: [first] = [], since }: State): number {
+function firstAttemptAt({ failed_attempts: [first] = [], since }: JobState): number {
   return first === undefined ? (since ?? Number.POSITIVE_INFINITY) : first.at - (first.took_ms ?? 0);
 }
 
 /** The arrivals of the messages, and what only their headers tell. `tracked`: the events from `states`. */
-function eventsOfCopies(copies: readonly Copy[], states: readonly State[], tracked: readonly JobEvent[]): JobEvent[] {
+function eventsOfCopies(
+  copies: readonly FoundMessage[],
+  states: readonly JobState[],
+  tracked: readonly JobEvent[],
+): JobEvent[] {
   const stateIn = (queue: string | undefined) => states.find(state => state.queue === queue);
-  const isPast = (copy: Copy): boolean => copy.in === 'past';
+  const isPast = (copy: FoundMessage): boolean => copy.in === 'past';
   // A history has the exact time of an arrival, a queue only an estimate.
   const arrivals = copies
     .filter(copy => isPast(copy) || !copies.some(other => isPast(other) && other.queue === copy.queue))
@@ -224,7 +220,7 @@ function eventsOfCopies(copies: readonly Copy[], states: readonly State[], track
 }
 
 /** All recorded events of a job, the oldest first. */
-export function eventsOf(states: readonly State[], copies: readonly Copy[]): readonly JobEvent[] {
+export function eventsOf(states: readonly JobState[], copies: readonly FoundMessage[]): readonly JobEvent[] {
   const tracked = states.flatMap(eventsOfQueue);
   const placeOf = ({ kind, order, at }: JobEvent): number => (kind === 'now' ? Number.MAX_VALUE : (order ?? at ?? 0));
   return [...eventsOfCopies(copies, states, tracked), ...tracked].sort((a, b) => placeOf(a) - placeOf(b));

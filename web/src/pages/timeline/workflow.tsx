@@ -1,4 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
+import type { WorkflowStep, WorkflowSteps } from '../../../../src/http-api/jobs.ts';
+import type { FoundMessage } from '../../../../src/http-api/messages.ts';
 import { useAccess } from '../../lib/access.ts';
 import { api, at } from '../../lib/api.ts';
 import { count, plural } from '../../lib/format.ts';
@@ -6,35 +8,17 @@ import { EVERY_MS, usePolled } from '../../lib/polled.ts';
 import { href } from '../../lib/route.ts';
 import { complain } from '../../parts/notices.tsx';
 import { ActionsTitle, Mark, Outdated } from '../../parts/small.tsx';
-import type { Browsed } from '../queue/found-messages.ts';
 import { hasDiedIn, idOf } from '../queue/message.ts';
 import { RedriveMessages } from '../queue/message-tasks.tsx';
 import { isFree } from '../queue/wanted.ts';
-import type { Copy } from './events.ts';
-import type { State } from './states.ts';
 
 const RESTING_MS = 30_000;
 const NOT_FOUND_MS = 600_000;
 /** Deeper steps are not indented further. */
 const DEPTH_MAX = 12;
 
-interface Step extends Partial<State> {
-  readonly id: string;
-  readonly queue: string;
-  readonly depth: number;
-  readonly name?: string;
-  readonly arguments?: string;
-}
-
-interface Found {
-  readonly workflow?: string;
-  readonly jobs: readonly Step[];
-  readonly complete: boolean;
-  readonly gaps: readonly string[];
-}
-
 /** Undefined: the state is unknown. */
-function kindOf({ state }: Step): 'done' | 'waits' | 'failed' | undefined {
+function kindOf({ state }: WorkflowStep): 'done' | 'waits' | 'failed' | undefined {
   if (state === undefined) return undefined;
   if (state === 'done' || state === 'delivered') return 'done';
   return ['waiting', 'delayed', 'running'].includes(state) ? 'waits' : 'failed';
@@ -42,16 +26,16 @@ function kindOf({ state }: Step): 'done' | 'waits' | 'failed' | undefined {
 
 const MARKS = { done: '', waits: 'warning', failed: 'bad' };
 
-function summaryOf({ jobs, complete }: Found): string {
+function summaryOf({ jobs, complete }: WorkflowSteps): string {
   const done = jobs.filter(step => kindOf(step) === 'done').length;
   const isAll = done === jobs.length && complete;
   return isAll ? `${plural(done, 'job')}, all done` : `${count(done)} of ${plural(jobs.length, 'job')} done`;
 }
 
-const isWorkflow = ({ workflow, jobs }: Found): boolean => workflow !== undefined || jobs.length > 1;
+const isWorkflow = ({ workflow, jobs }: WorkflowSteps): boolean => workflow !== undefined || jobs.length > 1;
 
 /** Each request is a search, so it is repeated often only while a step is about to change. */
-function intervalFor(found: Found): number {
+function intervalFor(found: WorkflowSteps): number {
   if (!isWorkflow(found)) return NOT_FOUND_MS;
   return found.complete && found.jobs.some(step => (kindOf(step) ?? 'done') !== 'done') ? EVERY_MS : RESTING_MS;
 }
@@ -59,7 +43,7 @@ function intervalFor(found: Found): number {
 /** All jobs of the workflow that has this job. Empty if the job belongs to none. */
 export function Workflow({ vhost, id }: { readonly vhost: string; readonly id: string }) {
   const [everyMs, setEveryMs] = useState(EVERY_MS);
-  const { data, error, reload } = usePolled<Found>(at`warren/messages/${vhost}/${id}/workflow`, everyMs);
+  const { data, error, reload } = usePolled(at('warren/messages/:vhost/:id/workflow', vhost, id), everyMs);
   useEffect(() => {
     if (data !== undefined) setEveryMs(intervalFor(data));
   }, [data]);
@@ -105,7 +89,7 @@ export function Workflow({ vhost, id }: { readonly vhost: string; readonly id: s
 
 interface StepProps {
   readonly vhost: string;
-  readonly step: Step;
+  readonly step: WorkflowStep;
   /** Whether the user has asked for this job. */
   readonly isOwn: boolean;
   readonly onSent: () => void;
@@ -139,11 +123,11 @@ function StepRow({ vhost, step, isOwn, onSent }: StepProps) {
 }
 
 /** Searches the queues for the dead letter of a step. A job that was routed to several queues can have one from each. */
-async function deadLetterOf(vhost: string, { id, queue }: Step): Promise<Copy> {
-  let after: Browsed['next'];
+async function deadLetterOf(vhost: string, { id, queue }: WorkflowStep): Promise<FoundMessage> {
+  let after: string | undefined;
   do {
     const search = { where: { '': id }, after, truncate: 0 };
-    const page = await api<Browsed<Copy> & { readonly searching?: string }>('POST', at`warren/find/${vhost}`, search);
+    const page = await api('POST', at('warren/find/:vhost', vhost), search);
     const letters = page.messages.filter(one => one.in !== 'past' && idOf(one) === id && hasDiedIn(one, queue));
     const found = letters.find(isFree);
     if (found?.queue !== undefined) return found;
@@ -153,7 +137,7 @@ async function deadLetterOf(vhost: string, { id, queue }: Step): Promise<Copy> {
 }
 
 function SendBack({ vhost, step, onSent }: Omit<StepProps, 'isOwn'>) {
-  const [letter, setLetter] = useState<Copy | undefined>();
+  const [letter, setLetter] = useState<FoundMessage | undefined>();
   if (!useAccess(vhost, 'amq.default').write) return null;
   return (
     <>

@@ -1,5 +1,6 @@
 import { useEffect, useState } from 'preact/hooks';
-import type { Picture, Topology } from './graph.ts';
+import type { Topology } from '../../../../src/http-api/topology.ts';
+import type { Picture } from './graph.ts';
 
 interface Drawing {
   readonly shape: string;

@@ -1,38 +1,7 @@
 import { graphlib, layout } from '@dagrejs/dagre';
+import type { Topology, TopologyEdge } from '../../../../src/http-api/topology.ts';
 import { type Group, type GroupedEdge, grouped } from './groups.ts';
 import { columnsOf, loopOf, type Placed, type Point, pathOf } from './ways.ts';
-
-/** The topology as the node describes it. */
-export interface TopologyNode {
-  readonly id: string;
-  readonly vhost: string;
-  readonly kind: 'exchange' | 'queue' | 'cluster';
-  /** For a group, the common part of the names: `payments.*.*`, `amq.gen-…`. */
-  readonly name: string;
-  readonly type: string;
-  readonly messages?: number;
-  readonly consumers?: number;
-  /** The number of similar queues or exchanges that the node stands for. */
-  readonly members?: number;
-  readonly publish_rate?: number;
-  readonly deliver_rate?: number;
-}
-
-export interface TopologyEdge {
-  readonly from: string;
-  readonly to: string;
-  readonly kind: 'binding' | 'alternate' | 'dead-letter' | 'federation';
-  readonly label: string;
-  /** The number of bindings that are drawn as one. */
-  readonly count?: number;
-}
-
-export interface Topology {
-  readonly nodes: readonly TopologyNode[];
-  readonly edges: readonly TopologyEdge[];
-  /** The number of exchanges and queues beyond the maximum. */
-  readonly left_out: number;
-}
 
 interface Way {
   readonly edge: GroupedEdge;

@@ -1,4 +1,4 @@
-import type { Topology, TopologyEdge, TopologyNode } from './graph.ts';
+import type { Topology, TopologyEdge, TopologyNode } from '../../../../src/http-api/topology.ts';
 
 /** Nodes with the same incoming edges and no outgoing ones. They are drawn as one block, so that hundreds of them are readable. */
 export interface Group {

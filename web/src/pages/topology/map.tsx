@@ -1,15 +1,8 @@
 import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import type { Topology, TopologyEdge, TopologyNode } from '../../../../src/http-api/topology.ts';
 import { count, plural, rate } from '../../lib/format.ts';
 import { useDrawing } from './drawing.ts';
-import {
-  hasLabels,
-  labelOf,
-  type Picture,
-  shortName,
-  type Topology,
-  type TopologyEdge,
-  type TopologyNode,
-} from './graph.ts';
+import { hasLabels, labelOf, type Picture, shortName } from './graph.ts';
 
 interface View {
   /** The point of the drawing in the upper left corner. */

@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Permission, TopicPermission } from '../../../../src/http-api/access.ts';
 import { api, at, putNew } from '../../lib/api.ts';
 import type { CsvColumn } from '../../lib/csv.ts';
 import { plural } from '../../lib/format.ts';
@@ -11,7 +12,6 @@ import { Removal, useRowCount } from '../../parts/removal.tsx';
 import { ActionsTitle, Waiting } from '../../parts/small.tsx';
 import { useVhosts } from '../../parts/vhosts.tsx';
 import { ALL } from './presets.ts';
-import type { Permission, TopicPermission } from './records.tsx';
 
 interface UserProps {
   readonly user: string;
@@ -26,7 +26,7 @@ const COLUMNS: readonly CsvColumn<Permission>[] = [
 ];
 
 export function Permissions({ user }: UserProps) {
-  const { data, error, reload } = usePolled<readonly Permission[]>(at`users/${user}/permissions`);
+  const { data, error, reload } = usePolled(at('users/:user/permissions', user));
   const [edited, setEdited] = useState<Permission | 'new' | undefined>();
   const [removed, setRemoved] = useState<Permission | undefined>();
   return (
@@ -105,8 +105,8 @@ interface RemoveProps<Removed> {
 
 function RemovePermission({ permission, ...dialog }: RemoveProps<Permission>) {
   const { user, vhost, configure, write, read } = permission;
-  const place = at`permissions/${vhost}/${user}`;
-  const connections = useRowCount(at`connections/username/${user}`, `vhost=${vhost}`);
+  const place = at('permissions/:vhost/:user', vhost, user);
+  const connections = useRowCount(at('connections/username/:user', user), `vhost=${vhost}`);
   return (
     <Removal
       title={`Remove the permissions of ${user} in ${vhost}?`}
@@ -130,9 +130,11 @@ function RemoveTopicPermission({ permission, ...dialog }: RemoveProps<TopicPermi
     <Removal
       title={`Remove the limit on routing keys of ${user} in ${exchange}?`}
       action="Remove the limit"
-      remove={() => api('DELETE', at`topic-permissions/${vhost}/${user}/${exchange || 'amq.default'}`)}
+      remove={() =>
+        api('DELETE', at('topic-permissions/:vhost/:user/:exchange', vhost, user, exchange || 'amq.default'))
+      }
       done={`${user} may use any routing key in ${exchange}.`}
-      restore={() => api('PUT', at`topic-permissions/${vhost}/${user}`, { exchange, write, read })}
+      restore={() => api('PUT', at('topic-permissions/:vhost/:user', vhost, user), { exchange, write, read })}
       {...dialog}
     >
       <p>
@@ -155,7 +157,7 @@ function EditPermission({ user, permission, onClose, onDone }: EditProps<Permiss
   const [patterns, setPatterns] = useState<typeof ALL>(permission ?? ALL);
   const { configure, write, read } = patterns;
   const run = async (): Promise<void> => {
-    const place = at`permissions/${vhost}/${user}`;
+    const place = at('permissions/:vhost/:user', vhost, user);
     if (permission === undefined) await putNew(`a permission in ${vhost}`, place, { configure, write, read });
     else await api('PUT', place, { configure, write, read });
     onDone();
@@ -189,7 +191,7 @@ function EditPermission({ user, permission, onClose, onDone }: EditProps<Permiss
 }
 
 export function TopicPermissions({ user }: UserProps) {
-  const { data, reload } = usePolled<readonly TopicPermission[]>(at`users/${user}/topic-permissions`);
+  const { data, reload } = usePolled(at('users/:user/topic-permissions', user));
   const [isAdding, setAdding] = useState(false);
   const [removed, setRemoved] = useState<TopicPermission | undefined>();
   return (
@@ -257,7 +259,7 @@ function AddTopicPermission({ user, known, onClose, onDone }: AddProps) {
     if (known.some(one => one.vhost === vhost && one.exchange === exchange)) {
       throw new Error(`Routing keys in ${exchange} are limited already. Remove that limit first.`);
     }
-    await api('PUT', at`topic-permissions/${vhost}/${user}`, { exchange, write, read });
+    await api('PUT', at('topic-permissions/:vhost/:user', vhost, user), { exchange, write, read });
     onDone();
     say(`Routing keys of ${user} in ${exchange} are limited.`);
   };

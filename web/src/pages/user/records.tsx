@@ -1,29 +1,5 @@
 import { Tick } from '../../parts/fields.tsx';
 
-export interface UserRow {
-  readonly name: string;
-  readonly password_hash: string;
-  readonly hashing_algorithm: string;
-  readonly tags: readonly string[];
-  readonly limits: Readonly<Record<string, number | undefined>>;
-}
-
-export interface Permission {
-  readonly user: string;
-  readonly vhost: string;
-  readonly configure: string;
-  readonly write: string;
-  readonly read: string;
-}
-
-export interface TopicPermission {
-  readonly user: string;
-  readonly vhost: string;
-  readonly exchange: string;
-  readonly write: string;
-  readonly read: string;
-}
-
 const TAGS = [
   ['administrator', 'administrator: full access'],
   ['monitoring', 'monitoring: sees everything, including other users’ connections'],

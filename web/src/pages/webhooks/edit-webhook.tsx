@@ -1,4 +1,5 @@
 import { useState } from 'preact/hooks';
+import type { Shovel } from '../../../../src/http-api/services.ts';
 import { api, putNew } from '../../lib/api.ts';
 import { go } from '../../lib/route.ts';
 import { isAdministrator, useUser } from '../../lib/user.ts';
@@ -9,7 +10,7 @@ import { Waiting } from '../../parts/small.tsx';
 import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
 import { useQueueNames } from '../queue/queue-names.ts';
 import { type Definition, useDefinition } from '../shovels/definition.ts';
-import { definitionPath, type Shovel } from '../shovels/shovel.ts';
+import { definitionPath } from '../shovels/shovel.ts';
 import { type Draft, definitionOf, draftOf, hasLogin } from './draft.ts';
 
 const KINDS = [

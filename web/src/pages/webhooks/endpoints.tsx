@@ -1,6 +1,6 @@
+import type { Shovel } from '../../../../src/http-api/services.ts';
 import { ago, count, dateTime } from '../../lib/format.ts';
 import { Mark } from '../../parts/small.tsx';
-import type { Shovel } from '../shovels/shovel.ts';
 
 interface Endpoint {
   readonly endpoint: string;

@@ -1,7 +1,7 @@
+import type { Shovel } from '../../../../src/http-api/services.ts';
 import { plural } from '../../lib/format.ts';
 import { href } from '../../lib/route.ts';
 import { Mark } from '../../parts/small.tsx';
-import type { Shovel } from '../shovels/shovel.ts';
 import { vhostOfSource } from './draft.ts';
 
 /** The state of a webhook. The circuits of some endpoints can be open while it runs. */

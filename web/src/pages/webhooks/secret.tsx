@@ -4,8 +4,8 @@ import { copy } from '../../lib/copy.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { TextField } from '../../parts/fields.tsx';
 import { complain, say } from '../../parts/notices.tsx';
-import { type Definition, listIn } from '../shovels/definition.ts';
-import { definitionPath, type Place } from '../shovels/shovel.ts';
+import { askDefinition, listIn } from '../shovels/definition.ts';
+import type { Place } from '../shovels/shovel.ts';
 
 /** The field of a request that names a customer, with its label. */
 const CUSTOMER = { key: 'Key of the customer', endpoint: 'URL of the endpoint' } as const;
@@ -18,11 +18,11 @@ type Step =
 const HIDDEN: Step = { is: 'hidden' };
 
 const askSecret = async ({ vhost, name }: Place, request: object): Promise<string> =>
-  (await api<{ readonly secret: string }>('POST', at`warren/shovels/${vhost}/${name}/secret`, request)).secret;
+  (await api('POST', at('warren/shovels/:vhost/:name/secret', vhost, name), request)).secret!;
 
 /** A request for the secret would create one, so the definition is read first. */
 async function firstStep(webhook: Place): Promise<Step> {
-  const { value } = await api<{ readonly value: Definition }>('GET', definitionPath(webhook));
+  const value = await askDefinition(webhook);
   if (listIn(value, 'dest-secret').length === 0) return { is: 'missing' };
   if (!('dest-uri-header' in value)) return { is: 'shown', secret: await askSecret(webhook, {}) };
   return { is: 'by-customer', field: 'dest-key-header' in value ? 'key' : 'endpoint' };

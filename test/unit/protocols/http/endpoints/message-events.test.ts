@@ -46,7 +46,7 @@ function newManagement(): object {
   };
 }
 
-async function eventsOf(id: string, headers = {}): Promise<HttpResponse> {
+async function eventsOf(id: string, headers = {}): Promise<HttpResponse<unknown>> {
   const identity = new StoredIdentity('guest', gateway.access);
   const context = { management, waits, clock: gateway.clock, caller: new Caller(identity, '127.0.0.1') };
   const connection = { isOver: false, park: () => true };
@@ -60,7 +60,7 @@ async function eventsOf(id: string, headers = {}): Promise<HttpResponse> {
 }
 
 /** Reads a stream in the background. */
-function read({ body }: HttpResponse): { readonly parts: string[]; isOver: boolean } {
+function read({ body }: HttpResponse<unknown>): { readonly parts: string[]; isOver: boolean } {
   const seen = { parts: [] as string[], isOver: false };
   void (async () => {
     for await (const part of body as AsyncIterable<Uint8Array>) seen.parts.push(Buffer.from(part).toString());
