@@ -1,7 +1,8 @@
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { OLDEST_VERSION, VERSIONS } from '../src/lib/versions.ts';
+import { FIND_SECONDS_MAX, readFinds } from './simulation/mutants/finds.ts';
 import { MUTANTS } from './simulation/mutants/index.ts';
 
 /**
@@ -507,6 +508,16 @@ describe('the code base', () => {
     const patches = MUTANTS.flatMap(mutant => [mutant, ...(mutant.also ?? [])]);
     const wrong = patches.filter(({ file, find }) => readFileSync(join(root, file), 'utf8').split(find).length !== 2);
     expect(wrong.map(({ file, find }) => `${file}: ${find}`)).toEqual([]);
+  });
+
+  it('records quick seeds and existing tests, for mutants that exist', () => {
+    const wrong = [...readFinds()].filter(
+      ([name, find]) =>
+        !MUTANTS.some(mutant => mutant.name === name) ||
+        find.seconds > FIND_SECONDS_MAX ||
+        ('file' in find && !existsSync(join(root, find.file))),
+    );
+    expect(wrong).toEqual([]);
   });
 
   it('cites only rules that docs/develop/design.md has as headings', () => {

@@ -91,8 +91,7 @@ async function searchSeed(mutant: Quarry): Promise<Find | undefined> {
 }
 
 async function searchTest(mutant: Quarry, files: readonly string[]): Promise<Find | undefined> {
-  const found = await hunt.test(mutant, files);
-  return ifQuick(mutant, found && (await repeat(mutant, found)));
+  return ifQuick(mutant, await hunt.test(mutant, files));
 }
 
 function ifQuick({ name }: Quarry, find: Find | undefined): Find | undefined {

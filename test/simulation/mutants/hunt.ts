@@ -57,7 +57,7 @@ export class Hunt {
     }
   }
 
-  /** The first test of the files that fails with the mutant. `name` selects one test. Tests that start `dist` do not get the mutant. */
+  /** The first test of the files that fails with the mutant, also alone. `name` selects one test. Tests of real clusters do not run. */
   async test(mutant: Quarry, files: readonly string[], name?: string): Promise<FailedTest | undefined> {
     const folder = join(this.#folder, `${mutant.name}-sources`);
     mkdirSync(folder, { recursive: true });
@@ -68,7 +68,9 @@ export class Hunt {
       replaced[source] = copy;
     }
     const failed = await firstFailure(folder, files, name, replaced);
-    const control = failed && (await firstFailure(folder, [failed.file], failed.test, {}));
+    if (failed === undefined) return undefined;
+    if (name === undefined) return this.test(mutant, [failed.file], failed.test);
+    const control = await firstFailure(folder, files, name, {});
     assert(control === undefined, () => `the unbroken build fails, too: ${control?.file}: ${control?.test}`);
     return failed;
   }
@@ -111,6 +113,7 @@ async function firstFailure(
   const report = join(folder, 'report.json');
   rmSync(report, { force: true });
   const words = ['run', ...files, '--bail=1', '--maxWorkers=1', '--reporter=json', `--outputFile=${report}`];
+  words.push('--project=*units', '--project=*simulation');
   if (name !== undefined) words.push(`--testNamePattern=^${name.replace(/[^\w ]/g, '\\$&')}$`);
   // With these variables, random tests are the same in each soak, and have all their cases.
   const variables = { REPLACED_SOURCES: JSON.stringify(replaced), SEED: '1', TEST_RUNS_FACTOR: '1' };
