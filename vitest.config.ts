@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { emptySelection } from './test/harness/empty-selection.ts';
 import { firstErrors } from './test/harness/first-errors.ts';
+import { SLOW_SIMULATIONS, SLOW_UNITS } from './test/slow-files.ts';
 
 /** They start other programs, and build the whole installation. */
 const INSTALLATION = ['test/unit/installation.test.ts', 'test/unit/deploy/manifests.test.ts'];
@@ -19,6 +20,9 @@ const IN_PARTS = [
   'test/shared-cluster/{amqp10,amqp10-behaviour,annotations,browsing,deduplication,failure-reasons,frameworks}.test.ts',
   'test/shared-cluster/{groups,large-messages,published-again,push,delayed-messages,stomp}.test.ts',
 ];
+
+/** Tests run much code for a short time. Without inlining, V8 spends half as much on compiling it. */
+const SHORT_LIVED = ['--no-turbo-inlining'];
 
 /**
  * Without isolation, files share a process, the modules that it has read, and the cluster of `RunningCluster.shared`. Projects run in
@@ -51,28 +55,30 @@ export default defineConfig({
     setupFiles: ['test/harness/overwritten-memory.ts', 'test/harness/property-defaults.ts'],
     // No test mocks a module, so Node.js loads them itself. Vite's module runner takes a quarter more CPU.
     experimental: { viteModuleRunner: false, nodeLoader: false },
-    execArgv: ['--import', new URL('scripts/typescript.mjs', import.meta.url).href],
+    execArgv: [...SHORT_LIVED, '--import', new URL('scripts/typescript.mjs', import.meta.url).href],
     pool: 'forks',
     maxWorkers: availableParallelism(),
-    reporters: ['default', firstErrors, emptySelection],
+    reporters: [process.env.TEST_REPORTER ?? 'default', firstErrors, emptySelection],
     slowTestThreshold: 60_000,
     // Each failed test can have waited for two minutes.
     bail: 10,
     projects: [
       // `npm test`
       project('units', ['test/*.test.ts', 'test/{contract,property,scenario,unit}/**/*.test.ts'], {
-        exclude: [...INSTALLATION, ...MEMORY],
+        exclude: [...INSTALLATION, ...MEMORY, ...SLOW_UNITS],
       }),
       project('protocols', PROTOCOLS),
       project('memory', MEMORY, { isAlone: true }),
       // `npm run test:ci`
       project('installation', INSTALLATION),
-      project('simulation', ['test/simulation/**/*.test.ts']),
+      project('simulation', ['test/simulation/**/*.test.ts'], { exclude: SLOW_SIMULATIONS }),
+      project('slow-units', SLOW_UNITS),
       project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK, waits: true }),
       project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS, waits: true }),
       project('work', WORK, { isAlone: true }),
-      project('releases', ['test/releases/**/*.test.ts']),
+      project('releases', ['test/releases/**/*.test.ts'], { waits: true }),
       // `npm run soak`
+      project('slow-simulation', SLOW_SIMULATIONS),
       project('parts', IN_PARTS, { setupFiles: ['test/harness/three-parts.ts'] }),
       project('serial', ['test/serial/**/*.test.ts'], { isAlone: true }),
       project('databases', ['test/databases/**/*.test.ts'], { isAlone: true }),

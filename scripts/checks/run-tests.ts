@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { stripVTControlCharacters } from 'node:util';
 
 /**
  * `npm test` and `npm run test:ci`: the groups of each one after the other, and the steps of a group side by side. The first group that
@@ -23,24 +24,33 @@ const BUILD: Step = { name: 'build', command: 'node scripts/build-if-changed.mjs
 const PARTS: Readonly<Record<string, Part>> = {
   quick: {
     groups: [
+      [BUILD],
       [
-        BUILD,
         { name: 'linter', command: 'biome check .' },
-        { name: 'types', command: 'tsc -p tsconfig.json' },
-        { name: 'types of the web UI', command: 'tsc -p web/tsconfig.json' },
+        // Each further thread would check the shared types again.
+        { name: 'types', command: 'tsc -p tsconfig.json --singleThreaded' },
+        { name: 'types of the web UI', command: 'tsc -p web/tsconfig.json --singleThreaded' },
+        { name: 'tests', command: 'vitest run --project protocols --project units --project memory' },
       ],
-      [{ name: 'tests', command: 'vitest run --project protocols --project units --project memory' }],
     ],
-    checked: 'linter, types, all code without nodes, and a cluster with a client of each protocol.',
+    checked: 'linter, types, the quick tests without nodes, and a cluster with a client of each protocol.',
   },
   ci: {
     groups: [
-      [BUILD, { name: 'promises', command: 'npm run --silent lint:promises' }],
-      [{ name: 'simulation', command: 'vitest run --project simulation --project installation' }],
-      [{ name: 'clusters', command: 'vitest run --project own-cluster --project shared-cluster --project work' }],
-      [{ name: 'earlier releases', command: 'vitest run --project releases' }],
+      [BUILD],
+      [
+        { name: 'promises', command: 'npm run --silent lint:promises' },
+        { name: 'simulation', command: 'vitest run --project simulation --project slow-units --project installation' },
+      ],
+      [
+        {
+          name: 'clusters',
+          command: 'vitest run --project own-cluster --project releases --project shared-cluster --project work',
+        },
+      ],
     ],
-    checked: 'simulated and real clusters, the installation, the data of earlier releases, and an upgrade.',
+    checked:
+      'the slow tests without nodes, simulated and real clusters, the installation, the data of earlier releases, and an upgrade.',
   },
 };
 
@@ -50,18 +60,20 @@ interface Ended {
   readonly seconds: number;
 }
 
-/** Shows the output at once if the step runs alone, and otherwise only if it fails. */
-function run({ name, command }: Step, isAlone: boolean): Promise<Ended> {
+/** Shows the output of a step when it has failed, and otherwise only Vitest's counts. */
+function run({ name, command }: Step): Promise<Ended> {
   const beginMs = performance.now();
   return new Promise((resolve, reject) => {
-    const child = spawn(command, { shell: true, stdio: ['ignore', isAlone ? 'inherit' : 'pipe', 'inherit'] });
+    const child = spawn(command, { shell: true, stdio: ['ignore', 'pipe', 'pipe'] });
     let output = '';
-    child.stdout?.on('data', chunk => {
-      output += String(chunk);
-    });
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', chunk => {
+        output += String(chunk);
+      });
     child.once('error', reject);
     child.once('close', code => {
-      if (code !== 0) process.stdout.write(output);
+      const counts = stripVTControlCharacters(output).match(/^ *(Test Files|Tests) .*\n/gm) ?? [];
+      process.stdout.write(code === 0 ? counts.join('') : output);
       resolve({ name, hasPassed: code === 0, seconds: Math.round((performance.now() - beginMs) / 1_000) });
     });
   });
@@ -72,9 +84,11 @@ const directory = mkdtempSync(join(tmpdir(), 'warren-failures-'));
 const failures = join(directory, 'failures.txt');
 writeFileSync(failures, '');
 process.env.TEST_FAILURES_FILE = failures;
+process.env.TEST_REPORTER = 'minimal';
 const ended: Ended[] = [];
 for (const group of part.groups) {
-  ended.push(...(await Promise.all(group.map(step => run(step, group.length === 1)))));
+  console.log(`Running: ${group.map(({ name }) => name).join(', ')}`);
+  ended.push(...(await Promise.all(group.map(run))));
   if (ended.some(({ hasPassed }) => !hasPassed)) break;
 }
 process.stdout.write(readFileSync(failures));

@@ -21,3 +21,16 @@ export const FIRST_SEED = Number(process.env.SEED ?? 1);
 
 /** The seeds for `runs(usual)` runs. */
 export const seeds = (usual: number): number[] => Array.from({ length: runs(usual) }, (_, i) => FIRST_SEED + i);
+
+/**
+ * The factor's share of a list of slow, similar cases, evenly spread; all of them from the factor 1 on. The seed and `shift` choose which.
+ * Recorded regressions do not belong into such a list.
+ */
+export function shareOf<Case>(cases: readonly Case[], shift = 0): readonly Case[] {
+  const { length } = cases;
+  const count = upTo(length);
+  return cases.filter((_, i) => ((i + length - 1 + FIRST_SEED + shift) * count) % length < count);
+}
+
+/** Like `runs`, but never more than `usual`: for rounds within one test, and for tests whose seeds are fixed. */
+export const upTo = (usual: number): number => Math.min(usual, runs(usual));

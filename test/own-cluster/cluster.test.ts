@@ -5,6 +5,7 @@ import { checkHistory } from '../harness/load/history-checker.ts';
 import { LoadedQueue } from '../harness/load/loaded-queue.ts';
 import { raceRoutes } from '../harness/load/routing-race.ts';
 import { DevCluster, ServerCluster, type WarrenCluster } from '../harness/nodes/warren-cluster.ts';
+import { upTo } from '../harness/runs.ts';
 import { delay, eventually } from '../harness/waiting.ts';
 
 /** Real processes, sockets and disks. Longer tests are in test/standalone/kill.ts and its neighbours. */
@@ -61,7 +62,7 @@ describe('a development cluster', () => {
   });
 
   it('routes by a new binding through every node as soon as bind-ok has arrived', async () => {
-    expect(await raceRoutes(cluster, 300)).toEqual({ published: 300, unrouted: 0 });
+    expect(await raceRoutes(cluster, upTo(300))).toEqual({ published: upTo(300), unrouted: 0 });
   });
 
   it('purges what waits on another node for a fast consumer, too', async () => {

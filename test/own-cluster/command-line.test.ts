@@ -6,7 +6,8 @@ import { type Channel, type ChannelModel, connect } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { OwnSide } from '../../src/cli/migration/own-side.ts';
 import { type Ended, runHere, withoutProgress } from '../harness/nodes/run-warren.ts';
-import { DevCluster, type WarrenCluster } from '../harness/nodes/warren-cluster.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const PROGRAM = process.env.BROKER_PROGRAM ?? join(import.meta.dirname, '../../bin/warren.js');
@@ -19,8 +20,12 @@ interface Typed {
   readonly environment?: Readonly<Record<string, string>>;
 }
 
+interface Nodes {
+  node(name: string): { readonly amqp: number; readonly grpc: number };
+}
+
 /** `warren ...` against one node: as a process of its own if it reads its input or its environment. */
-function warren(cluster: WarrenCluster, args: readonly string[], typed: Typed = {}): Promise<Ended> {
+function warren(cluster: Nodes, args: readonly string[], typed: Typed = {}): Promise<Ended> {
   const { node = 'warren-0', input, environment } = typed;
   const address = ['--address', `127.0.0.1:${cluster.node(node).grpc}`];
   const separator = args.indexOf('--');
@@ -45,7 +50,7 @@ function warren(cluster: WarrenCluster, args: readonly string[], typed: Typed = 
 }
 
 /** Returns the command's JSON output; the command must succeed. */
-async function listed<Row>(cluster: WarrenCluster, args: readonly string[], typed: Typed = {}): Promise<Row[]> {
+async function listed<Row>(cluster: Nodes, args: readonly string[], typed: Typed = {}): Promise<Row[]> {
   const ended = await warren(cluster, [...args, '--json'], typed);
   expect(ended).toMatchObject({ code: 0, error: '' });
   return JSON.parse(ended.out) as Row[];
@@ -430,16 +435,18 @@ describe('the command line', () => {
 describe('definitions', () => {
   const directory = mkdtempSync(join(tmpdir(), 'warren-definitions-'));
   const file = (name: string): string => join(directory, name);
-  const clusters: DevCluster[] = [];
+  const started: RunningCluster[] = [];
+  const clusters: Nodes[] = [];
 
-  async function freshCluster(): Promise<DevCluster> {
-    const cluster = await DevCluster.start();
-    clusters.push(cluster);
-    return cluster;
+  async function freshCluster(): Promise<Nodes> {
+    const cluster = await RunningCluster.start(3);
+    started.push(cluster);
+    clusters.push({ node: name => cluster.ports[Number(name.at(-1))]! });
+    return clusters.at(-1)!;
   }
 
   afterAll(async () => {
-    await Promise.all(clusters.map(cluster => cluster.stop()));
+    await Promise.all(started.map(cluster => cluster.stop()));
     rmSync(directory, { recursive: true, force: true });
   });
 
@@ -496,7 +503,7 @@ describe('definitions', () => {
   });
 
   it('that are wrong anywhere change nothing', async () => {
-    const [cluster] = clusters as [DevCluster];
+    const [cluster] = clusters as [Nodes];
     writeFileSync(
       file('wrong.json'),
       '{"vhosts":[{"name":"never"}],"queues":[{"name":"q","vhost":"never","durable":1}]}',
@@ -510,7 +517,7 @@ describe('definitions', () => {
   });
 
   it('are read as they were saved: UTF-16 as PowerShell writes it, and never a guess at a code page', async () => {
-    const [cluster] = clusters as [DevCluster];
+    const [cluster] = clusters as [Nodes];
     const document = '{"queues":[{"name":"Grüße","vhost":"/"}]}';
     const legacy = await warren(cluster, ['definitions', 'import'], { input: Buffer.from(document, 'latin1') });
     expect(legacy).toMatchObject({ code: 1, out: '' });
@@ -525,7 +532,7 @@ describe('definitions', () => {
   });
 
   it('of a few thousand queues are imported in parts', async () => {
-    const [cluster] = clusters as [DevCluster];
+    const [cluster] = clusters as [Nodes];
     const queues = Array.from({ length: 2_000 }, (_, i) => ({
       name: `many-${i}`,
       vhost: '/',

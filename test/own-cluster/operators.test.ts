@@ -7,7 +7,7 @@ import { HttpTestClient } from '../harness/clients/http-client.ts';
 import type { TaskRow } from '../harness/load/redriven-jobs.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { DRAWN, type Drawn, drawnWith, headersOf } from '../harness/operators/drawn-arguments.ts';
-import { FIRST_SEED } from '../harness/runs.ts';
+import { FIRST_SEED, shareOf } from '../harness/runs.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const HOUR_MS = 3_600_000;
@@ -256,7 +256,7 @@ it.each(RUNNING)(`loses, repeats and hastens no message by %s (seed ${FIRST_SEED
   const drawn = DRAWN.map(argument => drawnWith(argument, random, command.needs)).filter(one => one !== undefined);
   expect(drawn.length).toBeGreaterThan(DRAWN.length / 2);
   const faults: string[] = [];
-  const work = drawn.values();
+  const work = shareOf(drawn, Object.keys(COMMANDS).indexOf(name)).values();
   const lane = async (): Promise<void> => {
     for (const one of work) faults.push(...(await faultsOf(command, one)));
   };

@@ -3,6 +3,7 @@ import { chmodSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { PROGRAMS, runProgram } from '../../src/cli/rabbitmq/programs.ts';
 import { PORTS } from '../../src/cli/server/dev-nodes.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { freePortOffset, releasePorts } from '../harness/nodes/free-ports.ts';
@@ -21,11 +22,11 @@ const AS_USER = `
 let cluster: RunningCluster;
 let offset: number;
 
-/** As in a container: with the environment of its node. */
-function run(
+/** As in a container: with the environment of its node. A process takes a second, so most commands run in this one. */
+async function run(
   line: string,
   more: Readonly<Record<string, string>> = {},
-  { asUser = false } = {},
+  { asUser = false, asProcess = false } = {},
 ): Promise<{ readonly status: number; readonly out: string; readonly err: string }> {
   const [program, ...args] = line.split(' ');
   const { amqp, management, metrics, mqtt } = cluster.ports[0]!;
@@ -38,6 +39,15 @@ function run(
     WARREN_LISTEN_METRICS_PORT: String(metrics),
     ...more,
   };
+  if (!asUser && !asProcess) {
+    const [out, err]: [string[], string[]] = [[], []];
+    const status = await runProgram(PROGRAMS.find(one => one === program)!, args, {
+      environment: env,
+      print: text => out.push(text),
+      complain: text => err.push(text),
+    });
+    return { status, out: out.join(''), err: err.join('') };
+  }
   const [file, ...first] = asUser
     ? [process.execPath, '--import', TYPESCRIPT, '--input-type=module', '--eval', AS_USER, program!]
     : [join(BIN, program!)];
@@ -74,6 +84,15 @@ it.each([
   ['rabbitmqctl list_queues --formatter json', '[\n{"name":"jobs","messages":1}\n]\n'],
 ])('%s is done', async (line, out) => {
   expect(await run(line)).toEqual({ status: 0, out, err: '' });
+});
+
+it.each([
+  ['rabbitmq-diagnostics -q ping', 0],
+  ['rabbitmq-plugins -q list -E -m', 0],
+  ['rabbitmqctl -q list_queues', 0],
+  ['rabbitmqctl join_cluster rabbit@a', 64],
+])('%s prints the same as a process, and ends with %i', async (line, status) => {
+  expect(await run(line, {}, { asProcess: true })).toEqual({ ...(await run(line)), status });
 });
 
 it('tells of the node, and of what it does not know', async () => {

@@ -8,7 +8,7 @@ import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { DRAWN, drawnWith, headersOf } from '../harness/operators/drawn-arguments.ts';
-import { FIRST_SEED } from '../harness/runs.ts';
+import { FIRST_SEED, shareOf } from '../harness/runs.ts';
 import { eventually } from '../harness/waiting.ts';
 
 const HOUR_MS = 3_600_000;
@@ -99,7 +99,9 @@ it(`restores queues with each argument from a backup under load (seed ${FIRST_SE
   const channel = await (await first.connect('guest')).createConfirmChannel();
   const http = new HttpTestClient(first.ports[0]!.management!);
   const laterMs = Date.now() + HOUR_MS;
-  const drawn = DRAWN.map(argument => drawnWith(argument, random)).filter(one => one !== undefined);
+  const drawn = shareOf(DRAWN)
+    .map(argument => drawnWith(argument, random))
+    .filter(one => one !== undefined);
   const queues = drawn.map((_, i) => `drawn-${i}`);
   for (const [i, queue] of queues.entries()) {
     const declared = await http.ask('PUT', `/api/queues/%2F/${queue}`, { durable: true, arguments: drawn[i] });

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { runs } from '../harness/runs.ts';
+import { seeds, shareOf } from '../harness/runs.ts';
 import { SCENARIOS } from '../simulation/jobs/failure-scenarios.ts';
 import { playScenario } from '../simulation/jobs/play-scenario.ts';
 import { runJobs } from '../simulation/jobs/run.ts';
@@ -10,12 +10,9 @@ const REGRESSIONS = [
   8309839, 8311684, 1043222553,
 ];
 
-it.each([...Array.from({ length: runs(25) }, (_, i) => i + 1), ...REGRESSIONS])(
-  'the promises about jobs hold with seed %d',
-  async seed => {
-    expect(await runJobs(seed, false)).toMatchObject({ violation: undefined });
-  },
-);
+it.each([...seeds(25), ...REGRESSIONS])('the promises about jobs hold with seed %d', async seed => {
+  expect(await runJobs(seed, false)).toMatchObject({ violation: undefined });
+});
 
 it.each([1028, 139378560, 146200640])(
   'they hold while queues move and lose their leaders, with seed %d',
@@ -54,7 +51,7 @@ const BEGINS_ALONE = 'Celery, quick retries: outage, a job every 5 s';
 /** Invalid jobs with no good one that a probe could reach keep the circuit open. */
 const STAY_OPEN = ['90 % invalid', '12 invalid, then good, in order', 'barrier, 2 invalid', 'barrier, 20 invalid'];
 
-it.each(Object.entries(SCENARIOS))('%s', async (name, scenario) => {
+it.each(shareOf(Object.entries(SCENARIOS)))('%s', async (name, scenario) => {
   const { givenUp, goodLeft, callsInOutage, fullSpeedAfter } = await playScenario(scenario);
   const more = OVERLOADED.test(name) ? 2 : Number(name === BEGINS_ALONE);
   expect(givenUp).toBeLessThanOrEqual((GIVEN_UP_BY_0_5_0[name] ?? 0) + more);

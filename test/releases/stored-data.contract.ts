@@ -42,13 +42,19 @@ import {
   WITHOUT_PRIORITIES,
   WITHOUT_STANDBY,
   WITHOUT_TURNS,
-  warren,
   work,
 } from '../harness/nodes/stored-data.ts';
 import { readersPortOf, WITHOUT_READERS } from '../harness/nodes/stored-readers.ts';
 import { streamPortOf } from '../harness/nodes/stream-ports.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
+
+/** Returns what the command prints when it asks the first node. The command must succeed. */
+async function warren(cluster: ServerCluster, ...words: readonly string[]): Promise<string> {
+  const { code, out, error } = await runHere([...words, '--address', `127.0.0.1:${cluster.nodes[0]!.grpc}`]);
+  expect(code, error).toBe(0);
+  return out;
+}
 
 interface Definitions {
   readonly [section: string]: unknown;

@@ -1,4 +1,4 @@
-import { only, program, type Row, tests } from './row.ts';
+import { only, program, type Row, tests, times } from './row.ts';
 
 /** Rows in which real nodes, their disks or their network fail. */
 export const FAULTS: readonly Row[] = [
@@ -8,7 +8,7 @@ export const FAULTS: readonly Row[] = [
     paths: `src/raft src/storage src/replication src/cluster/shard src/cluster/node-session src/node/store
       src/broker/session/publishing src/broker/gateway`,
     short: [program('kill --seed $SEED --rounds 3 --per-second 200')],
-    full: [program('kill --seed $SEED --rounds 30')],
+    full: [program('kill --seed $SEED --rounds 30'), times(1, tests('own-cluster', 'cluster'))],
     release: 'full',
   },
   {
@@ -16,7 +16,7 @@ export const FAULTS: readonly Row[] = [
     shows: 'a named publisher and a group of readers with the stream protocol, while nodes are killed',
     paths: 'src/protocols/stream src/queue/*/stream-names.ts src/message/named-publishers.ts src/broker/internal',
     short: [program('stream-kills --seed $SEED --kills 4')],
-    full: [program('stream-kills --seed $SEED')],
+    full: [program('stream-kills --seed $SEED'), tests('serial', 'stream-switchover')],
     release: 'full',
   },
   {
@@ -57,6 +57,18 @@ export const FAULTS: readonly Row[] = [
     paths: `src/raft src/replication/transport src/cluster/shard/shard-client.ts src/cluster/metadata/lease-*
       src/cluster/node-session`,
     short: [program('stopped-leader')],
+  },
+  {
+    name: 'cut-link',
+    shows: 'two nodes cannot reach each other: all clients are served, and `warren status` names the link',
+    paths: 'src/cluster/peers src/cluster/node-links.ts src/replication/transport',
+    short: [tests('serial', 'cut-link')],
+  },
+  {
+    name: 'few-files',
+    shows: 'nodes with a low limit of open files outlive clients that connect again and again',
+    paths: 'src/node src/protocols/socket',
+    short: [tests('serial', 'few-files')],
   },
   {
     name: 'starved',
@@ -186,7 +198,7 @@ export const FAULTS: readonly Row[] = [
       src/replication/transport/handshake.ts src/cluster/metadata/*-codec.ts src/queue/commands
       src/cluster/shard/shard-frames.ts`,
     short: [only('too early', tests('serial', 'upgrade'))],
-    full: [tests('serial', 'upgrade stream-upgrade')],
+    full: [times(1, tests('releases', 'upgrade')), times(1, tests('serial', 'upgrade stream-upgrade published-retries'))],
     release: 'full',
   },
   {

@@ -16,8 +16,8 @@ export const LOAD: readonly Row[] = [
       '10,000,000 waiting messages, in a queue and in a stream: a node needs at most 1.2 times as much memory during and after a restart as before',
     paths: `src/storage/journal/journal-replay.ts src/storage/journal/group-log.ts src/queue/pages
       src/storage/checkpoints src/node/store src/replication/replica`,
-    short: [program('restart-memory --messages 30000 --types quorum')],
-    full: [program('restart-memory')],
+    short: [tests('serial', 'restart-memory'), program('restart-memory --messages 30000 --types quorum')],
+    full: [tests('serial', 'restart-memory'), program('restart-memory')],
   },
   {
     name: 'records',
@@ -180,6 +180,12 @@ export const LOAD: readonly Row[] = [
       src/services/dial`,
     short: [program('idle-upstreams --upstreams 20 --nodes 1 --seconds 5')],
     full: [program('idle-upstreams')],
+  },
+  {
+    name: 'migration-mistakes',
+    shows: 'a migration loses nothing at a length limit, and refuses the wrong broker',
+    paths: 'src/cli/migration src/cli/commands/migrate.ts src/services',
+    short: [tests('serial', 'migration-limits migration-names')],
   },
   {
     name: 'migration',

@@ -29,6 +29,8 @@ export interface Step {
   readonly project?: string;
   /** If it is there, the step runs only the tests whose names contain it. */
   readonly words?: string;
+  /** `TEST_RUNS_FACTOR`, if the step sets it. */
+  readonly factor?: number;
 }
 
 export const wordsOf = (text = ''): string[] => text.split(/\s+/).filter(word => word !== '');
@@ -64,5 +66,6 @@ export const only = (words: string, { command, files }: Step): Step => ({
 /** Random tests take the seed of the run, and make `factor` times their usual number of runs. Only the soak limits their time. */
 export const times = (factor: number, step: Step): Step => ({
   ...step,
+  factor,
   command: `SEED=$SEED TEST_RUNS_FACTOR=${factor} ${step.command} --testTimeout 0`,
 });

@@ -131,7 +131,7 @@ export const SIMULATED: readonly Row[] = [
     paths: `src/queue src/raft src/storage src/message src/broker/routing src/broker/exchange-types
       src/broker/session src/cluster/metadata src/replication/replica src/protocols/grpc src/grpc-wire`,
     short: [times(1, tests('property'))],
-    full: [times(10, project('units'))],
+    full: [times(10, project('units')), times(10, project('slow-units'))],
     release: 'full',
   },
   {
@@ -142,10 +142,10 @@ export const SIMULATED: readonly Row[] = [
   },
   {
     name: 'simulation-tests',
-    shows: 'the test files of the simulator with more runs than in `.ci/run`',
+    shows: 'the test files of the simulator with more runs than in `.ci/run`, and those that it leaves out',
     paths: `src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/admin
       src/node/store`,
-    short: [times(0.3, tests('simulation/shards', 'new-runs'))],
+    short: [times(0.3, tests('simulation/shards', 'new-runs')), project('slow-simulation')],
     full: [times(5, tests('simulation'))],
     release: 'full',
   },

@@ -6,6 +6,7 @@ import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { shardOverview } from '../../harness/queue/shard-views.ts';
+import { shareOf, upTo } from '../../harness/runs.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 
 /** Moves the queue to the next shard. */
@@ -129,7 +130,8 @@ it('the prefetch of a consumer applies to both partitions together', async () =>
   await cluster.world.until('the queue has one part', () => recordOf(cluster, 'q').previous === undefined);
 });
 
-const SEEDS = [1, 2, 3, 4, 5, 6];
+/** The share has an odd seed and an even one, which start different consumers. */
+const SEEDS = shareOf([1, 2, 3, 4, 5, 6], 1);
 
 it.each(SEEDS)('moves of a busy queue lose, duplicate and reorder nothing while nodes are lost (%i)', async seed => {
   const cluster = await ShellCluster.formed({ seed });
@@ -183,7 +185,7 @@ it.each(SEEDS)('moves of a busy queue lose, duplicate and reorder nothing while 
   };
   next();
   let [moves, divided] = [0, 0];
-  for (let i = 0; i < 25; i++) {
+  for (let i = 0; i < 5 + upTo(20); i++) {
     await world.run(random.integer(50, 600));
     const home = cluster.homeOf('q');
     const leader = cluster.leaderOf(home)?.cluster;
@@ -258,7 +260,7 @@ it.each(SEEDS)('moves keep the order of each group, and hold back no others, whi
   };
   next();
   let divided = 0;
-  for (let i = 0; i < 20; i++) {
+  for (let i = 0; i < 5 + upTo(15); i++) {
     await world.run(random.integer(50, 600));
     const home = cluster.homeOf('q');
     const leader = cluster.leaderOf(home)?.cluster;

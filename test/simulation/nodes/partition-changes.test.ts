@@ -12,6 +12,7 @@ import { groupId } from '../../../src/lib/ids.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { policySet } from '../../harness/broker/policy-commands.ts';
+import { shareOf } from '../../harness/runs.ts';
 import { keyOf } from './network.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import { askAt, bodiesIn } from './task-controllers.ts';
@@ -84,7 +85,7 @@ it('a queue in use gets partitions, more partitions, and fewer again', async () 
   expect(await publisher.declare('q')).toMatchObject({ ok: true });
 });
 
-it.each([0, 1, 5, 200])(
+it.each(shareOf([0, 1, 5, 200]))(
   'a consumer with a prefetch of %i follows the partitions, and gets each message once',
   async window => {
     const cluster = await formed();
@@ -375,7 +376,7 @@ it('a repeated id or mark is known, whichever partition it comes to', async () =
   }
 });
 
-it.each([1, 2, 5])(
+it.each(shareOf([1, 2, 5]))(
   'a backup has all ids of a queue that changes from 3 to %i partitions while they are read',
   async count => {
     const cluster = await formed();
@@ -410,7 +411,7 @@ it.each([1, 2, 5])(
 
 it.each(['gets parts', 'moves'])('a queue can be deleted at any moment while it %s', async how => {
   const cluster = await formed();
-  for (let step = 0; step < 150; step++) {
+  for (const step of shareOf([...Array(150).keys()])) {
     const name = cluster.names[step % 3]!;
     const client = await cluster.client(name);
     await client.declare('q');

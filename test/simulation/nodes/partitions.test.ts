@@ -5,6 +5,7 @@ import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { shardOverview } from '../../harness/queue/shard-views.ts';
+import { shareOf } from '../../harness/runs.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 import { askAt } from './task-controllers.ts';
 
@@ -252,7 +253,7 @@ it('a deleted queue is deleted in all shards, and its consumers are cancelled on
   }
 });
 
-const SEEDS = [1, 2, 3, 4];
+const SEEDS = shareOf([1, 2, 3, 4]);
 
 it.each(SEEDS)('partitions lose, duplicate and reorder nothing while nodes are lost (%i)', async seed => {
   const cluster = await ShellCluster.formed({ seed });

@@ -1,8 +1,9 @@
 import { expect, it } from 'vitest';
+import { upTo } from '../../harness/runs.ts';
 import { runSchedule } from './schedule.ts';
 
 /** `npm run long -- simulate-nodes` runs more. */
-const RUNS = 3;
+const RUNS = upTo(3);
 
 it('keeps its promises under random schedules of faults, and does the same again for the same seed', async () => {
   const reports = [];
@@ -13,5 +14,6 @@ it('keeps its promises under random schedules of faults, and does the same again
   }
   expect(reports.reduce((sum, { confirmed }) => sum + confirmed, 0)).toBeGreaterThan(RUNS * 100);
   expect(reports.reduce((sum, { moved }) => sum + moved, 0)).toBeGreaterThan(RUNS);
-  expect(await runSchedule(1)).toEqual(reports[0]);
+  // A run takes half a minute, so only the soak repeats one.
+  if (RUNS > 1) expect(await runSchedule(1)).toEqual(reports[0]);
 }, 1_200_000);

@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { DEFAULT_VHOST } from '../../../src/broker/port/names.ts';
 import { groupId } from '../../../src/lib/ids.ts';
 import { int, table } from '../../harness/broker/metadata.ts';
+import { upTo } from '../../harness/runs.ts';
 import { BODIES, MESSAGES, Redriven } from './redriven.ts';
 
 it.each([
@@ -11,7 +12,7 @@ it.each([
 ])(
   'no message is in two queues%s when the node that moves them is lost and the task is stopped',
   async (_, options) => {
-    for (let seed = 1; seed <= 6; seed++) {
+    for (let seed = 1; seed <= upTo(6); seed++) {
       const redriven = await Redriven.begin(seed, options);
       const { moved, left } = await redriven.loseWorker(true);
       expect([seed, [...moved, ...left].sort()]).toEqual([seed, BODIES.toSorted()]);

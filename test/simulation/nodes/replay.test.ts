@@ -5,6 +5,7 @@ import { encodeProperties } from '../../../src/message/properties.ts';
 import { historyId } from '../../../src/queue/commands/histories.ts';
 import { orderTask } from '../../../src/service-definitions/task.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
+import { upTo } from '../../harness/runs.ts';
 import { ShellCluster } from './shell-cluster.ts';
 import { bodiesIn, endOfTask, PLACE, taskControllers } from './task-controllers.ts';
 
@@ -18,7 +19,7 @@ it.each([
 ])(
   'a replay into %s loses and duplicates nothing when its node is lost',
   async (_, settings) => {
-    for (let seed = 1; seed <= 3; seed++) {
+    for (let seed = 1; seed <= upTo(3); seed++) {
       const cluster = await ShellCluster.formed({ seed });
       const client = await cluster.client('node-0');
       await client.declare('source', { arguments: table({ 'x-history-max-age': text('7D') }) });

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { MemberStanding } from '../../../src/broker/operators/member-row.ts';
+import { shareOf } from '../../harness/runs.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 
 /** After this time a node without a majority of group 0 serves no clients. */
@@ -173,7 +174,7 @@ describe('shards on the move', () => {
     await receiveAll(cluster, 'node-0', ['q'], load.sent);
   });
 
-  it.each([4, 5])('let %i nodes be lost one after the other, until two are left', async nodes => {
+  it.each(shareOf([4, 5]))('let %i nodes be lost one after the other, until two are left', async nodes => {
     const cluster = await ShellCluster.formed({ nodes, change: options => ({ ...options, replaceAfterMs: 20_000 }) });
     const { world } = cluster;
     const [last, other, ...lost] = cluster.names.toReversed();

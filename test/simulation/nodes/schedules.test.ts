@@ -4,10 +4,11 @@ import { decodeMessageBlock } from '../../../src/message/message-block.ts';
 import { decodeProperties } from '../../../src/message/properties.ts';
 import { SCHEDULE, scheduleConsent } from '../../../src/service-definitions/schedule/definition.ts';
 import { newScheduleController, type ScheduleController } from '../../../src/services/schedules/schedule-controller.ts';
+import { upTo } from '../../harness/runs.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 const SCHEDULES = 10;
-const KILLS = 20;
+const KILLS = upTo(20);
 const EVERY_MS = 10_000;
 /** No messages are consumed in the meantime: a second takeover may follow the first at once. */
 const LIFE_MS = [3_000, 25_000] as const;

@@ -2,6 +2,7 @@ import { describe, expect, it } from 'vitest';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { METADATA_GROUP } from '../../../src/lib/ids.ts';
 import { scheduleConsent } from '../../../src/service-definitions/schedule/definition.ts';
+import { shareOf } from '../../harness/runs.ts';
 import { runDisaster, withFewEntries, withShortLogs } from './disasters.ts';
 import { keyOf } from './network.ts';
 import { Operator, SITE, untilFollowed } from './operator.ts';
@@ -54,7 +55,7 @@ describe('a standby', () => {
     }
   });
 
-  it.each([1, 2, 3, 4])('has no follow-up without its job, whenever it takes over (seed %i)', async seed => {
+  it.each(shareOf([1, 2, 3, 4]))('has no follow-up without its job, whenever it takes over (seed %i)', async seed => {
     expect(await runDisaster(seed)).toMatchObject({ violation: undefined });
   });
 

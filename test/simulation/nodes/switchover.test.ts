@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { standbyState } from '../../../src/broker/operators/standby-row.ts';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
+import { shareOf } from '../../harness/runs.ts';
 import { withFewEntries, withShortLogs } from './disasters.ts';
 import { keyOf } from './network.ts';
 import { Operator, SITE, untilFollowed } from './operator.ts';
@@ -22,7 +23,7 @@ async function followed(options: ShellClusterOptions = {}) {
 const refusedWith = (text: string) => ({ ok: false, error: { text: expect.stringContaining(text) } });
 
 describe('a switchover', () => {
-  it.each([1, 2, 3])('survives a nervous operator, restarts and breaks of the line (seed %i)', async seed => {
+  it.each(shareOf([1, 2, 3]))('survives a nervous operator, restarts and breaks of the line (seed %i)', async seed => {
     expect(await runSwitchover(seed)).toMatchObject({ violation: undefined });
   });
 

@@ -1,5 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
+import { shareOf } from '../../harness/runs.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
 const SIX = ['a', 'a', 'b', 'b', 'c', 'c'];
@@ -41,7 +42,7 @@ async function receiveAll(cluster: ShellCluster, node: string, sent: readonly st
 }
 
 describe('six nodes in three zones', () => {
-  it.each(['a', 'b', 'c'])('serve every queue when all nodes of zone %s die at once', async lost => {
+  it.each(shareOf(['a', 'b', 'c']))('serve every queue when all nodes of zone %s die at once', async lost => {
     const cluster = await ShellCluster.formed({ nodes: 6, zones: SIX, change: twoShardsEach });
     await cluster.world.until('no zone holds a majority of a group', isSpread(cluster), 120_000);
     const sent = await publishTo(cluster, 'node-0', 10);

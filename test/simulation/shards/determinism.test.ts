@@ -3,12 +3,13 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { shareOf, upTo } from '../../harness/runs.ts';
 import { bundle } from '../bundle.ts';
 import { runOf } from './run.ts';
 import { simulate } from './simulate.ts';
 
 const FIRST = 7_000;
-const RUNS = 6;
+const RUNS = upTo(6);
 const HOOK_MS_MAX = 180_000;
 
 /** Another day, and time that passes at another pace. */
@@ -37,19 +38,21 @@ describe('a run is a function of its number', () => {
     expect(new Set(hashes).size).toBe(RUNS);
   });
 
-  it.each([
-    { where: 'in another process', flags: [], environment: {} },
-    {
-      where: 'on another day, in another place, with another heap',
-      flags: [
-        '--hash-seed=77',
-        '--max-semi-space-size=1',
-        '--import',
-        `data:text/javascript,${encodeURIComponent(LATER)}`,
-      ],
-      environment: { TZ: 'Pacific/Kiritimati', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' },
-    },
-  ])('has the same trace $where', ({ flags, environment }) => {
+  it.each(
+    shareOf([
+      {
+        where: 'on another day, in another place, with another heap',
+        flags: [
+          '--hash-seed=77',
+          '--max-semi-space-size=1',
+          '--import',
+          `data:text/javascript,${encodeURIComponent(LATER)}`,
+        ],
+        environment: { TZ: 'Pacific/Kiritimati', LANG: 'tr_TR.UTF-8', LC_ALL: 'tr_TR.UTF-8' },
+      },
+      { where: 'in another process', flags: [], environment: {} },
+    ]),
+  )('has the same trace $where', ({ flags, environment }) => {
     const options = ['--json', '--hashes', '--seed', String(FIRST), '--runs', String(RUNS)];
     const said = execFileSync(process.execPath, [...flags, program, ...options], {
       encoding: 'utf8',

@@ -30,6 +30,15 @@ it('each test file runs whole in `.ci/run` or in `.ci/before-release`, in each o
   const projects = [...ofCi, ...ofRows];
   const inRows = new Set(steps.flatMap(step => step.files).flatMap(path => filesIn(path, files)));
   expect(runs.filter(({ file, project }) => !projects.includes(project) && !inRows.has(file))).toEqual([]);
+
+  const inFullSize = steps.filter(({ factor = 0 }) => factor >= 1);
+  const onlySmall = runs
+    .filter(({ file }) => /\b(shareOf|upTo)\b.*\/runs\.ts/.test(read(file)))
+    .filter(
+      ({ file, project }) =>
+        !inFullSize.some(step => step.project === project || step.files.some(path => file.startsWith(path))),
+    );
+  expect(onlySmall).toEqual([]);
 });
 
 it.each(['simulate', 'simulate-nodes', 'simulation-tests', 'properties', 'mutants', 'kill', 'chaos', 'durability'])(

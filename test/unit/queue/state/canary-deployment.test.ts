@@ -1,11 +1,13 @@
 import { expect, it } from 'vitest';
 import { CANARY_ENDS_MIN, CANARY_MS_MIN, CANARY_STEPS } from '../../../../src/queue/commands/limits.ts';
 import { CanaryDeployment, WHOLE } from '../../../../src/queue/state/canary-deployment.ts';
-import { runs } from '../../../harness/runs.ts';
+import { FIRST_SEED, runs, shareOf } from '../../../harness/runs.ts';
 
 const DEPLOYS = runs(1_000);
+/** One in 100 verdicts may be wrong. Few deploys exceed that share by chance. */
+const WRONG_MAX = Math.max(DEPLOYS / 100, 5);
 
-/** The same numbers from 0 to below 1 in each run. */
+/** The same numbers from 0 to below 1 for the same seed. */
 const dice = (seed: number) => (): number => {
   seed = (Math.imul(seed, 1664525) + 1013904223) >>> 0;
   return (Math.imul(seed ^ (seed >>> 15), 0x2c1b3c6d) >>> 0) / 2 ** 32;
@@ -40,14 +42,14 @@ function deploy(random: () => number, perMinute: number, oldRate: number, newRat
 
 const CASES = [100, 1_000, 10_000].flatMap(perMinute => [0, 0.01, 0.1].map(rate => [perMinute, rate] as const));
 
-it.each(CASES)(
-  'at %d jobs a minute with a failure rate of %d, stops faulty releases and not healthy ones',
+it.each(shareOf(CASES))(
+  `at %d jobs a minute with a failure rate of %d, stops faulty releases and not healthy ones (seed ${FIRST_SEED})`,
   (perMinute, rate) => {
-    const random = dice(perMinute + rate * 100);
+    const random = dice(FIRST_SEED + perMinute + rate * 100);
     const stops = (newRate: number) => Array.from({ length: DEPLOYS }, () => deploy(random, perMinute, rate, newRate));
     const healthy = stops(rate).filter(jobs => jobs !== undefined).length;
     const missed = stops(rate + 0.3).filter(jobs => jobs === undefined || jobs > 100).length;
-    expect(healthy).toBeLessThanOrEqual(DEPLOYS / 100);
-    expect(missed).toBeLessThanOrEqual(DEPLOYS / 100);
+    expect(healthy).toBeLessThanOrEqual(WRONG_MAX);
+    expect(missed).toBeLessThanOrEqual(WRONG_MAX);
   },
 );

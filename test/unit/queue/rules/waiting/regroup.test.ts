@@ -21,6 +21,7 @@ import {
   settle,
   type Write,
 } from '../../../../harness/queue/shard-driver.ts';
+import { shareOf } from '../../../../harness/runs.ts';
 
 const send =
   (body: string, number: number, isBarrier = false): Write =>
@@ -150,7 +151,7 @@ const CONFIGS: readonly Partial<QueueConfig>[] = [
   { groupRate: 50 },
 ];
 
-it.each(Array.from({ length: 30 }, (_, seed) => seed))(
+it.each(shareOf(Array.from({ length: 30 }, (_, seed) => seed)))(
   'loses and duplicates nothing, and a restored replica is the same (%i)',
   seed => {
     const random = new SeededRandom(seed);
