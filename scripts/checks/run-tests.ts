@@ -85,6 +85,9 @@ const failures = join(directory, 'failures.txt');
 writeFileSync(failures, '');
 process.env.TEST_FAILURES_FILE = failures;
 process.env.TEST_REPORTER = 'minimal';
+// A signal to the process group ends the steps, which then fail and show their output.
+for (const signal of ['SIGINT', 'SIGTERM'])
+  process.once(signal, () => console.log(`Waiting for the steps after ${signal}`));
 const ended: Ended[] = [];
 for (const group of part.groups) {
   console.log(`Running: ${group.map(({ name }) => name).join(', ')}`);

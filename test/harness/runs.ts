@@ -23,8 +23,8 @@ export const FIRST_SEED = Number(process.env.SEED ?? 1);
 export const seeds = (usual: number): number[] => Array.from({ length: runs(usual) }, (_, i) => FIRST_SEED + i);
 
 /**
- * The factor's share of a list of slow, similar cases, evenly spread; all of them from the factor 1 on. The seed and `shift` choose which.
- * Recorded regressions do not belong into such a list.
+ * The factor's share of a list of slow, similar cases, evenly spread; all of them from the factor 1 on. The seed and `shift` choose which;
+ * by default, the first case is among them. Recorded regressions do not belong into such a list.
  */
 export function shareOf<Case>(cases: readonly Case[], shift = 0): readonly Case[] {
   const { length } = cases;

@@ -51,7 +51,9 @@ const BEGINS_ALONE = 'Celery, quick retries: outage, a job every 5 s';
 /** Invalid jobs with no good one that a probe could reach keep the circuit open. */
 const STAY_OPEN = ['90 % invalid', '12 invalid, then good, in order', 'barrier, 2 invalid', 'barrier, 20 invalid'];
 
-it.each(shareOf(Object.entries(SCENARIOS)))('%s', async (name, scenario) => {
+const PLAYED = [...Object.keys(GIVEN_UP_BY_0_5_0), ...STAY_OPEN, ...shareOf(Object.keys(SCENARIOS))];
+
+it.each(Object.entries(SCENARIOS).filter(([name]) => PLAYED.includes(name)))('%s', async (name, scenario) => {
   const { givenUp, goodLeft, callsInOutage, fullSpeedAfter } = await playScenario(scenario);
   const more = OVERLOADED.test(name) ? 2 : Number(name === BEGINS_ALONE);
   expect(givenUp).toBeLessThanOrEqual((GIVEN_UP_BY_0_5_0[name] ?? 0) + more);

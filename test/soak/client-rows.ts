@@ -245,7 +245,7 @@ export const CLIENTS: readonly Row[] = [
   {
     name: 'drawn-arguments',
     shows: "operators' commands and a restore lose and repeat no message in queues with randomly drawn arguments",
-    paths: 'src/queue src/admin src/services',
+    paths: 'src/queue src/admin src/services src/cli',
     short: [times(1, tests('own-cluster', 'operators restored-queues'))],
   },
   {

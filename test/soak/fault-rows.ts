@@ -196,9 +196,9 @@ export const FAULTS: readonly Row[] = [
       'an upgrade goes one node at a time under load, and back; a release that uses new behaviour too early is noticed',
     paths: `src/lib/versions.ts src/cluster/membership/upgrade.ts src/cli/commands/cluster/finish-upgrade.ts
       src/replication/transport/handshake.ts src/cluster/metadata/*-codec.ts src/queue/commands
-      src/cluster/shard/shard-frames.ts`,
+      src/cluster/shard/shard-frames.ts src/queue src/storage`,
     short: [only('too early', tests('serial', 'upgrade'))],
-    full: [times(1, tests('releases', 'upgrade')), times(1, tests('serial', 'upgrade stream-upgrade published-retries'))],
+    full: [tests('serial', 'upgrade stream-upgrade published-retries')],
     release: 'full',
   },
   {

@@ -129,7 +129,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'properties',
     shows: 'the property tests with many more runs than in `npm test`',
     paths: `src/queue src/raft src/storage src/message src/broker/routing src/broker/exchange-types
-      src/broker/session src/cluster/metadata src/replication/replica src/protocols/grpc src/grpc-wire`,
+      src/broker/session src/cluster/metadata src/replication/replica src/protocols/grpc src/grpc-wire test/unit`,
     short: [times(1, tests('property'))],
     full: [times(10, project('units')), times(10, project('slow-units'))],
     release: 'full',

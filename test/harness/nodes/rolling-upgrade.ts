@@ -6,7 +6,6 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished } from 'vitest';
 import { checkHistory } from '../load/history-checker.ts';
 import { LoadedQueue } from '../load/loaded-queue.ts';
-import { shareOf } from '../runs.ts';
 import { eventually } from '../waiting.ts';
 import { ServerCluster } from './warren-cluster.ts';
 
@@ -48,8 +47,8 @@ export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Pr
   expect(waiting).toMatchObject({ newestVersion: version, waitsFor: [] });
   expect(waiting.version).toBeLessThan(version);
 
-  for (const name of shareOf(nodes)) await runOn(name, earlier);
-  for (const name of shareOf(nodes)) await runOn(name, later);
+  for (const name of nodes) await runOn(name, earlier);
+  for (const name of nodes) await runOn(name, later);
 
   expect(await finishUpgrade(one, later)).toBe('');
   for (const name of nodes) {

@@ -13,6 +13,8 @@ const ROOT = join(import.meta.dirname, '../../..');
 const FAILURES_ELSEWHERE_MAX = 3;
 /** A broken build can loop forever. Its process is ended after this CPU time, and the hunt fails with its name. */
 const PROCESS_SECONDS_MAX = 3_600;
+/** The time after which tests give up waiting for a condition. */
+const WAIT_MS_MAX = 120_000;
 /**
  * Most hunts are over within ten runs. In that time a process spends more on compiling than on running if it compiles as eagerly as
  * for hours: without inlining and at twice the usual use of a function it is a third less, for seven runs.
@@ -120,7 +122,10 @@ async function firstFailure(
   const { seconds } = await runNode(['node_modules/vitest/vitest.mjs', ...words], variables);
   const { testResults } = JSON.parse(readFileSync(report, 'utf8')) as JsonTestResults;
   for (const { name: path, assertionResults } of testResults) {
-    const failed = assertionResults.find(({ status }) => status === 'failed');
+    // A test that has waited for minutes is no quick find, and the cause may be the load of the machine.
+    const failed = assertionResults.find(
+      ({ status, duration }) => status === 'failed' && (duration ?? 0) < WAIT_MS_MAX,
+    );
     if (failed !== undefined) return { file: relative(ROOT, path), test: failed.fullName, seconds };
   }
   return undefined;

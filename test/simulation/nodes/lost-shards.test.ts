@@ -7,7 +7,6 @@ import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { epochOf } from '../../../src/raft/epochs.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
-import { shareOf } from '../../harness/runs.ts';
 import { holdDecision, holdRequests } from './held-requests.ts';
 import { runLostShards, withShortTimes } from './lost-shards.ts';
 import { type Received, ShellCluster } from './shell-cluster.ts';
@@ -428,7 +427,7 @@ it.each(['down', 'empty'])('places nothing new in a shard whose other nodes are 
  * `npm run long -- simulate-lost-shards` runs more. With seed 1, a recovered shard has an auto-delete queue.
  * With seed 12, the missing nodes return and fail again between the choice of the survivor and the decision.
  */
-it.each(shareOf([1, 3, 12]))('loses only what the command announces, with seed %i', async seed => {
+it.each([1, 3, 12])('loses only what the command announces, with seed %i', async seed => {
   const report = await runLostShards(seed);
   expect(report.violation).toBeUndefined();
   expect(report.recoveries).toBeGreaterThan(0);

@@ -6,7 +6,7 @@ import { SeededRandom } from '../../../src/lib/random.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
 import { int, table, text } from '../../harness/broker/metadata.ts';
 import { shardOverview } from '../../harness/queue/shard-views.ts';
-import { shareOf, upTo } from '../../harness/runs.ts';
+import { upTo } from '../../harness/runs.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
 
 /** Moves the queue to the next shard. */
@@ -130,8 +130,8 @@ it('the prefetch of a consumer applies to both partitions together', async () =>
   await cluster.world.until('the queue has one part', () => recordOf(cluster, 'q').previous === undefined);
 });
 
-/** The share has an odd seed and an even one, which start different consumers. */
-const SEEDS = shareOf([1, 2, 3, 4, 5, 6], 1);
+/** The first two differ in their consumers and in the turns of their groups. */
+const SEEDS = [3, 2, 1, 4, 5, 6].slice(0, upTo(6));
 
 it.each(SEEDS)('moves of a busy queue lose, duplicate and reorder nothing while nodes are lost (%i)', async seed => {
   const cluster = await ShellCluster.formed({ seed });

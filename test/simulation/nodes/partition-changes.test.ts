@@ -85,7 +85,7 @@ it('a queue in use gets partitions, more partitions, and fewer again', async () 
   expect(await publisher.declare('q')).toMatchObject({ ok: true });
 });
 
-it.each(shareOf([0, 1, 5, 200]))(
+it.each(shareOf([5, 0, 1, 200]))(
   'a consumer with a prefetch of %i follows the partitions, and gets each message once',
   async window => {
     const cluster = await formed();
@@ -376,7 +376,7 @@ it('a repeated id or mark is known, whichever partition it comes to', async () =
   }
 });
 
-it.each(shareOf([1, 2, 5]))(
+it.each([1, 2, 5])(
   'a backup has all ids of a queue that changes from 3 to %i partitions while they are read',
   async count => {
     const cluster = await formed();

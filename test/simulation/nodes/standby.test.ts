@@ -55,7 +55,7 @@ describe('a standby', () => {
     }
   });
 
-  it.each(shareOf([1, 2, 3, 4]))('has no follow-up without its job, whenever it takes over (seed %i)', async seed => {
+  it.each(shareOf([2, 1, 3, 4]))('has no follow-up without its job, whenever it takes over (seed %i)', async seed => {
     expect(await runDisaster(seed)).toMatchObject({ violation: undefined });
   });
 

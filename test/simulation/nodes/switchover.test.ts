@@ -23,7 +23,7 @@ async function followed(options: ShellClusterOptions = {}) {
 const refusedWith = (text: string) => ({ ok: false, error: { text: expect.stringContaining(text) } });
 
 describe('a switchover', () => {
-  it.each(shareOf([1, 2, 3]))('survives a nervous operator, restarts and breaks of the line (seed %i)', async seed => {
+  it.each(shareOf([2, 1, 3]))('survives a nervous operator, restarts and breaks of the line (seed %i)', async seed => {
     expect(await runSwitchover(seed)).toMatchObject({ violation: undefined });
   });
 
