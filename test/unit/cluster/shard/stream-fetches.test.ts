@@ -1,3 +1,4 @@
+import type { StreamOffset } from '../../../../src/queue/commands/stream-offset.ts';
 import { expect, it } from 'vitest';
 import type { Decision } from '../../../../src/broker/gateway/gateway.ts';
 import { ShardClient } from '../../../../src/cluster/shard/shard-client.ts';
@@ -9,7 +10,7 @@ import { type Credit, writeCommand } from '../../../../src/queue/commands/comman
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
-import { ALICE, concat, declare, message, QUEUE } from '../../../harness/queue/shard-driver.ts';
+import { ALICE, concat, declare, dump, message, QUEUE, restoreMachine } from '../../../harness/queue/shard-driver.ts';
 
 const CREDIT = { prefetch: 0, deliverThrough: 100, bytesThrough: 1e9 };
 const SUSPENDED = { prefetch: 0, deliverThrough: 0, bytesThrough: 0 };
@@ -48,12 +49,12 @@ function stream(config: Partial<QueueConfig> = {}, version: number = VERSIONS.v0
     run();
   };
   /** The list gets the body, the offset and the stream's end of each delivery. */
-  const read = (consumer = ONE, credit: Partial<Credit> = {}): string[] => {
+  const read = (consumer = ONE, credit: Partial<Credit> = {}, offset: StreamOffset = { from: 'first' }): string[] => {
     const got: string[] = [];
     const command = { queue: QUEUE, tag: '', exclusive: false, priority: 0, isReader: true, ...CREDIT, ...credit };
     client.consume(
       consumer,
-      { ...command, offset: { from: 'first' } },
+      { ...command, offset },
       {
         deliver: ({ content, more, offset, streamEnd = '?' }) =>
           got.push(`${utf8Decode(decodeMessageBlock(concat([content, ...more])).body)} ${offset}/${streamEnd}`),
@@ -140,6 +141,20 @@ it('reads a message from its bundle if its first body was deleted while it was b
   shard.readBodies();
   await new Promise(setImmediate);
   expect(got).toEqual([...'abcdefghi'].map((body, offset) => `${body} ${offset}/9`));
+});
+
+it('begins by time within a bundle, also after a restart of the leader', async () => {
+  const { shard, client, run, publish, read, bundle } = stream();
+  publish('a');
+  shard.clock.advance(10);
+  publish(...'bcdefghi');
+  expect(await bundle()).toBe(3);
+  const got = read(ONE, { deliverThrough: 0 }, { from: 'age', ageMs: 5 });
+  shard.machine.become(restoreMachine(dump(shard.machine, shard.index), { term: 1, index: shard.index }));
+  shard.changeLeader();
+  client.credit(ONE, { ...CREDIT, deliverThrough: 3 });
+  run();
+  expect(got).toEqual(['b 1/9', 'c 2/9', 'd 3/9']);
 });
 
 it('bundles a small stream only when memory is short, and none while a disk is', async () => {
