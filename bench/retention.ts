@@ -2,6 +2,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { at } from '../src/http-api/paths.ts';
 import { CheapJobs, jobId } from '../test/harness/load/cheap-jobs.ts';
 import { streamPortOf, withStreamPort } from '../test/harness/nodes/stream-ports.ts';
 import { PROGRAM, ServerCluster } from '../test/harness/nodes/warren-cluster.ts';
@@ -93,10 +94,10 @@ async function stream(broker: Broker, cluster: ServerCluster): Promise<void> {
   const sizes = (): number[] => cluster.nodes.map(({ name }) => diskMiB(cluster.dataDirectory(name)));
   const [before, startMs] = [sizes(), nowMs()];
   await cluster.ask(async admin => {
-    const { message_bytes: bytes } = await admin.api<{ message_bytes: number }>('GET', `queues/%2F/${STREAM}`);
+    const { message_bytes: bytes } = await admin.api('GET', at('queues/:vhost/:queue', '/', STREAM));
     await admin.api('PUT', 'policies/%2F/half', {
       pattern: STREAM,
-      definition: { 'max-length-bytes': Math.floor(bytes / 2) },
+      definition: { 'max-length-bytes': Math.floor(bytes! / 2) },
     });
   });
   while (sizes().some((size, i) => size > (before[i]! * 2) / 3) && nowMs() < startMs + 600_000) await delay(2_000);

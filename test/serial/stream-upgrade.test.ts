@@ -108,10 +108,8 @@ it(`a stream and a history of ${PREVIOUS_RELEASE} are read whole through an upgr
   await slow.hasRead(1_500);
   await warren(cluster, 'cluster', 'finish-upgrade');
   const isBundled = async (): Promise<boolean> => {
-    const nodes = await cluster.ask(admin => admin.api<{ mem_by_kind?: Record<string, number> }[]>('GET', 'nodes'));
-    return nodes.every(
-      ({ mem_by_kind: bytes }) => bytes !== undefined && bytes.streams! + bytes.histories! < 10 * COUNT,
-    );
+    const nodes = await cluster.ask(admin => admin.api('GET', 'nodes'));
+    return nodes.every(({ mem_by_kind: bytes }) => bytes !== undefined && bytes.streams + bytes.histories < 10 * COUNT);
   };
   await eventually('the bundles', isBundled, WAIT);
   isPublishing = false;

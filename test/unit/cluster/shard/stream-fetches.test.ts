@@ -1,4 +1,3 @@
-import type { StreamOffset } from '../../../../src/queue/commands/stream-offset.ts';
 import { expect, it } from 'vitest';
 import type { Decision } from '../../../../src/broker/gateway/gateway.ts';
 import { ShardClient } from '../../../../src/cluster/shard/shard-client.ts';
@@ -9,6 +8,7 @@ import { decodeMessageBlock } from '../../../../src/message/message-block.ts';
 import { type Credit, writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import type { QueueConfig } from '../../../../src/queue/commands/queue-config.ts';
+import type { StreamOffset } from '../../../../src/queue/commands/stream-offset.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
 import { ALICE, concat, declare, dump, message, QUEUE, restoreMachine } from '../../../harness/queue/shard-driver.ts';
 
