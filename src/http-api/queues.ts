@@ -1,5 +1,5 @@
 import type { ChannelDetails, ConsumerRow, HolderRow } from './clients.ts';
-import type { Lengths, Rated, Table } from './common.ts';
+import type { Lengths, Rated, Sampled, Table } from './common.ts';
 import type { Declared } from './topology.ts';
 
 /** The numbers that docs/reference/queue-metrics.md explains. They are missing while the queue has no leader. */
@@ -40,13 +40,16 @@ type Flow = 'publish' | 'deliver' | 'get' | 'redeliver' | 'ack';
 
 type Ending = 'expired' | 'maxlen' | 'rejected' | 'delivery_limit' | 'purged' | 'cancelled' | 'moved' | 'truncated';
 
-export type QueueTotals = Readonly<
-  Partial<
-    Record<Flow | Ending | 'dead_lettered' | 'dropped' | 'cycled' | 'deduplicated' | 'timed' | 'worked_ms', number>
-  >
->;
+type OtherTotal = 'dead_lettered' | 'dropped' | 'cycled' | 'deduplicated' | 'timed' | 'worked_ms';
 
-export type QueueStats = QueueTotals & Partial<Rated<Flow | 'deliver_get'>>;
+// The generator of the schemas misreads a `Record` whose keys are a union of named unions.
+export type QueueTotals = Readonly<Partial<Record<Flow, number> & Record<Ending, number> & Record<OtherTotal, number>>>;
+
+export type QueueStats = QueueTotals &
+  Partial<Rated<Flow> & Rated<'deliver_get'>> & {
+    readonly timed_details?: Sampled;
+    readonly worked_ms_details?: Sampled;
+  };
 
 export type QueueSums = Lengths & { readonly message_stats: QueueStats };
 

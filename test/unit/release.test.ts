@@ -80,10 +80,21 @@ describe('programs written for the last release find', () => {
   it('is told which routes and fields are gone or have changed', () => {
     const text = { type: 'string' };
     const routes = { 'GET users': { type: 'array', items: { $ref: '#/components/schemas/User' } } };
-    const before = { type: 'object', properties: { a: text, b: text, c: text, d: text }, required: ['d'] };
+    const before = {
+      type: 'object',
+      properties: { a: text, b: text, c: text, d: text, f: { ...text, enum: ['up'] }, g: { type: 'object' } },
+      required: ['d'],
+    };
     const now = {
       type: 'object',
-      properties: { b: { type: 'number' }, c: { ...text, nullable: true }, d: text, e: text },
+      properties: {
+        b: { type: 'number' },
+        c: { ...text, nullable: true },
+        d: text,
+        e: text,
+        f: { ...text, enum: ['on'] },
+        g: { anyOf: [{ type: 'object' }, { type: 'object' }] },
+      },
     };
     const promised = { routes: { ...routes, 'PUT users': {} }, schemas: { User: before } };
     expect(brokenAnswers(promised, { routes, schemas: { User: now } })).toEqual([
@@ -91,6 +102,8 @@ describe('programs written for the last release find', () => {
       'GET users[].b was string and is number',
       'GET users[].c may be null',
       'GET users[].d may be missing',
+      'GET users[].f is never up',
+      'GET users[].g has a new form',
       'PUT users is gone',
     ]);
   });

@@ -26,7 +26,9 @@ async function readMetrics(node: OwnNode): Promise<Metrics> {
 
 /** Returns the node's listeners. */
 async function listenersOf(node: OwnNode): Promise<readonly Listener[]> {
-  const { listeners = [], node: asked = '' } = await node.ask('GET', '/overview');
+  const { listeners, node: asked } = await node.ask('GET', '/overview');
+  if (listeners === undefined || asked === undefined)
+    throw new Error('only users with the tag monitoring see listeners');
   return listeners
     .filter(listener => listener.node === asked)
     .map(({ ip_address, port, protocol }) => ({ node: asked, interface: ip_address, port, protocol }));

@@ -9,6 +9,7 @@ export type Schema = {
   readonly $ref?: string;
   readonly type?: string;
   readonly nullable?: boolean;
+  readonly enum?: readonly (string | boolean | null)[];
   readonly anyOf?: readonly Schema[];
   readonly items?: Schema;
   readonly properties?: Schemas;

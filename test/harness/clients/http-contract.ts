@@ -13,12 +13,14 @@ export function httpContract(): AnswerSchemas {
   return { routes: Object.fromEntries(all.sort().map(route => [route, routes[route] ?? {}])), schemas };
 }
 
+const isNullable = ({ nullable = false }: Schema): boolean => nullable;
+
 const formsOf = (schema: Schema, all: AnswerSchemas): Schema[] =>
   schema.$ref === undefined
     ? (schema.anyOf?.flatMap(one => formsOf(one, all)) ?? [schema])
     : formsOf(all.schemas[schema.$ref.split('/').at(-1)!]!, all);
 
-/** Returns the routes and fields that are gone, have another type, or may now be missing. Additions are allowed. */
+/** Returns the routes, fields and values that are gone, have another type, or may now be missing. New ones are allowed. */
 export function brokenAnswers(promised: AnswerSchemas, offered: AnswerSchemas): string[] {
   const compare = (path: string, before: Schema, now: Schema | undefined): string[] => {
     if (now === undefined) return [`${path} is gone`];
@@ -26,7 +28,8 @@ export function brokenAnswers(promised: AnswerSchemas, offered: AnswerSchemas): 
     if (old.some(({ type }) => type === undefined)) return [];
     const [was, is] = [old, young].map(forms => [...new Set(forms.map(({ type }) => type))].sort().join(' or '));
     if (was !== is) return [`${path} was ${was} and is ${is || 'undeclared'}`];
-    if (now.nullable && !before.nullable) return [`${path} may be null`];
+    if ([now, ...young].some(isNullable) && ![before, ...old].some(isNullable)) return [`${path} may be null`];
+    if (young.length > old.length) return [`${path} has a new form`];
     // Each earlier form is compared with the present form that is most like it.
     return old.flatMap(
       form =>
@@ -37,6 +40,9 @@ export function brokenAnswers(promised: AnswerSchemas, offered: AnswerSchemas): 
     );
   };
   const compareParts = (path: string, before: Schema, now: Schema): string[] => [
+    ...(before.enum ?? [])
+      .filter(value => now.enum?.includes(value) === false)
+      .map(value => `${path} is never ${value}`),
     ...(['items', 'additionalProperties'] as const).flatMap(part =>
       before[part] ? compare(`${path}[]`, before[part], now[part] ?? {}) : [],
     ),
@@ -53,7 +59,7 @@ export function brokenAnswers(promised: AnswerSchemas, offered: AnswerSchemas): 
 export function answerValidator(contract: AnswerSchemas): (route: string, answer: unknown) => string[] {
   const { routes, schemas }: AnswerSchemas = JSON.parse(JSON.stringify(contract), (name, value) => {
     if (name === '$ref') return value.split('/').at(-1);
-    return value.type === 'object' && value.properties ? { additionalProperties: false, ...value } : value;
+    return value?.type === 'object' && value.properties ? { additionalProperties: false, ...value } : value;
   });
   const ajv = new Ajv({ schemas, allErrors: true, inlineRefs: false, code: { optimize: false } });
   return (route, answer) =>
