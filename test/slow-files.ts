@@ -1,22 +1,26 @@
 const inFolder = (folder: string, names: readonly string[]): string[] =>
   names.map(name => `test/${folder}/${name}.test.ts`);
 
-/** These files take more than two seconds, also with few random runs. `npm test` leaves them to `npm run test:ci`. */
+/** These files take about two seconds or more, also with few random runs. `npm test` leaves them to `npm run test:ci`. */
 export const SLOW_UNITS = [
   ...inFolder('contract', ['grpc-transport', 'memory-transport', 'secured-transport']),
   ...inFolder('property', [
+    'bundles',
     'circuit-breaker',
     'gate',
     'graceful-shutdowns',
     'job-promises',
     'journal',
+    'message-wire',
     'needed-releases',
     'plain-wire',
     'read-ahead',
     'shard-machine',
   ]),
   ...inFolder('unit', [
+    'admin/collect/short-times',
     'admin/diagnostics/findings',
+    'admin/messages/waits',
     'admin/rows/dead-letter-storer',
     'broker/session/credit/read-ahead',
     'broker/session/session',
@@ -25,9 +29,11 @@ export const SLOW_UNITS = [
     'client/client',
     'cluster/node-session/record-room',
     'cluster/shard/dead-letter-sender',
+    'cluster/shard/shard-stream',
     'generated',
     'node/directory/directory-users',
     'node/store/disk-store',
+    'node/store/stored-formation',
     'node/tokens/token-source',
     'protocols/amqp/amqp-server',
     'protocols/amqp10/messages/conversion',
@@ -37,6 +43,7 @@ export const SLOW_UNITS = [
     'protocols/grpc/services',
     'protocols/http/requests/body',
     'protocols/stream/stream-server',
+    'protocols/websocket/frame-splitter',
     'queue/pages/entry-times',
     'queue/pages/id-table',
     'queue/priorities',
@@ -50,8 +57,13 @@ export const SLOW_UNITS = [
     'queue/rules/remembering/tracking',
     'queue/rules/settling/settlement',
     'queue/rules/waiting/delayed-messages',
+    'queue/rules/waiting/regroup',
     'queue/state/ready-list',
+    'raft/any-message',
     'raft/random-faults',
+    'reached-elsewhere',
+    'services/dial/dial',
+    'services/outbox/lanes',
     'services/schedules/schedule-runner',
     'soak/choice',
     'soak/run-command',
