@@ -86,6 +86,7 @@ export class StreamClient {
   static async open(port: number, user = 'guest', password = user): Promise<StreamClient> {
     const client = new StreamClient(port);
     await client.ask(Key.peerProperties, map({ connection_name: 'test' }));
+    await client.ask(Key.saslHandshake);
     let { code } = await client.ask(Key.saslAuthenticate, ...login(user, password));
     client.send(Key.tune, u32(0), u32(0));
     if (code === Code.ok) ({ code } = await client.ask(Key.open, string('/')));
