@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { SystemClock } from '../../src/lib/clock.ts';
 import { amqpServer } from '../../src/protocols/amqp/amqp-server.ts';
 import type { AmqpLimits } from '../../src/protocols/amqp/limits.ts';
+import { REFUSALS_MAX } from '../../src/protocols/socket/client-connections.ts';
 import { MemoryBroker } from '../harness/broker/memory-broker.ts';
 import { listen } from '../harness/clients/client-port.ts';
 import { connectionRoom } from '../harness/clients/connection-room.ts';
@@ -311,12 +312,14 @@ describe('sockets that speak no AMQP', () => {
     await server.close();
     await start({}, 1);
     const first = await open();
-    const refused = Array.from({ length: 100 }, () => open().catch((error: Error) => error.message));
-    const answers = new Set(await Promise.all(refused));
-    expect(answers).toContain('Expected ConnectionOpenOk; got <ConnectionClose channel:0>');
-    // The maximum number of clients that get an answer at the same time; the others find their socket closed.
-    expect(answers.size).toBe(2);
+    await expect(open()).rejects.toThrow('Expected ConnectionOpenOk; got <ConnectionClose channel:0>');
+    await expect.poll(() => server.size).toBe(1);
+    // While silent clients hold all places for an answer, the next client finds its socket closed.
+    const silent = Array.from({ length: REFUSALS_MAX }, () => connectSocket(port, '127.0.0.1'));
+    await expect.poll(() => server.size).toBe(1 + REFUSALS_MAX);
+    await expect(open()).rejects.toThrow(/Socket closed abruptly|ECONNRESET|EPIPE/);
     expect(warnings).toEqual(['client connections are refused: make room']);
+    for (const socket of silent) socket.destroy();
     await first.close();
     await expect
       .poll(() =>
