@@ -251,13 +251,15 @@ export class GroupDriver<Effects> {
     reached('driver.snapshot-installed');
     this.#isSwitching = true;
     const base = { ...snapshot, generation };
-    this.#deps.journal.append({ group: this.group, hardState: undefined, entries: [], base }, async () => {
+    const switched = async (): Promise<void> => {
       const replaceMachine = this.#stopped ? undefined : await restore();
       if (this.#stopped || replaceMachine === undefined) return;
       replaceMachine();
       this.#isSwitching = false;
       this.installed(snapshot);
-    });
+    };
+    // A rejection is a bug, and stops the node.
+    this.#deps.journal.append({ group: this.group, hardState: undefined, entries: [], base }, () => void switched());
     this.#deps.wake();
     return true;
   }
