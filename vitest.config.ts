@@ -2,7 +2,7 @@ import { availableParallelism } from 'node:os';
 import { defineConfig, type TestProjectInlineConfiguration } from 'vitest/config';
 import { emptySelection } from './test/harness/empty-selection.ts';
 import { firstErrors } from './test/harness/first-errors.ts';
-import { SLOW_SIMULATIONS, SLOW_UNITS } from './test/slow-files.ts';
+import { SLOW_CLUSTERS, SLOW_SIMULATIONS, SLOW_UNITS } from './test/slow-files.ts';
 
 /** They start other programs, and build the whole installation. */
 const INSTALLATION = ['test/unit/installation.test.ts', 'test/unit/deploy/manifests.test.ts'];
@@ -73,12 +73,13 @@ export default defineConfig({
       project('installation', INSTALLATION),
       project('simulation', ['test/simulation/**/*.test.ts'], { exclude: SLOW_SIMULATIONS }),
       project('slow-units', SLOW_UNITS),
-      project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: WORK, waits: true }),
+      project('own-cluster', ['test/own-cluster/**/*.test.ts'], { exclude: [...WORK, ...SLOW_CLUSTERS], waits: true }),
       project('shared-cluster', ['test/shared-cluster/**/*.test.ts'], { exclude: PROTOCOLS, waits: true }),
       project('work', WORK, { isAlone: true }),
       project('releases', ['test/releases/**/*.test.ts'], { waits: true }),
       // `npm run soak`
       project('slow-simulation', SLOW_SIMULATIONS),
+      project('slow-clusters', SLOW_CLUSTERS, { waits: true }),
       project('parts', IN_PARTS, { setupFiles: ['test/harness/three-parts.ts'] }),
       project('serial', ['test/serial/**/*.test.ts'], { isAlone: true }),
       project('databases', ['test/databases/**/*.test.ts'], { isAlone: true }),

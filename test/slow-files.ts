@@ -74,4 +74,27 @@ export const SLOW_UNITS = [
 ];
 
 /** These files simulate minutes of features that quicker tests cover, too. `npm run test:ci` leaves them to the soak. */
-export const SLOW_SIMULATIONS = inFolder('simulation/nodes', ['growing', 'moves-delayed', 'rates', 'shared-delays']);
+export const SLOW_SIMULATIONS = inFolder('simulation/nodes', [
+  'failing-work',
+  'growing',
+  'moves-delayed',
+  'moves-messages',
+  'partition-changes',
+  'rates',
+  'shared-delays',
+  'stalled-work',
+]);
+
+/** These files take half a minute or more with real nodes. `npm run test:ci` leaves them to the soak. */
+export const SLOW_CLUSTERS = inFolder('own-cluster', [
+  'dev',
+  'federation',
+  'instances',
+  'migration',
+  'mqtt-fleet',
+  'other-protocols',
+  'partition-operators',
+  'rabbitmq-conf',
+  'restore-queue',
+  'start-scripts',
+]);

@@ -1,4 +1,4 @@
-import { program, type Row, tests } from './row.ts';
+import { program, project, type Row, tests, times } from './row.ts';
 
 /** Rows about installations, logins and the tools of operators. */
 export const OPERATING: readonly Row[] = [
@@ -67,6 +67,12 @@ export const OPERATING: readonly Row[] = [
     shows: 'a node that is killed right after a change leaves one audit event or none',
     paths: 'src/broker/audit src/admin/audited.ts',
     short: [tests('serial', 'audit')],
+  },
+  {
+    name: 'slow-clusters',
+    shows: 'the test files of `test/own-cluster` that `.ci/run` leaves out',
+    paths: 'src/cli src/node src/services src/protocols src/admin',
+    short: [times(1, project('slow-clusters'))],
   },
   {
     name: 'web-ui',
