@@ -83,8 +83,9 @@ describe('a development cluster', () => {
         void worker.consume(queue, work, { consumerTag: queue });
       });
       const { messageCount } = await operator.purgeQueue(queue);
+      // Messages within the prefetch may still be on their way to the worker.
+      await expect.poll(() => taken + messageCount).toBe(3_000);
       await worker.cancel(queue);
-      expect(taken + messageCount).toBe(3_000);
       expect((await operator.checkQueue(queue)).messageCount).toBe(0);
     }
   });
