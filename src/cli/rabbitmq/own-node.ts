@@ -205,7 +205,7 @@ export class OwnNode {
   }
 }
 
-/** These tools write paths with a slash at the beginning. */
+/** The answer of a route whose path begins with a slash, as in `rabbitmqctl`. */
 type AnswerAt<M extends Method, P> = P extends `/${infer Rest}` ? Answer<M, Rest> : unknown;
 
 const isMissing = (error: unknown): boolean => error instanceof ApiFault && error.httpStatus === 404;

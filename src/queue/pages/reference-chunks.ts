@@ -63,7 +63,7 @@ const UNCOUNTED = 0x2000;
 const DEFERRING = 0x8000;
 /** Flag in the number of passed positions on a chunk's page: each reference is followed by its value in `retries`. */
 const RETRYING = 0x4000;
-/** The same for its value in `copies`. */
+/** Flag in the number of passed positions on a chunk's page: each reference is followed by its value in `copies`. */
 const COPYING = 0x2000;
 
 /** `shares` of a reference to a large message. Its `positions` contain the id in `LargeMessages`. */
