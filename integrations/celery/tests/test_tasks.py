@@ -263,6 +263,15 @@ class LateAcknowledgements(WithWorker, unittest.TestCase):
         with self.assertRaises(TaskRevokedError):
             result.get(timeout=LIMIT_SECONDS)
 
+    # Celery has stamps from 5.3 on.
+    if hasattr(group, "stamp"):
+
+        def test_a_task_with_a_revoked_stamp_stays_revoked_when_it_is_submitted_again(self):
+            task = self.s("add", 1, 1).set(task_id="stamped").stamp(batch="7")
+            self.app.control.revoke_by_stamped_headers({"batch": "7"}, reply=True, limit=1, timeout=LIMIT_SECONDS)
+            self.assertEqual(self.end_of(task.delay().id)[0], "cancelled")
+            self.assertEqual(self.idle(task).state, "REVOKED")
+
     def test_a_revoked_retry_leaves_its_queue(self):
         result = self.s("later").delay()
         until("retry", lambda: result.state == "RETRY")

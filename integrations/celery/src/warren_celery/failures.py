@@ -12,7 +12,9 @@ from contextvars import ContextVar
 from typing import Any
 
 from celery import states
+from celery.utils.functional import maybe_list
 from celery.utils.time import maybe_iso8601, maybe_make_aware
+from celery.worker import state as worker
 
 # The state and the result of a task, as Celery's backends return them.
 Meta = dict[str, Any]
@@ -53,12 +55,15 @@ class Failures:
         self._stored = stored
         self._found = found
 
-    def origin(self, task_id: str, is_attempt: bool) -> Meta:
+    def origin(self, task_id: str, state: str, request: Any) -> Meta:
         """The keys for a failure that is about to be stored. Applications can also store one for a waiting task."""
         if causes := [one for one in _causes.get() if one != task_id]:
             return {ATTEMPTS: [], CAUSES: causes}
+        # Workers will discard the next submission, too, so the task stays revoked while that one waits.
+        if state == states.REVOKED and _has_revoked_stamp(request):
+            return {ATTEMPTS: [None]}
         times = [one.get("since") for one in living(self._found(task_id))]
-        return {ATTEMPTS: [since for since in times if since or not is_attempt]}
+        return {ATTEMPTS: [since for since in times if since or request is None]}
 
     def is_outdated(self, meta: Meta, found: list[State]) -> bool:
         """Whether the task has gone on since this failure."""
@@ -80,6 +85,12 @@ class Failures:
             return all(map(self.may_return, meta[CAUSES]))
         is_dead_letter = any("sent_to" in one and one["state"] != "cancelled" for one in found)
         return is_dead_letter or bool(living(found)) or meta["status"] == states.SUCCESS
+
+
+def _has_revoked_stamp(request: Any) -> bool:
+    """Whether `revoke_by_stamped_headers` has named a stamp of the task to this worker. Celery 5.2 has no stamps."""
+    stamps = getattr(request, "stamps", None) or {}
+    return any(one in worker.revoked_stamps.get(name, ()) for name in stamps for one in maybe_list(stamps[name]) or ())
 
 
 def _is_later(state: State, meta: Meta) -> bool:

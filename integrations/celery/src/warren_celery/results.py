@@ -111,7 +111,7 @@ class Results(BaseBackend):
             if state in states.PROPAGATE_STATES:
                 # The failure must be stored even if a queue does not answer.
                 with suppress(WarrenError):
-                    meta.update(self._failures.origin(task_id, request is not None))
+                    meta.update(self._failures.origin(task_id, state, request))
             payload = self._fitted(meta)
             # A worker that has lost its connection must not overwrite the success of the next one.
             is_final = state == states.SUCCESS
