@@ -22,7 +22,7 @@ import type { Clock } from '../../lib/clock.ts';
  * - They are cut when the alarm would have started with them, and the lasting memory is above the watermark, too. That
  *   is the present memory of the records, and the least other memory of the last minute. So a peak costs no records.
  * - The cut ends a tenth below the watermark. Nothing is cut if that cannot bring the node below the watermark.
- * - The process needs up to 200 MiB that V8 does not count, so a small node can reach its limit before its watermark.
+ * - The process needs up to 270 MiB that V8 does not count, so a small node can reach its limit before its watermark.
  *   If the lasting resident memory comes near the limit, records are cut at a lower level.
  */
 
@@ -75,8 +75,8 @@ const QUEUE_CHECKS = 10;
 const RECORDS_KEPT = 0.02;
 /** With less resident memory left, records are cut `EARLIER_BYTES` below the watermark, but at most by `EARLIER_SHARE` of it. */
 const TIGHT_BYTES = 96 * 1024 * 1024;
-const EARLIER_BYTES = 64 * 1024 * 1024;
-const EARLIER_SHARE = 0.2;
+const EARLIER_BYTES = 96 * 1024 * 1024;
+const EARLIER_SHARE = 0.3;
 
 /** One measurement of the memory besides that of queues, and besides that of records: in use, and resident. */
 interface OtherMemory {
@@ -118,9 +118,9 @@ export class MemoryAlarm {
     return this.#isShort;
   }
 
-  /** Whether the last measurement was at the watermark. */
+  /** Whether the memory is at the watermark, although its garbage was collected. */
   get isTight(): boolean {
-    return this.#checksAbove > 0;
+    return this.#checksAbove > COLLECTED_AT;
   }
 
   /** The memory in use, without the records. */

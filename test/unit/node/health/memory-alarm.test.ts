@@ -151,5 +151,5 @@ it('has records cut below the watermark if the resident memory stays near the li
   stays(0.57, 45);
   expect(keptShare()).toBeUndefined();
   expect(stays(0.57, 25)).not.toContain(true);
-  expect(keptShare()).toBeCloseTo(0.38);
+  expect(keptShare()).toBeCloseTo(0.356);
 });
