@@ -164,7 +164,7 @@ interface CutDependencies {
 }
 
 class Cut implements CheckpointCut {
-  readonly pages: readonly StatePage[];
+  pages: readonly StatePage[];
   readonly #dependencies: CutDependencies;
   /** The earlier contents of pages that changed after the cut. */
   readonly #captured = new Map<StatePage, Uint8Array | StatePage>();
@@ -210,6 +210,8 @@ class Cut implements CheckpointCut {
   completed(): void {
     assert(this.#cursor === this.pages.length, 'a cut is completed before its last page was taken');
     this.#dependencies.close('completed');
+    // A snapshot keeps its cut while it sends bodies. Pages that are dropped meanwhile must free their memory.
+    this.pages = [];
   }
 
   abandoned(): void {
