@@ -43,7 +43,7 @@ const SEARCH_MS = 500;
 const ROUND_MS_MAX = 5_000;
 /** For this time after a node was short of memory, small streams are bundled, too, and without pauses. */
 const HURRY_MS = 3_000;
-/** The pause after a replica has had histories cut. It is longer than the time between two cuts. */
+/** The pause that a replica without room for copies asks for. It asks with each renewal of its lease. */
 const PAUSE_MS = 30_000;
 const NOT_COPIED = new Uint8Array(0);
 
@@ -98,7 +98,7 @@ export class Bundler {
     this.#hurriesUntilMs = this.#deps.monotonicMs() + HURRY_MS;
   }
 
-  /** Called when the disk of a replica is tight. */
+  /** Called when the disk of a replica has no room for copies. */
   pause(): void {
     this.#pausedUntilMs = this.#deps.monotonicMs() + PAUSE_MS;
   }
@@ -162,6 +162,7 @@ export class Bundler {
       if (messages.length === 0) return;
       const [first, count] = [messages[0]!.offset, messages.length];
       // A body is missing if the stream has just dropped it, or if it is lost. Only a reader may stop the shard for that.
+      // A read error of LevelDB stops the node whoever reads, as it does in a compaction (R16).
       const isCopied = this.#isSmall(messages[0]!) && (await this.#copy(messages, out));
       const bytes = isCopied ? out.view() : NOT_COPIED;
       const cost = Math.max(bytes.length, (count / this.#sizes.referencesMax) * this.#sizes.bytesMax);

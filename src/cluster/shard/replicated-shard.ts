@@ -152,7 +152,7 @@ export class ReplicatedShard implements GroupListener<ShardEffects> {
           fromJournal: (entries, done) => store.readPayloads(group, entries, done, { isOptional: true }),
         }),
         isDiskShort: deps.hasDiskAlarm,
-        shouldWait: () => store.isShortOfRoom || this.replica.isFillingFollower,
+        shouldWait: () => !store.hasRoomForCopies || this.replica.isFillingFollower,
       },
       tellLimits: report => deps.tellLimits({ ...report, home: { kind: 'shard', group } }),
     });

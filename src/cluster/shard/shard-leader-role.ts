@@ -224,7 +224,6 @@ export class ShardLeaderRole implements ShardLeaderPort {
 
   /** Removes messages from the histories that came with entry `through` or before, as many as one entry may remove. */
   cutHistories(through: LogIndex): void {
-    this.bundler?.pause();
     if (this.#isServing) this.#propose(out => writeCommand(out, { kind: 'cut-histories', through }));
   }
 

@@ -134,6 +134,10 @@ export class DiskStore extends GroupStore {
     return this.#isShort || this.#parts.journal.isFull || this.#fullChecks >= FULL_CHECKS_MAX;
   }
 
+  override get hasRoomForCopies(): boolean {
+    return !this.isShortOfSpace && this.#parts.room.hasRoomForCopies;
+  }
+
   get isShortOfRoom(): boolean {
     return this.isShortOfSpace || this.#parts.room.isTight;
   }

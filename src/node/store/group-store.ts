@@ -105,6 +105,10 @@ export abstract class GroupStore implements NodeStore, GroupJournal {
   abstract get formation(): Uint8Array | undefined;
   abstract get isShortOfSpace(): boolean;
   abstract get isShortOfRoom(): boolean;
+
+  get hasRoomForCopies(): boolean {
+    return !this.isShortOfRoom;
+  }
   abstract saveFormation(bytes: Uint8Array): Promise<void>;
   abstract close(): Promise<void>;
 

@@ -193,6 +193,8 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
   readonly isShortOfSpace: boolean;
   /** Whether the free space is close to its limit: unneeded data should be deleted. */
   readonly isShortOfRoom: boolean;
+  /** Whether messages can be copied into bundles without making the store short of room. */
+  readonly hasRoomForCopies: boolean;
   /** The size of the journal without its live messages. */
   readonly deadBytes: number;
   close(): Promise<void>;

@@ -50,6 +50,7 @@ export class DiskRoom {
   readonly #cancel: () => void;
   #isShort = false;
   #isTight = false;
+  #hasRoomForCopies = true;
   #hasReserve: boolean;
   #isFilling = false;
   #isClosed = false;
@@ -74,11 +75,18 @@ export class DiskRoom {
     return this.#isTight;
   }
 
+  /** False well before the disk is tight, so that no history is cut for the copies in bundles (R40). */
+  get hasRoomForCopies(): boolean {
+    return this.#hasRoomForCopies;
+  }
+
   check(): void {
     const { freeBytesMin } = this.#options;
     const { bavail, bsize, blocks } = statfsSync(this.#options.directory);
     const free = bavail * bsize;
-    this.#isTight = free < freeBytesMin + Math.min(blocks * bsize * TIGHT_SHARE, TIGHT_BYTES_MAX);
+    const tightBytes = Math.min(blocks * bsize * TIGHT_SHARE, TIGHT_BYTES_MAX);
+    this.#isTight = free < freeBytesMin + tightBytes;
+    this.#hasRoomForCopies = free >= freeBytesMin + 2 * tightBytes;
     this.#isShort = free < freeBytesMin + (this.#isShort ? RELIEF_BYTES : 0);
     if (free < WRITE_ROOM_BYTES) this.giveUpReserve();
     else if (!this.#hasReserve && free >= freeBytesMin + RESERVE_BYTES + 2 * RELIEF_BYTES) void this.#fillReserve();

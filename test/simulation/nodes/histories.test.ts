@@ -3,6 +3,7 @@ import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
 import { encodeCut } from '../../../src/cluster/node-session/history-room.ts';
 import { historyId } from '../../../src/queue/commands/histories.ts';
 import { FrameKind } from '../../../src/replication/transport/frames.ts';
+import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';
 import { SITE, untilFollowed } from './operator.ts';
 import { ShellCluster } from './shell-cluster.ts';
 
@@ -47,6 +48,23 @@ it('has the leader cut a history that is large when the disk of any replica fill
   await cluster.world.run(LONG_MS);
   expect(kept()).toBeLessThan(MESSAGES * 0.75);
   expect(kept()).toBeGreaterThan(MESSAGES * 0.5);
+});
+
+it('makes no bundles while the disk of a follower has no room for copies', async () => {
+  const bundles = { ...TINY_BUNDLES, messagesMin: MESSAGES };
+  const { cluster } = await remembering(options => ({ ...options, bundles }));
+  const leader = cluster.leaderOf(cluster.homeOf('q'))!;
+  const { machine } = leader.cluster!.replicas.shard(cluster.homeOf('q'))!;
+  const bundled = (): number => machine.streamView(historyId([...machine.queueIds()][0]!))!.firstReference;
+  const { store } = cluster.node(cluster.names.find(name => name !== leader.name)!);
+  store.isShortOfRoom = true;
+  await cluster.world.run(5_000);
+  (await cluster.client('node-0')).publish('q', 'one more');
+  await cluster.world.run(LONG_MS);
+  expect(bundled()).toBe(0);
+  store.isShortOfRoom = false;
+  await cluster.world.run(LONG_MS);
+  expect(bundled()).toBeGreaterThan(0);
 });
 
 it('keeps a large history when the disk of a standby fills', async () => {
