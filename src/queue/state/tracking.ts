@@ -1,5 +1,6 @@
 import type { Digest } from '../../lib/digest.ts';
 import type { QueueId } from '../../lib/ids.ts';
+import type { IdWindowLimits } from '../commands/queue-config.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import type { PageTracker } from '../pages/checkpoint-pages.ts';
 import { ReferenceState } from '../pages/chunk-storage.ts';
@@ -36,6 +37,11 @@ export class Tracking {
         if (id !== undefined) this.earlier.set(chunk.positionAt(slot), id.join());
       }
     }
+  }
+
+  /** The shard time since which all ends are known. */
+  knownSinceMs(nowMs: number, limits: IdWindowLimits): number {
+    return Math.max(this.sinceMs, nowMs - limits.ms, this.ends.knownSinceMs(nowMs, limits) ?? 0);
   }
 
   /** The pages of all records. */

@@ -8,6 +8,7 @@ import { knowsRetries } from '../../commands/queue-config.ts';
 import type { EndPage } from '../../pages/end-page.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
+import { lastMark } from './cancel-marks.ts';
 
 /**
  * A job whose worker publishes its retries (`message/job-id.ts`) has several messages with one tracked id. If the retry is in the queue
@@ -73,15 +74,20 @@ export function countRetry({ version, arriving }: ShardState, queue: QueueState,
 
 /**
  * Whether the arriving message is a retry of a job that has ended since `sinceMs`, and has begun again. Some workers then use the ids of
- * its earlier retries once more.
+ * its earlier retries once more. If the queue has forgotten ends of that time, it keeps the retry rather than lose the job.
  */
 export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: number): boolean {
   const { ids } = state.arriving;
   const { config, tracking } = queue;
   const id = stageIn(ids)?.retry ? trackedDigestIn(ids) : undefined;
   if (state.version < VERSIONS.v0_7_0 || id === undefined || config.track === undefined) return false;
-  const end = tracking!.living.knows(id) ? tracking!.ends.find(id, state.timeMs, config.track) : undefined;
-  if (end === undefined || end.page.timeAt(end.slot) < sinceMs) return false;
+  if (!tracking!.living.knows(id)) return false;
+  // An attempt that is cancelled and submitted again leaves no end.
+  const mark = lastMark(state, queue, id);
+  if (mark?.how === 'lifted' && mark.atMs > sinceMs) return true;
+  const end = tracking!.ends.find(id, state.timeMs, config.track);
+  if (end === undefined) return tracking!.knownSinceMs(state.timeMs, config.track) > sinceMs;
+  if (end.page.timeAt(end.slot) < sinceMs) return false;
   const { how, ...details } = end.page.endAt(end.slot);
   return !isRetried({ ...details, state: how });
 }

@@ -247,9 +247,9 @@ export function lastStatus(state: ShardState, queueId: QueueId, id: Digest, isNa
   const { config, tracking } = queue;
   const none = { atMs: 0, attempts: 0, isCancelled: false };
   if (config.track === undefined || tracking === undefined) return { state: 'unknown', ...none, knownSinceMs: NEVER };
-  const { living, ends, sinceMs } = tracking;
+  const { living, ends } = tracking;
   const { timeMs } = state;
-  const knownSinceMs = Math.max(sinceMs, timeMs - config.track.ms, ends.knownSinceMs(timeMs, config.track) ?? 0);
+  const knownSinceMs = tracking.knownSinceMs(timeMs, config.track);
   const position = living.find(id);
   const told = { knownSinceMs, resultAt: resultPosition(state, queueId, id) };
   if (position !== NOT_FOUND) return { ...statusInQueue(state, queue, position, isNamed), ...told };

@@ -31,7 +31,9 @@ export function cancelJob(state: ShardState, queue: QueueState, command: Command
   const { id, number, isRevoked, freesId } = command;
   const last = lastMark(state, queue, id);
   if (last?.number !== number) {
-    const how = isRevoked || last?.how === 'revoked' ? 'revoked' : freesId ? 'freed' : 'cancelled';
+    // The mark can outlive the state.
+    const isFreed = freesId && !isDone(state, queue, id);
+    const how = isRevoked || last?.how === 'revoked' ? 'revoked' : isFreed ? 'freed' : 'cancelled';
     addMark(state, queue, id, { how, number });
     cancelAll(state, queue, id);
   }
@@ -53,6 +55,9 @@ export function isLifted(
   const isSource = status.exchange !== undefined || isRetried(status) || (isRetry && status.state === 'running');
   return isSource && status.atMs >= state.timeMs - ageMs;
 }
+
+const isDone = (state: ShardState, queue: QueueState, id: Digest): boolean =>
+  ['done', 'delivered'].includes(lastStatus(state, queue.id, id, false)!.state);
 
 /** The last mark of the arriving message's job. */
 function arrivingMark(state: ShardState, queue: QueueState): KnownMark | undefined {
@@ -91,10 +96,7 @@ export function meetMark(state: ShardState, queue: QueueState): boolean {
 export function isRescheduled(state: ShardState, queue: QueueState): boolean {
   const { ids, isMoved } = state.arriving;
   if (arrivingMark(state, queue)?.how !== 'freed' || isMoved || stageIn(ids) !== undefined) return false;
-  return (
-    !['done', 'delivered'].includes(lastStatus(state, queue.id, trackedDigestIn(ids)!, false)!.state) &&
-    queue.config.deduplication?.window !== undefined
-  );
+  return !isDone(state, queue, trackedDigestIn(ids)!) && queue.config.deduplication?.window !== undefined;
 }
 
 /**

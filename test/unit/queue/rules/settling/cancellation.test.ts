@@ -190,6 +190,35 @@ it('stores a retry once in each life of its job, although it has the same id', (
   }
 });
 
+const dropStates =
+  (throughMs: number): Write =>
+  out =>
+    writeCommand(out, { kind: 'drop-records', queue: QUEUE, areResults: false, throughMs });
+
+it.each(['dropped', 'cancelled'])('stores the retry of a second life once if the first one was %s', first => {
+  const { driver, run, counts } = queueWith(DEDUPLICATED);
+  run(send('pay'), consume(WORKER));
+  run(send('pay#retry-1'), acknowledge(1));
+  if (first === 'cancelled') run(cancel(7, false, true), send('pay'), settle(Settlement.return, WORKER, 2, 2));
+  else {
+    run(settle(Settlement.discard, WORKER, 2, 2));
+    driver.lead(dropStates(driver.machine.timeMs));
+    run(send('pay', RESTARTED));
+  }
+  run(send('pay#retry-1'), acknowledge(3));
+  run(send('pay#retry-1'));
+  expect(counts().unacked).toBe(1);
+});
+
+it('keeps the id of a job that was done before its cancellation, also without its state', () => {
+  const { driver, run, state } = queueWith(DEDUPLICATED);
+  run(send('pay'), consume(WORKER));
+  run(settle(Settlement.settle, WORKER, 1, 1), cancel(7, false, true));
+  driver.lead(dropStates(driver.machine.timeMs));
+  run(send('pay'));
+  expect(state()).toBe('unknown');
+});
+
 it('opens no circuit for the retries of one job, and knows their reason', () => {
   const { driver, run, counts } = queueWith({ track: undefined, circuitBreaker: 3 });
   run(send('pay'), consume(WORKER));
