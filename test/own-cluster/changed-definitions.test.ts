@@ -84,6 +84,29 @@ it('keeps a change through a rolling restart in which one node has the old file'
   await expect.poll(() => problems()).toEqual([expect.stringMatching(/cannot use its definitions/)]);
 });
 
+it('keeps the settings of job queues through edits of the file and imports of what is missing', async () => {
+  const jobs = (name: string, given?: object) => ({ ...queue(name), preset: 'jobs', settings: given });
+  const limited = { 'delivery-limit': 3 };
+  const parameters = ['both', 'exported'].map(name => ({
+    vhost: '/',
+    component: 'job-settings',
+    name,
+    value: limited,
+  }));
+  const others = [jobs('both'), queue('both.failed', { 'x-max-length': 9 }), queue('exported')];
+  const file = (track: string) => settings({ parameters, queues: [...others, jobs('mails', { track })] });
+  cluster = await RunningCluster.start(1, file('7D'));
+  const shorter = file('1h');
+  await cluster.restart(0, shorter);
+  expect(await problems()).toEqual([expect.stringMatching(/'mails'.*would delete data/)]);
+  for (const name of ['exported', 'mails.failed']) await http().ask('DELETE', `/api/queues/%2F/${name}`);
+  const address = `127.0.0.1:${cluster.ports[0]!.grpc}`;
+  await runHere(['definitions', 'import', '--only-missing', shorter.definitionsFile, '--address', address]);
+  expect(await http().get('/api/parameters/job-settings')).toMatchObject([...parameters, { value: { track: '7D' } }]);
+  expect(await http().get('/api/queues/%2F/both.failed')).toMatchObject({ arguments: { 'x-max-length': 9 } });
+  expect(await names('queues')).toContain('mails.failed');
+});
+
 it('leaves out a policy that deletes messages, and does not set it over a newer value', async () => {
   const queues = [queue('jobs'), queue('mails')];
   cluster = await RunningCluster.start(1, settings({ queues }));

@@ -5,7 +5,12 @@ import type {
   UserLimits,
   VhostLimits,
 } from '../../broker/access/access-records.ts';
-import { isPolicyComponent, type Parameter, POLICY_KINDS } from '../../broker/policies/parameter-records.ts';
+import {
+  isPolicyComponent,
+  JOB_SETTINGS,
+  type Parameter,
+  POLICY_KINDS,
+} from '../../broker/policies/parameter-records.ts';
 import { isProtection, isTraced, VHOST_SETTINGS } from '../../broker/policies/vhost-settings.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import type { PolicyChange } from '../parameters/policy-change.ts';
@@ -56,6 +61,8 @@ export type Definition =
       readonly isClassic?: true;
       /** The entry follows from a preset, so an existing object stays as it is. */
       readonly isImplied?: true;
+      /** Without its job settings, the queue would drop failed jobs. */
+      readonly isForJobs?: true;
     }
   | {
       readonly kind: 'binding';
@@ -97,6 +104,15 @@ export const policiesIn = (definitions: readonly Definition[]): PolicyChange[] =
     const { vhost, component, name, value } = definition;
     return vhost !== undefined && isPolicyComponent(component) ? { vhost, component, name, value } : [];
   });
+
+export const isJobSettings = (one: Definition): one is DefinitionOf<'parameter'> & { readonly vhost: string } =>
+  one.kind === 'parameter' && one.component === JOB_SETTINGS && one.vhost !== undefined;
+
+/** Returns a filter that leaves out the entries of presets for objects that have an entry of their own. */
+export function notOverriddenBy(all: readonly Definition[]): (one: Definition) => boolean {
+  const own = new Set(all.filter(one => !('isImplied' in one)).map(itemName));
+  return one => !('isImplied' in one) || !own.has(itemName(one));
+}
 
 /** The names of an object that other entries refer to. */
 type Owner =

@@ -36,7 +36,14 @@ import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import type { FieldTable } from '../../message/field-table.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
-import { type Definition, type DefinitionOf, itemName, SECTIONS, type Section } from './definitions.ts';
+import {
+  type Definition,
+  type DefinitionOf,
+  itemName,
+  notOverriddenBy,
+  SECTIONS,
+  type Section,
+} from './definitions.ts';
 
 /** The maximum number of problems in a list. Further ones are only counted. */
 const PROBLEMS_MAX = 20;
@@ -115,7 +122,7 @@ export function parseDefinitions(
       continue;
     definitions.push({ kind: 'unsupported', item: `section '${section}'`, why: 'Warren has no such section' });
   }
-  if (problems.length === 0) return succeeded(definitions);
+  if (problems.length === 0) return succeeded(definitions.filter(notOverriddenBy(definitions)));
   const more = problems.length - PROBLEMS_MAX;
   return failed(more > 0 ? [...problems.slice(0, PROBLEMS_MAX), `and ${more} more`] : problems);
 }
@@ -356,7 +363,7 @@ function withPreset(queue: Definition, fields: DefinitionFields): readonly Defin
   const failedQueue = parseQueue(new DefinitionFields({ name: failedQueueOf(name) }), { vhost, version: '' });
   const settings = jobSettings({ vhost, name }, hasSettings ? fields.json('settings') : {});
   const implied = (definition: Definition) => ({ ...definition, isImplied: true }) as Definition;
-  return [implied(failedQueue), queue, hasSettings ? settings : implied(settings)];
+  return [implied(failedQueue), { ...queue, isForJobs: true }, hasSettings ? settings : implied(settings)];
 }
 
 function parseBinding(fields: DefinitionFields, context: Context): Definition {

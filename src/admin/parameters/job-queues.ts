@@ -1,9 +1,16 @@
 import type { SessionAccess } from '../../broker/access/session-access.ts';
 import { checkQueueArgumentsEquivalent } from '../../broker/arguments/queue-argument-checks.ts';
-import { isStream } from '../../broker/arguments/queue-type.ts';
+import { isStream, queueType } from '../../broker/arguments/queue-type.ts';
 import type { ClusterGateway } from '../../broker/gateway/gateway.ts';
-import { failedQueueOf, jobSettingsFault } from '../../broker/policies/job-settings.ts';
-import { isJsonObject, type JsonObject, type JsonValue, jsonText } from '../../broker/policies/json-value.ts';
+import { effectiveArguments } from '../../broker/policies/effective-settings.ts';
+import { failedQueueOf, jobSettingsFault, jobSettingsOf } from '../../broker/policies/job-settings.ts';
+import {
+  isJsonObject,
+  type JsonObject,
+  type JsonValue,
+  jsonText,
+  parseJson,
+} from '../../broker/policies/json-value.ts';
 import { JOB_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import { queueSettingsOf } from '../../broker/policies/queue-settings.ts';
 import { withDefaultType } from '../../broker/policies/vhost-settings.ts';
@@ -29,6 +36,9 @@ const FORGOTTEN: { readonly [Kind in Loss['kind']]?: string } = {
   'job-states': 'the new settings keep fewer job states and results',
   ids: 'the new settings keep fewer ids, so duplicates of earlier jobs can be stored',
 };
+
+const lossTexts = (before: FieldTable, after: FieldTable): string[] =>
+  lossesBy(before, after, undefined).flatMap(({ kind }) => FORGOTTEN[kind] ?? []);
 
 const EXPIRES = 'a policy deletes the queue with its jobs when it is unused';
 
@@ -130,13 +140,23 @@ export class JobQueues {
     const queue = topology.queue(vhost, name);
     if (queue === undefined) return failed({ code: 'no-queue', vhost, name });
     const effective = settings.policies.argumentsOf(queue);
-    const losses = lossesBy(before, effective, undefined).flatMap(({ kind }) => FORGOTTEN[kind] ?? []);
+    const losses = lossTexts(before, effective);
     return succeeded({
       created: missing.map(one => one.name),
       changes: request.settings ? changesBetween(stored ? queueSettingsOf(stored) : {}, request.settings) : [],
       effective,
       warnings: [...losses, ...(effective.has('x-expires') ? [EXPIRES] : []), ...this.#settingsWithoutEffect(queue)],
     });
+  }
+
+  /** Tells what a queue would forget with these valid settings. */
+  lossesBy({ vhost, name, value }: NameInVhost & { readonly value: string }): string[] {
+    const queue = this.#gateway.topology.queue(vhost, name);
+    if (queue === undefined) return [];
+    const { jobs, ...matched } = this.#gateway.settings.policies.ofQueue(queue);
+    const argumentsWith = (given: typeof jobs): FieldTable =>
+      effectiveArguments(queueType(queue.arguments), queue.arguments, { ...matched, ...(given && { jobs: given }) });
+    return lossTexts(argumentsWith(jobs), argumentsWith(jobSettingsOf(queue, parseJson(value) as JsonObject, matched)));
   }
 
   /** Defines the schedule `QUEUE/NAME`, which publishes only to its queue. Returns warnings. */

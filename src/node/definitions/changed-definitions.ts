@@ -9,7 +9,7 @@
  * Other queues, exchanges and bindings of the file that the cluster lacks are only reported, because an operator may have deleted them.
  */
 import { resolve } from 'node:path';
-import { type Definition, itemName } from '../../admin/definitions/definitions.ts';
+import { type Definition, isJobSettings, itemName } from '../../admin/definitions/definitions.ts';
 import type { Management } from '../../admin/management.ts';
 import type { ConfigurationProblem } from '../../broker/operators/node-facts.ts';
 import { formatCount, shellQuote } from '../../broker/operators/problem.ts';
@@ -278,6 +278,7 @@ function ownersOf(definition: Definition): string[] {
   if (vhost === undefined) return [];
   const owners = [itemName({ kind: 'vhost', vhost })];
   if ('user' in definition) owners.push(itemName({ kind: 'user', user: definition.user }));
+  if (isJobSettings(definition)) owners.push(itemName({ kind: 'queue', vhost, name: definition.name }));
   if (definition.kind !== 'binding') return owners;
   const { source, destination } = definition;
   return [...owners, itemName({ kind: 'exchange', vhost, name: source }), itemName({ ...destination, vhost })];

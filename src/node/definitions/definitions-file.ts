@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { type Definition, itemName, SECTIONS } from '../../admin/definitions/definitions.ts';
+import { type Definition, itemName, notOverriddenBy, SECTIONS } from '../../admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { isObject } from '../../broker/records/json-arguments.ts';
 import { assert } from '../../lib/assert.ts';
@@ -90,7 +90,7 @@ export function filesOf(path: string): readonly string[] {
 
 /** If the files repeat an object that an import can replace, the last entry applies. */
 function entriesOf(documents: readonly Document[]): FileEntry[] {
-  const found = new Map<string, FileEntry>();
+  const all: FileEntry[] = [];
   for (const section of new Set([...SECTIONS, ...documents.flatMap(Object.keys)])) {
     for (const { rabbit_version, rabbitmq_version, [section]: given = [] } of documents) {
       for (const value of Array.isArray(given) ? given.map(entry => [entry]) : [given]) {
@@ -99,12 +99,15 @@ function entriesOf(documents: readonly Document[]): FileEntry[] {
         const json = longJsonText(withSortedFields(value));
         for (const definition of parsed.value) {
           const item = itemName(definition);
-          const hash = hashOf(item + json);
-          found.set(NEVER_REPLACED.includes(definition.kind) ? hash : item, { item, definition, hash });
+          all.push({ item, definition, hash: hashOf(item + json) });
         }
       }
     }
   }
+  const applies = notOverriddenBy(all.map(({ definition }) => definition));
+  const found = new Map<string, FileEntry>();
+  for (const entry of all.filter(({ definition }) => applies(definition)))
+    found.set(NEVER_REPLACED.includes(entry.definition.kind) ? entry.hash : entry.item, entry);
   return [...found.values()];
 }
 

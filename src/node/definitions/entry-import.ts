@@ -1,4 +1,4 @@
-import { policiesIn } from '../../admin/definitions/definitions.ts';
+import { isJobSettings, policiesIn } from '../../admin/definitions/definitions.ts';
 import type { DefinitionsImporter } from '../../admin/definitions/import.ts';
 import { PART_ENTRIES_MAX } from '../../admin/definitions/parts.ts';
 import type { Management } from '../../admin/management.ts';
@@ -46,13 +46,15 @@ export async function importHarmless(
   entries: readonly FileEntry[],
   deps: EntryImportDependencies,
 ): Promise<EntryResults> {
-  const { parameters } = deps.management;
+  const { parameters, jobQueues } = deps.management;
   const refusals = await deletingPolicies(entries, deps);
   const paused = new Set<FileEntry>();
   for (const entry of entries) {
     const { definition } = entry;
     if (definition.kind !== 'parameter') continue;
     if (parameters.isPaused(definition)) paused.add(entry);
+    const [loss] = isJobSettings(definition) && !definition.isImplied ? jobQueues.lossesBy(definition) : [];
+    if (loss !== undefined) refusals.set(entry, `it would delete data: ${loss}`);
     const refused = parameters.refusalOf(definition, ADMINISTRATOR);
     if (refused?.ok === false) refusals.set(entry, brokerErrorText(refused.error).replace(/\s+/g, ' '));
   }
