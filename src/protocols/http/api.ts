@@ -80,6 +80,7 @@ const ALWAYS_OPEN: ReadonlySet<Endpoints[string] | undefined> = new Set(
     '/warren/session',
     '/warren/standbys/take-over',
     '/warren/standbys/:standby/take-over',
+    '/warren/additive-policies/:vhost/:name/preview',
     '/warren/cli/check-broker',
     '/warren/cli/explain-token',
     '/warren/find',
