@@ -1,7 +1,6 @@
 import { crc32 } from '../../lib/crc32.ts';
 import type { OutputPool } from '../../lib/memory-pool.ts';
 import { AmqpWriter } from '../../message/primitives.ts';
-import type { Payload } from '../amqp10/codec/frame-writer.ts';
 import { Key } from './spec.ts';
 
 /** The head of a Deliver frame of version 1, and that of its chunk (`osiris_log.erl`). */
@@ -53,11 +52,11 @@ export class ChunkBuilder {
     this.#bytesMax = Math.min(options.frameBytesMax, CHUNK_BYTES_MAX);
   }
 
-  /** A chunk in which no message matches the reader's filter is dropped. */
-  add(message: Payload, offset: number, timeMs: number, isMatch: boolean): void {
+  /** Returns the writer into which the caller must copy the message. A chunk in which no message matches the reader's filter is dropped. */
+  add(bytes: number, offset: number, timeMs: number, isMatch: boolean): AmqpWriter {
     const out = this.#out;
     const follows = offset === this.#firstOffset + this.#count && timeMs === this.#timeMs;
-    if (!follows || out.length + 4 + message.length > this.#bytesMax) this.finish();
+    if (!follows || out.length + 4 + bytes > this.#bytesMax) this.finish();
     if (this.#count++ === 0) {
       out.bytes = this.#options.pool.take();
       out.length = this.#headBytes;
@@ -66,9 +65,9 @@ export class ChunkBuilder {
       this.#hasMatch = false;
     }
     this.#hasMatch ||= isMatch;
-    out.reserve(4 + message.length);
-    out.u32(message.length);
-    message.copy(0, message.length, out);
+    out.reserve(4 + bytes);
+    out.u32(bytes);
+    return out;
   }
 
   /** Ends the current chunk, if there is one. */

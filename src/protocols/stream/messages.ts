@@ -7,7 +7,7 @@ import { type Author, type Delivery, NO_OFFSET } from '../../broker/port/broker.
 import { ReusedPublish } from '../../broker/port/reused-publish.ts';
 import { type FieldTable, text } from '../../message/field-table.ts';
 import { decodeMessageBlock, propertiesStart } from '../../message/message-block.ts';
-import { AmqpWriter, readU32 } from '../../message/primitives.ts';
+import { AmqpWriter, copyRun, readU32 } from '../../message/primitives.ts';
 import { type BasicProperties, decodeProperties, encodeProperties, hasSections } from '../../message/properties.ts';
 import { FILTER_VALUE } from '../../message/stream-filter.ts';
 import { Payload } from '../amqp10/codec/frame-writer.ts';
@@ -15,6 +15,7 @@ import { toPayload, writeDataHead } from '../amqp10/messages/delivered-message.t
 import { bodyOf, mayAuthor, toBasic } from '../amqp10/messages/published-message.ts';
 import { readSections } from '../amqp10/messages/sections.ts';
 import { exactPieces, NOT_ENCODED, plainBody, storeExactly } from '../amqp10/messages/stored-sections.ts';
+import type { ChunkBuilder } from './chunks.ts';
 
 /** A message with larger sections around its body counts as not encoded. */
 const HEAD_BYTES_MAX = 128 * 1024;
@@ -62,20 +63,38 @@ export class StreamMessage extends ReusedPublish {
   }
 }
 
+/** Where the body begins in a message of the default exchange with the plain properties. 0: it is another message. */
+function plainBodyAt(block: Uint8Array): number {
+  const at = propertiesStart(block);
+  if (block[0] !== 0 || readU32(block, at - 4) !== PLAIN.length) return 0;
+  for (let i = 0; i < PLAIN.length; i++) if (block[at + i] !== PLAIN[i]) return 0;
+  return at + PLAIN.length;
+}
+
 const head = new AmqpWriter();
 
-/** Returns the bytes of a message for a reader. They are valid until the next call. */
-export function toEntry(delivery: Delivery): Payload {
-  const { content, more } = delivery;
-  const at = propertiesStart(content);
-  // A message of the default exchange with the plain properties is recognised in place, because views are costly.
-  const mayBePlain = content[0] === 0 && readU32(content, at - 4) === PLAIN.length;
-  if (mayBePlain && PLAIN.every((byte, i) => content[at + i] === byte)) {
-    const body = [content.subarray(at + PLAIN.length), ...more];
-    head.length = 0;
-    writeDataHead(head, body);
-    return new Payload([head.bytes.subarray(0, head.length), ...body]);
+/** Copies a message into the reader's chunk. A plain one needs no lists and few views, which are costly. */
+export function addEntry(chunks: ChunkBuilder, delivery: Delivery, isMatch: boolean): void {
+  const { content, more, offset, arrivedMs = 0 } = delivery;
+  const bodyAt = plainBodyAt(content);
+  if (bodyAt === 0) {
+    const payload = toEntry(delivery);
+    payload.copy(0, payload.length, chunks.add(payload.length, offset, arrivedMs, isMatch));
+    return;
   }
+  let bytes = content.length - bodyAt;
+  for (const piece of more) bytes += piece.length;
+  head.length = 0;
+  writeDataHead(head, bytes);
+  const out = chunks.add(head.length + bytes, offset, arrivedMs, isMatch);
+  out.length = copyRun(head.bytes, 0, head.length, out.bytes, out.length);
+  out.length = copyRun(content, bodyAt, content.length, out.bytes, out.length);
+  for (const piece of more) out.length = copyRun(piece, 0, piece.length, out.bytes, out.length);
+}
+
+/** Returns the bytes of a message for a reader. They are valid until the next call. */
+function toEntry(delivery: Delivery): Payload {
+  const { content, more } = delivery;
   const { properties, body } = decodeMessageBlock(content);
   const stored = hasSections(properties, 0) ? decodeProperties(properties)?.sections : undefined;
   const exact = stored && exactPieces(stored, [body, ...more]);

@@ -19,7 +19,7 @@ import { EMPTY_TABLE } from '../../message/field-table.ts';
 import { type StreamFilter, streamFilter } from '../../message/stream-filter.ts';
 import { type Chunk, ChunkBuilder, setCommitted } from './chunks.ts';
 import type { FrameWriter } from './frame-writer.ts';
-import { toEntry } from './messages.ts';
+import { addEntry } from './messages.ts';
 import type { RequestOf } from './requests.ts';
 import { Code, codeOf } from './spec.ts';
 
@@ -126,8 +126,7 @@ export class Subscription {
 
   deliver(delivery: Delivery): void {
     const isMatch = this.#filter?.(delivery.content) ?? true;
-    if (isMatch || this.#deps.filtersChunks)
-      this.#chunks.add(toEntry(delivery), delivery.offset, delivery.arrivedMs ?? 0, isMatch);
+    if (isMatch || this.#deps.filtersChunks) addEntry(this.#chunks, delivery, isMatch);
   }
 
   /** Ends the current chunk. Returns the size of the waiting ones. */

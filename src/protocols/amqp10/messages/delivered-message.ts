@@ -216,14 +216,14 @@ function converted(basic: BasicProperties, own: readonly Entry[], body: readonly
     const joined = join(body);
     if (isEncodedBody(joined)) return [joined];
   }
-  writeDataHead(writer, body);
+  let bytes = 0;
+  for (const piece of body) bytes += piece.length;
+  writeDataHead(writer, bytes);
   return body;
 }
 
 /** Writes the bytes before a body in its data section. */
-export function writeDataHead(out: AmqpWriter, body: readonly Uint8Array[]): void {
-  let bytes = 0;
-  for (const piece of body) bytes += piece.length;
+export function writeDataHead(out: AmqpWriter, bytes: number): void {
   out.u8(0x00);
   out.u8(0x53);
   out.u8(Section.data);
