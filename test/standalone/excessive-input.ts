@@ -41,17 +41,21 @@ await runAcceptance(`excessive input, ${values['at-once']} at once`, async () =>
       await delay(1);
       if (!new RegExp(values.only).test(name)) continue;
       const [watch, startMs] = [new MemoryWatch(cluster, 20), nowMs()];
+      let waitMs = 0;
       const sent = Promise.all(Array.from({ length: Number(values['at-once']) }, send));
       do {
         const sentMs = nowMs();
         channel.sendToQueue(QUEUE, Buffer.from('job'));
         await channel.waitForConfirms();
-        longestMs = Math.max(longestMs, nowMs() - sentMs);
+        waitMs = Math.max(waitMs, nowMs() - sentMs);
       } while ((await Promise.race([sent, delay(100)])) === undefined);
+      longestMs = Math.max(longestMs, waitMs);
       const wrong = (await sent).find(answer => !expected.test(answer));
       if (wrong !== undefined) criteria.push(fact(`${name}: refused`, false, JSON.stringify(wrong.slice(0, 80))));
       criteria.push(below(name, watch.stop(), MIB, ' MiB'));
-      progress(`${name}: ${criteria.at(-1)!.measured}, ${Math.round(nowMs() - startMs)} ms`);
+      progress(
+        `${name}: ${criteria.at(-1)!.measured}, ${Math.round(nowMs() - startMs)} ms, a confirm ${Math.round(waitMs)} ms`,
+      );
     }
     const errors = readFileSync(cluster.logFile(node.name), 'utf8').match(/^.*"level":(50|"error").*$/gm) ?? [];
     for (const line of errors.slice(0, 5)) progress(line.slice(0, 500));

@@ -38,6 +38,7 @@ export class DefinitionsReader {
 
   /** The limit that the document exceeds. */
   get excess(): string | undefined {
+    if (this.#part.length > IMPORT_LENGTH_MAX) return `a part can have at most ${IMPORT_LENGTH_MAX} characters`;
     return this.#relaxed.isTooDeep ? TOO_DEEP : undefined;
   }
 

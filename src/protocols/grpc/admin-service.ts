@@ -36,6 +36,7 @@ export interface AdminServiceDependencies {
 
 type Conversation = ServerDuplexStream<object, object>;
 interface Failing {
+  readonly cancelled: boolean;
   emit(event: 'error', error: object): unknown;
 }
 interface Outgoing {
@@ -75,7 +76,9 @@ export function adminServiceImplementation(deps: AdminServiceDependencies): Unty
   }
   const streaming = <Call extends Failing>(name: string, answer: (call: Call) => Promise<void>): void => {
     const handle = (call: Call): void => {
-      answer(call).catch((err: Error) => {
+      answer(call).catch((err: NodeJS.ErrnoException) => {
+        // The client has left, or its request was refused, while the next one was awaited.
+        if (call.cancelled && err.code === 'ERR_STREAM_PREMATURE_CLOSE') return;
         call.emit('error', err instanceof RefusedCall ? toServiceError(err.error) : internalError(name, err));
       });
     };

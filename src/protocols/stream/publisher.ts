@@ -7,6 +7,7 @@
 
 import type { BrokerConnection, BrokerSession, SessionListener } from '../../broker/port/broker.ts';
 import type { OpenStream, StreamPublisherRow } from '../../broker/port/stream.ts';
+import { inTurn } from '../../lib/loop-turn.ts';
 import { NARROW_ID_MAX, namedSequence, publisherOf } from '../../message/named-publishers.ts';
 import { bytesToUnpack, unpack } from './batches.ts';
 import type { FrameWriter } from './frame-writer.ts';
@@ -18,6 +19,8 @@ import { Code, codeOf, Key } from './spec.ts';
 const IDS_MAX = 400;
 /** A frame with more entries is copied, and waits for flow control between them. */
 const AT_ONCE_MAX = 20_000;
+/** After this number of its entries, other clients get a turn (R10). Flow control does not stop entries that are refused. */
+const ENTRIES_PER_TURN = 2_000;
 
 export interface PublisherDependencies {
   readonly connection: BrokerConnection;
@@ -88,7 +91,9 @@ export class Publisher implements SessionListener {
   }
 
   async #publishInSteps(entries: Iterable<Entry>): Promise<void> {
+    let count = 0;
     for (const entry of entries) {
+      if (++count % ENTRIES_PER_TURN === 0) await new Promise<void>(inTurn);
       if (this.#isClosed) return;
       await this.#deps.whenPublishing(bytesToUnpack(entry.batch), () => {
         if (this.#isClosed) return;

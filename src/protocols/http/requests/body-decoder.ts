@@ -24,18 +24,19 @@ export class BodyDecoder {
   }
 
   #choose(): TextDecoder {
-    const [first, second] = this.#begin;
-    const encoding =
-      first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
-    this.#decoder ??= new TextDecoder(encoding, { fatal: true });
+    this.#decoder ??= decoderFor(this.#begin);
     return this.#decoder;
   }
 }
 
-export function decodeBody(bytes: Uint8Array): string {
-  const decoder = new BodyDecoder();
-  return decoder.push(bytes) + decoder.end();
+function decoderFor([first, second]: Uint8Array): TextDecoder {
+  const encoding =
+    first === 0xff && second === 0xfe ? 'utf-16le' : first === 0xfe && second === 0xff ? 'utf-16be' : 'utf-8';
+  return new TextDecoder(encoding, { fatal: true });
 }
+
+/** Node.js decodes a whole text far faster than a stream. */
+export const decodeBody = (bytes: Uint8Array): string => decoded(decoderFor(bytes), bytes, false);
 
 function decoded(decoder: TextDecoder, bytes: Uint8Array, stream: boolean): string {
   try {

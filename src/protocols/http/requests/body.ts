@@ -1,4 +1,5 @@
 import { DefinitionsReader } from '../../../admin/definitions/reader.ts';
+import { inTurn } from '../../../lib/loop-turn.ts';
 import { boundedJson } from '../../../lib/relaxed-json.ts';
 import { BodyDecoder, decodeBody } from './body-decoder.ts';
 import { badRequest, Refusal, unavailable } from './refusal.ts';
@@ -29,6 +30,7 @@ export interface DefinitionsBody {
 /** Reads the bodies of requests, which share a memory limit. A body counts until its request is finished, because an import takes time. */
 export class BodyReader {
   #bytes = 0;
+  #lastTurn = Promise.resolve();
   readonly #held = new Map<Received, number>();
   readonly #inUse = new Set<Received>();
   readonly #passed: (bytes: number) => void;
@@ -64,6 +66,7 @@ export class BodyReader {
     if (kind === 'definitions' && !isMultipart(type)) return this.#readDefinitions(request);
     const parts: Uint8Array[] = [];
     await this.#take(request, Math.min(BYTES_MAX[kind ?? 'request'], BYTES_MAX.message), part => parts.push(part));
+    await this.#ownTurn(request);
     return parseBody(Buffer.concat(parts.splice(0)), type, values => {
       // A client may leave without waiting for the answer.
       if (this.#held.has(request)) this.#hold(request, values * VALUE_BYTES);
@@ -73,7 +76,8 @@ export class BodyReader {
   async #readDefinitions(request: Received): Promise<DefinitionsBody> {
     const reader = new DefinitionsReader();
     const decoder = new BodyDecoder();
-    await this.#take(request, BYTES_MAX.definitions, part => {
+    await this.#take(request, BYTES_MAX.definitions, async part => {
+      await this.#ownTurn(request);
       reader.push(decoder.push(part));
       if (reader.excess !== undefined) throw badRequest(reader.excess);
     });
@@ -81,14 +85,21 @@ export class BodyReader {
     return { documents: reader.end() };
   }
 
-  async #take(request: Received, bytesMax: number, take: (part: Uint8Array) => void): Promise<void> {
+  /** One piece of the large bodies is parsed in each turn of the event loop, however many of them arrive (R10). */
+  #ownTurn(request: Received): Promise<void> | undefined {
+    if ((this.#held.get(request) ?? 0) <= SMALL_BYTES) return undefined;
+    this.#lastTurn = this.#lastTurn.then(() => new Promise<void>(inTurn));
+    return this.#lastTurn;
+  }
+
+  async #take(request: Received, bytesMax: number, take: (part: Uint8Array) => unknown): Promise<void> {
     const refused = this.#tooMuch(Number(request.headers['content-length'] ?? 0), bytesMax);
     if (refused !== undefined) throw refused;
     this.#held.set(request, 0);
     try {
       for await (const part of request) {
         this.#hold(request, part.length, bytesMax);
-        take(part);
+        await take(part);
       }
     } catch (error) {
       this.ended(request);
