@@ -81,13 +81,21 @@ export function isRetryOfNewLife(state: ShardState, queue: QueueState, sinceMs: 
   const { config, tracking } = queue;
   const id = stageIn(ids)?.retry ? trackedDigestIn(ids) : undefined;
   if (state.version < VERSIONS.v0_7_0 || id === undefined || config.track === undefined) return false;
-  if (!tracking!.living.knows(id)) return false;
+  // The acknowledgement of the attempt can come before its retry.
+  const last = tracking!.ends.find(id, state.timeMs, config.track);
+  if (!tracking!.living.knows(id) && (last === undefined || isFinal(last))) return false;
   // An attempt that is cancelled and submitted again leaves no end.
   const mark = lastMark(state, queue, id);
   if (mark?.how === 'lifted' && mark.atMs > sinceMs) return true;
-  const end = tracking!.ends.find(id, state.timeMs, config.track);
-  if (end === undefined) return tracking!.knownSinceMs(state.timeMs, config.track) > sinceMs;
-  if (end.page.timeAt(end.slot) < sinceMs) return false;
-  const { how, ...details } = end.page.endAt(end.slot);
-  return !isRetried({ ...details, state: how });
+  let seen = 0;
+  for (const end of tracking!.ends.places(id, state.timeMs, config.track)) {
+    if (end.page.timeAt(end.slot) < sinceMs) return false;
+    if (isFinal(end) || ++seen === RETRIES_COUNTED_MAX) return true;
+  }
+  return tracking!.knownSinceMs(state.timeMs, config.track) > sinceMs;
+}
+
+function isFinal({ page, slot }: { readonly page: EndPage; readonly slot: number }): boolean {
+  const end = page.endAt(slot);
+  return !isRetried({ ...end, state: end.how });
 }

@@ -190,6 +190,16 @@ it('stores a retry once in each life of its job, although it has the same id', (
   }
 });
 
+it('stores the retry of a second life that comes after the acknowledgement of its attempt', () => {
+  const { run, counts } = queueWith(DEDUPLICATED);
+  run(send('pay'), consume(WORKER));
+  run(acknowledge(1), send('pay#retry-1'));
+  run(settle(Settlement.discard, WORKER, 2, 2), send('pay', RESTARTED));
+  run(acknowledge(3), send('pay#retry-1'));
+  run(send('pay#retry-1'));
+  expect(counts().unacked).toBe(1);
+});
+
 const dropStates =
   (throughMs: number): Write =>
   out =>
