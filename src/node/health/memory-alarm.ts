@@ -120,7 +120,7 @@ export class MemoryAlarm {
 
   /** Whether the memory is at the watermark, although its garbage was collected. */
   get isTight(): boolean {
-    return this.#checksAbove > COLLECTED_AT;
+    return this.#isShort || this.#checksAbove > COLLECTED_AT;
   }
 
   /** The memory in use, without the records. */
