@@ -127,7 +127,7 @@ async function followerReturns(broker: Broker, cluster: ServerCluster): Promise<
 }
 
 async function history(broker: Broker, cluster: ServerCluster): Promise<void> {
-  await declare(broker, JOBS, { 'x-history-max-age': '7D', 'x-max-length': 1_000 });
+  await declare(broker, JOBS, { 'x-history-max-age': '7D', 'x-history-max-length': COUNT, 'x-max-length': 1_000 });
   await declare(broker, 'again', {});
   for (const count of [MILLION, COUNT - MILLION]) {
     await fill(broker, `publishing ${count} jobs`, count, () => writeJobs(broker, count));
@@ -136,7 +136,7 @@ async function history(broker: Broker, cluster: ServerCluster): Promise<void> {
   const address = `127.0.0.1:${cluster.nodes[0]!.grpc}`;
   const run = (...words: string[]): string =>
     execFileSync(process.execPath, [PROGRAM, 'messages', ...words, '--address', address], { encoding: 'utf8' });
-  const [found] = JSON.parse(run('history', JOBS, '--where', `message-id=${jobId(0)}`, '--count', '1', '--json'));
+  const [found] = JSON.parse(run('history', JOBS, '--where', `=${jobId(0)}`, '--count', '1', '--json'));
   run('replay', JOBS, '--offset', '0-0', '--to', 'again');
   if (found?.offset !== 0 || !run('peek', 'again', '--json').includes(jobId(0)))
     throw new Error('the oldest job is missing');
