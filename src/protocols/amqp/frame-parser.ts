@@ -65,7 +65,8 @@ export class FrameParser {
 
   /** `retain` must have been called for the previous chunk. */
   push(chunk: Uint8Array): void {
-    this.#chunk = chunk;
+    // After an error the connection stays open until its close times out, and the client can go on sending.
+    this.#chunk = this.#error === undefined ? chunk : NOTHING;
     this.#at = 0;
   }
 
