@@ -81,12 +81,14 @@ export const SLOW_SIMULATIONS = inFolder('simulation/nodes', [
   'moves-messages',
   'partition-changes',
   'rates',
+  'replica-placement',
   'shared-delays',
   'stalled-work',
 ]);
 
 /** These files take half a minute or more with real nodes. `npm run test:ci` leaves them to the soak. */
 export const SLOW_CLUSTERS = inFolder('own-cluster', [
+  'bridges',
   'dev',
   'federation',
   'instances',
@@ -96,5 +98,6 @@ export const SLOW_CLUSTERS = inFolder('own-cluster', [
   'partition-operators',
   'rabbitmq-conf',
   'restore-queue',
+  'shovels',
   'start-scripts',
 ]);
