@@ -20,7 +20,7 @@ const IDS_MAX = 400;
 /** A frame with more entries is copied, and waits for flow control between them. */
 const AT_ONCE_MAX = 20_000;
 /** After this number of its entries, other clients get a turn (R10). Flow control does not stop entries that are refused. */
-const ENTRIES_PER_TURN = 2_000;
+const ENTRIES_PER_TURN = 250;
 
 export interface PublisherDependencies {
   readonly connection: BrokerConnection;
