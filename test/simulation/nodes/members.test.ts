@@ -65,6 +65,14 @@ describe('a node that joins', () => {
     const reader = await cluster.client('added');
     for (const [i, queue] of queues.entries()) expect((await reader.consume(queue, i + 1)).ok).toBe(true);
     await cluster.world.until('everything has come', () => reader.received.length === queues.length);
+    // One shard gets another leader than its preferred one.
+    cluster.kill('node-1');
+    await cluster.world.until('all groups have leaders', () =>
+      groupsOf(cluster).every(group => cluster.leaderOf(group)),
+    );
+    await cluster.world.until('the client may publish', () => reader.connection.mayPublish);
+    for (const queue of queues) reader.publish(queue, 'later');
+    await cluster.world.until('that has come, too', () => reader.received.length === 2 * queues.length, 10_000);
   });
 });
 

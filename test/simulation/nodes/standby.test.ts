@@ -194,3 +194,17 @@ describe('a standby', () => {
     expect(cluster.running().map(({ name }) => name)).toEqual([SITE]);
   });
 });
+
+it('leaders apply no later entry while they are held for a recovery point', async () => {
+  const cluster = await ShellCluster.formed();
+  const { world } = cluster;
+  const client = await cluster.client('node-0');
+  await client.declare('q');
+  const { calls } = client.node.cluster!;
+  await world.answer('the hold', calls.all('hold', { moment: 1, followed: 0, holdMs: 10_000 }));
+  const number = client.publish('q', 'later') as number;
+  await world.run(100);
+  expect(client.unanswered).toBe(1);
+  await world.answer('its end', calls.all('go-on', 1));
+  await world.until('it is confirmed', () => client.confirmedNumbers.has(number), 1_000);
+});

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { firstTermOf } from '../../../src/raft/epochs.ts';
 import type { RaftMessage } from '../../../src/raft/messages.ts';
 import { append, entry, newLeader, newRaft, ONE, THREE_VOTERS, TWO } from '../../harness/cluster/raft-replica.ts';
 
@@ -80,4 +81,13 @@ it.each([
   raft.step({ type: 'pre-vote-response', from: TWO, to: ONE, term: 2, granted: true });
   expect(raft.term - 1).toBeGreaterThanOrEqual(min);
   expect(raft.term - 1).toBeLessThanOrEqual(max);
+});
+
+it('a replica from before a recovery of its shard takes no part in the elections after it', () => {
+  const raft = newRaft();
+  const before = raft.term;
+  const term = firstTermOf(1) + 2;
+  raft.step({ type: 'vote-request', from: TWO, to: ONE, term, last: { term: term - 1, index: 99 }, force: true });
+  expect(raft.term).toBe(before);
+  expect(raft.takeReady()?.write?.hardState?.vote).toBeUndefined();
 });

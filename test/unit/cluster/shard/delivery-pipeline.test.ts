@@ -3,8 +3,11 @@ import type { AttachRequest, ShardDelivery, ShardLink } from '../../../../src/cl
 import { utf8Decode } from '../../../../src/lib/bytes.ts';
 import { consumerId, incarnation, queueId } from '../../../../src/lib/ids.ts';
 import { decodeMessageBlock } from '../../../../src/message/message-block.ts';
+import { PROGRESS } from '../../../../src/message/note-headers.ts';
+import { decodeProperties } from '../../../../src/message/properties.ts';
 import { writeCommand } from '../../../../src/queue/commands/command-table.ts';
-import { writeAssembledEnqueue, writePiece } from '../../../../src/queue/commands/command-writers.ts';
+import { writeAssembledEnqueue, writeEnqueue, writePiece } from '../../../../src/queue/commands/command-writers.ts';
+import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
 import {
   ALICE,
@@ -14,7 +17,9 @@ import {
   enqueue,
   get,
   message,
+  QUEUE,
   ShardDriver,
+  settle,
   type Write,
 } from '../../../harness/queue/shard-driver.ts';
 
@@ -24,6 +29,7 @@ const OTHER = queueId(8);
 class Link implements ShardLink {
   isCongested = false;
   readonly heard: string[] = [];
+  readonly progress: unknown[] = [];
 
   attached(_incarnation: number, attach: number, lastSequence: number): void {
     this.heard.push(`attached ${attach} after ${lastSequence}`);
@@ -32,7 +38,9 @@ class Link implements ShardLink {
     this.heard.push(`answered ${[through, ...outcomes.map(({ outcome }) => outcome.kind)].join(' ')}`);
   }
   deliver({ consumer, number, content, more }: Readonly<ShardDelivery>): void {
-    const body = utf8Decode(decodeMessageBlock(concat([content, ...more])).body);
+    const block = decodeMessageBlock(concat([content, ...more]));
+    const body = utf8Decode(block.body);
+    this.progress.push(decodeProperties(block.properties)?.headers?.get(PROGRESS));
     this.heard.push(`${consumer}: ${number} ${body.length > 20 ? `${body.length} bytes` : body}`);
   }
   consumerCancelled(consumer: number): void {
@@ -85,6 +93,14 @@ describe('what a leader sends to a node', () => {
     expect(link.take()).toEqual(['answered 4', 'answered 5']);
     shard.readBodies();
     expect(link.take()).toEqual(['1: 1 a', '1: 2 b']);
+  });
+
+  it('adds the progress that was saved to a message that comes again', () => {
+    send(consume(1), enqueue('job'));
+    const resultOf = { consumer: 1, number: 1, note: 'progress' } as const;
+    send(out => writeEnqueue(out, [QUEUE], { ...message('half'), resultOf }));
+    send(settle(Settlement.return, 1, 1, 1));
+    expect(link.progress).toEqual([undefined, { type: 'string', value: 'half' }]);
   });
 
   it('keeps deliveries back while the network does not take what it has, and lets answers pass', () => {

@@ -242,6 +242,20 @@ describe('a stream to a shard', () => {
     expect(shardOverview(shard.machine).messages.enqueued).toBe(6);
   });
 
+  it('keeps an acknowledgement for the next leader while it knows none', () => {
+    node.port = shard.leader;
+    node.consume(1);
+    node.publish('a');
+    settleAll();
+    shard.changeLeader();
+    node.port = undefined;
+    node.turn();
+    node.client.settle(consumerId(1), Settlement.settle, [1, 1]);
+    node.port = shard.leader;
+    settleAll();
+    expect(shardOverview(shard.machine).messages).toMatchObject({ settled: 1, checkedOut: 0 });
+  });
+
   it('repeats a decision that got lost with its leader', () => {
     node.port = shard.leader;
     node.publish('a');

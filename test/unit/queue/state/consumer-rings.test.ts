@@ -39,6 +39,13 @@ describe('consumers with priorities', () => {
     expect(driver.deliveries(again).map(({ consumer }) => consumer)).toEqual([4, 2]);
   });
 
+  it('take turns in the order in which they came if their priorities are equal', () => {
+    const driver = new ShardDriver();
+    driver.run(ALICE, declare(), consume(1), consume(2), consume(3));
+    const served = driver.deliveries(driver.run(ALICE, ...many(9))).map(({ consumer }) => consumer);
+    expect(served).toEqual([1, 2, 3, 1, 2, 3, 1, 2, 3]);
+  });
+
   it('are served as ever when the queue had to wait for them', () => {
     const driver = new ShardDriver();
     const poor = { deliverThrough: 0 };

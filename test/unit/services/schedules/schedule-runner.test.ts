@@ -82,6 +82,17 @@ it('publishes a message whenever it is due, as the schedule says', async () => {
   ]);
 });
 
+it('waits for the lease of its node if it has got the claim without one', async () => {
+  runner.abandon();
+  set('minutely', { every: '1m', key: 'jobs' });
+  gateway.isRouting = false;
+  runner = newRunner();
+  await pass(2_000);
+  gateway.isRouting = true;
+  await pass(MINUTE_MS);
+  expect(await dues()).toEqual([1]);
+});
+
 it('runs nothing without consent, and nothing that was due before it', async () => {
   const value = JSON.stringify({ every: '1m', key: 'jobs' });
   gateway.parameters.apply({ kind: 'set-parameter', vhost: '/', component: SCHEDULE, name: 'imported', value });

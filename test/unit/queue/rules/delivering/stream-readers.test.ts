@@ -191,6 +191,16 @@ describe('what a stream keeps', () => {
     checkInvariants(driver.machine);
   });
 
+  it('keeps all messages that a reader holds when it drops several at once', () => {
+    const driver = stream({ maxBytes: 2 * BLOCK_BYTES }, 'a', 'b');
+    driver.run(ALICE, read(1, FIRST, 2));
+    expect(driver.run(BOB, enqueue('long')).bodiesReleased.entries).toEqual([]);
+    expect(kept(driver)).toEqual(['long']);
+    const held = driver.machine.unsettledAfter(ALICE, incarnation(1), consumerId(1), 0)!;
+    expect([0, 1].map(i => driver.bodyOf(held.bodyAt(i)))).toEqual(['a', 'b']);
+    checkInvariants(driver.machine);
+  });
+
   it('passes readers over what they have not read in time', () => {
     const driver = stream({ maxBytes: BLOCK_BYTES }, 'a');
     driver.run(ALICE, read(1, FIRST, 1));

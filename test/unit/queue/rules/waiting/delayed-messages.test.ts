@@ -70,3 +70,14 @@ it('makes messages ready in steps when more are due than one entry may handle, a
   expect(step()).toEqual([['e'], false]);
   checkInvariants(driver.machine);
 });
+
+it('keeps the exact end of a delay over a restart', () => {
+  const driver = new ShardDriver();
+  driver.run(ALICE, declare(), enqueue('x'), consume(1));
+  driver.run(ALICE, out => writeSettle(out, Settlement.postponed, consumerId(1), [1, 1], { pauseMs: 1_000 }));
+  driver.restore();
+  driver.waitedMs = 995;
+  expect(driver.bodies(driver.lead(writeContinue))).toEqual([]);
+  driver.waitedMs = 1_000;
+  expect(driver.bodies(driver.lead(writeContinue))).toEqual(['x']);
+});

@@ -130,6 +130,24 @@ describe('rates', () => {
     expect(count).toBe(40);
   });
 
+  it('allow no second burst after a restart', () => {
+    const driver = driverWith({ rate: { perSecond: 1, burst: 1 } });
+    expect(bodies(driver, consume(1), send('a', 0))).toEqual(['a']);
+    driver.restore();
+    expect(bodies(driver, send('b', 0))).toEqual([]);
+    expect(bodiesAfter(driver, 1_000)).toEqual(['b']);
+  });
+
+  it('postpone the next message of a queue by the time that the last one was late', () => {
+    const driver = driverWith({ rate: { perSecond: 1, burst: 1 } });
+    expect(bodies(driver, consume(1), send('a', 0), send('b', 0))).toEqual(['a']);
+    driver.waitedMs += 500;
+    const late = { queue: QUEUE, byMs: 500, sentMs: driver.index + driver.waitedMs, groups: [] };
+    driver.lead(out => writeCommand(out, { kind: 'delivered-late', ...late }));
+    expect(bodiesAfter(driver, 700)).toEqual([]);
+    expect(bodiesAfter(driver, 300)).toEqual(['b']);
+  });
+
   it('let some go at once after a pause, and one by one is given to who asks', () => {
     const driver = driverWith({ rate: { perSecond: 1, burst: 5 } });
     driver.run(ALICE, ...Array.from({ length: 20 }, (_, i) => send(`${i}`, 0)));
