@@ -162,7 +162,7 @@ export class Bundler {
       if (messages.length === 0) return;
       const [first, count] = [messages[0]!.offset, messages.length];
       // A body is missing if the stream has just dropped it, or if it is lost. Only a reader may stop the shard for that.
-      // A read error of LevelDB stops the node whoever reads, as it does in a compaction (R16).
+      // A read error of LevelDB always stops the node, as it does in a compaction (R16).
       const isCopied = this.#isSmall(messages[0]!) && (await this.#copy(messages, out));
       const bytes = isCopied ? out.view() : NOT_COPIED;
       const cost = Math.max(bytes.length, (count / this.#sizes.referencesMax) * this.#sizes.bytesMax);

@@ -168,10 +168,10 @@ it('bundles a small stream only when memory is short, and none while a disk is',
   expect(await bundle()).toBe(3);
 });
 
-it('makes no copies while histories are cut for disk space, unless memory is short', async () => {
+it('makes no copies while a replica has no room for them, unless memory is short', async () => {
   const { shard, publish, bundle } = stream();
   publish(...'abcdefghi');
-  shard.leader.cutHistories(0);
+  shard.leader.bundler!.pause();
   expect(await bundle()).toBe(0);
   shard.leader.bundler!.hurry();
   expect(await bundle()).toBe(3);
