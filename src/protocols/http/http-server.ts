@@ -130,10 +130,7 @@ export class HttpServer {
     const { socket, method = 'GET' } = request;
     const url = meantUrl(method, this.#withoutPrefix(request.url ?? '/'));
     const serving: Serving = { request, response, socket, url, path: url.split('?', 1)[0]! };
-    response.once('close', () => {
-      this.api.bodies.ended(request);
-      this.#connections.ended(socket);
-    });
+    response.once('close', () => this.#connections.ended(socket));
     await this.#connections.began(socket);
     try {
       await this.#route(serving, method === 'HEAD' ? 'GET' : method);
@@ -188,7 +185,6 @@ export class HttpServer {
       path,
       caller,
       query: parseQuery(url.slice(serving.path.length + 1)),
-      body: method !== 'GET' && hasBody(request) ? await this.#readBody(serving, action) : {},
       headers: request.headers,
       isSecure: isSecure(serving),
       connection: {
@@ -198,7 +194,11 @@ export class HttpServer {
         park: () => this.#connections.park(socket),
       },
     };
-    return sendAnswer(response, await this.api.bodies.during(request, () => this.api.run(actions, call)));
+    const answer = await this.api.bodies.during(request, async () => {
+      const body = method !== 'GET' && hasBody(request) ? await this.#readBody(serving, action) : {};
+      return this.api.run(actions, { ...call, body });
+    });
+    return sendAnswer(response, answer);
   }
 
   async #readBody({ request, response }: Serving, { bodyKind, tag }: Action): Promise<unknown> {

@@ -15,8 +15,6 @@ const SMALL_BYTES = BYTES_MAX.anonymous;
 const VALUE_BYTES = 128;
 const FORM_FIELDS_MAX = 1_000;
 
-const GONE = 'the client is gone';
-
 /** The part of an HTTP request that the reader uses. */
 interface Received extends AsyncIterable<Uint8Array> {
   readonly headers: { readonly 'content-type'?: string | undefined; readonly 'content-length'?: string | undefined };
@@ -32,7 +30,6 @@ export class BodyReader {
   #bytes = 0;
   #lastTurn = Promise.resolve();
   readonly #held = new Map<Received, number>();
-  readonly #inUse = new Set<Received>();
   readonly #passed: (bytes: number) => void;
 
   /** `passed` is called with the size of each large body that has become garbage. */
@@ -42,35 +39,24 @@ export class BodyReader {
 
   /** Counts the body of the request until `work` has finished, even if the client disconnects before. */
   async during<T>(request: Received, work: () => T | Promise<T>): Promise<T> {
-    this.#inUse.add(request);
     try {
       return await work();
     } finally {
-      this.#inUse.delete(request);
-      this.ended(request);
+      const bytes = this.#held.get(request) ?? 0;
+      if (bytes > SMALL_BYTES) this.#passed(bytes);
+      this.#bytes -= bytes;
+      this.#held.delete(request);
     }
   }
 
-  /** Releases the memory of a request that was answered or aborted. */
-  ended(request: Received): void {
-    if (this.#inUse.has(request)) return;
-    const bytes = this.#held.get(request) ?? 0;
-    if (bytes > SMALL_BYTES) this.#passed(bytes);
-    this.#bytes -= bytes;
-    this.#held.delete(request);
-  }
-
-  /** Reads the body of a request. Rejects with a `Refusal`, and then leaves the rest of the body unread. */
+  /** Reads the body of a request, within `during`. Rejects with a `Refusal`, and then leaves the rest of the body unread. */
   async read(request: Received, kind: BodyKind | undefined): Promise<unknown> {
     const type = request.headers['content-type'] ?? '';
     if (kind === 'definitions' && !isMultipart(type)) return this.#readDefinitions(request);
     const parts: Uint8Array[] = [];
     await this.#take(request, Math.min(BYTES_MAX[kind ?? 'request'], BYTES_MAX.message), part => parts.push(part));
     await this.#ownTurn(request);
-    return parseBody(Buffer.concat(parts.splice(0)), type, values => {
-      // A client may leave without waiting for the answer.
-      if (this.#held.has(request)) this.#hold(request, values * VALUE_BYTES);
-    });
+    return parseBody(Buffer.concat(parts.splice(0)), type, values => this.#hold(request, values * VALUE_BYTES));
   }
 
   async #readDefinitions(request: Received): Promise<DefinitionsBody> {
@@ -95,21 +81,18 @@ export class BodyReader {
   async #take(request: Received, bytesMax: number, take: (part: Uint8Array) => unknown): Promise<void> {
     const refused = this.#tooMuch(Number(request.headers['content-length'] ?? 0), bytesMax);
     if (refused !== undefined) throw refused;
-    this.#held.set(request, 0);
     try {
       for await (const part of request) {
         this.#hold(request, part.length, bytesMax);
         await take(part);
       }
     } catch (error) {
-      this.ended(request);
-      throw error instanceof Refusal ? error : badRequest(GONE);
+      throw error instanceof Refusal ? error : badRequest('the client is gone');
     }
   }
 
   #hold(request: Received, moreBytes: number, bytesMax = Number.POSITIVE_INFINITY): void {
-    const held = this.#held.get(request);
-    if (held === undefined) throw badRequest(GONE);
+    const held = this.#held.get(request) ?? 0;
     this.#held.set(request, held + moreBytes);
     this.#bytes += moreBytes;
     const refusal = this.#tooMuch(held + moreBytes, bytesMax);

@@ -9,22 +9,10 @@ const request = (megabytes: number): IncomingMessage =>
 
 it('counts definitions until their import is over', async () => {
   const bodies = new BodyReader();
-  const first = request(40);
-  await bodies.read(first, 'definitions');
-  await expect(bodies.read(request(30), 'definitions')).rejects.toMatchObject({ status: 503 });
-  bodies.ended(first);
-  await bodies.read(request(30), 'definitions');
-});
-
-it('counts definitions as long as they are imported, also when their client has given up', async () => {
-  const bodies = new BodyReader();
-  const first = request(40);
-  await bodies.read(first, 'definitions');
-  await bodies.during(first, async () => {
-    bodies.ended(first);
-    await expect(bodies.read(request(30), 'definitions')).rejects.toMatchObject({ status: 503 });
-  });
-  await bodies.read(request(30), 'definitions');
+  const imported = (given: IncomingMessage, work = async () => {}) =>
+    bodies.during(given, () => bodies.read(given, 'definitions').then(work));
+  await imported(request(40), () => expect(imported(request(30))).rejects.toMatchObject({ status: 503 }));
+  await imported(request(50));
 });
 
 const sent = (type: string, body: Uint8Array): IncomingMessage =>
