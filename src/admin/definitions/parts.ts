@@ -15,7 +15,11 @@ type Document = Readonly<Record<string, unknown>>;
 
 /** Splits a document into documents that can be imported one after another. */
 export const definitionParts = (document: Document): Generator<string> =>
-  partDocuments(document, entries => textsOf(entries));
+  partDocuments(document, entries => textsOf(entries === document.queues ? presetsLast(entries) : entries));
+
+/** A preset creates its dead-letter queue if that is missing, so an entry for that queue must not be in a later part. */
+const presetsLast = (queues: readonly unknown[]): unknown[] =>
+  queues.toSorted((a, b) => Number('preset' in Object(a)) - Number('preset' in Object(b)));
 
 /** `textsOf` returns the entries of a list as JSON, several at a time, separated by commas. */
 export function* partDocuments(

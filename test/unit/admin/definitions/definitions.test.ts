@@ -358,6 +358,12 @@ describe('an export', () => {
 });
 
 describe('parts of a document', () => {
+  it('have a dead-letter queue before the preset that would create it', () => {
+    const queues = [{ name: 'a', preset: 'jobs' }, ...Array(200).fill({ name: 'b' }), { name: 'a.failed' }];
+    const sent = [...definitionParts({ queues })].flatMap(part => JSON.parse(part).queues ?? []);
+    expect(sent).toEqual([...queues.slice(1), queues[0]]);
+  });
+
   it('are documents in an order in which they can be imported, none of them large', () => {
     const queues = Array.from({ length: 450 }, (_, i) => queue({ name: `q${i}` }));
     const long = queue({ name: 'long', arguments: { note: 'n'.repeat(100_000) } });
