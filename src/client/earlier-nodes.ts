@@ -37,7 +37,8 @@ export async function askEarlierNode(link: Link, { number, action, queue, id }: 
         body: Buffer.from(result.payload, result.payload_encoding === 'base64' ? 'base64' : 'utf8'),
         contentType: result.content_type,
       },
-      trackedSinceMs: big(answer.tracked_since),
+      // This is the time of the newest partition, so it does not tell whether a result was deleted.
+      trackedSinceMs: action === JobAction.WAIT ? undefined : big(answer.tracked_since),
     };
     const isLiving = ['waiting', 'delayed', 'running'].includes(name);
     if (action === JobAction.WATCH && answer.tracked_since === undefined)

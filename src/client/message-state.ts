@@ -131,9 +131,11 @@ export async function messageResult(
   id: string,
   signal?: AbortSignal,
 ): Promise<unknown> {
-  const { state, reason, result } = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
-  if (state === 'done') return result && parsed(result);
-  const why = reason === undefined ? '' : `: ${reason}`;
+  const answer = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
+  const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
+  if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsed(result);
+  const cause = state === 'done' ? 'the results of that time were deleted' : reason;
+  const why = cause === undefined ? '' : `: ${cause}`;
   throw new WarrenError('NO_RESULT', `message '${id}' of queue '${queue}' is ${state}${why}`);
 }
 

@@ -16,6 +16,7 @@ function stateOf({ found: [found], knownSinceMs }: MessageStates): JobState {
   };
   if (knownSinceMs !== undefined) job.trackedSinceMs = whole(knownSinceMs);
   if (found === undefined) return job;
+  job.trackedSinceMs = whole(found.knownSinceMs);
   const { atMs, tookMs, worker, reason, progress, progressText, result } = found;
   if (atMs > 0) job.timeMs = whole(atMs);
   if (tookMs !== undefined) job.tookMs = whole(tookMs);

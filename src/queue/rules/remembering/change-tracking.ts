@@ -15,6 +15,9 @@ import { resultsConfig } from './results.ts';
 export function changeTracking(state: ShardState, queue: QueueState, before: QueueConfig['track']): void {
   const isWanted = queue.config.track !== undefined;
   changeResults(state, queue);
+  // Higher limits bring back nothing that the former ones have deleted.
+  if (isWanted && before !== undefined && state.version >= VERSIONS.v0_7_0)
+    queue.tracking!.sinceMs = queue.tracking!.knownSinceMs(state.timeMs, before);
   if (isWanted === (before !== undefined)) return;
   if (isWanted) {
     if (queue.tracking === undefined) {

@@ -34,7 +34,7 @@ import {
 } from './model-state.ts';
 import { isStream, placeOf, toldPlace } from './model-streams.ts';
 import { countRemoved } from './model-totals.ts';
-import { changeTracking, endTracked, statusIn, withId } from './model-tracking.ts';
+import { changeTracking, endTracked, knowSince, statusIn, withId } from './model-tracking.ts';
 import { isConsuming } from './model-turns.ts';
 
 const NO_SUCH_QUEUE: Outcome = { kind: 'no-such-queue' };
@@ -172,6 +172,8 @@ export class ModelCommands {
     if (one?.header !== other?.header || (one?.window === undefined) !== (other?.window === undefined))
       forgetIds(queue);
     changeHistory(this.#queues, queue);
+    if (config.track && this.#queues.version >= VERSIONS.v0_7_0)
+      knowSince(queue, this.#queues.timeMs - config.track.ms);
     changeTracking(queue, this.#queues.timeMs);
     changeCircuit(queue);
     changePermits(queue);

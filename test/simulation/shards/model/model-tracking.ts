@@ -25,6 +25,11 @@ export function changeTracking(queue: ModelQueue, timeMs: number): void {
   else queue.tracking ??= { sinceMs: timeMs, living: new Map(), earlier: new Map(), ends: new Map() };
 }
 
+/** The queue may have deleted records of earlier times. */
+export function knowSince(queue: ModelQueue, timeMs: number): void {
+  queue.tracking &&= { ...queue.tracking, sinceMs: Math.max(queue.tracking.sinceMs, timeMs) };
+}
+
 export function trackMessage(
   { tracking }: ModelQueue,
   message: ModelMessage,

@@ -10,6 +10,7 @@ import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { FinishedJobs, RECORDS, WEEK_MS } from '../../../harness/queue/finished-jobs.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { ALICE, declare, encodeCommands, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
+import { statusOfId } from '../../../harness/queue/shard-views.ts';
 
 /** No leader bundles, as during a disk alarm. */
 const NO_BUNDLES = { hurry: () => {}, ...BUNDLE_SIZES };
@@ -91,6 +92,17 @@ it('bundles a history instead of dropping it, and drops its bundles after the st
   expect([jobs.recordsOf(1), cutKinds()]).toEqual([['history', 'result'], ['states']]);
   await free(room.measure().recordBytes);
   expect([jobs.recordsOf(30_000), cutKinds()]).toEqual([[], ['histories', 'states', 'results']]);
+});
+
+it('no longer claims to know the time of results that it has dropped', () => {
+  const driver = new ShardDriver();
+  const queue = queueId(1);
+  const jobs = new FinishedJobs(driver, queue, 200);
+  const throughMs = driver.machine.timeMs;
+  driver.lead(out => writeCommand(out, { kind: 'drop-records', queue, areResults: true, throughMs }));
+  driver.restore();
+  expect(jobs.recordsOf(1)).toEqual(['state', 'history']);
+  expect(statusOfId(driver.machine, queue, [0, 0, 0])!.knownSinceMs).toBeGreaterThanOrEqual(throughMs);
 });
 
 it('drops nothing before the upgrade is finished', () => {
