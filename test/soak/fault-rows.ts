@@ -300,7 +300,7 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'night',
     shows:
-      'three nodes and a standby run a shop with an outbox, Celery, a webhook, schedules and backups, through an upgrade from the previous release and a stall, a kill or a restart in each minute: every order is accounted for, `warren status` ends clean, and memory and disk grow only by retention',
+      'three nodes and a standby run a shop with an outbox, Celery, a job queue, a webhook, schedules and backups, through an upgrade from the previous release and a stall, a kill or a restart in each minute: every order is accounted for, `warren status` ends clean, and memory and disk grow only by retention',
     needs: 'root postgresql python3-celery',
     paths: 'src integrations/celery/src package-lock.json',
     short: [program('night --seed $SEED --minutes 2')],

@@ -8,6 +8,7 @@ import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { SeededRandom } from '../../src/lib/random.ts';
 import { NEWEST_VERSION } from '../../src/lib/versions.ts';
 import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { NightReceipts } from '../harness/load/night-receipts.ts';
 import { NightShop } from '../harness/load/night-shop.ts';
 import { buildCommit, makeBuild, PREVIOUS_RELEASE } from '../harness/nodes/builds.ts';
 import { OwnDatabase } from '../harness/nodes/own-database.ts';
@@ -20,6 +21,7 @@ import { delay, eventually } from '../harness/waiting.ts';
  * Three nodes and a standby run the shop of `night-shop.ts`. They are upgraded from the previous release, and then get a stall, a kill or a
  * restart in each minute, and a backup just before every third fault. The faults come in the same order every ten minutes, so that the sizes
  * of the nodes can be compared. One node is only stalled: a leak in a process shows there. Growth is judged from 60 minutes on.
+ * After the upgrade, they also have the job queue of `night-receipts.ts`.
  * Nothing else may fill the disk of the temporary folder meanwhile, or `warren status` warns of it.
  *
  *   npm run long -- night [--minutes 60] [--seed N]
@@ -56,10 +58,10 @@ const SMALL_BODY_CACHE = {
 
 /** The MiB by which a node may grow while the shop takes this number of orders. */
 function allowedGrowth(orders: number): Sizes {
-  // The manual's bytes for a job state, a result, a known id and a waiting message.
-  const memory = Math.ceil((orders * (52 + 75 + 27 + 21)) / MIB);
-  // A result and a payment, which are copied out of old segments.
-  const disk = Math.ceil((orders * 512) / MIB);
+  // The manual's bytes for the state, result and id of a task and of a receipt, and for a waiting message.
+  const memory = Math.ceil((orders * (2 * (52 + 75 + 27) + 21)) / MIB);
+  // Two results and a payment, which are copied out of old segments.
+  const disk = Math.ceil((orders * 768) / MIB);
   // The rest comes and goes: the cached entries of one log, pages that the allocator keeps, one segment, and LevelDB's log
   // with the four tables of 2 MiB that it collects before a compaction.
   return { held: memory + 8, resident: memory + 32, journal: 64 + 1, 'other files': disk + 10 };
@@ -88,6 +90,7 @@ function planRound(): Fault[] {
 const lasting = pick(PRIMARY);
 const round = planRound();
 const memory = new HeldMemory();
+const receipts = new NightReceipts();
 /** The program that each node runs from its next start on, and that of the command line. */
 const programs = new Map<string, string>();
 /** The times in which nodes of the primary were away. */
@@ -208,9 +211,9 @@ async function run(cluster: ServerCluster, shop: NightShop): Promise<Criterion[]
     for (const [at, text] of problems.entries()) if (!known.includes(shapes[at]!)) tell(`  ${text}`);
     known = shapes;
   }
-  const account = await shop.close(atMs =>
-    outages.some(({ fromMs, untilMs }) => atMs > fromMs - NEAR_FAULT_MS && atMs < untilMs + NEAR_FAULT_MS),
-  );
+  const isNearFault = (atMs: number): boolean =>
+    outages.some(({ fromMs, untilMs }) => atMs > fromMs - NEAR_FAULT_MS && atMs < untilMs + NEAR_FAULT_MS);
+  const account = [...(await receipts.close(isNearFault)), ...(await shop.close(isNearFault))];
   await standbyCaughtUp(cluster);
   progress(await warrenAt(cluster, PRIMARY[0]!, 'status'));
   const [left, logged] = [await problemsOf(cluster), loggedErrors(cluster)];
@@ -257,12 +260,13 @@ await runAcceptance(`a night's work in ${MINUTES} minutes (seed ${values.seed})`
     await shop.open(database, [PRIMARY, PRIMARY.filter(name => name !== lasting)]);
     tell(`the shop is open, in ${cluster.directory}; MiB are held/resident/journal/other files of each node`);
     await upgrade(cluster, shop, present);
+    await receipts.open(cluster, PRIMARY);
     const criteria = await run(cluster, shop);
     hasPassed = criteria.every(({ holds }) => holds);
     return criteria;
   } finally {
     if (!hasPassed) progress(`the logs are in ${cluster.keepDirectory()}`);
-    await shop.stop();
+    await Promise.all([shop.stop(), receipts.stop()]);
     await Promise.all([cluster.stop(), database.stop()]);
     memory.close();
   }

@@ -16,7 +16,7 @@ import { delay, eventually } from '../waiting.ts';
 import { below, type Criterion, none, note, progress } from './acceptance.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
-const ORDERS_PER_SECOND = 5;
+export const ORDERS_PER_SECOND = 5;
 const CUSTOMERS = 50;
 const INVOICE_SECONDS_MAX = 60;
 const RESULTS_PER_REQUEST = 500;
@@ -44,7 +44,7 @@ interface TaskRun {
 }
 
 /** A criterion that names some of the things that break it. */
-function noneOf(name: string, found: readonly unknown[]): Criterion {
+export function noneOf(name: string, found: readonly unknown[]): Criterion {
   if (found.length > 0) progress(`${name}: ${JSON.stringify(found.slice(0, 10))}`);
   return none(name, found.length);
 }
