@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ConsumeMessage, Message } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import { connect } from '../../src/client/client.ts';
 import { at } from '../../src/http-api/paths.ts';
 import { Code, Key } from '../../src/protocols/stream/spec.ts';
 import { RETRIED } from '../harness/clients/retrying-worker.ts';
@@ -44,6 +45,7 @@ import {
   WITHOUT_TURNS,
   work,
 } from '../harness/nodes/stored-data.ts';
+import { BUNDLED, WITHOUT_JOB_QUEUES } from '../harness/nodes/stored-job-queues.ts';
 import { readersPortOf, WITHOUT_READERS } from '../harness/nodes/stored-readers.ts';
 import { streamPortOf } from '../harness/nodes/stream-ports.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
@@ -498,6 +500,33 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
   it('have the attempts of a job whose retries were published', async () => {
     const { states } = await cluster.ask(client => client.api('GET', at('warren/messages/:vhost/:id', '/', 'charge')));
     expect(states).toMatchObject([{ queue: 'tasks', state: 'waiting', attempts: 2, reason: RETRIED }]);
+  });
+
+  if (WITHOUT_JOB_QUEUES.includes(release)) return;
+
+  it('have a job queue with its states, its result, its ids and the mark of a cancelled job', async () => {
+    const client = await connect(`127.0.0.1:${cluster.nodes[0]!.grpc}`);
+    const jobs = await client.jobs('receipts');
+    const ids = ['done', 'failed', 'cancelled', 'waiting'];
+    const states = () => Promise.all(ids.map(async id => (await jobs.job(id).status()).state));
+    expect([await states(), await jobs.job('done').result()]).toEqual([ids, 42]);
+    for (const id of ids) await jobs.publish(id, { id });
+    expect(await states()).toEqual(['done', 'failed', 'waiting', 'waiting']);
+    expect(await client.existingQueue('receipts.failed').count()).toMatchObject({ messages: 1 });
+    await client.close();
+  });
+
+  it('have all messages of a stream and of a history with bundles', async () => {
+    const { client, channel } = await open(cluster, 0);
+    await warren(cluster, 'messages', 'replay', 'bundled-history', '--offset', `0-${BUNDLED.length - 1}`);
+    await channel.prefetch(BUNDLED.length);
+    const readers = { 'bundled-stream': { 'x-stream-offset': 'first' }, 'bundled-history': {} };
+    for (const [queue, given] of Object.entries(readers)) {
+      const bodies: string[] = [];
+      await channel.consume(queue, message => bodies.push(String(message!.content)), { arguments: given });
+      await expect.poll(() => bodies).toEqual(BUNDLED);
+    }
+    await client.close();
   });
 }
 

@@ -12,6 +12,7 @@ import { LevelStore } from '../../../src/storage/checkpoints/level-store.ts';
 import { directoryFiles } from '../../../src/storage/journal/disk-journal.ts';
 import { readGroups } from '../../../src/storage/journal/journal-recovery.ts';
 import { pagesOf } from '../../harness/broker/metadata.ts';
+import { WITHOUT_JOB_QUEUES } from '../../harness/nodes/stored-job-queues.ts';
 import { dump, restoreMachine } from '../../harness/queue/shard-driver.ts';
 import { loadWhole } from '../../harness/storage/whole-checkpoint.ts';
 
@@ -66,6 +67,7 @@ describe.each(RELEASES)('the checkpoints of %s', release => {
     const groups = readGroups(directoryFiles(join(directory, node, 'journal')))!;
     expect(groups.length).toBeGreaterThan(1);
     let queueFormat = 0;
+    const bundled = new Set<number>();
     for (const { group, base, damaged } of groups) {
       expect(damaged).toBe(false);
       const found = await loadWhole(checkpoints, group, base.generation);
@@ -77,8 +79,11 @@ describe.each(RELEASES)('the checkpoints of %s', release => {
           : dump(restoreMachine(pages, at), at.index);
       expect(byKey(again)).toEqual(byKey(pages));
       if (group !== METADATA_GROUP) queueFormat = Math.max(queueFormat, ...pages.map(formatOf));
+      for (const { key } of pages)
+        if (group !== METADATA_GROUP && key.kind === PageKind.bundles) bundled.add(key.space);
     }
     expect(queueFormat).toBe(QUEUE_FORMATS[release]);
+    expect(bundled.size).toBe(WITHOUT_JOB_QUEUES.includes(release) ? 0 : 2);
     await store.close();
   });
 });
