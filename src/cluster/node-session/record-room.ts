@@ -121,12 +121,15 @@ export class RecordRoom {
     if (!this.#isCutting) this.#bundled.clear();
     if (!this.#endRound() || keptBytes === undefined) return;
     const all = [...this.#piles()];
-    if (all.reduce((sum, { bytes }) => sum + bytes, 0) <= keptBytes) return;
+    const allBytes = all.reduce((sum, { bytes }) => sum + bytes, 0);
+    if (allBytes <= keptBytes) return;
+    // The largest pile shrinks at least to this share, so all piles above it must give. A round takes long on a busy node.
+    const share = Math.min(ALIKE_SHARE, keptBytes / allBytes);
     const piles = all
       .filter(({ machine }) => monotonicMs() >= (this.#asideUntilMs.get(machine) ?? 0))
       .sort((a, b) => weightOf(b) - weightOf(a));
     for (const pile of piles.slice(0, CUTS_MAX)) {
-      if (weightOf(pile) < weightOf(piles[0]!) * ALIKE_SHARE) return;
+      if (weightOf(pile) < weightOf(piles[0]!) * share) return;
       const { home, queue, areResults } = pile;
       const throughMs = cutMsOf(pile);
       this.#awaited ??= { pile, throughMs, untilMs: monotonicMs() + ROUND_MS_MAX };

@@ -23,7 +23,8 @@ import type { Clock } from '../../lib/clock.ts';
  *   is the present memory of the records, and the least other memory of the last minute. So a peak costs no records.
  * - The cut ends a tenth below the watermark. Nothing is cut if that cannot bring the node below the watermark.
  * - The process needs up to 270 MiB that V8 does not count, so a small node can reach its limit before its watermark.
- *   If the lasting resident memory comes near the limit, records are cut at a lower level.
+ *   If the resident memory comes near the limit, records are cut at a lower level. The median of the last minute decides:
+ *   a node under full load grows by more than the rest within a minute, and the allocator does not give that back.
  */
 
 /** Measures the memory of the process, and triggers garbage collections. */
@@ -208,7 +209,8 @@ export class MemoryAlarm {
       neededBytes: this.neededBytes,
       residentBytes: this.#gauge.ownResidentBytes() - recordBytes,
     });
-    const resident = recordBytes + Math.min(...this.#others.map(({ residentBytes }) => residentBytes));
+    const residents = this.#others.map(({ residentBytes }) => residentBytes).sort((a, b) => a - b);
+    const resident = recordBytes + residents[(residents.length - 1) >> 1]!;
     if (this.#recordBytesMax === undefined) this.#isTight = this.#gauge.bytesMax - resident < TIGHT_BYTES;
     const room = this.room!;
     const spareBytes = Math.max(0, recordBytes - this.#watermarkBytes * RECORDS_KEPT);

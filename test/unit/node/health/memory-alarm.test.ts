@@ -148,7 +148,7 @@ it('has records cut below the watermark if the resident memory stays near the li
   memory.uncounted = 0.3;
   stays(0.57, 100);
   memory.uncounted = 0.36;
-  stays(0.57, 45);
+  stays(0.57, 25);
   expect(keptShare()).toBeUndefined();
   expect(stays(0.57, 25)).not.toContain(true);
   expect(keptShare()).toBeCloseTo(0.356);
