@@ -113,6 +113,21 @@ it('drops nothing before the upgrade is finished', () => {
   expect(jobs.recordsOf(1)).toEqual(ALL);
 });
 
+it('cuts all queues that must give in the same round', () => {
+  const driver = new ShardDriver();
+  for (const count of [4_000, 2_000, 10]) new FinishedJobs(driver, queueId(count), count);
+  const asked = new Set<number>();
+  const room = new RecordRoom({
+    shards: () => [{ home: { kind: 'shard', group: groupId(1) }, machine: driver.machine }],
+    ask: ({ command }) => void asked.add(command.queue),
+    monotonicMs: () => 0,
+    ...NO_BUNDLES,
+    logger: { warn: () => {} },
+  });
+  room.tick(room.measure().recordBytes * 0.3);
+  expect([...asked]).toEqual([4_000, 2_000]);
+});
+
 it('turns to other shards while the one with most has no leader', () => {
   const shards = [1_000, 100].map((count, group) => {
     const driver = new ShardDriver();
@@ -128,8 +143,9 @@ it('turns to other shards while the one with most has no leader', () => {
     ...NO_BUNDLES,
     logger: { warn: () => {} },
   });
-  for (; nowMs < 9_000; nowMs += 500) room.tick(0);
+  const keptBytes = room.measure().recordBytes * 0.8;
+  for (; nowMs < 9_000; nowMs += 500) room.tick(keptBytes);
   expect(asked).not.toContain(100);
-  for (; nowMs < 12_000; nowMs += 500) room.tick(0);
+  for (; nowMs < 12_000; nowMs += 500) room.tick(keptBytes);
   expect(asked).toContain(100);
 });
