@@ -75,7 +75,7 @@ const QUEUE_CHECKS = 10;
 /** Records may always take this share of the watermark, so that running workflows keep their results. */
 const RECORDS_KEPT = 0.02;
 /** With less resident memory left, records are cut `EARLIER_BYTES` below the watermark, but at most by `EARLIER_SHARE` of it. */
-const TIGHT_BYTES = 96 * 1024 * 1024;
+const TIGHT_BYTES = 128 * 1024 * 1024;
 const EARLIER_BYTES = 96 * 1024 * 1024;
 const EARLIER_SHARE = 0.3;
 
@@ -209,7 +209,9 @@ export class MemoryAlarm {
       neededBytes: this.neededBytes,
       residentBytes: this.#gauge.ownResidentBytes() - recordBytes,
     });
-    const residents = this.#others.map(({ residentBytes }) => residentBytes).sort((a, b) => a - b);
+    // A peak is measured more often than a calm time.
+    const regular = this.#others.filter(({ check }) => check % QUEUE_CHECKS === 1);
+    const residents = regular.map(({ residentBytes }) => residentBytes).sort((a, b) => a - b);
     const resident = recordBytes + residents[(residents.length - 1) >> 1]!;
     if (this.#recordBytesMax === undefined) this.#isTight = this.#gauge.bytesMax - resident < TIGHT_BYTES;
     const room = this.room!;

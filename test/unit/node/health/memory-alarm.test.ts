@@ -153,3 +153,11 @@ it('has records cut below the watermark if the resident memory stays near the li
   expect(stays(0.57, 25)).not.toContain(true);
   expect(keptShare()).toBeCloseTo(0.356);
 });
+
+it('has no records cut for a short peak that takes the resident memory near the limit', () => {
+  records = 0.47;
+  memory.uncounted = 0.28;
+  stays(0.57, 100);
+  stays(0.68, 25);
+  expect(keptShare()).toBeUndefined();
+});
