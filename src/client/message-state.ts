@@ -134,7 +134,7 @@ export async function messageResult(
   const answer = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
   const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
   if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsed(result);
-  const cause = state === 'done' ? 'the results of that time were deleted' : reason;
+  const cause = state === 'done' ? 'its result is no longer known' : reason;
   const why = cause === undefined ? '' : `: ${cause}`;
   throw new WarrenError('NO_RESULT', `message '${id}' of queue '${queue}' is ${state}${why}`);
 }

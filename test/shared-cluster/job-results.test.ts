@@ -120,6 +120,6 @@ it('tells a deleted result from a handler that has returned nothing', async () =
   few.work(number => number || undefined);
   for (const number of [1, 2, 3, 4, 5, 0]) await (await few.publish(number, { id: `${number}` })).result();
   await warren.jobs('few', { trackMax: 100 });
-  await expect.poll(() => few.job('1').result().catch(String)).toContain('the results of that time were deleted');
+  await expect.poll(() => few.job('1').result().catch(String)).toContain('its result is no longer known');
   expect([await few.job('5').result(), await few.job('0').result()]).toEqual([5, undefined]);
 });

@@ -136,7 +136,7 @@ export interface MessageStatus extends StatusDetails {
   readonly tookMs?: number | undefined;
   /** Includes the position of the message. Undefined once it has ended. */
   readonly progress?: (SavedProgress & { readonly position: number }) | undefined;
-  /** Shard time since which the queue remembers all messages with an id. */
+  /** Shard time since which the queue remembers all messages with an id. For one that is done without a result: also all results. */
   readonly knownSinceMs: number;
 }
 

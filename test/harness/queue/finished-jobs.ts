@@ -12,7 +12,11 @@ export const RECORDS = { track: { ms: WEEK_MS, idsMax: 1_000_000 }, history: { m
 const PER_SECOND = 100;
 const JOB = message('job');
 
-const idOf = (number: number): Digest => [Math.imul(number, 0x9e3779b1) >>> 0, Math.imul(number, 0x85ebca6b) >>> 8, 8];
+export const idOf = (number: number): Digest => [
+  Math.imul(number, 0x9e3779b1) >>> 0,
+  Math.imul(number, 0x85ebca6b) >>> 8,
+  8,
+];
 
 /** A queue whose jobs, numbered from 1 on, are done with a result: 100 per second. */
 export class FinishedJobs {

@@ -21,8 +21,6 @@ import { arrivalMs } from './history-copies.ts';
 
 /** A window with at most this number of ends is cut at an exact time. A larger one loses whole pages. */
 export const FEW_ENDS = 2 * IDS_PER_PAGE;
-/** The time by which a result may come before the acknowledgement of its job. */
-const RESULT_LEAD_MS = 1_000;
 const UNLIMITED: IdWindowLimits = { ms: NEVER, idsMax: Number.POSITIVE_INFINITY };
 
 /** Drops as many records as one `apply` may. */
@@ -36,18 +34,14 @@ export function dropRecords(state: ShardState, { queue: id, areResults, throughM
   state.tracker.touch(queue);
   const totals = state.totalsOf(queue);
   totals.cutMs = Math.max(totals.cutMs, Math.floor(throughMs));
-  if (areResults) dropResults(state, state.queues.get(id)!, queue, throughMs);
+  if (areResults) dropResults(state, queue, throughMs);
   else {
     dropStates(state, queue, throughMs);
     if (queue.history?.messages.bundled === 0) dropHistory(state, queue.history, throughMs);
   }
 }
 
-/** The states may stay longer. Clients tell by their time that a missing result was deleted. */
-function dropResults(state: ShardState, queue: QueueState, results: QueueState, throughMs: number): void {
-  const { tracking } = queue;
-  state.tracker.touch(queue);
-  if (tracking) tracking.sinceMs = Math.max(tracking.sinceMs, Math.min(state.timeMs, throughMs + RESULT_LEAD_MS));
+function dropResults(state: ShardState, results: QueueState, throughMs: number): void {
   while (state.expiriesLeft > 0 && firstExpiryMs(results) - results.messageTtlMs <= throughMs)
     expire(state, results, firstToExpire(results));
 }

@@ -30,3 +30,12 @@ export function resultPosition(state: ShardState, queue: QueueId, id: Digest): n
   }
   return undefined;
 }
+
+/** The time by which a result may come before the acknowledgement of its job. */
+const RESULT_LEAD_MS = 1_000;
+
+/** The result of a job that has ended before this time may have been dropped for room. */
+export function resultsSinceMs(state: ShardState, queue: QueueId): number {
+  const cutMs = state.histories.get(resultsId(queue))?.totals?.cutMs;
+  return cutMs ? cutMs + RESULT_LEAD_MS : 0;
+}

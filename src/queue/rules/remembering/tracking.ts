@@ -28,7 +28,7 @@ import { scheduleDeadline } from '../next-deadline.ts';
 import { isInForce, lastMark, openMarks } from './cancel-marks.ts';
 import { noteCopy, offsetOfCopy } from './history-copies.ts';
 import { attemptAt, GAVE_WAY, publishedRetries } from './published-retries.ts';
-import { resultPosition } from './result-positions.ts';
+import { resultPosition, resultsSinceMs } from './result-positions.ts';
 
 /**
  * The state of a message by its id. Only ends are stored. The state of a message that is still in its queue follows from its reference, so
@@ -264,6 +264,10 @@ export function lastStatus(state: ShardState, queueId: QueueId, id: Digest, isNa
     isCancelled: false,
     ...told,
     ...details,
+    knownSinceMs:
+      how === 'done' && told.resultAt === undefined
+        ? Math.max(knownSinceMs, resultsSinceMs(state, queueId))
+        : knownSinceMs,
   };
 }
 

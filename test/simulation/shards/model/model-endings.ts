@@ -10,7 +10,7 @@ import { available } from './model-message-groups.ts';
 import type { ModelQueues } from './model-queues.ts';
 import { leastWanted, type ModelConsumer, type ModelMessage, type ModelQueue } from './model-state.ts';
 import { isStream, mustDrop } from './model-streams.ts';
-import { endTracked, knowSince } from './model-tracking.ts';
+import { endTracked } from './model-tracking.ts';
 import { unusedUntil } from './model-turns.ts';
 
 /** Automatic ends: messages that have expired or exceed a limit, and unused queues. */
@@ -92,7 +92,6 @@ export class ModelEndings {
     if (queue === undefined) return;
     queue.totals.cutMs = Math.max(queue.totals.cutMs, Math.floor(throughMs));
     if (areResults) this.#expireReady(queue, ({ cameMs }) => cameMs <= throughMs, Number.POSITIVE_INFINITY);
-    if (areResults) knowSince(this.#queues.all.get(id)!, Math.min(this.#queues.timeMs, throughMs + 1_000));
     const history = areResults ? undefined : this.#queues.all.get(historyId(id));
     for (const _ of history?.ready.filter(({ cameMs }) => cameMs <= throughMs) ?? []) this.#expireFirst(history!);
     if (queue.tracking === undefined) return;

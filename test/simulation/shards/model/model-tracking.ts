@@ -104,9 +104,10 @@ export function statusIn(queue: ModelQueue, digest: Digest, timeMs: number): Mes
   const cancelled = withId(queue, id).find(({ isCancelled }) => isCancelled);
   if (cancelled !== undefined) return { ...livingStatus(queue, cancelled), knownSinceMs };
   const end = tracking.ends.get(id);
+  const cutMs = end?.state === 'done' && resultAt === undefined && queue.results?.totals.cutMs;
   return end === undefined || end.atMs + ms <= timeMs
     ? { ...unknown, knownSinceMs }
-    : { ...end, resultAt, knownSinceMs };
+    : { ...end, resultAt, knownSinceMs: cutMs ? Math.max(knownSinceMs, cutMs + 1_000) : knownSinceMs };
 }
 
 function livingStatus(queue: ModelQueue, message: ModelMessage): Status {

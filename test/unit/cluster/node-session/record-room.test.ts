@@ -7,7 +7,7 @@ import { type Command, writeCommand } from '../../../../src/queue/commands/comma
 import { BUNDLE_SIZES } from '../../../../src/queue/commands/limits.ts';
 import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
 import { ShardState } from '../../../../src/queue/state/shard-state.ts';
-import { FinishedJobs, RECORDS, WEEK_MS } from '../../../harness/queue/finished-jobs.ts';
+import { FinishedJobs, idOf, RECORDS, WEEK_MS } from '../../../harness/queue/finished-jobs.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { ALICE, declare, encodeCommands, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
 import { statusOfId } from '../../../harness/queue/shard-views.ts';
@@ -102,7 +102,8 @@ it('no longer claims to know the time of results that it has dropped', () => {
   driver.lead(out => writeCommand(out, { kind: 'drop-records', queue, areResults: true, throughMs }));
   driver.restore();
   expect(jobs.recordsOf(1)).toEqual(['state', 'history']);
-  expect(statusOfId(driver.machine, queue, [0, 0, 0])!.knownSinceMs).toBeGreaterThanOrEqual(throughMs);
+  const sinceMs = (job: number) => statusOfId(driver.machine, queue, idOf(job))!.knownSinceMs;
+  expect([sinceMs(1) > throughMs, sinceMs(999) < throughMs]).toEqual([true, true]);
 });
 
 it('drops nothing before the upgrade is finished', () => {
