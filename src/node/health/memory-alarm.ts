@@ -84,7 +84,8 @@ interface OtherMemory {
   readonly check: number;
   readonly bytes: number;
   readonly neededBytes: number;
-  readonly residentBytes: number;
+  /** Only at even intervals and below the watermark, so that a peak does not move the median. */
+  readonly residentBytes: number | undefined;
 }
 
 /** Raises the memory alarm of this node (R30). */
@@ -203,17 +204,17 @@ export class MemoryAlarm {
     const { queueBytes = 0, recordBytes = 0 } = this.#queues() ?? {};
     this.#others = this.#others.filter(({ check }) => check > this.#checks - PEAK_CHECKS);
     this.#recordBytes = recordBytes;
+    const isUsual = this.#checks % QUEUE_CHECKS === 1 && this.#gauge.shareInUse() < this.#options.highWatermark;
     this.#others.push({
       check: this.#checks,
       bytes: this.#gauge.bytesInUse() - queueBytes,
       neededBytes: this.neededBytes,
-      residentBytes: this.#gauge.ownResidentBytes() - recordBytes,
+      residentBytes: isUsual ? this.#gauge.ownResidentBytes() - recordBytes : undefined,
     });
-    // A peak is measured more often than a calm time.
-    const regular = this.#others.filter(({ check }) => check % QUEUE_CHECKS === 1);
-    const residents = regular.map(({ residentBytes }) => residentBytes).sort((a, b) => a - b);
-    const resident = recordBytes + residents[(residents.length - 1) >> 1]!;
-    if (this.#recordBytesMax === undefined) this.#isTight = this.#gauge.bytesMax - resident < TIGHT_BYTES;
+    const residents = this.#others.flatMap(({ residentBytes }) => residentBytes ?? []).sort((a, b) => a - b);
+    const resident = residents[(residents.length - 1) >> 1];
+    if (this.#recordBytesMax === undefined && resident !== undefined)
+      this.#isTight = this.#gauge.bytesMax - recordBytes - resident < TIGHT_BYTES;
     const room = this.room!;
     const spareBytes = Math.max(0, recordBytes - this.#watermarkBytes * RECORDS_KEPT);
     const lastingBytes = recordBytes + Math.min(...this.#others.map(({ neededBytes }) => neededBytes));
