@@ -10,6 +10,7 @@ import { FRAME_PAYLOAD_BYTES_MAX } from '../replication/transport/transport.ts';
 import { JOURNAL_DEFAULTS } from '../storage/journal/journal-work.ts';
 import type { Config } from './config/config.ts';
 import { LIMITS, TIMING } from './config/limits.ts';
+import { usableBytes } from './health/process-memory.ts';
 import { SystemPasswordHasher } from './password-hasher.ts';
 
 /** Space for the heads of a frame and an append, in addition to the payload of an entry. */
@@ -46,6 +47,7 @@ export function linkControllerOptions(nodeName: string): LinkControllerOptions {
 
 /** Converts the limits and times of `limits.ts` for the cluster layer. */
 export function clusterOptions(config: Config): ClusterOptions {
+  const isSmall = (config.memoryBytesMax || usableBytes()) < LIMITS.smallNodeBytes;
   return {
     replica: {
       raft: {
@@ -54,7 +56,7 @@ export function clusterOptions(config: Config): ClusterOptions {
         inflightEntriesMax: LIMITS.inflightEntriesMax,
         inflightBytesMax: LIMITS.inflightBytesMax,
         appendBytesMax,
-        cachedBytesMax: LIMITS.cachedBytesMax,
+        cachedBytesMax: isSmall ? LIMITS.inflightBytesMax : LIMITS.cachedBytesMax,
         electsSoon: true,
       },
       entryBytesMax: LIMITS.entryBytesMax,

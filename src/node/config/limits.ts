@@ -21,6 +21,8 @@ export const LIMITS = {
   inflightBytesMax: 4 * 1024 * 1024,
   /** Entries of one group that stay in memory for followers and deliveries. */
   cachedBytesMax: 8 * 1024 * 1024,
+  /** A node with less memory keeps only as many as can be in flight, because its memory alarm does not count them. */
+  smallNodeBytes: 1024 * 1024 * 1024,
   /** Entries of one shard that were read from disk for deliveries, and stay in memory for a moment. */
   bodyCacheBytesMax: 4 * 1024 * 1024,
   /** Deliveries to a consumer that its socket has not taken (R26). */
