@@ -292,7 +292,7 @@ export function itOpensStoredData(release: string, upgrade: 'finished' | 'not fi
 
   it('know how jobs ended, their results, and how far the others have come', async () => {
     const statesOf = (id: string): Promise<States> =>
-      cluster.ask(client => client.api('GET', at('warren/messages/:vhost/:id', '/', id)));
+      cluster.ask(client => client.api('GET', `${at('warren/messages/:vhost/:id', '/', id)}?queue=tracked`));
     const expected = {
       done: { state: 'done', attempts: 1, result: { payload: '17 pages' } },
       failed: { state: 'failed', attempts: 1, reason: 'no such customer' },
