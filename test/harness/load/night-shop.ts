@@ -20,6 +20,18 @@ export const ORDERS_PER_SECOND = 5;
 const CUSTOMERS = 50;
 const INVOICE_SECONDS_MAX = 60;
 const RESULTS_PER_REQUEST = 500;
+/** The recipe of 0.6.0, on which the shop opens. That release has no job queues. */
+const TASK_QUEUE = {
+  'x-delayed-retry-min': 5_000,
+  'x-delayed-retry-multiplier': 2,
+  'x-delivery-limit': 4,
+  'x-dead-letter-exchange': '',
+  'x-dead-letter-routing-key': 'jobs.failed',
+  'x-group-header': 'customer',
+  'x-message-deduplication': true,
+  'x-deduplication-header': 'message-id',
+  'x-cache-ttl': 3_600_000,
+};
 /** Each schedule publishes to the queue `reports`. */
 const SCHEDULES = [
   { name: 'stock', seconds: 5, words: ['*/5 * * * * *', '--missed', 'all'] },
@@ -77,8 +89,9 @@ export class NightShop {
   async open(database: OwnDatabase, workers: readonly (readonly string[])[]): Promise<void> {
     const warren = this.#warren;
     await warren('users', 'add', 'shop', 'secret', '--preset', 'celery');
-    await this.#type(sample('connect.md, The queue'));
-    for (const queue of ['payments', 'reports']) await warren('queues', 'declare', queue);
+    for (const queue of ['jobs.failed', 'payments', 'reports']) await warren('queues', 'declare', queue);
+    await warren('queues', 'declare', 'jobs', '--arguments', JSON.stringify(TASK_QUEUE));
+    await warren('policies', 'set', 'tasks', '^jobs$', '{"track":"7D"}', '--additive');
     for (const { name, words } of SCHEDULES) await warren('schedules', 'set', name, ...words, '--key', 'reports');
     this.#openedMs = Date.now();
     await this.#startWebhook();
