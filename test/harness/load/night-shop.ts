@@ -91,7 +91,7 @@ export class NightShop {
     await warren('users', 'add', 'shop', 'secret', '--preset', 'celery');
     for (const queue of ['jobs.failed', 'payments', 'reports']) await warren('queues', 'declare', queue);
     await warren('queues', 'declare', 'jobs', '--arguments', JSON.stringify(TASK_QUEUE));
-    await warren('policies', 'set', 'tasks', '^jobs$', '{"track":"7D"}', '--additive');
+    await warren('policies', 'set', 'tasks', '^jobs$', '{"track":"1D"}', '--additive');
     for (const { name, words } of SCHEDULES) await warren('schedules', 'set', name, ...words, '--key', 'reports');
     this.#openedMs = Date.now();
     await this.#startWebhook();
