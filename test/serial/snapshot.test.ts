@@ -134,7 +134,9 @@ describe('a node that comes back after the log has gone on without it', () => {
     await (await first.createChannel()).assertQueue(QUEUE, { durable: true });
     const backlog = Array.from({ length: BACKLOG_MESSAGES }, (_, i) => backlogBody(i));
     await publish(first, backlog.slice(0, 100));
-    const returning = await cluster.leaderOf(QUEUE);
+    // Any other node would hand the first shard over as soon as it leads again.
+    const returning = 'warren-0';
+    await eventually('the preferred leader', async () => (await cluster.leaderOf(QUEUE)) === returning);
     await cluster.stopNode(returning);
 
     const leader = await anotherLeader(cluster, returning);
@@ -155,8 +157,9 @@ describe('a node that comes back after the log has gone on without it', () => {
     await anotherLeader(cluster, leader);
     await publish(await open(cluster, third), backlog.slice(200));
     await cluster.stopNode(third);
+    // A start takes about as long as the lease of the node that is alone, whose end disconnects its clients (R24).
+    await eventually('the end of the lease', () => countIn(cluster.logFile(returning), 'has lost its lease') > 0);
     cluster.startNode(leader);
-    // Until then, the other node has no majority, and disconnects its clients if the start takes longer than its lease (R24).
     await cluster.serving(leader);
     await eventually(`${returning} to lead`, async () => (await cluster.leaderOf(QUEUE)) === returning);
 
