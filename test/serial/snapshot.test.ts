@@ -156,9 +156,11 @@ describe('a node that comes back after the log has gone on without it', () => {
     const third = cluster.nodes.find(({ name }) => name !== returning && name !== leader)!.name;
     await anotherLeader(cluster, leader);
     await publish(await open(cluster, third), backlog.slice(200));
+    const lostLeases = () => countIn(cluster.logFile(returning), 'has lost its lease');
+    const lostBefore = lostLeases();
     await cluster.stopNode(third);
     // A start takes about as long as the lease of the node that is alone, whose end disconnects its clients (R24).
-    await eventually('the end of the lease', () => countIn(cluster.logFile(returning), 'has lost its lease') > 0);
+    await eventually('the end of the lease', () => lostLeases() > lostBefore);
     cluster.startNode(leader);
     await cluster.serving(leader);
     await eventually(`${returning} to lead`, async () => (await cluster.leaderOf(QUEUE)) === returning);
