@@ -179,9 +179,12 @@ async function upgrade(cluster: ServerCluster, shop: NightShop, program: string)
   tell('the upgrade is finished');
 }
 
+/** Leaves out the forecast of a full disk, which also counts what other programs write. The growth of the nodes' files has its own limits. */
 async function problemsOf(cluster: ServerCluster): Promise<string[]> {
   const problems = await cluster.ask(client => client.api('GET', 'warren/attention'));
-  return problems.map(({ level, text }) => `${level}: ${text}`);
+  return problems
+    .filter(({ text }) => !text.startsWith('at the present rate, the disk'))
+    .map(({ level, text }) => `${level}: ${text}`);
 }
 
 /** The lines of the nodes' logs that ask for an operator, and those that no logger has written. */
