@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -20,6 +21,8 @@ import { delay, eventually, nowMs } from '../harness/waiting.ts';
  */
 const { values } = parseArgs({ options: { standby: { type: 'boolean', default: false } } });
 const DISK_BYTES = 768 * 1024 * 1024;
+/** A file takes this much more space on the standby's disk, until the operator makes room for the whole backlog. */
+const ADDED_BYTES = 1.5 * DISK_BYTES;
 const BODY_BYTES = 16 * 1024;
 const QUEUE = 'filling';
 /** Cleaning waits for checkpoints, which idle groups take once a minute. */
@@ -29,7 +32,7 @@ const FOLLOWS_MS = 3_000;
 const CONFIRM_MS_MAX = 5_000;
 
 const directory = mkdtempSync(join(tmpdir(), 'warren-disks-'));
-const disks = new SmallDisks(directory, DISK_BYTES);
+const disks = new SmallDisks(directory, DISK_BYTES + (values.standby ? ADDED_BYTES : 0));
 
 await runAcceptance('full disk', async () => {
   const names = values.standby ? ['warren-1'] : ['warren-0', 'warren-1', 'warren-2'];
@@ -40,7 +43,7 @@ await runAcceptance('full disk', async () => {
     dataDirectory: name => join(points.get(name) ?? directory, name),
   });
   try {
-    return await (values.standby ? fillStandby(cluster) : fill(cluster));
+    return await (values.standby ? fillStandby(cluster, join(points.get('warren-1')!, 'ballast')) : fill(cluster));
   } finally {
     await cluster.stop();
     disks.unmount();
@@ -80,7 +83,8 @@ async function fill(cluster: ServerCluster): Promise<Criterion[]> {
   ];
 }
 
-async function fillStandby(cluster: ServerCluster): Promise<Criterion[]> {
+async function fillStandby(cluster: ServerCluster, ballast: string): Promise<Criterion[]> {
+  execFileSync('fallocate', ['--length', String(ADDED_BYTES), ballast]);
   const site = cluster.nodes[0]!.name;
   const standby = cluster.addNode('standby: true');
   const behindMs = async (): Promise<number> => {
@@ -100,7 +104,9 @@ async function fillStandby(cluster: ServerCluster): Promise<Criterion[]> {
   progress('the standby is full');
   const fullMs = await behindMs();
   const { numbers } = await consumeInBulk(cluster.url(site), QUEUE, count);
-  const emptyMs = nowMs();
+  const problems = await cluster.ask(client => client.api('GET', 'warren/attention'), site);
+  rmSync(ballast);
+  const roomMs = nowMs();
   await eventually('the standby to follow again', follows);
   return [
     note('messages', count),
@@ -108,7 +114,11 @@ async function fillStandby(cluster: ServerCluster): Promise<Criterion[]> {
     none('not consumed', count - numbers.length),
     below('longest time without a confirm', longestMs, CONFIRM_MS_MAX, ' ms'),
     fact('the standby could not follow', fullMs > FOLLOWS_MS, `${fullMs} ms behind`),
-    below('it follows again after', nowMs() - emptyMs, ROOM_MAX_MS, ' ms'),
+    fact(
+      'its disk was reported',
+      problems.some(({ text }) => text === `standby ${standby} has little disk space left`),
+    ),
+    below('it follows again after', nowMs() - roomMs, ROOM_MAX_MS, ' ms'),
     fact('it has not ended', cluster.node(standby).running),
   ];
 }
