@@ -1,4 +1,5 @@
-import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, writeSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -13,7 +14,8 @@ import { delay, eventually, nowMs } from '../harness/waiting.ts';
 /**
  * Another program takes the last byte of a node's file system at once, then of all three, while messages flow: no alarm
  * can come in time. Publishes wait, a backlog can be consumed, a node that is killed meanwhile comes back, and
- * everything goes on when the room is there again. Needs root, for the file systems.
+ * everything goes on when the room is there again. The program takes the freed reserve only from the killed node. Needs root, for the
+ * file systems.
  *
  *   npm run long -- taken-disk [--backlog 20000]
  */
@@ -21,8 +23,12 @@ const { values } = parseArgs({ options: { backlog: { type: 'string', default: '2
 const DISK_BYTES = 1024 * 1024 * 1024;
 const BACKLOG = Number(values.backlog);
 const BODY_BYTES = 16 * 1024;
+const TAKEN = 'taken';
 const FULL_MS = 8_000;
 const GOES_ON_MAX_MS = 10_000;
+const CONSUMED_MAX_MS = 180_000;
+/** As in docs/develop/data-layout.md. */
+const RESERVE_BYTES = 40 * 1024 * 1024;
 
 const directory = mkdtempSync(join(tmpdir(), 'warren-taken-'));
 const disks = new SmallDisks(directory, DISK_BYTES);
@@ -47,24 +53,43 @@ async function take(cluster: ServerCluster, points: ReadonlyMap<string, string>)
     bodyBytes: BODY_BYTES,
   });
   const load = await LoadedQueue.start(cluster, { queue: 'others', perSecond: 300, bodyBytes: 1024, prefetch: 100 });
-  await delay(2_000);
+  const takeDisks = async (names: readonly string[]): Promise<void> => {
+    const hasReserve = (name: string): boolean =>
+      statSync(join(points.get(name)!, 'data/reserve')).size === RESERVE_BYTES;
+    await eventually('the reserves to be written', () => names.every(hasReserve));
+    for (const name of names) {
+      // A running node would free its reserve before the last byte is taken.
+      cluster.kill(name, 'SIGSTOP');
+      fill(points.get(name)!);
+      cluster.kill(name, 'SIGCONT');
+    }
+  };
+  const release = (): void => {
+    for (const point of points.values()) rmSync(join(point, TAKEN), { force: true });
+  };
+  const consume = (name: string, count: number) =>
+    Promise.race([
+      consumeInBulk(cluster.url(name), 'backlog', count, 15_000),
+      delay(CONSUMED_MAX_MS, undefined, { ref: false }).then(() => Promise.reject(new Error('the consumer hangs'))),
+    ]);
 
   progress('taking the disk of one node');
-  let release = fill([points.get(first!.name)!]);
+  await takeDisks([first!.name]);
   await delay(FULL_MS);
   const confirmsWhileOneIsFull = await confirmedWithin(load, 2_000);
-  const some = await consumeInBulk(cluster.url(second!.name), 'backlog', BACKLOG / 10, 10_000);
+  const some = await consume(second!.name, BACKLOG / 10);
   release();
   const oneGoesOnMs = await untilConfirmed(load);
   const aliveAfterOne = cluster.nodes.filter(({ running }) => running).length;
 
   progress('taking the disks of all');
-  release = fill([...points.values()]);
+  await takeDisks([...points.keys()]);
   await delay(FULL_MS);
   const confirmsWhileAllAreFull = await confirmedWithin(load, 2_000);
-  const rest = await consumeInBulk(cluster.url(third!.name), 'backlog', BACKLOG - some.numbers.length, 15_000);
+  const rest = await consume(third!.name, BACKLOG - some.numbers.length);
   progress(`${rest.numbers.length} consumed, killing a node whose disk is full`);
   await cluster.stopNode(second!.name);
+  fill(points.get(second!.name)!);
   cluster.startNode(second!.name);
   const isBack = await cluster.serving(second!.name).then(
     () => true,
@@ -106,23 +131,22 @@ async function take(cluster: ServerCluster, points: ReadonlyMap<string, string>)
   ];
 }
 
-/** Writes until nothing fits any more; the answer gives the room back. */
-function fill(points: readonly string[]): () => void {
-  const files = points.map(point => join(point, 'taken'));
-  for (const file of files) {
-    const descriptor = openSync(file, 'w');
-    for (let bytes = 1024 * 1024; bytes >= 512; ) {
-      try {
-        writeSync(descriptor, new Uint8Array(bytes));
-      } catch {
-        bytes /= 2;
-      }
+/** Allocates most of the free space, which is fast, and writes until nothing fits any more. */
+function fill(point: string): void {
+  const file = join(point, TAKEN);
+  const descriptor = openSync(file, 'a');
+  const { bavail, bsize } = statfsSync(point);
+  let bytes = 1024 * 1024;
+  const most = bavail * bsize - 2 * bytes;
+  if (most > 0) execFileSync('fallocate', ['--length', String(statSync(file).size + most), file]);
+  while (bytes >= 512) {
+    try {
+      writeSync(descriptor, new Uint8Array(bytes));
+    } catch {
+      bytes /= 2;
     }
-    closeSync(descriptor);
   }
-  return () => {
-    for (const file of files) rmSync(file);
-  };
+  closeSync(descriptor);
 }
 
 function confirmedSoFar({ history }: LoadedQueue): number {
