@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, statfsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -23,6 +23,7 @@ const { values } = parseArgs({ options: { standby: { type: 'boolean', default: f
 const DISK_BYTES = 768 * 1024 * 1024;
 /** A file takes this much more space on the standby's disk, until the operator makes room for the whole backlog. */
 const ADDED_BYTES = 1.5 * DISK_BYTES;
+const FULL_BYTES = 4 * 1024 * 1024;
 const BODY_BYTES = 16 * 1024;
 const QUEUE = 'filling';
 /** Cleaning waits for checkpoints, which idle groups take once a minute. */
@@ -101,10 +102,17 @@ async function fillStandby(cluster: ServerCluster, ballast: string): Promise<Cri
     lastMs = nowMs();
   };
   const published = await publishInBulk(cluster.url(site), { queue: QUEUE, count, bodyBytes: BODY_BYTES, confirmed });
+  await eventually("the standby's disk to be reported", async () => {
+    const problems = await cluster.ask(client => client.api('GET', 'warren/attention'), site);
+    return problems.some(({ text }) => text === `standby ${standby} has little disk space left`);
+  });
+  await eventually("the standby's disk to be full", () => {
+    const { bavail, bsize } = statfsSync(ballast);
+    return bavail * bsize < FULL_BYTES;
+  });
   progress('the standby is full');
   const fullMs = await behindMs();
   const { numbers } = await consumeInBulk(cluster.url(site), QUEUE, count);
-  const problems = await cluster.ask(client => client.api('GET', 'warren/attention'), site);
   rmSync(ballast);
   const roomMs = nowMs();
   await eventually('the standby to follow again', follows);
@@ -114,10 +122,6 @@ async function fillStandby(cluster: ServerCluster, ballast: string): Promise<Cri
     none('not consumed', count - numbers.length),
     below('longest time without a confirm', longestMs, CONFIRM_MS_MAX, ' ms'),
     fact('the standby could not follow', fullMs > FOLLOWS_MS, `${fullMs} ms behind`),
-    fact(
-      'its disk was reported',
-      problems.some(({ text }) => text === `standby ${standby} has little disk space left`),
-    ),
     below('it follows again after', nowMs() - roomMs, ROOM_MAX_MS, ' ms'),
     fact('it has not ended', cluster.node(standby).running),
   ];
