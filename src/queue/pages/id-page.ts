@@ -8,8 +8,8 @@ import { PageKind, StatePage } from './checkpoint-pages.ts';
 const FIRST_CAPACITY = 16;
 
 /**
- * Ids that a queue has had, in the order of their arrival, with their times: 20 bytes each. Written ids never change, so a copy reads the
- * same columns.
+ * Ids that a queue has had, in the order of their arrival, with their times: 20 bytes each. A copy reads the same columns, until an
+ * id is overwritten.
  */
 export class IdPage extends StatePage {
   readonly queue: QueueId;
@@ -17,6 +17,7 @@ export class IdPage extends StatePage {
   count = 0;
   #words = new Uint32Array(FIRST_CAPACITY * 3);
   #times = new Float64Array(FIRST_CAPACITY);
+  #isShared = false;
 
   constructor(queue: QueueId, number: number) {
     super();
@@ -55,6 +56,16 @@ export class IdPage extends StatePage {
     this.#times[this.count++] = timeMs;
   }
 
+  overwrite(slot: number, id: Digest, timeMs: number): void {
+    if (this.#isShared) {
+      this.#words = this.#words.slice();
+      this.#times = this.#times.slice();
+      this.#isShared = false;
+    }
+    for (let word = 0; word < 3; word++) this.#words[slot * 3 + word] = id[word]!;
+    this.#times[slot] = timeMs;
+  }
+
   #grow(): void {
     const [words, times] = [this.#words, this.#times];
     this.#words = new Uint32Array(words.length * 2);
@@ -68,6 +79,7 @@ export class IdPage extends StatePage {
   }
 
   protected copyTo<Kind extends IdPage>(copy: Kind): Kind {
+    this.#isShared = true;
     copy.count = this.count;
     copy.#words = this.#words;
     copy.#times = this.#times;

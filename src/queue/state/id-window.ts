@@ -95,6 +95,40 @@ export class IdWindow<Kind extends IdPage = IdPage> implements IdStore {
     return this.#last;
   }
 
+  /**
+   * Inserts unknown ids by the time of their arrival. Only later ids move, so a repeated handover between partitions costs little. It is for
+   * deduplication only: neither further columns of a page nor the distances for `places` move along.
+   */
+  merge(tracker: PageTracker, ids: readonly KnownId[], nowMs: number, limits: IdWindowLimits): void {
+    const sinceMs = this.knownSinceMs(nowMs, limits) ?? nowMs - limits.ms;
+    const added = ids.filter(({ cameMs }) => cameMs > sinceMs).sort((a, b) => a.cameMs - b.cameMs);
+    let from = this.end - 1;
+    for (const { digest } of added) {
+      if (this.#last.isFull) this.#addPage();
+      tracker.touch(this.#last);
+      this.#last.append(digest, nowMs);
+    }
+    let to = this.end - 1;
+    for (const { digest, cameMs } of added.reverse()) {
+      for (; from >= this.start && this.timeAt(from) >= cameMs; from--) {
+        const moved = idAt(this.#pageOf(Math.floor(from / IDS_PER_PAGE)), from % IDS_PER_PAGE);
+        this.#overwrite(tracker, to--, moved, this.timeAt(from));
+      }
+      this.#overwrite(tracker, to--, digest, Math.min(cameMs, nowMs));
+    }
+    while (this.hasOldPage(nowMs, limits)) this.dropFirstPage(tracker);
+  }
+
+  #overwrite(tracker: PageTracker, at: number, id: Digest, timeMs: number): void {
+    const page = this.#pageOf(Math.floor(at / IDS_PER_PAGE));
+    tracker.touch(page);
+    page.overwrite(at % IDS_PER_PAGE, id, timeMs);
+    const place = at % RING_SLOTS;
+    const before = this.#table.set(id, place);
+    // The table has the last place of an id that has several.
+    if (before !== NOT_FOUND && (before - place + RING_SLOTS) % RING_SLOTS < this.end - at) this.#table.set(id, before);
+  }
+
   /** When the last id is forgotten; `NEVER`: no id is known. */
   endMs(ms: number): number {
     return this.#last.count === 0 ? NEVER : this.#last.lastMs + ms;

@@ -1,5 +1,6 @@
 import { ByteReader, ByteWriter } from '../../../lib/bytes.ts';
 import { reached } from '../../../lib/reached.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import type { CommandOf, KnownId } from '../../commands/command-table.ts';
 import { withPartition } from '../../commands/partition-numbers.ts';
 import { KnownDeadLetters } from '../../pages/known-dead-letters.ts';
@@ -82,10 +83,14 @@ function learnIds(state: ShardState, queue: QueueState, ids: readonly KnownId[])
   const { window } = queue.config.deduplication ?? {};
   if (window === undefined) return;
   const known = windowOf(state, queue);
-  const all = [...ids.filter(({ digest }) => !known.knows(digest, state.timeMs, window)), ...allIds(state, queue.id)];
-  known.clear(state.tracker);
-  for (const { digest, cameMs } of all.sort((a, b) => a.cameMs - b.cameMs)) {
-    if (cameMs + window.ms > state.timeMs) known.add(state.tracker, digest, Math.min(cameMs, state.timeMs), window);
+  const unknown = ids.filter(({ digest }) => !known.knows(digest, state.timeMs, window));
+  if (state.version >= VERSIONS.v0_7_0) known.merge(state.tracker, unknown, state.timeMs, window);
+  else {
+    const all = [...unknown, ...allIds(state, queue.id)];
+    known.clear(state.tracker);
+    for (const { digest, cameMs } of all.sort((a, b) => a.cameMs - b.cameMs)) {
+      if (cameMs + window.ms > state.timeMs) known.add(state.tracker, digest, Math.min(cameMs, state.timeMs), window);
+    }
   }
   scheduleDeadline(state, queue);
 }

@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { digestOf } from '../../../../../src/lib/digest.ts';
 import { queueId } from '../../../../../src/lib/ids.ts';
+import { SeededRandom } from '../../../../../src/lib/random.ts';
 import { type CommandOf, writeCommand } from '../../../../../src/queue/commands/command-table.ts';
 import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
@@ -133,6 +134,65 @@ describe('a partition that takes over messages from another one', () => {
     shard.run(ALICE, identified('a'), identified('b'));
     expect(readyOf(shard)).toBe(2);
   });
+
+  it.each([
+    ['that it knows', 'b', 200, ['b', 'c']],
+    ['older than its full window', 'a', 100, ['b', 'c']],
+    ['between its own', 'd', 250, ['d', 'c']],
+    ['newer than its own', 'd', 400, ['c', 'd']],
+  ])('does not rebuild its window for an id %s', (_, id, cameMs, expected) => {
+    const shard = new ShardDriver();
+    const deduplication = { header: 'id', window: { ms: 10_000, idsMax: 2 } };
+    const known = (id: string, cameMs: number) => ({ digest: digestOf(id), cameMs });
+    const keys = () => dump(shard.machine, shard.index).map(({ key }) => key);
+    shard.waitedMs = 1_000;
+    shard.run(
+      ALICE,
+      declare(QUEUE, { isPart: true, deduplication }),
+      told({ ids: [known('b', 200), known('c', 300)] }),
+    );
+    const before = keys();
+    shard.run(ALICE, told({ ids: [known(id, cameMs)] }));
+    expect(shard.machine.parts.ids(QUEUE, 100)!.map(({ digest }) => digest)).toEqual(
+      expected.map(one => digestOf(one)),
+    );
+    // A rebuilt window has new pages.
+    expect(keys()).toEqual(before);
+  });
+
+  it.each([3, 5_000, 100_000])(
+    'knows the newest %d ids of several partitions, and changes no open checkpoint',
+    idsMax => {
+      const random = new SeededRandom(idsMax);
+      const shard = new ShardDriver();
+      const window = { ms: 1_000_000, idsMax };
+      shard.waitedMs = 500_000;
+      shard.run(ALICE, declare(QUEUE, { isPart: true, deduplication: { header: 'id', window } }));
+      let expected: { id: string; cameMs: number }[] = [];
+      const known = (all: typeof expected) => all.map(({ id, cameMs }) => ({ digest: digestOf(id), cameMs }));
+      for (let round = 0; round < 4; round++) {
+        // Some ids come twice.
+        const ids = Array.from({ length: 3_000 }, () => ({
+          id: `${round}/${random.integer(0, 9_000)}`,
+          cameMs: random.integer(1, 400_000),
+        }));
+        const before = dump(shard.machine, shard.index);
+        const cut = shard.machine.cut('all', { term: 1, index: shard.index });
+        shard.run(ALICE, told({ ids: known(ids) }));
+        const bytesOf = (pages: typeof before) => pages.map(({ bytes }) => Buffer.from(bytes!).toString('hex')).sort();
+        expect(bytesOf(pagesOf(cut))).toEqual(bytesOf(before));
+        cut.completed();
+        expected = [...ids, ...expected].sort((a, b) => a.cameMs - b.cameMs).slice(-idsMax);
+        if (round === 1) shard.restore();
+      }
+      expect(shard.machine.parts.ids(QUEUE, idsMax)).toEqual(known(expected));
+      shard.waitedMs = window.ms + 300_000;
+      const lastMs = new Map(expected.map(({ id, cameMs }) => [id, cameMs]));
+      const remembered = [...lastMs.keys()].filter(id => lastMs.get(id)! > 301_000);
+      shard.run(ALICE, ...remembered.map(identified), identified('new'));
+      expect(readyOf(shard)).toBe(1);
+    },
+  );
 
   it('knows an id once although the clock of the other partition is ahead', () => {
     const shard = new ShardDriver();
