@@ -1,4 +1,4 @@
-import { execFileSync } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, readFileSync, rmSync, statfsSync, statSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ import { delay, eventually, nowMs } from '../harness/waiting.ts';
 /**
  * Another program takes the last byte of a node's file system at once, then of all three, while messages flow: no alarm
  * can come in time. Publishes wait, a backlog can be consumed, a node that is killed meanwhile comes back, and
- * everything goes on when the room is there again. The program takes the freed reserve only from the killed node. Needs root, for the
+ * everything goes on when the room is there again. It takes the freed reserves only after the backlog is consumed. Needs root, for the
  * file systems.
  *
  *   npm run long -- taken-disk [--backlog 20000]
@@ -99,6 +99,9 @@ async function take(cluster: ServerCluster, points: ReadonlyMap<string, string>)
     const { bavail, bsize } = statfsSync(points.get(second!.name)!);
     progress(`${readFileSync(cluster.logFile(second!.name), 'utf8').slice(-2_000)}${bavail * bsize} bytes are free`);
   }
+  progress('taking the freed reserves');
+  for (const point of points.values()) fill(point);
+  await delay(FULL_MS);
   release();
   if (!isBack) {
     if (!second!.running) cluster.startNode(second!.name);
@@ -138,7 +141,8 @@ function fill(point: string): void {
   const { bavail, bsize } = statfsSync(point);
   let bytes = 1024 * 1024;
   const most = bavail * bsize - 2 * bytes;
-  if (most > 0) execFileSync('fallocate', ['--length', String(statSync(file).size + most), file]);
+  // It fails if a running node writes meanwhile; the loop takes the rest.
+  if (most > 0) spawnSync('fallocate', ['--length', String(statSync(file).size + most), file]);
   while (bytes >= 512) {
     try {
       writeSync(descriptor, new Uint8Array(bytes));
