@@ -59,7 +59,7 @@ export interface SingletonDependencies<One extends SingletonDefinition, Doing ex
 export class SingletonService<One extends SingletonDefinition, Doing extends SingletonRun> {
   readonly #deps: SingletonDependencies<One, Doing>;
   #wanted: One;
-  /** The client that holds the claim. */
+  /** The client that holds the claim. A closed client would keep the send buffers of its incarnation in memory. */
   #holder: InternalClient | undefined;
   #running: { readonly work: Doing; readonly wanted: One } | undefined;
   /** The number of consecutive checks in which no node had the work. */
@@ -106,6 +106,7 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
   /** Called when the claim has ended, so another node may have started the work. */
   #abandon(): void {
     const running = this.#running;
+    this.#holder = undefined;
     this.#running = undefined;
     this.#freeChecks = 0;
     running?.work.abandon();
@@ -129,9 +130,11 @@ export class SingletonService<One extends SingletonDefinition, Doing extends Sin
       return;
     }
     if (this.#freeChecks++ < this.#deps.rank()) return;
-    this.#holder = await this.#deps.claim(name, () => this.#abandon());
+    const holder = await this.#deps.claim(name, () => this.#abandon());
+    if (holder === undefined || holder.isOver) return;
+    this.#holder = holder;
     if (this.#hasEnded) this.release();
-    else if (this.#holder?.isOver === false) this.#run(this.#holder);
+    else this.#run(holder);
   }
 
   #run(holder: InternalClient): void {
