@@ -38,6 +38,11 @@ const historyArb = fc.oneof(
   crashesArb,
 );
 
+const entry = (...actions: object[]): Step => ({
+  do: 'entry',
+  batches: [{ node: 0, hasSeen: false, topology: 0, actions: actions as Action[] }],
+});
+
 describe('a shard under any history of commands', () => {
   it('does what a naive model does, and conserves messages after every command', () => {
     fc.assert(
@@ -125,12 +130,19 @@ describe('a shard under any history of commands', () => {
   });
 });
 
+it('reports a history as cut by its limit, but not as cut when records were dropped for memory', () => {
+  const job = { do: 'enqueue', slots: [0], bytes: 0, group: 0 };
+  const declared = entry({ do: 'declare', slot: 0, history: { maxAgeMs: 1_000, maxMessages: 1 } });
+  const dropped: Step[] = [declared, entry(job), { do: 'drop-records', slot: 0, areResults: false, backMs: 0 }];
+  const historiesAfter = (...steps: Step[]) => [...runAll([...steps, { do: 'continue' }]).driver.machine.histories()];
+  expect(historiesAfter(...dropped)).toMatchObject([{ messages: 0, isCut: false }]);
+  expect(historiesAfter(...dropped, { do: 'wait', ms: 5 }, entry(job, job))).toMatchObject([
+    { messages: 1, isCut: true },
+  ]);
+});
+
 describe('work in steps', () => {
   it('accepts progress from a closed consumer for a message that is not returned yet', () => {
-    const entry = (...actions: object[]): Step => ({
-      do: 'entry',
-      batches: [{ node: 0, hasSeen: false, topology: 0, actions: actions as Action[] }],
-    });
     const job = { do: 'enqueue', slots: [0], bytes: 0, group: 0 };
     const credit = { prefetch: 0, through: 10, bytesThrough: 100_000 };
     const progress = (number: number) => ({ do: 'note', slot: 0, consumer: 0, number, note: 'progress', bytes: 0 });

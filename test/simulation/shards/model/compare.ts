@@ -165,10 +165,12 @@ function compareTracking(model: ShardModel, machine: ShardMachine): string | und
 /** Compares the histories that operators see. */
 function compareHistories(model: ShardModel, machine: ShardMachine): string | undefined {
   const found = [...machine.histories()].map(({ name, messages, sinceMs, isCut }) => [name, messages, sinceMs, isCut]);
-  const expected = [...model.queues.values()].flatMap(({ id, config: { name, history } }) => {
+  const expected = [...model.queues.values()].flatMap(({ id, config: { name, history }, totals: own }) => {
     if (history === undefined) return [];
     const { ready, totals } = model.queues.get(historyId(id))!;
-    const isCut = history.maxAgeMs !== undefined && totals.cutMs > 0 && totals.cutMs + history.maxAgeMs > model.timeMs;
+    // A cut for memory is reported with the other records of the queue, not as a limit of the history.
+    const isAtLimit = totals.cutMs > own.cutMs;
+    const isCut = isAtLimit && history.maxAgeMs !== undefined && totals.cutMs + history.maxAgeMs > model.timeMs;
     return [[name, ready.length, ready[0]?.cameMs, isCut]];
   });
   return differs('histories (queue, messages, since, cut)', found.sort(), expected.sort());
