@@ -266,7 +266,7 @@ async function rescue(what: string, machine: Machine, recipe: string, variables:
 
 /** A broken worker acknowledges payments. The queue has the settings of docs/use/connect.md. */
 async function recoverQueue(primary: Machine, standby: Machine, outbox: Outbox): Promise<void> {
-  const declaration = sample('connect', 'The queue', 'use').replaceAll('jobs', PAYMENTS);
+  const declaration = sample('connect', 'The queue', 'use').replace('declare jobs', `declare ${PAYMENTS}`);
   await type('the queue', primary, declaration, { says: /^/, variables: LOGIN });
   const paid = await pay(primary);
   const before = await followed(primary, POINTS_APART_MS);
