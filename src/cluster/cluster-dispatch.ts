@@ -225,10 +225,10 @@ export class ClusterDispatch {
         decodeAnswers(payload, client);
         return;
       case FrameKind.deliveries:
-        peers.assembler(from, groupId(group), client)?.deliveries(payload);
+        peers.assembler(from, client)?.deliveries(payload);
         return;
       case FrameKind.deliveryPiece:
-        peers.assembler(from, groupId(group), client)?.piece(payload);
+        peers.assembler(from, client)?.piece(payload);
         return;
       case FrameKind.fetched:
         decodeFetched(payload, client);

@@ -14,7 +14,8 @@ interface Peer {
   readonly connectedMs: number;
   /** The leaders on that node, by group and term: clients must attach to each new one. */
   readonly leaders: Map<string, RemoteShardLeader>;
-  readonly assemblers: Map<GroupId, { readonly receiver: ShardLink; readonly assembler: DeliveryAssembler }>;
+  /** Each is freed with its receiver, because a link can outlast the receiver's incarnation. */
+  readonly assemblers: WeakMap<ShardLink, DeliveryAssembler>;
 }
 
 /** The nodes that this one is linked to. */
@@ -28,7 +29,7 @@ export class Peers {
   }
 
   connected(node: NodeId, link: PeerLink, nowMs: number): void {
-    this.#byNode.set(node, { link, connectedMs: nowMs, leaders: new Map(), assemblers: new Map() });
+    this.#byNode.set(node, { link, connectedMs: nowMs, leaders: new Map(), assemblers: new WeakMap() });
   }
 
   /** Returns false if the node has another link already. */
@@ -104,15 +105,15 @@ export class Peers {
     return false;
   }
 
-  /** Returns the decoder for a group's deliveries from a node to `receiver`. */
-  assembler(node: NodeId, group: GroupId, receiver: ShardLink): DeliveryAssembler | undefined {
-    const peer = this.#byNode.get(node);
-    if (peer === undefined) return undefined;
-    let known = peer.assemblers.get(group);
-    if (known?.receiver !== receiver) {
-      known = { receiver, assembler: new DeliveryAssembler(receiver) };
-      peer.assemblers.set(group, known);
+  /** Returns the decoder for the deliveries from a node to `receiver`. */
+  assembler(node: NodeId, receiver: ShardLink): DeliveryAssembler | undefined {
+    const assemblers = this.#byNode.get(node)?.assemblers;
+    if (assemblers === undefined) return undefined;
+    let known = assemblers.get(receiver);
+    if (known === undefined) {
+      known = new DeliveryAssembler(receiver);
+      assemblers.set(receiver, known);
     }
-    return known.assembler;
+    return known;
   }
 }
