@@ -119,8 +119,11 @@ interface Progress {
   problem: DeadLetterProblem | undefined;
   /** The last pause, for a deleted queue. */
   pauseMs: number;
-  /** Homes that took dead letters. They are told from time to time which dead letters will not be sent again. */
-  readonly homes: Set<Home>;
+  /**
+   * Homes that took dead letters. They are told from time to time which dead letters will not be sent again. Each set belongs to the router of
+   * one incarnation, and is freed with it, because a leader can outlast many incarnations.
+   */
+  readonly homes: WeakMap<object, Set<Home>>;
   toldThrough: number;
 }
 
@@ -257,7 +260,7 @@ export class DeadLetterSender {
       fullSinceMs: new Map(),
       problem: undefined,
       pauseMs: 0,
-      homes: new Set(),
+      homes: new WeakMap(),
       toldThrough: 0,
     };
     this.#courses.set(queue, progress);
@@ -428,7 +431,7 @@ export class DeadLetterSender {
       progress.again.delete(number);
       progress.inFlight.delete(number);
       this.#ends.add(box.queue, end, number);
-      for (const home of homes) progress.homes.add(home);
+      for (const home of homes) this.#homesOf(progress)?.add(home);
     }
     const isEnd = result === 'delivered' || result === 'dropped' || result === 'cycle';
     const isStuck = end === undefined && !isEnd && result !== 'interrupted';
@@ -448,7 +451,14 @@ export class DeadLetterSender {
     if (through < progress.toldThrough + REPORT_EVERY) return;
     progress.toldThrough = through;
     const moves = this.#deps.machine.movesOf(box.queue);
-    if (moves !== undefined) this.#deps.router()?.over({ source: box.queue, moves, through }, progress.homes);
+    if (moves !== undefined) this.#deps.router()?.over({ source: box.queue, moves, through }, this.#homesOf(progress)!);
+  }
+
+  /** Undefined while this node has no incarnation. */
+  #homesOf({ homes }: Progress): Set<Home> | undefined {
+    const router = this.#deps.router();
+    if (router !== undefined && !homes.has(router)) homes.set(router, new Set());
+    return router && homes.get(router);
   }
 
   /** Returns how the dead letter ended; undefined if it must be sent again. `noRoute`: the routing key, if no queue matches it. */

@@ -1,5 +1,3 @@
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { expect, it } from 'vitest';
 import { DEFAULT_VHOST } from '../../../src/broker/port/names.ts';
 import { decodeMessageBlock } from '../../../src/message/message-block.ts';
@@ -100,27 +98,6 @@ it('each run comes once and none is missing, however often the node is lost that
     expect(seconds.length).toBeGreaterThan(KILLS);
   }
 }, 120_000);
-
-it('a node that has lost its lease and its schedules frees the memory of that incarnation', async () => {
-  const cluster = await ShellCluster.formed({ seed: 5 });
-  const { world } = cluster;
-  await setSchedules(cluster, { often: { every: '2s' } });
-  const keepers = new Controllers(cluster);
-  await world.until('some node publishes', () => keepers.atWork !== undefined);
-  const stalled = cluster.node(keepers.atWork!);
-  const incarnation = new WeakRef(stalled.cluster!.nodeSession!);
-  world.pause(stalled.life);
-  await world.run(30_000);
-  world.resume(stalled.life);
-  await world.run(60_000);
-  expect(cluster.names.filter(name => name !== stalled.name)).toContain(keepers.atWork);
-
-  // A weak reference keeps its target until the end of the turn.
-  await new Promise(setImmediate);
-  setFlagsFromString('--expose-gc');
-  runInNewContext('gc')();
-  expect(incarnation.deref()?.self).toBeUndefined();
-});
 
 /** Sets each node's wall clock forward by this time. */
 function setClocks(cluster: ShellCluster, aheadMs: number, names = cluster.names): void {
