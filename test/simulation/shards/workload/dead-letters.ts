@@ -17,6 +17,8 @@ import { fieldsOf, type Message } from './message.ts';
 import type { End, WorkloadPart } from './part.ts';
 import type { Workload } from './workload.ts';
 
+type Router = Pick<DeadLetterRouter, 'send' | 'postpone' | 'over'>;
+
 /** The number of routing keys of dead letters. */
 const KEYS = 3;
 const LOST_MS = 1_500;
@@ -43,6 +45,8 @@ export class DeadLetterWorkload implements WorkloadPart {
   readonly #random: Random;
   /** By source and number: the messages that it became, one for each queue that had the name. */
   readonly #messages = new Map<string, Message[]>();
+  /** As in a real node, each incarnation has one router. */
+  readonly #routers = new WeakMap<object, Router>();
   #isCalm = false;
 
   constructor(workload: Workload) {
@@ -74,11 +78,18 @@ export class DeadLetterWorkload implements WorkloadPart {
   }
 
   /** How the leaders on this node publish them. */
-  routerOf(node: SimNode): Pick<DeadLetterRouter, 'send' | 'postpone' | 'over'> | undefined {
+  routerOf(node: SimNode): Router | undefined {
+    const { gateway } = node;
+    if (gateway === undefined) return undefined;
+    if (!this.#routers.has(gateway)) this.#routers.set(gateway, this.#newRouter(node));
+    return this.#routers.get(gateway);
+  }
+
+  #newRouter(node: SimNode): Router {
     const send = (deadLetter: OutgoingDeadLetter, done: OnDeadLetterResult): Attempt =>
       this.#send(node, deadLetter, done);
     // A dead letter that was to wait for longer is sent all the same: the queues here have few of them.
-    return node.gateway && { send, postpone: (deadLetter, _delayMs, done) => send(deadLetter, done), over };
+    return { send, postpone: (deadLetter, _delayMs, done) => send(deadLetter, done), over };
   }
 
   #send(node: SimNode, { source, number, config }: OutgoingDeadLetter, done: OnDeadLetterResult): Attempt {

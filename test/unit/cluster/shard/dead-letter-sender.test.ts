@@ -24,6 +24,8 @@ import {
 import { shardOverview } from '../../../harness/queue/shard-views.ts';
 
 const LATER = queueId(8);
+/** Stands for the home of each target. */
+const HOME = 'home' as never;
 
 const NOBODY: ShardLink = {
   isCongested: false,
@@ -44,6 +46,8 @@ describe('the leader of a shard with dead letters', () => {
   let sent: number[];
   /** Dead letters that were to wait for longer. */
   let postponed: number[];
+  /** The homes that were told which dead letters will not be sent again. */
+  let told: unknown[];
   /** The target of a dead letter, and whether it takes anything. Undefined: there is none, and the result is known at once. */
   let targetOf: ((number: number) => { readonly to: number; readonly isFull: boolean }) | undefined;
   /** The routing key of a dead letter for which there is no queue. */
@@ -54,6 +58,7 @@ describe('the leader of a shard with dead letters', () => {
     sender = new ShardDriver();
     sent = [];
     postponed = [];
+    told = [];
     targetOf = undefined;
     keyOf = () => undefined;
     const router = {
@@ -65,7 +70,7 @@ describe('the leader of a shard with dead letters', () => {
           done(number, resultOf(number), [], resultOf(number) === 'no-route' ? keyOf(number) : undefined);
           return { state: 'over' };
         }
-        shard.clock.after(1, () => done(number, resultOf(number), []));
+        shard.clock.after(1, () => done(number, resultOf(number), [HOME]));
         return { state: 'sent', to: queueId(to) };
       },
       postpone: ({ number }: OutgoingDeadLetter, _delayMs: number, done: OnDeadLetterResult): Attempt => {
@@ -73,7 +78,7 @@ describe('the leader of a shard with dead letters', () => {
         shard.clock.after(1, () => done(number, 'delivered', []));
         return { state: 'sent', to: QUEUE };
       },
-      over: () => {},
+      over: (_letters: object, homes: Iterable<unknown>) => void told.push(...homes),
     };
     const monotonicMs = (): number => shard.clock.monotonicMs();
     shard.deadLetters = {
@@ -119,6 +124,14 @@ describe('the leader of a shard with dead letters', () => {
     expect(sent.length).toBeLessThan(10_000);
     wait(5_000);
     expect(messages()).toMatchObject({ dead: 0, cycled: 50_000 });
+  });
+
+  it('tells the home of the target when a thousand dead letters will not be sent again', () => {
+    resultOf = () => 'delivered';
+    targetOf = () => ({ to: 9, isFull: false });
+    reject(1_500);
+    wait(2_000);
+    expect(told).toEqual([HOME]);
   });
 
   it('sends all that had found no way as soon as the first of them has found one', () => {
