@@ -180,13 +180,18 @@ export class ClosingPartitions {
   }
 }
 
-/** Whether the partition, from which the consumer takes, has no message for it, and none is in flight. */
-const isDry = (credit: PartitionCredit): Promise<boolean> =>
-  new Promise(resolve =>
+/**
+ * Whether the partition, in which the consumer waits, has no message for it, and none is in flight. Deliveries that arrive after the
+ * question do not count as received: they may be parked, or be back in the partition, when the answer comes.
+ */
+function isDry(credit: PartitionCredit): Promise<boolean> {
+  const { received } = credit;
+  return new Promise(resolve =>
     credit.consumer.home.grant(credit.consumer.id, credit.current(), outcome =>
-      resolve(outcome?.kind === 'credit-left' && outcome.last <= credit.received),
+      resolve(outcome?.kind === 'credit-left' && outcome.last <= received),
     ),
   );
+}
 
 /** Without room for a byte, the shard would take the client for a suspended one. */
 const NOTHING = { prefetch: 0, deliverThrough: 0, bytesThrough: 1 };

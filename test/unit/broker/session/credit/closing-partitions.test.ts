@@ -9,6 +9,7 @@ import { PartitionConsumer } from '../../../../../src/broker/session/consuming/p
 import { Settlements } from '../../../../../src/broker/session/consuming/settlements.ts';
 import { ClosingPartitions } from '../../../../../src/broker/session/credit/closing-partitions.ts';
 import { PartitionShares } from '../../../../../src/broker/session/credit/partition-shares.ts';
+import { ParkedDeliveries } from '../../../../../src/broker/session/credit/read-ahead.ts';
 import { SocketCredit } from '../../../../../src/broker/session/credit/socket-credit.ts';
 import { SocketWindows } from '../../../../../src/broker/session/credit/socket-windows.ts';
 import { TakenTraffic } from '../../../../../src/broker/session/listing/traffic.ts';
@@ -64,11 +65,16 @@ const RECORD: QueueRecord = {
 } as const;
 
 /** A consumer for each of these workers, of a queue that has messages in two shards. */
-function divided(workers: readonly string[], isInOrder: boolean) {
+function divided(workers: readonly string[], isInOrder: boolean, prefetch = 0) {
   const clock = new ManualClock();
   const closingPartitions = new ClosingPartitions(clock);
-  const limits = { messagesMax: 10, bytesMax: 1_000, bytesFirst: 1_000, nodeBytesMax: 100_000 };
+  const limits = { messagesMax: 1_000, bytesMax: 1_000, bytesFirst: 1_000, nodeBytesMax: 100_000 };
   const windows = new SocketWindows(limits, clock);
+  const parked = new ParkedDeliveries({
+    monotonicMs: () => clock.monotonicMs(),
+    after: (delayMs, callback) => clock.after(delayMs, callback),
+    giveBackElsewhere: async () => true,
+  });
   const homes = [new PartitionHome(), new PartitionHome()];
   const consumers = workers.map((worker, i) => {
     const base = { queue: 'q', tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: undefined };
@@ -89,7 +95,7 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       isTracked: () => false,
       // Only a drain uses it.
       gateway: {} as PartitionConsumer['gateway'],
-      parked: undefined,
+      parked,
     };
     const client = {
       isSuspended: false,
@@ -115,7 +121,7 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       partition.answered(true);
       return partition;
     });
-    const shares = new PartitionShares(0, undefined, false, closingPartitions);
+    const shares = new PartitionShares(prefetch, undefined, false, closingPartitions);
     shares.setPartitions(
       partitions.map(partition => partition.credit),
       isInOrder,
@@ -129,7 +135,7 @@ function divided(workers: readonly string[], isInOrder: boolean) {
       await new Promise(resolve => setImmediate(resolve));
     }
   };
-  return { closingPartitions, home: homes[0]!, consumers, run };
+  return { clock, closingPartitions, home: homes[0]!, consumers, run };
 }
 
 it('a job in the closing partition that needs a release gets the worker with it, although others are idle, too', async () => {
@@ -161,5 +167,37 @@ it.each([
     home.asked[0]!(one.late);
     await run();
     expect(open.credit.wait).toBeUndefined();
+  },
+);
+
+it.each(['are parked', 'were parked for too long', 'have followed a returned one'] as const)(
+  'a consumer stays in the closing partition if its last messages %s when the shard answers that it has no more',
+  async fate => {
+    const { clock, home, consumers, run } = divided([''], false, 1);
+    const { closing, open } = consumers[0]!;
+    let last = 0;
+    const deliver = (): void =>
+      closing.deliver({ number: ++last, deliveryCount: 0, offset: 0, content: Uint8Array.of(1), more: [] });
+    home.takers.add(closing.id);
+    await run();
+    home.isSlow = true;
+    while (!closing.credit.isReadingAhead) {
+      expect(last).toBeLessThan(500);
+      clock.advance(1);
+      deliver();
+      closing.settle(last, last, 'settle');
+    }
+    await run();
+    expect(home.asked).toHaveLength(1);
+
+    deliver();
+    deliver();
+    expect(closing.credit.unsettled).toBe(1);
+    if (fate === 'were parked for too long') for (let ms = 0; ms < 100; ms++) clock.advance(1);
+    if (fate === 'have followed a returned one') closing.settle(last - 1, last - 1, 'return');
+    expect(closing.credit.isReadingAhead).toBe(fate === 'are parked');
+    home.asked[0]!({ kind: 'credit-left', last });
+    await run();
+    expect([closing.credit.isPaused, open.credit.isPaused]).toEqual([false, true]);
   },
 );
