@@ -11,8 +11,10 @@ export class Subscriber extends Worker {
   #unsettled: Received[] = [];
   #handle = 0;
   #state: 'idle' | 'asking' | 'consuming' | 'cancelling' = 'idle';
-  /** From each publisher, what the present consumer got last. */
-  #order = new Map<string, number>();
+  /** From each publisher, what the present consumer got last. Undefined: it began as the second consumer, which is promised no order. */
+  #order: Map<string, number> | undefined;
+  /** Closed connections whose consumers the queue may still have, because their nodes have not confirmed the end. */
+  readonly #closing = new Set<ShellClient>();
   /** The present consumer waits for the end of its credit. */
   #isDraining = false;
   /** Whether the subscriber sometimes returns messages, keeps them for a while, does not read, cancels and disconnects. */
@@ -64,6 +66,12 @@ export class Subscriber extends Worker {
     else if (this.#state === 'consuming' && !this.#isDraining && this.random.next() < 0.01) this.#cancel(client);
   }
 
+  protected override close(client: ShellClient): void {
+    super.close(client);
+    this.#closing.add(client);
+    void client.connection.close().then(() => this.#closing.delete(client));
+  }
+
   protected override lost(): void {
     this.#unsettled = [];
     this.#isDraining = false;
@@ -72,7 +80,7 @@ export class Subscriber extends Worker {
 
   #delivered(client: ShellClient, received: Received): void {
     if (client.closedReason !== undefined) return;
-    this.auditor.delivered(this.#slot, received, this.#order);
+    this.auditor.delivered(this.#slot, received, this.#order ?? new Map());
     if (received.handle !== this.#handle || this.#state === 'idle') {
       this.auditor.violation(`${received.body} came to a cancelled consumer of ${this.#slot.name}`);
     }
@@ -95,7 +103,8 @@ export class Subscriber extends Worker {
 
   #consume(client: ShellClient): void {
     this.#state = 'asking';
-    this.#order = new Map();
+    const isSecond = [...this.#closing].some(({ node, gateway }) => !node.life.isOver && !gateway.isEnded);
+    this.#order = isSecond ? undefined : new Map();
     this.#isDraining = false;
     const window = this.isMoody ? this.random.integer(0, 3) * 10 : 0;
     const request = {
