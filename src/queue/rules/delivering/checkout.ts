@@ -15,7 +15,16 @@ import { failureRulesOf } from '../failing/failure-rules.ts';
 import { expireDue, hasReady } from '../leaving/expiry.ts';
 import { mayExpire, scheduleDeadline } from '../next-deadline.ts';
 import { dropForgotten } from '../remembering/drop-records.ts';
-import { admit, blockedReasonOf, deliverAdmitted, isLeftToOthers, KINDS, kindFor, takerWait } from './gate.ts';
+import {
+  admit,
+  awaitsUnseen,
+  blockedReasonOf,
+  deliverAdmitted,
+  isLeftToOthers,
+  KINDS,
+  kindFor,
+  takerWait,
+} from './gate.ts';
 import { isLeftOver, updatePermitWish } from './permits.ts';
 
 /**
@@ -39,7 +48,10 @@ import { isLeftOver, updatePermitWish } from './permits.ts';
 /** All deliveries to consumers happen here: by priority, then round-robin among the consumers with credit. */
 function checkoutTouched(state: ShardState): void {
   const { touched } = state.pending;
-  /** Queues with a length limit, or with old ids left. Surplus messages are dropped after consumers have taken those that they can take. */
+  /**
+   * Queues with a length limit, or with old ids or unseen messages left over. Surplus messages are dropped after consumers have taken those
+   * that they can take.
+   */
   const limited: QueueState[] = [];
   for (let done = 0; done < touched.length; done++) {
     const queue = touched[done]!;
@@ -67,14 +79,16 @@ function checkoutTouched(state: ShardState): void {
       return;
     }
     queue.isTouched = false;
-    if (!queue.isDeleted && (queue.config.length !== undefined || !dropForgotten(state, queue))) limited.push(queue);
+    if (queue.isDeleted) continue;
+    if (queue.config.length !== undefined || awaitsUnseen(state, queue) || !dropForgotten(state, queue))
+      limited.push(queue);
   }
   if (touched.length > 0) state.pending.touched = [];
   for (const queue of limited) {
     const before = state.expiriesLeft;
     // An expired message without room among the dead letters blocks the messages after it.
     const isHeldUp = state.version >= VERSIONS.overflowWhileBlocked && !mayExpire(queue);
-    const isDone = dropSurplus(state, queue) && dropForgotten(state, queue);
+    const isDone = !awaitsUnseen(state, queue) && dropSurplus(state, queue) && dropForgotten(state, queue);
     if (!isDone || (isHeldUp && state.expiriesLeft < before)) state.pending.touch(queue);
     scheduleDeadline(state, queue);
   }
@@ -88,7 +102,7 @@ function checkout(state: ShardState, queue: QueueState): boolean {
   const standstill = blockedReasonOf(state, queue);
   if (standstill === 'moving') return true;
   const { circuit } = queue;
-  const isPaused = standstill === 'paused' || standstill === 'dead-letters';
+  const isPaused = standstill === 'paused' || standstill === 'dead-letters' || awaitsUnseen(state, queue);
   if (queue.isStream) return isPaused || serveReaders(state, queue);
   if (!isPaused && queue.messages.suspects > 0 && !serveSuspects(state, queue)) return false;
   if (circuit !== undefined && !isPaused && !serveProbe(state, queue, hasReady(state, queue))) return false;

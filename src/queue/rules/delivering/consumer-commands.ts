@@ -21,7 +21,7 @@ import { closeConsumer, withdrawRange } from '../settling/settlement.ts';
 import { wake } from '../waiting/delayed-messages.ts';
 import { startCanaryWait } from './checkout.ts';
 import { deliverChosen } from './delivery.ts';
-import { admit, blockedReasonOf, deliverAdmitted, isExempt, kindFor, waitFor } from './gate.ts';
+import { admit, awaitsUnseen, blockedReasonOf, deliverAdmitted, isExempt, kindFor, waitFor } from './gate.ts';
 import { isOnlyLate, rateAllows } from './pace.ts';
 import { takePermitForGet } from './permits.ts';
 import { handOverFrom, joinSingleActive, skipSuspended } from './single-active.ts';
@@ -131,7 +131,8 @@ export function creditLeft(
   const last = consumer?.lastDelivery ?? deliverThrough;
   const ready = queue === undefined ? 0 : leftFor(state, queue, consumer!);
   if (ready > 0) return { kind: 'credit-held', last, ready };
-  return last < deliverThrough ? { kind: 'credit-left', last } : undefined;
+  if (last >= deliverThrough) return undefined;
+  return queue !== undefined && awaitsUnseen(state, queue) ? { kind: 'late' } : { kind: 'credit-left', last };
 }
 
 /** The number of messages for this taker that a moved queue has left here. They come before those in the new shard. */
@@ -215,6 +216,7 @@ export function get(state: ShardState, queue: QueueState, session: ClientSession
  */
 function getNext(state: ShardState, queue: QueueState, getter: QueueConsumer, list: DeliveryList) {
   if (queue.isRegrouping) return 'late';
+  if (awaitsUnseen(state, queue)) return 'late';
   const hasShare = queue.canary !== undefined && !isExempt(state, getter);
   if (hasShare) {
     // A worker that polls counts for the canary deployment even if it gets nothing. Its message may make room for a consumer.

@@ -1,6 +1,7 @@
 import { getOrCreate } from '../../../lib/maps.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { isAtLeast, NO_RELEASE, numberOf, type ReleaseNumber } from '../../../message/worker-release.ts';
+import { Settlement } from '../../commands/commands.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
 import type { ConsumerWait, QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -70,6 +71,12 @@ export function blockedReasonOf(state: ShardState, queue: QueueState, taker?: Qu
   const isLater = queue.rateSet !== undefined && (queue.totals?.elsewhere?.ready ?? 0) > 0;
   return isLater && taker?.isPseudo && state.version === VERSIONS.rateOfBoth ? 'moving' : undefined;
 }
+
+/** Whether the return of unseen messages is left to a later entry. They are not `redelivered`, so later messages must not overtake them. */
+export const awaitsUnseen = ({ pending: { returns }, version }: ShardState, queue: QueueState): boolean =>
+  returns.length > 0 &&
+  version >= VERSIONS.v0_7_0 &&
+  returns.some(work => work.kind === 'settle' && work.how === Settlement.unseen && work.consumer.queue === queue);
 
 export function breakerWait(state: ShardState, queue: QueueState, kind: Kind, isProbe = false) {
   const { circuit } = queue;

@@ -77,16 +77,17 @@ export function settleRange(
   schedule(state, { kind: 'settle', consumer, how, next: held, last: end, terms }, consumer.pendingWork === 0);
 }
 
-/** Returns the deliveries from `first` to `last`, which no client has seen. */
+/**
+ * Returns the deliveries from `first` to `last`, which no client has seen. They are `redelivered` only if the consumer has ended and another
+ * one is the single active consumer, because that one may have later messages by now.
+ */
 export function withdrawRange(state: ShardState, consumer: QueueConsumer, first: number, last: number): void {
   const next = consumer.unsettled.firstHeld(first, last);
   if (next === 0) return;
   reached('shard.unseen-message-returns');
-  schedule(
-    state,
-    { kind: 'settle', consumer, how: Settlement.unseen, next, last, terms: NO_TERMS },
-    consumer.pendingWork === 0,
-  );
+  const isReplaced = !consumer.isConsuming && (queueOf(consumer).singleActive ?? consumer) !== consumer;
+  const how = isReplaced && state.version >= VERSIONS.v0_7_0 ? Settlement.spared : Settlement.unseen;
+  schedule(state, { kind: 'settle', consumer, how, next, last, terms: NO_TERMS }, consumer.pendingWork === 0);
 }
 
 /** Returns all messages of the consumer, and removes it. Its deliveries must have stopped. */

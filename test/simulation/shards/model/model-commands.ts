@@ -84,8 +84,11 @@ export class ModelCommands {
         const { first, last } = command;
         const given = consumer.last;
         consumer.last = Math.max(given, last);
+        const hasEnded = consumer.state !== 'active' && consumer.state !== 'waiting';
+        const isOvertaken = hasEnded && consumer.queue?.turn !== undefined && consumer.queue.turn !== consumer;
+        const how = isOvertaken && this.#queues.version >= VERSIONS.v0_7_0 ? Settlement.spared : Settlement.unseen;
         if ([...consumer.held.keys()].some(number => number >= first && number <= given))
-          this.#queues.returns.settle(consumer, Settlement.unseen, first, given, NO_TERMS);
+          this.#queues.returns.settle(consumer, how, first, given, NO_TERMS);
         return undefined;
       }
       case 'report-reading': {
@@ -306,6 +309,7 @@ export class ModelCommands {
     const known = session.consumers.get(id);
     if (known !== undefined && (known.queue !== queue || !isPseudo(known) || known.isLeaving))
       return { kind: 'consumer-exists' };
+    if (chosen === undefined && this.#queues.returns.holdsBack(queue)) return { kind: 'late' };
     const areNamed = this.#queues.version >= VERSIONS.namedMessages;
     const state = isOperator || (areNamed && chosen !== undefined) ? 'taker' : 'getter';
     const credit = { prefetch: 0, deliverThrough: 0, bytesThrough: 0 };

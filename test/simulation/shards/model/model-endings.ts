@@ -132,7 +132,7 @@ export class ModelEndings {
   /** The first ones go while there are too many. */
   dropSurplus(): void {
     for (const queue of this.#queues.all.values()) {
-      if (queue.config.length?.overflow !== 'drop-head') continue;
+      if (queue.config.length?.overflow !== 'drop-head' || this.#queues.returns.holdsBack(queue)) continue;
       while (isOver(queue, -queue.surplus.messages, -queue.surplus.bytes) && !this.#mustKeepSurplus(queue)) {
         const isByAge = this.#queues.version >= VERSIONS.v0_5_0;
         const waiting = [...queue.ready, ...queue.suspects].sort(

@@ -110,6 +110,11 @@ export class ModelQueues {
     return undefined;
   }
 
+  /** Whether the consumers of the queue wait for dead letters to leave, or for unseen messages to return. */
+  holdsBack(queue: ModelQueue): boolean {
+    return this.deadLetters.holdsBack(queue) || this.returns.holdsBack(queue);
+  }
+
   /** Whether the rate of the queue lets a message go. */
   mayGo(queue: ModelQueue): boolean {
     return queue.config.rate === undefined || (!this.isBehindLate && isInTime(queue, queue.config.rate, this.timeMs));
@@ -123,7 +128,7 @@ export class ModelQueues {
 
   /** Returns the message that the consumer gets if it is its turn. */
   offered(queue: ModelQueue, consumer: ModelConsumer, isPermitted = hasPermit(queue)): ModelMessage | undefined {
-    if (queue.isPaused || this.deadLetters.holdsBack(queue) || !this.mayGo(queue) || !isPermitted) return undefined;
+    if (queue.isPaused || this.holdsBack(queue) || !this.mayGo(queue) || !isPermitted) return undefined;
     const isFree = !isHeldBack(queue, consumer) && queue.ring.includes(consumer);
     const suspect = isFree ? firstSuspect(queue, consumer) : undefined;
     if (suspect !== undefined) return suspect;
@@ -158,7 +163,7 @@ export class ModelQueues {
 
   /** Consumers of which one gets a message as a probe now. */
   trialists(queue: ModelQueue, isPermitted = hasPermit(queue)): readonly ModelConsumer[] {
-    return this.mayGo(queue) && isPermitted && !this.deadLetters.holdsBack(queue)
+    return this.mayGo(queue) && isPermitted && !this.holdsBack(queue)
       ? trialists(queue, this.front(queue), this.timeMs)
       : [];
   }

@@ -2,7 +2,7 @@ import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
 import { NO_TERMS, type SettleTerms } from '../../../../src/queue/commands/settle-terms.ts';
 import type { ModelQueues } from './model-queues.ts';
-import type { Departure, ModelConsumer, ModelSession } from './model-state.ts';
+import type { Departure, ModelConsumer, ModelQueue, ModelSession } from './model-state.ts';
 
 type Work =
   | {
@@ -44,6 +44,14 @@ export class ModelReturns {
       return work.how === Settlement.discard ? 'discarded' : 'returned';
     }
     return undefined;
+  }
+
+  /** Whether messages that no client has seen are still on their way back to the queue, which then delivers nothing. */
+  holdsBack(queue: ModelQueue): boolean {
+    if (this.#queues.version < VERSIONS.v0_7_0) return false;
+    return this.#works.some(
+      one => one.kind === 'settle' && one.how === Settlement.unseen && one.consumer.queue === queue,
+    );
   }
 
   continue(): void {

@@ -246,7 +246,7 @@ export class ShardModel {
       if (problem !== undefined) this.#fail(`${name}: ${problem}`);
     }
     for (const queue of this.queues.values())
-      if (available(queue, this.timeMs).length > 0 && !queue.isPaused && !this.#all.deadLetters.holdsBack(queue))
+      if (available(queue, this.timeMs).length > 0 && !queue.isPaused && !this.#all.holdsBack(queue))
         this.#all.next(queue);
     // Who is still to be served comes first.
     this.isLeftOver = isLeftOver;
@@ -377,6 +377,7 @@ export class ShardModel {
     const consumer = consumerOf(session, id);
     if (consumer === undefined || consumer.last >= deliverThrough) return undefined;
     if (kind === 'drain' && this.#isLate(session, consumer)) return { kind: 'late' };
+    if (consumer.queue !== undefined && this.#all.returns.holdsBack(consumer.queue)) return { kind: 'late' };
     return { kind: 'credit-left', last: consumer.last };
   }
 

@@ -1,8 +1,11 @@
 import { describe, expect, it } from 'vitest';
-import { consumerId } from '../../../../../src/lib/ids.ts';
+import { consumerId, queueId } from '../../../../../src/lib/ids.ts';
+import { VERSIONS } from '../../../../../src/lib/versions.ts';
 import { writeCommand, writeContinue } from '../../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../../src/queue/commands/commands.ts';
 import { STEP_SHARES } from '../../../../../src/queue/commands/limits.ts';
+import { ShardMachine } from '../../../../../src/queue/shard-machine.ts';
+import { ShardState } from '../../../../../src/queue/state/shard-state.ts';
 import { checkInvariants } from '../../../../harness/queue/invariants.ts';
 import {
   ALICE,
@@ -135,6 +138,55 @@ describe('a delivery that has reached no client', () => {
       writeCommand(out, { kind: 'close', consumer: consumerId(1) }),
     );
     expect(driver.bodies(effects)).toEqual(['1', '2', '3']);
+  });
+
+  const cancel: Write = out => writeCommand(out, { kind: 'cancel', consumer: consumerId(1) });
+  const grant: Write = out => writeCommand(out, { kind: 'grant', ...credit(10) });
+
+  /** Consumer 1 has three of four messages, consumer 2 waits for its turn, and an entry settles one message. */
+  function withSuccessor(version: number = VERSIONS.v0_7_0): ShardDriver {
+    const shares = { ...STEP_SHARES, settlements: 1 };
+    const driver = new ShardDriver(shares);
+    driver.machine = new ShardMachine(new ShardState(version), shares);
+    driver.run(ALICE, declare(QUEUE, { singleActive: true }), consume(1, { deliverThrough: 3 }), consume(2));
+    publish(driver, 4);
+    return driver;
+  }
+
+  it.each([
+    { taker: 'its consumer', next: grant, version: VERSIONS.v0_7_0, order: '1234' },
+    { taker: 'the next active consumer', next: cancel, version: VERSIONS.v0_7_0, order: '1234' },
+    { taker: 'its consumer', next: grant, version: VERSIONS.v0_6_0, order: '1423' },
+  ])('reaches $taker in the order $order in version $version if its return takes several entries', one => {
+    const driver = withSuccessor(one.version);
+    const bodies = driver.bodies(driver.run(ALICE, withdraw(1, 3), one.next));
+    driver.restore();
+    while (driver.machine.continuationWanted) {
+      checkInvariants(driver.machine);
+      bodies.push(...driver.bodies(driver.lead(writeContinue)));
+    }
+    expect(bodies.join('')).toBe(one.order);
+  });
+
+  it('is neither overtaken by a get nor hidden from a grant while its return is left over', () => {
+    const effects = withSuccessor().run(ALICE, withdraw(1, 3), grant, get(3));
+    expect(outcomes(effects)).toEqual([{ kind: 'late' }, { kind: 'late' }]);
+  });
+
+  it('holds up no other queue while its return is left over', () => {
+    const [driver, queue] = [withSuccessor(), queueId(QUEUE + 1)];
+    driver.run(ALICE, declare(queue), consume(3, { queue }));
+    expect(driver.bodies(driver.run(ALICE, withdraw(1, 3), grant, enqueue('other', queue)))).toEqual(['other']);
+  });
+
+  it.each([
+    { version: VERSIONS.v0_7_0, redelivered: true },
+    { version: VERSIONS.v0_6_0, redelivered: false },
+  ])('has redelivered $redelivered in version $version if the next active consumer has begun', one => {
+    const driver = withSuccessor(one.version);
+    expect(driver.bodies(driver.run(ALICE, cancel))).toEqual(['4']);
+    const late = driver.deliveries(driver.run(ALICE, withdraw(3, 3)));
+    expect(late).toMatchObject([{ body: '3', redelivered: one.redelivered }]);
   });
 
   it('is told from unneeded credit', () => {
