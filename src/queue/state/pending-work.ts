@@ -53,6 +53,8 @@ export class PendingWork extends StatePage {
   readonly pageKey: PageKey = { space: 0, kind: PageKind.pending, number: 0 };
   /** First in, first out. */
   readonly returns: ReturnWork[] = [];
+  /** The queues of the unseen messages in `returns`. Each entry computes them again, so the page does not have them. */
+  readonly unseen = new Set<QueueState>();
   readonly drops: DropWork[] = [];
   /** Queues that may have ready messages and consumers with credit, in the order in which they are checked. */
   touched: QueueState[] = [];

@@ -132,7 +132,9 @@ export function creditLeft(
   const ready = queue === undefined ? 0 : leftFor(state, queue, consumer!);
   if (ready > 0) return { kind: 'credit-held', last, ready };
   if (last >= deliverThrough) return undefined;
-  return queue !== undefined && awaitsUnseen(state, queue) ? { kind: 'late' } : { kind: 'credit-left', last };
+  // Without room for a byte, the node only asks for the last delivery.
+  const isLate = queue !== undefined && consumer!.bytesThrough > 0 && awaitsUnseen(state, queue);
+  return isLate ? { kind: 'late' } : { kind: 'credit-left', last };
 }
 
 /** The number of messages for this taker that a moved queue has left here. They come before those in the new shard. */

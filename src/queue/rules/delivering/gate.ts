@@ -1,7 +1,6 @@
 import { getOrCreate } from '../../../lib/maps.ts';
 import { VERSIONS } from '../../../lib/versions.ts';
 import { isAtLeast, NO_RELEASE, numberOf, type ReleaseNumber } from '../../../message/worker-release.ts';
-import { Settlement } from '../../commands/commands.ts';
 import type { DeliveryList } from '../../commands/effects.ts';
 import type { ConsumerWait, QueueConsumer } from '../../state/consumers.ts';
 import type { QueueState } from '../../state/queue-state.ts';
@@ -72,11 +71,12 @@ export function blockedReasonOf(state: ShardState, queue: QueueState, taker?: Qu
   return isLater && taker?.isPseudo && state.version === VERSIONS.rateOfBoth ? 'moving' : undefined;
 }
 
-/** Whether the return of unseen messages is left to a later entry. They are not `redelivered`, so later messages must not overtake them. */
-export const awaitsUnseen = ({ pending: { returns }, version }: ShardState, queue: QueueState): boolean =>
-  returns.length > 0 &&
-  version >= VERSIONS.v0_7_0 &&
-  returns.some(work => work.kind === 'settle' && work.how === Settlement.unseen && work.consumer.queue === queue);
+/**
+ * Whether the queue waits for unseen messages whose return is left to a later entry. They are not `redelivered`, so later messages must not
+ * overtake them. A queue with a TTL of 0 does not wait, because its new messages would expire.
+ */
+export const awaitsUnseen = ({ pending: { unseen }, version }: ShardState, queue: QueueState): boolean =>
+  unseen.size > 0 && unseen.has(queue) && version >= VERSIONS.v0_7_0 && queue.config.messageTtlMs !== 0;
 
 export function breakerWait(state: ShardState, queue: QueueState, kind: Kind, isProbe = false) {
   const { circuit } = queue;

@@ -103,7 +103,7 @@ export function closeSession(state: ShardState, session: ClientSession): void {
 
 /** Continues left-over work, the oldest first, until this `apply` reaches its limit. */
 export function continueReturns(state: ShardState): void {
-  const { returns } = state.pending;
+  const { returns, unseen } = state.pending;
   let done = 0;
   while (done < returns.length && state.settlementsLeft > 0) {
     const work = returns[done]!;
@@ -112,6 +112,13 @@ export function continueReturns(state: ShardState): void {
     done++;
   }
   if (done > 0) returns.splice(0, done);
+  if (unseen.size > 0) unseen.clear();
+  for (const work of returns) noteUnseen(state, work);
+}
+
+function noteUnseen({ pending }: ShardState, work: ReturnWork): void {
+  if (work.kind === 'settle' && work.how === Settlement.unseen && work.consumer.queue !== undefined)
+    pending.unseen.add(work.consumer.queue);
 }
 
 /** `isFirst`: no older work concerns the same consumers, so this work may begin at once. */
@@ -120,6 +127,7 @@ function schedule(state: ShardState, work: ReturnWork, isFirst: boolean): void {
   if (work.kind !== 'fence') work.consumer.pendingWork++;
   reached('shard.return-work-left-over');
   state.pending.returns.push(work);
+  noteUnseen(state, work);
 }
 
 /** Returns whether the work is finished. */

@@ -48,7 +48,7 @@ export class ModelReturns {
 
   /** Whether messages that no client has seen are still on their way back to the queue, which then delivers nothing. */
   holdsBack(queue: ModelQueue): boolean {
-    if (this.#queues.version < VERSIONS.v0_7_0) return false;
+    if (this.#queues.version < VERSIONS.v0_7_0 || queue.config.messageTtlMs === 0) return false;
     return this.#works.some(
       one => one.kind === 'settle' && one.how === Settlement.unseen && one.consumer.queue === queue,
     );

@@ -377,7 +377,8 @@ export class ShardModel {
     const consumer = consumerOf(session, id);
     if (consumer === undefined || consumer.last >= deliverThrough) return undefined;
     if (kind === 'drain' && this.#isLate(session, consumer)) return { kind: 'late' };
-    if (consumer.queue !== undefined && this.#all.returns.holdsBack(consumer.queue)) return { kind: 'late' };
+    if (consumer.queue !== undefined && consumer.credit.bytesThrough > 0 && this.#all.returns.holdsBack(consumer.queue))
+      return { kind: 'late' };
     return { kind: 'credit-left', last: consumer.last };
   }
 

@@ -173,6 +173,23 @@ describe('a delivery that has reached no client', () => {
     expect(outcomes(effects)).toEqual([{ kind: 'late' }, { kind: 'late' }]);
   });
 
+  it('does not hide the last delivery from a node that stops its consumer while the return is left over', () => {
+    const stop: Write = out => writeCommand(out, { kind: 'grant', ...credit(10), bytesThrough: 0 });
+    expect(outcomes(withSuccessor().run(ALICE, withdraw(1, 3), stop))).toEqual([{ kind: 'credit-left', last: 3 }]);
+  });
+
+  it.each([{ messageTtlMs: 0 }, { length: { maxMessages: 0, overflow: 'drop-head' } }] as const)(
+    'costs a queue with %j no new message while its return is left over',
+    config => {
+      const driver = new ShardDriver({ ...STEP_SHARES, settlements: 1 });
+      driver.run(ALICE, declare(QUEUE, config), consume(1, { deliverThrough: 3 }));
+      publish(driver, 3);
+      const bodies = driver.bodies(driver.run(ALICE, withdraw(1, 3), grant, enqueue('new')));
+      while (driver.machine.continuationWanted) bodies.push(...driver.bodies(driver.lead(writeContinue)));
+      expect(bodies).toContain('new');
+    },
+  );
+
   it('holds up no other queue while its return is left over', () => {
     const [driver, queue] = [withSuccessor(), queueId(QUEUE + 1)];
     driver.run(ALICE, declare(queue), consume(3, { queue }));
