@@ -13,12 +13,12 @@ import { delay } from '../harness/waiting.ts';
 
 /**
  * Draws orders and what happens to them, and runs them with real workers on three nodes. The jobs tell a bank what they really do. That
- * record is compared with their states, their workflows and Celery's results.
+ * record is compared with their states, their workflows and Celery's results. Each second run needs a cause.
  *
  *   npm run long -- orders [--install] [--seed 1] [--orders 2000] [--setup celery] [--calm]
  *
  * The seed determines the orders, but not their timing. `--calm`: without deploys and kills. `BROKER_PROGRAM` names `bin/warren.js` of
- * another checkout, whose package for Celery is used, too.
+ * another checkout, whose clients are used, too.
  */
 const { values } = parseArgs({
   options: {
@@ -51,22 +51,28 @@ async function rescue(courses: readonly Course[], operator: Operator, file: stri
   await playAll(courses, 'goOn');
 }
 
-async function disturb(random: Random, cluster: DevCluster, shop: Shop): Promise<void> {
+async function disturb(random: Random, cluster: DevCluster, { shop, bank }: World): Promise<void> {
   await delay(random.integer(2_000, 10_000));
   const how = pick(random, ['SIGTERM', 'SIGKILL', 'node'] as const);
   progress(`disturbance: ${how}`);
   shop.disturbances++;
   if (how === 'node') {
     const { name } = pick(random, cluster.nodes);
-    cluster.kill(name);
-    await cluster.revive(name);
-    await cluster.serving(name);
+    await bank.runs.interrupt(
+      'connection lost',
+      () => true,
+      async () => {
+        cluster.kill(name);
+        await cluster.revive(name);
+        await cluster.serving(name);
+      },
+    );
   } else await shop.deploy(how);
   shop.disturbances++;
 }
 
 await runAcceptance(`Orders with seed ${values.seed}`, async () => {
-  provideCelery(values.install);
+  if (values.setup !== 'jobs') provideCelery(values.install);
   const setups = SETUPS.filter(setup => setup === (values.setup ?? setup));
   const count = Math.ceil(Number(values.orders) / setups.length);
   const bank = new Bank();
@@ -81,7 +87,7 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
     for (const setup of setups) {
       const random = new SeededRandom(Number(values.seed)).fork(setup);
       const operator = new Operator(cluster, setup);
-      const shop = new Shop({ cluster, operator, setup, bank: port, python: celeryTool('python') });
+      const shop = new Shop({ cluster, operator, setup, bank: port, runs: bank.runs, python: celeryTool('python') });
       const world = { bank, shop, operator, report, isCelery: setup !== 'jobs' };
       await shop.open();
       for (let first = 0; first < count; first += ROUND) {
@@ -92,13 +98,16 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
         await Promise.all([
           playAll(others, 'begin', 'meetEvent', 'goOn'),
           rescue(rescued, operator, join(cluster.directory, `${names[0]}.backup`)),
-          values.calm || disturb(random, cluster, shop),
+          values.calm || disturb(random, cluster, world),
         ]);
         await playAll(courses, 'judge');
         progress(`${setup}: ${first + names.length} orders`);
       }
       await shop.close();
     }
+    const { causes, unexplained } = bank.runs.judge();
+    progress(`second runs: ${JSON.stringify(causes)}`);
+    for (const text of unexplained) report('twice', text);
   } finally {
     if (broken.length > 0) progress(`logs: ${cluster.keepDirectory()}`);
     await cluster.stop();

@@ -2,6 +2,10 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import { createInterface } from 'node:readline';
 import { getOrCreate } from '../../../src/lib/maps.ts';
+import { SecondRuns } from './second-runs.ts';
+
+/** The kinds of values that a job returns or saves. Each application makes the nearest value of its language. */
+export const VALUES = ['nothing', 'small', '5 kB', '100 kB', 'cyclic', 'BigInt', 'bytes', 'Map', 'Response'] as const;
 
 export type Answer =
   | { readonly kind: 'succeed' | 'fail' }
@@ -14,23 +18,38 @@ export class Account {
   ended = 0;
   /** The last answer is repeated. */
   answers: Answer[] = [{ kind: 'succeed' }];
+  /** Comes with each answer. */
+  value: (typeof VALUES)[number] = 'nothing';
   /** Runs during each attempt, which waits for it. */
   during: (() => Promise<void>) | undefined;
 }
 
-/** The service that all jobs call. A job sends its id, reads the answer, and sends another line when it has run to its end. */
+/**
+ * The service that all jobs call. A job sends its id and its worker's name, reads the answer, and sends another line when it has run to
+ * its end. A call of `job.step` adds its name to the first line, and always succeeds.
+ */
 export class Bank {
+  readonly runs = new SecondRuns();
   readonly #accounts = new Map<string, Account>();
   readonly #server = createServer(socket => {
     const lines = createInterface({ input: socket }).on('error', () => {});
     socket.on('error', () => {});
-    lines.once('line', async id => {
+    lines.once('line', async line => {
+      const [id, worker, step] = line.split(' ') as [string, string, string?];
+      const end = this.runs.begin(id, worker, step);
+      if (step !== undefined) {
+        end('returned');
+        socket.write('{}\n');
+        return;
+      }
+      lines.once('line', () => end('returned')).once('close', end);
       const account = this.of(id);
       account.begun++;
       lines.once('line', () => account.ended++);
       const answer = account.answers.length > 1 ? account.answers.shift() : account.answers[0];
       await account.during?.();
-      socket.write(`${JSON.stringify(answer)}\n`);
+      if (answer!.kind !== 'succeed') end(answer!.kind === 'retry' ? 'threw' : 'gave up');
+      socket.write(`${JSON.stringify({ ...answer, value: account.value })}\n`);
     });
   });
 

@@ -4,12 +4,14 @@ import { isLiving, type Operator, type State } from './operator.ts';
 import { LONG, type Order, stepsBefore } from './order.ts';
 import type { Shop } from './shop.ts';
 
-/** The promises of `docs/use/job-state.md`. */
+/** The promises of `docs/use/job-state.md`, and that about second runs. */
 export const PROMISES = {
   done: 'done, although no attempt ran to its end',
   cancel: 'attempts after a cancellation',
   failed: 'failed, although the job waits or runs',
   end: 'neither done, cancelled, nor a dead letter',
+  twice: 'second runs without a cause',
+  returned: 'failed, although the job has returned',
 } as const;
 
 /** An order is stuck when none of its steps has waited or run for this time. A broken chord is polled at least once a minute. */
@@ -54,6 +56,7 @@ export class Course {
     const account = this.#account;
     // An odd number means that a disturbance is in progress.
     this.#disturbances = shop.disturbances - (shop.disturbances % 2);
+    account.value = this.order.value;
     account.answers = [...retries, { kind: /fails|dead letter/.test(event) ? 'fail' : 'succeed' }];
     if (event === 'is deleted') account.answers = [{ kind: 'retry', seconds: LONG }];
     if (event === 'is revoked before it arrives') await this.#cancel();
@@ -105,6 +108,7 @@ export class Course {
     this.#deliveredMax = undefined;
     this.#account.answers = [...retries, { kind: 'succeed' }];
     this.#account.during = () => this.#checkRunning().catch(error => this.#broken('failed', String(error)));
+    for (const step of steps.slice(steps.indexOf(victim))) this.#world.bank.runs.excuse(step.id, 'replayed');
     if (next === 'submit')
       await shop.call(
         'submit',
@@ -138,6 +142,8 @@ export class Course {
       const result = isCelery ? await shop.call('state', id) : undefined;
       const said = `${id} is ${found?.state}, and ${result}`;
       if ((found?.state === 'done' || result === 'SUCCESS') && !this.#hasRun(id)) this.#broken('done', said);
+      if (found?.state === 'failed' && this.#world.bank.runs.hasSucceeded(id))
+        this.#broken('returned', `${said}: ${found.reason}`);
       const results = found?.state === 'done' ? ['SUCCESS'] : ['SUCCESS', 'FAILURE', 'REVOKED'];
       if (isConfirmed && result !== undefined && !results.includes(result)) this.#broken('end', said);
     }

@@ -1,5 +1,5 @@
 import type { Random } from '../../../src/lib/random.ts';
-import type { Answer } from './bank.ts';
+import { type Account, type Answer, VALUES } from './bank.ts';
 
 /** `plain` does not deduplicate, so it accepts a second submission. `rescued` has the orders that come back from a backup. */
 export const QUEUES = ['jobs', 'slow', 'plain', 'rescued'] as const;
@@ -41,6 +41,8 @@ export interface Order {
   /** The first answers of the bank in each life of the victim. */
   readonly retries: readonly Answer[];
   readonly pauseMs: number;
+  /** What the victim returns. */
+  readonly value: Account['value'];
 }
 
 export const pick = <One>(random: Random, all: readonly One[]): One => all[random.integer(0, all.length - 1)]!;
@@ -75,7 +77,8 @@ export function drawOrder(random: Random, name: string, isCelery: boolean): Orde
   );
   const revokes =
     (!isCelery || next === 'nothing') && (event === 'is revoked before it arrives' || random.next() < 0.5);
-  return { shape, steps, victim: steps[at]!, event, next, revokes, retries, pauseMs: random.integer(0, 1_500) };
+  const pauseMs = random.integer(0, 1_500);
+  return { shape, steps, victim: steps[at]!, event, next, revokes, retries, pauseMs, value: pick(random, VALUES) };
 }
 
 /** The steps that must have run before this one is published. */

@@ -4,7 +4,7 @@ import { createConnection } from 'node:net';
 import { createInterface } from 'node:readline';
 import { connect, PermanentError, RetryError } from 'warren/client';
 
-const { addresses, vhost, bank, queues: names } = JSON.parse(process.env.ORDERS);
+const { addresses, vhost, bank, name: worker, queues: names } = JSON.parse(process.env.ORDERS);
 const warren = await connect(addresses, { vhost });
 const queues = {};
 for (const name of Object.keys(names)) queues[name] = await warren.jobs(name);
@@ -12,7 +12,7 @@ for (const name of Object.keys(names)) queues[name] = await warren.jobs(name);
 /** Calls the bank, and tells it when the attempt has run to its end. */
 async function step(_, job) {
   const socket = createConnection(bank, '127.0.0.1');
-  socket.write(`${job.id}\n`);
+  socket.write(`${job.id} ${worker}\n`);
   const [line] = await once(createInterface({ input: socket }), 'line');
   const { kind, seconds } = JSON.parse(line);
   await new Promise(resolve => socket.end(kind === 'succeed' ? 'end\n' : '', resolve));

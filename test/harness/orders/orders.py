@@ -27,7 +27,7 @@ warren_celery.setup(app)
 def step(self):
     """Calls the bank, and tells it when the attempt has run to its end."""
     with socket.create_connection(("127.0.0.1", SETUP["bank"])) as bank:
-        bank.sendall(f"{self.request.id}\n".encode())
+        bank.sendall(f"{self.request.id} {SETUP['name']}\n".encode())
         answer = json.loads(bank.makefile().readline())
         if answer["kind"] == "retry":
             raise self.retry(

@@ -7,6 +7,7 @@ import { disown, own, signal } from '../nodes/owned-processes.ts';
 import { PROGRAM, type WarrenCluster } from '../nodes/warren-cluster.ts';
 import type { Operator } from './operator.ts';
 import { QUEUES } from './order.ts';
+import type { SecondRuns } from './second-runs.ts';
 
 /** `quorum` is Celery with quorum queues behind a topic exchange, as its native delayed delivery needs them. `jobs` is `jobs.work`. */
 export const SETUPS = ['celery', 'quorum', 'jobs'] as const;
@@ -19,16 +20,18 @@ export interface ShopOptions {
   readonly operator: Operator;
   readonly setup: (typeof SETUPS)[number];
   readonly bank: number;
+  readonly runs: SecondRuns;
   readonly python: string;
 }
 
 /** The processes of an application: two workers, and one that submits orders and reads their results. */
 export class Shop {
-  /** The number of kills and deploys that have begun or ended. An attempt that one of them interrupts can run twice. */
+  /** The number of kills and deploys that have begun or ended. */
   disturbances = 0;
   readonly #options: ShopOptions;
   readonly #queues: Record<string, object> = {};
   readonly #workers: ChildProcess[] = [];
+  readonly #names = new Map<ChildProcess, string>();
   readonly #calls: ((answer: { value?: string; error?: string }) => void)[] = [];
   #web: ChildProcess | undefined;
   #started = 0;
@@ -81,11 +84,18 @@ export class Shop {
   /** Replaces the older worker. */
   async deploy(how: 'SIGTERM' | 'SIGKILL'): Promise<void> {
     this.#workers.push(this.#start(true));
-    await stop(this.#workers.shift()!, how);
+    const old = this.#workers.shift()!;
+    if (how === 'SIGTERM' && (await endsInTime(old))) return kill(old);
+    const cause = how === 'SIGKILL' ? 'worker killed' : 'stopped at a deadline';
+    await this.#options.runs.interrupt(
+      cause,
+      ({ worker }) => worker === this.#names.get(old),
+      () => kill(old),
+    );
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#workers, this.#web].map(child => child && stop(child, 'SIGKILL')));
+    for (const child of [...this.#workers, this.#web]) if (child) kill(child);
   }
 
   #start(isWorker: boolean): ChildProcess {
@@ -97,6 +107,8 @@ export class Shop {
     const env = {
       ...process.env,
       ORDERS: JSON.stringify({
+        name,
+        program: PROGRAM,
         urls,
         addresses,
         vhost: operator.vhost,
@@ -119,14 +131,21 @@ export class Shop {
       stdio: ['pipe', isWorker ? log : 'pipe', log],
     });
     own(-child.pid!);
+    this.#names.set(child, name);
     return child;
   }
 }
 
+async function endsInTime(child: ChildProcess): Promise<boolean> {
+  if (!child.kill('SIGTERM')) return true;
+  return once(child, 'exit', { signal: AbortSignal.timeout(GRACE_MS) }).then(
+    () => true,
+    () => false,
+  );
+}
+
 /** Ends a process together with its pool. */
-async function stop(child: ChildProcess, how: NodeJS.Signals): Promise<void> {
-  if (how !== 'SIGKILL' && child.kill(how))
-    await once(child, 'exit', { signal: AbortSignal.timeout(GRACE_MS) }).catch(() => {});
+function kill(child: ChildProcess): void {
   signal(-child.pid!, 'SIGKILL');
   disown(-child.pid!);
 }
