@@ -12,7 +12,7 @@ const MORE_FOLLOW = 1;
 const WIDE = 2;
 const HALF = 2 ** 32;
 
-/** The highest id that fits `number` alone, which has 48 bits and begins with 1. Higher ones need `VERSIONS.v0_7_0`. */
+/** The highest id that fits `number` alone, which has 48 bits and begins with 1. */
 export const NARROW_ID_MAX = 2n ** 48n - 2n;
 
 export function publisherOf(name: string): number {

@@ -27,7 +27,6 @@ import {
   Variants,
 } from '../../lib/layout.ts';
 import { failed } from '../../lib/result.ts';
-import { VERSIONS } from '../../lib/versions.ts';
 import { ResultMode } from '../../message/message-block.ts';
 import type { Command } from '../../queue/commands/command-table.ts';
 import { REMEMBERED_MAX, RESULT_BYTES_MAX } from '../../queue/commands/limits.ts';
@@ -101,8 +100,6 @@ export async function storeJobStates(
     text: `no answer from the leader of queue '${queue.name}'`,
   } as const);
   if (home === undefined) return unanswered;
-  if (page.kind === 'marks' && gateway.version < VERSIONS.v0_7_0)
-    return invalid('the backup has cancelled jobs: finish the upgrade of the cluster first');
   if (page.kind !== 'results') {
     const aheadMs = gateway.aheadMs(queue.home);
     const shifted = <One extends { atMs: number }>(one: One): One => ({

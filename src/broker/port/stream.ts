@@ -19,8 +19,6 @@ export interface OpenStream {
   readonly name: string;
   /** False when this node knows that the stream was deleted. */
   readonly exists: boolean;
-  /** Whether publishing ids may have 64 bits. False until the upgrade from 0.6.0 is finished. */
-  takesWideIds(): boolean;
   /** The number of nodes that store the stream. */
   replicaCount(): number;
   /** How far the times of arrival are behind the time of day, usually by a tenth of a second (R28). */

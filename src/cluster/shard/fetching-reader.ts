@@ -2,15 +2,12 @@ import type { OnOutcome } from '../../broker/gateway/gateway.ts';
 import type { ByteWriter } from '../../lib/bytes.ts';
 import type { ConsumerId } from '../../lib/ids.ts';
 import { type Credit, writeCommand } from '../../queue/commands/command-table.ts';
-import { writeSettle } from '../../queue/commands/command-writers.ts';
 import { isDone, Settlement } from '../../queue/commands/commands.ts';
 import type { FetchRequest, ShardDelivery } from './shard-link.ts';
 
 /**
  * The node's part of reading a stream (R39). It keeps what a shard keeps for other consumers: the position, the credit and
  * the unsettled deliveries. From these follows the fetch, which it sends after each change and to each new leader.
- *
- * Until an upgrade from 0.6.0 is finished, the shard delivers through its log, and the reader only counts. `convert` ends that.
  */
 
 export interface FetchingReaderDependencies {
@@ -28,12 +25,11 @@ interface Question {
   readonly onOutcome: OnOutcome;
 }
 
-const ALL_DELIVERIES = [1, 2 ** 48 - 1];
-
 export class FetchingReader {
   readonly #consumer: ConsumerId;
   readonly #deps: FetchingReaderDependencies;
-  #isFetching: boolean;
+  /** False when the consumer is gone. */
+  #isFetching = true;
   #credit: Credit;
   /** The position: see `FetchRequest`. */
   #offset = 0;
@@ -55,10 +51,9 @@ export class FetchingReader {
   /** The last question that the leader may answer. */
   #asked = 0;
 
-  constructor(consumer: ConsumerId, credit: Credit, isFetching: boolean, deps: FetchingReaderDependencies) {
+  constructor(consumer: ConsumerId, credit: Credit, deps: FetchingReaderDependencies) {
     this.#consumer = consumer;
     this.#credit = credit;
-    this.#isFetching = isFetching;
     this.#isSuspended = this.#hasNoRoom;
     this.#deps = deps;
   }
@@ -102,19 +97,11 @@ export class FetchingReader {
     };
   }
 
-  /** Called when the shard has accepted the reader. Deliveries through the log can come before. */
+  /** Called when the shard has accepted the reader. */
   begin(offset: number): void {
-    this.#offset = Math.max(this.#offset, offset);
+    this.#offset = offset;
     this.#hasBegun = true;
     this.#deps.changed(this);
-  }
-
-  /** Ends the deliveries through the log. Those in flight are ignored, and their messages are fetched. */
-  convert(): void {
-    if (this.#isFetching) return;
-    this.#isFetching = true;
-    this.#tellSuspension();
-    this.#deps.request(out => writeSettle(out, Settlement.unseen, this.#consumer, ALL_DELIVERIES));
   }
 
   received({ number, offset, content, more }: Readonly<ShardDelivery>): void {

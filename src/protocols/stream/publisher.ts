@@ -8,7 +8,7 @@
 import type { BrokerConnection, BrokerSession, SessionListener } from '../../broker/port/broker.ts';
 import type { OpenStream, StreamPublisherRow } from '../../broker/port/stream.ts';
 import { inTurn } from '../../lib/loop-turn.ts';
-import { NARROW_ID_MAX, namedSequence, publisherOf } from '../../message/named-publishers.ts';
+import { namedSequence, publisherOf } from '../../message/named-publishers.ts';
 import { bytesToUnpack, unpack } from './batches.ts';
 import type { FrameWriter } from './frame-writer.ts';
 import { StreamMessage } from './messages.ts';
@@ -119,10 +119,7 @@ export class Publisher implements SessionListener {
     if (!this.stream.exists) return Code.streamDoesNotExist;
     const message = this.#message;
     if (!message.read(bytes, filterValue, this.#deps.connection)) return Code.accessRefused;
-    if (this.#named !== undefined) {
-      if (id > NARROW_ID_MAX && !this.stream.takesWideIds()) return Code.preconditionFailed;
-      message.producerSequence = namedSequence(this.#named, id, isLast);
-    }
+    if (this.#named !== undefined) message.producerSequence = namedSequence(this.#named, id, isLast);
     const sequence = ++this.#lastSequence;
     message.sequence = sequence;
     if (isLast) this.#unconfirmed.set(sequence, id);

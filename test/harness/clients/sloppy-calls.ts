@@ -235,7 +235,13 @@ export const CALLS = {
     ],
     schedule: [
       text,
-      options<Client.ScheduleOptions>({ cron: one('0 3 1 1 *'), every: age, zone: one('UTC'), missed: one('none') }),
+      options<Client.ScheduleOptions>({
+        id: text,
+        cron: one('0 3 1 1 *'),
+        every: age,
+        zone: one('UTC'),
+        missed: one('none'),
+      }),
       body,
     ],
     unschedule: [text],

@@ -19,6 +19,7 @@ export const RELEASES: readonly string[] = [
   '0d7a8f7f',
   RELEASE_0_5_0,
   '2de87e2a',
+  '24e46e94',
 ];
 export const PREVIOUS_RELEASE = RELEASES.at(-1)!;
 

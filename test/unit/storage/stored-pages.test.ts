@@ -42,6 +42,7 @@ const QUEUE_FORMATS: Readonly<Record<string, number>> = {
   '50b938d4': 15,
   '91e651fe': 15,
   '2de87e2a': 15,
+  '24e46e94': 15,
   '77a40392': 15,
 };
 /** The format follows the queue's id. */

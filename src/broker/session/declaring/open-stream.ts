@@ -1,5 +1,4 @@
 import { failed } from '../../../lib/result.ts';
-import { VERSIONS } from '../../../lib/versions.ts';
 import { STREAM_NAME_LENGTH_MAX, STREAM_NAMES_MAX } from '../../../queue/commands/limits.ts';
 import { isStream } from '../../arguments/queue-type.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
@@ -24,7 +23,6 @@ export function openStream(
     get exists() {
       return !topology.isRemoved(queue.id);
     },
-    takesWideIds: () => gateway.version >= VERSIONS.v0_7_0,
     replicaCount: () => gateway.replicaCount(queue.home),
     behindMs: () => Math.max(0, -Math.floor(gateway.aheadMs(queue.home, Number.NEGATIVE_INFINITY))),
     async state(client) {

@@ -1,12 +1,11 @@
 import { failed } from '../../../lib/result.ts';
-import { VERSIONS } from '../../../lib/versions.ts';
 import { shortened } from '../../../message/text.ts';
 import { isRelease, isReleaseNumber, RELEASE_BYTES_MAX } from '../../../message/worker-release.ts';
 import type { Actor } from '../../audit/audit-trail.ts';
 import type { PartitionCommand } from '../../gateway/ask-home.ts';
 import type { ClusterGateway } from '../../gateway/gateway.ts';
 import type { QueueOrder, Result } from '../../port/broker.ts';
-import { type BrokerError, noSuch, notBeforeUpgrade } from '../../port/broker-error.ts';
+import { type BrokerError, noSuch } from '../../port/broker-error.ts';
 import { STREAM_NAME_LENGTH_MAX } from '../../port/stream.ts';
 import type { QueueRecord } from '../../records/topology-records.ts';
 import { checkNoHistory } from '../../topology/history-queues.ts';
@@ -77,10 +76,8 @@ export const QUEUE_ORDERS = {
   }),
   /** Deletes the offset that readers of a stream have stored under this name. */
   deleteOffset: row<string>({
-    refusal: ({ vhost }, name, { version }) => {
-      if (version < VERSIONS.v0_7_0) return notBeforeUpgrade('deleting a stored offset is');
-      return name.length > STREAM_NAME_LENGTH_MAX ? noSuch('stored offset', { vhost, name }) : undefined;
-    },
+    refusal: ({ vhost }, name) =>
+      name.length > STREAM_NAME_LENGTH_MAX ? noSuch('stored offset', { vhost, name }) : undefined,
     event: name => ({ event: 'queue.offset.deleted', before: name }),
     command: name => ({ kind: 'delete-offset', name }),
   }),

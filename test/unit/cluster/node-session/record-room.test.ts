@@ -2,11 +2,8 @@ import { expect, it } from 'vitest';
 import { RecordRoom } from '../../../../src/cluster/node-session/record-room.ts';
 import { Bundler } from '../../../../src/cluster/shard/bundler.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { type Command, writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { BUNDLE_SIZES } from '../../../../src/queue/commands/limits.ts';
-import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
-import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { FinishedJobs, idOf, RECORDS, WEEK_MS } from '../../../harness/queue/finished-jobs.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { ALICE, declare, encodeCommands, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
@@ -104,14 +101,6 @@ it('no longer claims to know the time of results that it has dropped', () => {
   expect(jobs.recordsOf(1)).toEqual(['state', 'history']);
   const sinceMs = (job: number) => statusOfId(driver.machine, queue, idOf(job))!.knownSinceMs;
   expect([sinceMs(1) > throughMs, sinceMs(999) < throughMs]).toEqual([true, true]);
-});
-
-it('drops nothing before the upgrade is finished', () => {
-  const driver = new ShardDriver();
-  driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_6_0));
-  const jobs = new FinishedJobs(driver, queueId(1), 200);
-  cutTo(driver, 0);
-  expect(jobs.recordsOf(1)).toEqual(ALL);
 });
 
 it('cuts all queues that must give in the same round', () => {

@@ -3,7 +3,7 @@ import type { Decision } from '../../../../src/broker/gateway/gateway.ts';
 import { ShardClient } from '../../../../src/cluster/shard/shard-client.ts';
 import { utf8Decode } from '../../../../src/lib/bytes.ts';
 import { consumerId, incarnation } from '../../../../src/lib/ids.ts';
-import { VERSIONS } from '../../../../src/lib/versions.ts';
+import { OLDEST_VERSION } from '../../../../src/lib/versions.ts';
 import { decodeMessageBlock } from '../../../../src/message/message-block.ts';
 import { type Credit, writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { Settlement } from '../../../../src/queue/commands/commands.ts';
@@ -17,7 +17,7 @@ const SUSPENDED = { prefetch: 0, deliverThrough: 0, bytesThrough: 0 };
 const [ONE, OTHER] = [consumerId(1), consumerId(2)];
 
 /** A stream whose leader is on the node of its readers. */
-function stream(config: Partial<QueueConfig> = {}, version: number = VERSIONS.v0_7_0) {
+function stream(config: Partial<QueueConfig> = {}) {
   const shard = new LeadingShard();
   const limits = {
     batchBytesMax: 100_000,
@@ -69,7 +69,7 @@ function stream(config: Partial<QueueConfig> = {}, version: number = VERSIONS.v0
     client.request(out => writeCommand(out, { kind: 'pause', queue: QUEUE, isPaused }), undefined);
     run();
   };
-  client.requireVersion(version);
+  client.requireVersion(OLDEST_VERSION);
   client.request(declare(QUEUE, { stream: {}, ...config }), undefined);
   /** Returns the number of messages that have no references then. */
   const bundle = async (): Promise<number> => {
@@ -232,22 +232,6 @@ it('answers a drain after the messages that were published before it, and when t
   client.closeConsumer(ONE);
   run();
   expect(outcomes).toEqual([{ kind: 'credit-left', last: 1 }, undefined]);
-});
-
-it('converts a reader with deliveries in flight when the upgrade is finished, and keeps its prefetch', () => {
-  const { shard, client, run, publish, read } = stream({}, VERSIONS.v0_6_0);
-  const got = read(ONE, { prefetch: 2 });
-  publish('a');
-  shard.areBodiesAtHand = false;
-  publish('b', 'c');
-  client.requireVersion(VERSIONS.v0_7_0);
-  run();
-  shard.readBodies();
-  expect(got).toEqual(['a 0/?', 'b 1/3']);
-  expect(shard.machine.unsettledAfter(ALICE, incarnation(1), ONE, 0)).toHaveLength(0);
-  client.settle(ONE, Settlement.settle, [1, 1]);
-  run();
-  expect(got.slice(2)).toEqual(['c 2/3']);
 });
 
 it('sends a message later that was on its way when the client was suspended', () => {
