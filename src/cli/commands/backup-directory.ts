@@ -6,6 +6,7 @@ import {
   StoreMessagesRequestSchema,
 } from '../../gen/warren/v1/admin_pb.ts';
 import { utf8Encode } from '../../lib/bytes.ts';
+import { printable } from '../../lib/printable.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
 import { readStoppedCluster, type StoppedCluster } from '../../node/store/stopped-cluster.ts';
 import { readDeadLetters, readMessages } from '../../protocols/grpc/released/backup-calls.ts';
@@ -13,7 +14,6 @@ import { writeBackup } from '../lib/backup-file.ts';
 import { type Place, printSaved, type Source, saveAll } from '../lib/backup-records.ts';
 import { complain, EXIT_OK, EXIT_PARTLY } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
-import { printable } from '../lib/table.ts';
 
 /** The number of entries of the definitions in one record. */
 const ENTRIES_TOGETHER = 100;

@@ -1,11 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import { at } from '../../http-api/paths.ts';
+import { printable } from '../../lib/printable.ts';
 import { toJsonText } from '../../protocols/http/requests/json.ts';
 import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
 import type { Given, Grammar } from '../lib/arguments.ts';
 import { type Command, complain, EXIT_OK } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
-import { printable } from '../lib/table.ts';
 import { exchangeInPath, nameInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 

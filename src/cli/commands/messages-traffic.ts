@@ -2,6 +2,7 @@ import { buffer } from 'node:stream/consumers';
 import { status } from '@grpc/grpc-js';
 import type { TakenMessage } from '../../http-api/messages.ts';
 import { at } from '../../http-api/paths.ts';
+import { printable } from '../../lib/printable.ts';
 import { toJsonText } from '../../protocols/http/requests/json.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
@@ -10,7 +11,7 @@ import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { objectIn } from '../lib/json-argument.ts';
 import { JSON_FLAG, OBJECT_FLAG } from '../lib/list-command.ts';
 import { pairsOf } from '../lib/request-fields.ts';
-import { objectJson, printable } from '../lib/table.ts';
+import { objectJson } from '../lib/table.ts';
 import { exchangeInPath, nameInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 

@@ -1,4 +1,5 @@
 import { SystemClock } from '../../lib/clock.ts';
+import { printable } from '../../lib/printable.ts';
 import { succeeded } from '../../lib/result.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
@@ -6,7 +7,7 @@ import type { FlagSpec, Given } from '../lib/arguments.ts';
 import { type Command, EXIT_OK, print } from '../lib/command.ts';
 import { JSON_FLAG, OBJECT_FLAG } from '../lib/list-command.ts';
 import { readPassword } from '../lib/passwords.ts';
-import { type Column, jsonTable, printable, sortRows, textTable } from '../lib/table.ts';
+import { type Column, jsonTable, sortRows, textTable } from '../lib/table.ts';
 import { beginMove } from '../migration/begin.ts';
 import { type Move, readMove, type WantedMove } from '../migration/bridges.ts';
 import { finishMove } from '../migration/finish.ts';

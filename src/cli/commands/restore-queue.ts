@@ -3,6 +3,7 @@ import { fromBinary } from '@bufbuild/protobuf';
 import { status } from '@grpc/grpc-js';
 import { type StoreMessagesRequest, StoreMessagesRequestSchema } from '../../gen/warren/v1/admin_pb.ts';
 import { ByteWriter } from '../../lib/bytes.ts';
+import { printable } from '../../lib/printable.ts';
 import { decodeMessageBlock, isMessageBlock, writeMessageBlock } from '../../message/message-block.ts';
 import { mayHaveSteps, restartedProperties, STEPS_WARNING } from '../../message/restarted-tasks.ts';
 import { WrongInput } from '../../node/config/text-input.ts';
@@ -13,7 +14,6 @@ import type { OpenBackup } from '../lib/backup-file.ts';
 import { checkBackup, countText, reportGaps } from '../lib/backup-records.ts';
 import { complain, EXIT_OK, EXIT_PARTLY, print } from '../lib/command.ts';
 import { withProgress } from '../lib/progress-line.ts';
-import { printable } from '../lib/table.ts';
 import { vhostIn } from '../lib/vhost-option.ts';
 
 /** Adds the messages of one queue of a backup to a queue of a running cluster. */

@@ -1,9 +1,10 @@
 import type { ExplainedToken } from '../../http-api/command-line.ts';
+import { printable } from '../../lib/printable.ts';
 import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { type Command, complain, EXIT_ERROR, EXIT_OK, print } from '../lib/command.ts';
 import { OBJECT_FLAG } from '../lib/list-command.ts';
 import { readPassword } from '../lib/passwords.ts';
-import { type Column, objectJson, printable, textTable } from '../lib/table.ts';
+import { type Column, objectJson, textTable } from '../lib/table.ts';
 
 const COLUMNS: readonly Column<ExplainedToken['permissions'][number]>[] = [
   { name: 'may', value: ({ operation }) => operation },

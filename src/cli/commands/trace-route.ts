@@ -1,11 +1,12 @@
 import { at } from '../../http-api/paths.ts';
 import type { RouteStep } from '../../http-api/topology.ts';
+import { printable } from '../../lib/printable.ts';
 import { CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { Given } from '../lib/arguments.ts';
 import { type Command, EXIT_OK, print } from '../lib/command.ts';
 import { OBJECT_FLAG } from '../lib/list-command.ts';
-import { type Column, objectJson, printable, textTable } from '../lib/table.ts';
+import { type Column, objectJson, textTable } from '../lib/table.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
 function headersOf(text = '{}'): object {

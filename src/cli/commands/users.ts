@@ -1,6 +1,7 @@
 import type { UserChange } from '../../broker/access/administration.ts';
 import type { ExplainedLogin, UserRow } from '../../http-api/access.ts';
 import { at } from '../../http-api/paths.ts';
+import { printable } from '../../lib/printable.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import type { FlagSpec, Given } from '../lib/arguments.ts';
@@ -9,7 +10,7 @@ import { type Command, complain, EXIT_ERROR, EXIT_OK, print } from '../lib/comma
 import { listCommand, OBJECT_FLAG, onePage } from '../lib/list-command.ts';
 import { readNewPassword, readPassword } from '../lib/passwords.ts';
 import { PRESETS, type Preset } from '../lib/presets.ts';
-import { type Column, objectJson, printable, textTable } from '../lib/table.ts';
+import { type Column, objectJson, textTable } from '../lib/table.ts';
 import { tagsIn } from '../lib/tags.ts';
 import { vhostIn } from '../lib/vhost-option.ts';
 

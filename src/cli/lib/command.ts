@@ -1,5 +1,5 @@
+import { printable } from '../../lib/printable.ts';
 import { type FlagSpec, type Given, type Grammar, usageOf } from './arguments.ts';
-import { printable } from './table.ts';
 
 /** A command of `warren`. */
 export interface Command extends Grammar {

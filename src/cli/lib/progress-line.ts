@@ -1,5 +1,5 @@
 import { type Clock, SystemClock } from '../../lib/clock.ts';
-import { printable } from './table.ts';
+import { printable } from '../../lib/printable.ts';
 
 const TERMINAL_PAUSE_MS = 100;
 const LOG_PAUSE_MS = 2_000;

@@ -1,3 +1,5 @@
+import { printable } from '../../lib/printable.ts';
+
 /** A value that is already JSON. `shown` replaces it in tables. */
 interface JsonCell {
   readonly json: string;
@@ -128,13 +130,6 @@ function cellJson(cell: Cell): string {
 }
 
 const widthOf = (text: string): number => [...text].length;
-
-/** Escapes control characters, because names must not move the cursor or change the direction of the text. */
-export const printable = (text: string): string =>
-  text.replace(/[\p{Cc}\p{Bidi_Control}]/gu, character => {
-    const code = character.charCodeAt(0).toString(16);
-    return code.length > 2 ? `\\u${code}` : `\\x${code.padStart(2, '0')}`;
-  });
 
 /** Formats an answer as one line of JSON, with numbers as numbers, and without names of types. */
 export const objectJson = (answer: object): string =>

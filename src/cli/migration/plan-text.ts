@@ -1,10 +1,10 @@
 import { itemName } from '../../admin/definitions/definitions.ts';
 import { parseDefinitions } from '../../admin/definitions/parser.ts';
 import { getOrCreate } from '../../lib/maps.ts';
+import { printable } from '../../lib/printable.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
 import { type ImportedEntry, sendDefinitions } from '../lib/imported-definitions.ts';
-import { printable } from '../lib/table.ts';
 import type { WantedMove } from './bridges.ts';
 import { readDefinitions } from './definitions.ts';
 import {

@@ -1,5 +1,5 @@
 import { isObject } from '../../broker/records/json-arguments.ts';
-import { printable } from '../lib/table.ts';
+import { printable } from '../../lib/printable.ts';
 import type { AdminOptions } from './admin-options.ts';
 import { Fault } from './tool.ts';
 

@@ -1,4 +1,4 @@
-import { printable } from '../lib/table.ts';
+import { printable } from '../../lib/printable.ts';
 import { EXIT, Fault } from './tool.ts';
 import type { Words } from './words.ts';
 

@@ -1,6 +1,7 @@
 import { durationText, messagesText } from '../../../broker/operators/problem.ts';
 import { at } from '../../../http-api/paths.ts';
 import { pause, SystemClock } from '../../../lib/clock.ts';
+import { printable } from '../../../lib/printable.ts';
 import { type FailoverReport, type Promotion, promoteDataDirectory } from '../../../node/store/failover.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../../lib/admin-client.ts';
 import { AdminError } from '../../lib/admin-error.ts';
@@ -10,7 +11,6 @@ import { CONFIG_FLAGS } from '../../lib/configuration.ts';
 import { durationMs } from '../../lib/duration.ts';
 import { OBJECT_FLAG } from '../../lib/list-command.ts';
 import { isReachable } from '../../lib/reachable.ts';
-import { printable } from '../../lib/table.ts';
 import { TIME_HELP, timeMs } from '../../lib/time-flag.ts';
 import { beginOffline, COPY_IS_PAUSED, checkCopy, checkSecret } from './offline.ts';
 import { knownStandbys } from './standby.ts';

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from 'vitest';
-import { printable } from '../../../../src/cli/lib/table.ts';
 import { OtherBroker } from '../../../../src/cli/migration/other-broker.ts';
 import { connected } from '../../../../src/cli/migration/refusals.ts';
+import { printable } from '../../../../src/lib/printable.ts';
 import { type Answers, RecordedApi, refusal } from '../../../harness/clients/recorded-api.ts';
 import { Certificates } from '../../../harness/nodes/certificates.ts';
 import { valueOrError } from '../../../harness/results.ts';
