@@ -49,6 +49,9 @@ const DELIVERIES_AT_ONCE = 4_000;
 /** Beyond its limits, a fetch reads this number of messages ahead if they end this early in their entries, which are then probably small. */
 const SINGLES_AHEAD = 256;
 const SINGLE_END_MAX = 1_024;
+/** The readers in bundles share this memory for their next messages, but each may have the minimum. */
+const AHEAD_BYTES = 8 * 1024 * 1024;
+const AHEAD_BYTES_MIN = 16 * 1024;
 const NONE: readonly never[] = [];
 
 /** The fetches of one attached node. */
@@ -57,6 +60,9 @@ export class StreamFetches {
   readonly #byStream = new Map<QueueId, Map<ConsumerId, Fetch>>();
   /** Fetches for which there may be something to send, the next one first. */
   readonly #due = new Set<Fetch>();
+  /** The next messages of readers that have stopped within a bundle, because other readers may push it out of the cache. */
+  readonly #ahead = new Map<Fetch, Bundle>();
+  #aheadBytes = 0;
   readonly #delivery = new ShardDelivery();
   #cancelTimer: (() => void) | undefined;
   #isClosed = false;
@@ -70,6 +76,7 @@ export class StreamFetches {
     this.#cancelTimer?.();
     this.#byStream.clear();
     this.#due.clear();
+    this.#ahead.clear();
   }
 
   requested(requests: readonly FetchRequest[]): void {
@@ -142,7 +149,9 @@ export class StreamFetches {
     link.fetched(consumer, question);
   }
 
-  #forget({ stream, request }: Fetch): void {
+  #forget(fetch: Fetch): void {
+    const { stream, request } = fetch;
+    this.#dropAhead(fetch);
     const fetches = this.#byStream.get(stream);
     fetches?.delete(request.consumer);
     if (fetches?.size === 0) this.#byStream.delete(stream);
@@ -175,16 +184,34 @@ export class StreamFetches {
   /** Sends messages of a bundle while there is room. Returns false if the bundle must be read first. */
   #sendBundled(fetch: Fetch, view: ReaderView, row: BundleRow): boolean {
     const first = Math.max(fetch.offset, view.head);
-    const bytes = this.#find(fetch, view, first, row);
-    if (bytes === undefined) return false;
-    const bundle = new Bundle(row, bytes);
+    let bundle = this.#ahead.get(fetch);
+    if (!bundle?.has(first)) {
+      this.#dropAhead(fetch);
+      const bytes = this.#find(fetch, view, first, row);
+      if (bytes === undefined) return false;
+      bundle = new Bundle(row, bytes);
+    }
     fetch.offset = bundle.firstSince(first, view.sinceMs);
     while (fetch.offset < bundle.end && hasRoom(fetch) && !this.#deps.link.isBusy && !this.#isClosed) {
       const content = bundle.blockAt(fetch.offset);
       this.#delivery.content = content;
       this.#deliver(fetch, view, fetch.offset, bundle.timeAt(fetch.offset), content.length);
     }
+    if (fetch.offset === bundle.end) this.#dropAhead(fetch);
+    else if (!this.#ahead.has(fetch)) this.#keepAhead(fetch, bundle);
     return true;
+  }
+
+  #keepAhead(fetch: Fetch, bundle: Bundle): void {
+    const shareBytes = Math.min(AHEAD_BYTES / (this.#ahead.size + 1), AHEAD_BYTES - this.#aheadBytes);
+    const ahead = bundle.copyFrom(fetch.offset, Math.max(shareBytes, AHEAD_BYTES_MIN));
+    this.#ahead.set(fetch, ahead);
+    this.#aheadBytes += ahead.byteLength;
+  }
+
+  #dropAhead(fetch: Fetch): void {
+    this.#aheadBytes -= this.#ahead.get(fetch)?.byteLength ?? 0;
+    this.#ahead.delete(fetch);
   }
 
   #deliver(fetch: Fetch, view: ReaderView, offset: number, arrivedMs: number, length: number): void {
@@ -260,8 +287,8 @@ function* wantedBy({ offset, last, bytes, request }: Fetch, view: ReaderView): I
     const isAllowed = last + i < request.deliverThrough && total < request.bytesThrough;
     const row = view.bundleAt(first + i);
     if (row !== undefined) {
-      yield row;
       if (!isAllowed) return;
+      yield row;
       total += row.length;
       i = row.first + row.count - 1 - first;
       continue;

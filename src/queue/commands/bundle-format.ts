@@ -1,4 +1,4 @@
-import type { ByteWriter } from '../../lib/bytes.ts';
+import { ByteWriter } from '../../lib/bytes.ts';
 import type { StreamMessage } from './effects.ts';
 
 /**
@@ -39,6 +39,10 @@ export class Bundle {
     this.#view = new DataView(bytes.buffer, bytes.byteOffset, this.#tableBytes);
   }
 
+  get byteLength(): number {
+    return this.#bytes.length;
+  }
+
   get table(): Uint8Array {
     return this.#bytes.subarray(0, this.#tableBytes);
   }
@@ -59,6 +63,25 @@ export class Bundle {
   blockAt(offset: number): Uint8Array {
     const start = this.#tableBytes;
     return this.#bytes.subarray(start + this.bytesBefore(offset), start + this.bytesBefore(offset + 1));
+  }
+
+  has(offset: number): boolean {
+    return offset >= this.#first && offset < this.end;
+  }
+
+  /** Copies the messages from `first` on that fit into `bytesMax`. */
+  copyFrom(first: number, bytesMax: number): Bundle {
+    const skipped = this.bytesBefore(first);
+    const bytesTo = (end: number): number => (end - first) * TABLE_ROW_BYTES + this.bytesBefore(end) - skipped;
+    let end = first;
+    while (end < this.end && bytesTo(end + 1) <= bytesMax) end++;
+    const out = new ByteWriter(bytesTo(end));
+    for (let offset = first; offset < end; offset++) {
+      out.f64(this.timeAt(offset));
+      out.u32(this.bytesBefore(offset + 1) - skipped);
+    }
+    out.bytes(this.#bytes.subarray(this.#tableBytes + skipped, this.#tableBytes + this.bytesBefore(end)));
+    return new Bundle({ first, count: end - first }, out.view());
   }
 
   /** The first offset from `from` on whose message arrived at `timeMs` or later; `end` if there is none. */

@@ -157,6 +157,19 @@ it('begins by time within a bundle, also after a restart of the leader', async (
   expect(got).toEqual(['b 1/9', 'c 2/9', 'd 3/9']);
 });
 
+it('reads a bundle once for a reader with a small prefetch, even if no cache has it', async () => {
+  const { shard, client, run, publish, read, bundle } = stream();
+  publish(...'abcdefghi');
+  expect(await bundle()).toBe(3);
+  const got = read(ONE, { prefetch: 1 });
+  shard.areBodiesAtHand = false;
+  for (const number of [1, 2]) {
+    client.settle(ONE, Settlement.settle, [number, number]);
+    run();
+  }
+  expect(got).toEqual(['a 0/9', 'b 1/9', 'c 2/9']);
+});
+
 it('bundles a small stream only when memory is short, and none while a disk is', async () => {
   const { shard, publish, bundle } = stream();
   publish(...'abcdefgh');
