@@ -1,4 +1,4 @@
-import { readdirSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync, truncateSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -60,4 +60,39 @@ it('level frees the disk space of deleted values when their range is compacted',
   const bytes = readdirSync(directory).reduce((sum, name) => sum + statSync(join(directory, name)).size, 0);
   await rm(directory, { recursive: true });
   expect(bytes).toBeLessThan(55 * value.length);
+});
+
+it('level replaces a MANIFEST that has grown, and keeps the batches of that time', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'warren-level-'));
+  const store = await LevelStore.open({ directory, ...LEVEL }, { room, failed: expect.fail, unreadable: expect.fail });
+  const manifest = join(directory, readdirSync(directory).find(name => name.startsWith('MANIFEST'))!);
+  truncateSync(manifest, 5 * 1024 * 1024);
+  const keys: Uint8Array[] = [];
+  const write = async (): Promise<void> => {
+    while (existsSync(manifest)) {
+      const key = Uint8Array.of(keys.length >> 8, keys.length);
+      keys.push(key);
+      await store.batch([{ type: 'put', key, value: key }], { sync: false });
+    }
+  };
+  await Promise.all([write(), write(), write()]);
+  expect(await store.getMany(keys)).toEqual(keys);
+  await store.close();
+  await rm(directory, { recursive: true });
+});
+
+it('level stops no node for a damaged table if the read is optional', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'warren-level-'));
+  const open = () => LevelStore.open({ directory, ...LEVEL }, { room, failed: expect.fail, unreadable: expect.fail });
+  const key = Uint8Array.of(1);
+  const first = await open();
+  await first.batch([{ type: 'put', key, value: key }], { sync: true });
+  await first.close();
+  await (await open()).close();
+  const table = join(directory, readdirSync(directory).find(name => name.endsWith('.ldb'))!);
+  truncateSync(table, statSync(table).size - 8);
+  const store = await open();
+  expect(await store.getMany([key], { isOptional: true })).toEqual([undefined]);
+  await store.close();
+  await rm(directory, { recursive: true });
 });

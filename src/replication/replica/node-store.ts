@@ -51,7 +51,11 @@ export interface CleaningStore {
   /** Keeps a segment that cannot be read completely. */
   setAside(segment: number): void;
   /** Reads moved messages; undefined for missing and damaged ones. */
-  readStragglers(group: GroupId, stragglers: readonly StragglerId[]): Promise<(Uint8Array | undefined)[]>;
+  readStragglers(
+    group: GroupId,
+    stragglers: readonly StragglerId[],
+    options?: { readonly isOptional?: boolean },
+  ): Promise<(Uint8Array | undefined)[]>;
   /** Returns groups with many dead stragglers, the one with the most first. */
   sweepsWanted(): readonly SweepWanted[];
   /** Called when a sweep begins: messages that die from now on belong to the next one. Returns the entries to look in, ascending. */

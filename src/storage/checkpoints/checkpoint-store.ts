@@ -15,7 +15,7 @@ import {
   readManifest,
   sealValue,
 } from './checkpoint-codec.ts';
-import type { KeyValueOperation, KeyValueStore } from './key-value-store.ts';
+import type { KeyValueOperation, KeyValueStore, ReadOptions } from './key-value-store.ts';
 import {
   manifestKey,
   otherCheckpoints,
@@ -101,9 +101,13 @@ export class CheckpointStore {
   }
 
   /** Reads messages. Undefined for those that are missing or damaged. */
-  async getStragglers(group: GroupId, ids: readonly StragglerId[]): Promise<(Uint8Array | undefined)[]> {
+  async getStragglers(
+    group: GroupId,
+    ids: readonly StragglerId[],
+    options?: ReadOptions,
+  ): Promise<(Uint8Array | undefined)[]> {
     const keys = ids.map(({ entry, position }) => stragglerKey(group, entry, position));
-    const sealed = await this.#store.getMany(keys);
+    const sealed = await this.#store.getMany(keys, options);
     return sealed.map((value, i) => value && openValue(keys[i]!, value));
   }
 

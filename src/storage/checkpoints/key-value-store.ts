@@ -2,6 +2,10 @@ export type KeyValueOperation =
   | { readonly type: 'put'; readonly key: Uint8Array; readonly value: Uint8Array }
   | { readonly type: 'del'; readonly key: Uint8Array };
 
+export interface ReadOptions {
+  readonly isOptional?: boolean;
+}
+
 /** Keys in [from, to), compared as bytes. */
 export interface KeyRange {
   readonly from: Uint8Array;
@@ -17,8 +21,8 @@ export interface KeyRange {
  * - Returned values may be damaged, so callers must check them (R16).
  */
 export interface KeyValueStore {
-  /** The values of the keys, in the same order; undefined for missing ones. */
-  getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>;
+  /** The values of the keys, in the same order; undefined for missing ones. `isOptional`: also after a read error, which then stops no node. */
+  getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<readonly (Uint8Array | undefined)[]>;
   batch(operations: readonly KeyValueOperation[], options: { readonly sync: boolean }): Promise<void>;
   /**
    * Entries ascending by key, as of the first step. If the disk was full in the meantime, they are as of the moment when there was room

@@ -1,6 +1,11 @@
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { join } from 'node:path';
 import { Level } from 'level';
 import { inTurn } from '../../lib/loop-turn.ts';
+import { failed, succeeded } from '../../lib/result.ts';
 import { syncDirectory } from '../files/durable-file.ts';
+import { checkReadable } from '../files/read-bytes.ts';
 import type { KeyRange, KeyValueOperation, KeyValueStore } from './key-value-store.ts';
 
 export interface LevelStoreOptions {
@@ -26,6 +31,13 @@ const NEVER = new Promise<never>(() => {});
 const PREPARED_AT_ONCE = 500;
 /** LevelDB's minimum: ten files and 64 tables. It maps each open table into memory. */
 const OPEN_FILES_MAX = 74;
+/** Each compaction goes through the list of all tables under a lock, for which reads wait on the event loop. So tables must be few. */
+const TABLE_BYTES = 8 * 1024 * 1024;
+/**
+ * LevelDB appends to its files MANIFEST and LOG until it is opened again, which needs four times the size of MANIFEST as memory.
+ * The store is opened again when MANIFEST has grown by this size.
+ */
+const MANIFEST_GROWTH_BYTES_MAX = 4 * 1024 * 1024;
 /** A range is compacted if that frees this size, and this share of the size that is written again. */
 const FREED_BYTES_MIN = 512 * 1024;
 const FREED_SHARE_MIN = 1 / 4;
@@ -54,6 +66,10 @@ export class LevelStore implements KeyValueStore {
   #isFull = false;
   /** How often the store was opened again. Operations that were in progress at that moment end with a meaningless error. */
   #reopenings = 0;
+  readonly #writes = new Set<Promise<void>>();
+  /** The number of iterations and compactions in progress. The size of MANIFEST is no reason to interrupt them. */
+  #longReads = 0;
+  #manifest = { path: '', bytesMax: 0 };
 
   private constructor(level: Level<Uint8Array, Uint8Array>, deps: LevelStoreDependencies) {
     this.#level = level;
@@ -68,11 +84,19 @@ export class LevelStore implements KeyValueStore {
       writeBufferSize: options.writeBufferBytes,
       cacheSize: options.cacheBytes,
       maxOpenFiles: OPEN_FILES_MAX,
+      maxFileSize: TABLE_BYTES,
     });
-    await level.open();
+    const store = new LevelStore(level, deps);
+    await store.#open();
+    return store;
+  }
+
+  async #open(): Promise<void> {
+    await this.#level.open();
     // LevelDB syncs the data that it has read from its log, but not the name of the new file (R14).
-    syncDirectory(options.directory);
-    return new LevelStore(level, deps);
+    syncDirectory(this.#level.location);
+    const path = join(this.#level.location, readFileSync(join(this.#level.location, 'CURRENT'), 'latin1').trim());
+    this.#manifest = { path, bytesMax: statSync(path).size + MANIFEST_GROWTH_BYTES_MAX };
   }
 
   /** Whether the last write found no room, and is being repeated. */
@@ -80,8 +104,12 @@ export class LevelStore implements KeyValueStore {
     return this.#isFull;
   }
 
-  async getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]> {
-    const values = await this.#read(() => this.#level.getMany([...keys]));
+  async getMany(
+    keys: readonly Uint8Array[],
+    { isOptional = false } = {},
+  ): Promise<readonly (Uint8Array | undefined)[]> {
+    const ifUnreadable = isOptional ? keys.map(() => undefined) : undefined;
+    const values = await this.#read<(Uint8Array | undefined)[]>(() => this.#level.getMany([...keys]), ifUnreadable);
     return values.map(value => value && plainBytes(value));
   }
 
@@ -99,18 +127,39 @@ export class LevelStore implements KeyValueStore {
           if (operation.type === 'put') batch.put(operation.key, operation.value);
           else batch.del(operation.key);
         }
-        await batch.write(options);
+        await this.#write(batch.write(options));
+        if (reopenings !== this.#reopenings || this.#poison !== undefined) continue;
         this.#isFull = false;
+        void this.#limitManifest();
         return;
       } catch (error) {
         if (this.#isClosed) return NEVER;
-        // The batch was being prepared when another one found no room.
+        // The batch was being prepared when the store was closed.
         if (reopenings !== this.#reopenings) continue;
         if (!isWithoutRoom(error as Error)) throw this.#failed(error as Error);
         this.#isFull = true;
         this.#reopen();
       }
     }
+  }
+
+  /** LevelDB appends a batch even behind a torn one, and loses it at the next opening. So a write fails with each that may precede it. */
+  async #write(write: Promise<void>): Promise<void> {
+    this.#writes.add(write);
+    try {
+      await write;
+      await Promise.all(this.#writes);
+    } finally {
+      this.#writes.delete(write);
+    }
+  }
+
+  async #limitManifest(): Promise<void> {
+    const manifest = this.#manifest;
+    // The file is gone if the store was opened again meanwhile.
+    const found = await stat(manifest.path).then(succeeded, failed);
+    const isLarge = found.ok && found.value.size > manifest.bytesMax && manifest === this.#manifest;
+    if (isLarge && this.#longReads === 0 && !this.#isClosed && this.#poison === undefined) this.#reopen();
   }
 
   async *iterate(range: KeyRange): AsyncGenerator<readonly [key: Uint8Array, value: Uint8Array]> {
@@ -120,6 +169,7 @@ export class LevelStore implements KeyValueStore {
     });
     let current: ReturnType<typeof open> | undefined;
     let last: Uint8Array | undefined;
+    this.#longReads++;
     try {
       for (;;) {
         const found = await this.#read(async () => {
@@ -140,6 +190,7 @@ export class LevelStore implements KeyValueStore {
         for (const [key, value] of found) yield [plainBytes(key), plainBytes(value)];
       }
     } finally {
+      this.#longReads--;
       await current?.iterator.close();
     }
   }
@@ -156,7 +207,9 @@ export class LevelStore implements KeyValueStore {
       const deadBytes = (await this.#read(() => level.approximateSize(from, to))) - keptBytes;
       if (deadBytes < Math.max(FREED_BYTES_MIN, keptBytes * FREED_SHARE_MIN)) return;
       await this.#deps.room(false);
+      this.#longReads++;
       await this.#read(() => level.compactRange(from, to));
+      this.#longReads--;
     }
   }
 
@@ -176,7 +229,7 @@ export class LevelStore implements KeyValueStore {
     await this.#level.close();
   }
 
-  async #read<Result>(read: () => Promise<Result>): Promise<Result> {
+  async #read<Result>(read: () => Promise<Result>, ifUnreadable?: Result): Promise<Result> {
     for (;;) {
       while (this.#isReopening) await this.#opened;
       const reopenings = this.#reopenings;
@@ -189,7 +242,9 @@ export class LevelStore implements KeyValueStore {
           await this.#deps.room(true);
           continue;
         }
-        this.#failed(error as Error, isUnreadable(error as Error) || isBadSector(error as Error));
+        const cannotBeRead = isUnreadable(error as Error) || isBadSector(error as Error);
+        if (cannotBeRead && ifUnreadable !== undefined) return ifUnreadable;
+        this.#failed(error as Error, cannotBeRead);
         return NEVER;
       }
     }
@@ -212,10 +267,13 @@ export class LevelStore implements KeyValueStore {
     this.#reopenings++;
     const reopen = async (): Promise<void> => {
       await this.#level.close();
-      while (!this.#isClosed) {
-        await this.#deps.room(true);
+      const { location } = this.#level;
+      for (let isRetry = this.#isFull; !this.#isClosed; isRetry = true) {
+        if (isRetry) await this.#deps.room(true);
         try {
-          await this.#level.open();
+          // LevelDB would take a read error for the end of its log.
+          for (const name of readdirSync(location)) if (name.endsWith('.log')) checkReadable(join(location, name));
+          await this.#open();
           return;
         } catch (error) {
           if (isWithoutRoom(error as Error)) continue;
