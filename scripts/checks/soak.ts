@@ -33,7 +33,7 @@ const { values, positionals: names } = parseArgs({
   allowPositionals: true,
 });
 
-/** A row that takes longer hangs, and is ended. A short form gets three times its five minutes, for a busy machine. */
+/** A row that takes longer hangs, and is ended. */
 const MINUTES_MAX: Readonly<Record<Form, number>> = { short: 15, full: 360 };
 const SEED_MAX = 1_000_000_000;
 const FAILURE_LINES = 40;

@@ -1,12 +1,11 @@
-import { only, program, type Row, tests, times } from './row.ts';
+import { GUARANTEE, only, program, type Row, tests, times } from './row.ts';
 
 /** Rows in which real nodes, their disks or their network fail. */
 export const FAULTS: readonly Row[] = [
   {
     name: 'kill',
     shows: 'rounds of `kill -9` under load, then of all nodes at once',
-    paths: `src/raft src/storage src/replication src/cluster/shard src/cluster/node-session src/node/store
-      src/broker/session/publishing src/broker/gateway`,
+    paths: GUARANTEE,
     short: [program('kill --seed $SEED --rounds 3 --per-second 200')],
     full: [program('kill --seed $SEED --rounds 30'), times(1, tests('own-cluster', 'cluster'))],
     release: 'full',
@@ -23,8 +22,7 @@ export const FAULTS: readonly Row[] = [
     name: 'chaos',
     shows: 'crashes, stops, network partitions and lost packets, one after the other, under load',
     needs: 'root nftables libfaketime vde-wirefilter vdeplug',
-    paths: `src/raft src/storage src/replication src/cluster/shard src/cluster/node-session src/node/store
-      src/replication/transport src/cluster/peers src/cluster/metadata/lease-*`,
+    paths: GUARANTEE,
     short: [program('chaos --seed $SEED --minutes 0.7 --per-second 50 --page node_modules/.cache/soak/chaos.html')],
     full: [
       program('chaos --seed $SEED --minutes 20 --faults all --parts 6 --page node_modules/.cache/soak/chaos.html'),
@@ -34,7 +32,7 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'short-chaos',
     shows: '`npm run chaos`: kills, a restart, a freeze and a network partition under load, with Node.js alone',
-    paths: 'src/raft src/storage src/replication src/cluster/shard src/cluster/node-session src/client',
+    paths: `${GUARANTEE} src/client`,
     short: [program('short-chaos --seed $SEED')],
   },
   {
@@ -83,8 +81,7 @@ export const FAULTS: readonly Row[] = [
     name: 'durability',
     shows: 'no message is confirmed before it is synced on two of three nodes, checked by their system calls',
     needs: 'strace',
-    paths: `src/storage/journal src/raft/ready.ts src/raft/leader.ts src/raft/follower.ts
-      src/node/store/group-store.ts src/replication/replica/group-driver.ts`,
+    paths: GUARANTEE,
     short: [program('durability --messages 200')],
     full: [program('durability')],
     release: 'full',
@@ -194,9 +191,7 @@ export const FAULTS: readonly Row[] = [
     name: 'upgrade',
     shows:
       'an upgrade goes one node at a time under load, and back; a release that uses new behaviour too early is noticed',
-    paths: `src/lib/versions.ts src/cluster/membership/upgrade.ts src/cli/commands/cluster/finish-upgrade.ts
-      src/replication/transport/handshake.ts src/cluster/metadata/*-codec.ts src/queue/commands
-      src/cluster/shard/shard-frames.ts src/queue src/storage`,
+    paths: `${GUARANTEE} src/cli/commands/cluster/finish-upgrade.ts`,
     short: [only('too early', tests('serial', 'upgrade'))],
     full: [tests('serial', 'upgrade stream-upgrade published-retries')],
     release: 'full',
@@ -204,9 +199,8 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'stored-data',
     shows: 'nodes open the data and the backups of earlier commits',
-    paths: `src/lib/versions.ts src/storage src/queue/pages src/queue/commands src/cluster/metadata/metadata-pages.ts
-      src/cluster/metadata/*-codec.ts src/broker/records src/cli/commands/restore.ts src/cli/lib/backup-file.ts
-      src/admin/messages/stored-messages.ts test/fixtures/data-directories`,
+    paths: `${GUARANTEE} src/cli/commands/restore.ts src/cli/lib/backup-file.ts src/admin/messages/stored-messages.ts
+      test/fixtures/data-directories`,
     short: [only('a backup', tests('serial', 'stored-data'))],
     full: [tests('serial', 'stored-data')],
     release: 'full',

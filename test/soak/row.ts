@@ -1,7 +1,19 @@
+import { readdirSync } from 'node:fs';
+import { join } from 'node:path';
+
+const OUTSIDE_GUARANTEE = ['cli', 'client', 'admin', 'services', 'protocols'];
+
+/** The paths of each row that checks the guarantee. A list of files would miss new ones, and indirect effects. */
+export const GUARANTEE = readdirSync(join(import.meta.dirname, '../../src'))
+  .filter(name => !OUTSIDE_GUARANTEE.includes(name))
+  .map(name => `src/${name}`)
+  .concat('package-lock.json')
+  .join(' ');
+
 /** One check that `.ci/run` leaves out, or runs only in part. */
 export interface Row {
   readonly name: string;
-  /** The text for docs/develop/testing.md. */
+  /** The text for `npm run soak -- --describe`. */
   readonly shows: string;
   /** `root`, `micromamba`, and packages of Debian, separated by spaces. */
   readonly needs?: string;
@@ -10,7 +22,7 @@ export interface Row {
    * few files runs before one that names many. The row's own files, and the files of `test` that they import, are added to these.
    */
   readonly paths: string;
-  /** At most five minutes, with no limit that needs an idle machine. */
+  /** Most take one or two minutes, and none more than 15. It has no limit that needs an idle machine. */
   readonly short: readonly Step[];
   /** The same as the short form if it is missing. */
   readonly full?: readonly Step[];

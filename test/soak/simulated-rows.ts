@@ -1,12 +1,11 @@
-import { program, project, type Row, tests, times } from './row.ts';
+import { GUARANTEE, program, project, type Row, tests, times } from './row.ts';
 
 /** Rows without real nodes: the simulators, the random tests and the mutants. */
 export const SIMULATED: readonly Row[] = [
   {
     name: 'simulate',
     shows: 'Raft, the journal and the shards under random faults of simulated networks, disks and clocks',
-    paths: `src/raft src/storage/journal src/storage/checkpoints src/replication/replica src/queue src/cluster/shard
-      src/node/store`,
+    paths: GUARANTEE,
     short: [program('simulate --seed $SEED --minutes 0.5 --swarm harsh')],
     full: [program('simulate --seed $SEED --minutes 10')],
     release: 'full',
@@ -15,8 +14,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-nodes',
     shows:
       'random faults in whole nodes with simulated networks, disks and clocks; every second run upgrades from the version of the previous release',
-    paths: `src/cluster src/replication src/node/store src/broker/session src/broker/gateway src/cluster/metadata
-      src/cluster/membership src/cluster/node-session src/cluster/peers src/cluster/cluster-*`,
+    paths: GUARANTEE,
     short: [program('simulate-nodes --seed $SEED --runs 1')],
     full: [program('simulate-nodes --seed $SEED --runs 50')],
     release: 'full',
@@ -25,7 +23,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-journal',
     shows:
       'the journal against its model, with crashes, failed syncs, full disks and read errors: nothing acknowledged is missing without a mark of damage',
-    paths: 'src/storage/journal',
+    paths: GUARANTEE,
     short: [program('simulate-journal --seed $SEED --runs 100')],
     full: [program('simulate-journal --seed $SEED --runs 2000')],
     release: 'full',
@@ -34,8 +32,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-read-errors',
     shows:
       'disks of one, three or five nodes fail to read, temporarily or permanently, at starts and during deliveries, in the simulator: no confirmed message is lost',
-    paths: `src/storage/journal src/storage/checkpoints src/storage/files/read-bytes.ts src/node/store
-      src/replication/replica/*-bodies.ts src/cluster/shard/body-reader.ts src/cluster/recovery`,
+    paths: GUARANTEE,
     short: [program('simulate-read-errors --seed $SEED --runs 4')],
     full: [program('simulate-read-errors --seed $SEED --runs 200')],
     release: 'full',
@@ -44,8 +41,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-reverts',
     shows:
       'disks of three or five nodes are reverted to snapshots while nodes fail, in the simulator: no confirmed message is lost outside the cases that the manual names, and no whole disk is called outdated',
-    paths: `src/cluster/recovery/stamp* src/cluster/recovery/outdated-replicas.ts
-      src/cluster/recovery/start-silence.ts src/cluster/recovery src/raft src/replication/replica`,
+    paths: GUARANTEE,
     short: [program('simulate-reverts --seed $SEED --runs 4')],
     full: [program('simulate-reverts --seed $SEED --runs 500')],
     release: 'full',
@@ -53,8 +49,7 @@ export const SIMULATED: readonly Row[] = [
   {
     name: 'simulate-gate',
     shows: 'settings that hold deliveries back against the ways into a shard: a worker gets what the manual promises',
-    paths: `src/queue/*/gate.ts src/queue/*/checkout.ts src/queue/*/pace.ts src/queue/*/permits.ts
-      src/queue/rules src/queue/state`,
+    paths: GUARANTEE,
     short: [program('simulate-gate --seed $SEED --runs 200')],
     full: [program('simulate-gate --seed $SEED --runs 2000')],
   },
@@ -62,9 +57,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-jobs',
     shows:
       'customers, workers, bad jobs, outages, deploys, failovers and moves on the queue that the manual recommends: good jobs are done, and bad ones are dead-lettered',
-    paths: `src/queue/*/circuit* src/queue/rules/failing src/queue/*/*canar*
-      src/queue/state/canary* src/queue/*/isolation.ts src/queue/*/retry-pause.ts
-      src/queue/*/failures.ts src/queue/rules src/queue/state`,
+    paths: GUARANTEE,
     short: [program('simulate-jobs --seed $SEED --runs 4')],
     full: [program('simulate-jobs --seed $SEED --runs 200')],
   },
@@ -72,9 +65,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-moves',
     shows:
       'queues with random settings move, change their partitions and get policies while nodes fail, in the simulator: each change ends, each message that is due is delivered, and none is lost, repeated or out of order',
-    paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
-      src/queue/*/moving.ts src/queue/*/partition-changes.ts src/queue/*/regroup.ts
-      src/broker/topology/*partition* src/broker/session src/queue/rules`,
+    paths: GUARANTEE,
     short: [program('simulate-moves --seed $SEED --runs 1')],
     full: [program('simulate-moves --seed $SEED --runs 20')],
     release: 'full',
@@ -83,8 +74,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-limits',
     shows:
       'queues share a limit while nodes fail, in the simulator: clients never have more messages than it allows, and work goes on',
-    paths: `src/cluster/shared-limits src/cluster/shard/limit-reporter.ts src/queue/*/permits.ts
-      src/broker/policies/shared-limits.ts`,
+    paths: GUARANTEE,
     short: [program('simulate-limits --seed $SEED --runs 1')],
     full: [program('simulate-limits --seed $SEED --runs 10')],
   },
@@ -92,8 +82,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-lost-shards',
     shows:
       'shards of five nodes lose their majority, and an operator recovers them, in the simulator: also twice, interrupted, and while the old replicas return; only what the command has announced is lost',
-    paths: `src/cluster/recovery/lost-shards.ts src/cluster/recovery/damaged-shard.ts src/cluster/recovery
-      src/cluster/placement src/cluster/metadata`,
+    paths: GUARANTEE,
     short: [program('simulate-lost-shards --seed $SEED --runs 1')],
     full: [program('simulate-lost-shards --seed $SEED --runs 20')],
     release: 'full',
@@ -102,8 +91,7 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-disasters',
     shows:
       'a site fails at a random moment while clients work in chains, and its standby is promoted, in the simulator: no job or follow-up is missing; then an operator repeats, interrupts and cancels switchovers while nodes restart and the link fails: the sites never confirm together, nothing is lost, and one site comes back',
-    paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/admin/collect/switchover.ts
-      src/node/store/failover.ts src/storage/checkpoints/recovery-point-store.ts`,
+    paths: `${GUARANTEE} src/admin/collect/switchover.ts`,
     short: [program('simulate-disasters --seed $SEED --runs 1')],
     full: [program('simulate-disasters --seed $SEED --runs 20')],
     release: 'full',
@@ -111,7 +99,8 @@ export const SIMULATED: readonly Row[] = [
   {
     name: 'simulate-redrives',
     shows: 'a bulk operation moves messages of a queue in two shards while its node is lost, in the simulator',
-    paths: 'src/services/redrive src/services/task src/services/task-controller.ts src/services/pump src/admin/tasks',
+    paths: `${GUARANTEE} src/services/redrive src/services/task src/services/task-controller.ts src/services/pump
+      src/admin/tasks`,
     short: [program('simulate-redrives --seed $SEED --runs 1')],
     full: [program('simulate-redrives --seed $SEED --runs 10')],
   },
@@ -119,17 +108,15 @@ export const SIMULATED: readonly Row[] = [
     name: 'simulate-services',
     shows:
       'a schedule, a shovel, a delayed exchange, dead letters and a redrive while one, two or all nodes stall, are cut off and restart, in the simulator: all that was due arrives within a minute after the faults',
-    paths: `src/services/singleton src/services/schedules src/services/pump src/services/ends src/services/shovel*
-      src/services/redrive src/broker/topology/delay-queues.ts src/cluster/shard/dead-letter*
-      src/admin/collect/due-* src/admin/collect/stall-watch.ts`,
+    paths: `${GUARANTEE} src/services/singleton src/services/schedules src/services/pump src/services/ends
+      src/services/shovel* src/services/redrive src/admin/collect/due-* src/admin/collect/stall-watch.ts`,
     short: [program('simulate-services --seed $SEED --runs 2')],
     full: [program('simulate-services --seed $SEED --runs 500')],
   },
   {
     name: 'properties',
     shows: 'the property tests with many more runs than in `npm test`',
-    paths: `src/queue src/raft src/storage src/message src/broker/routing src/broker/exchange-types
-      src/broker/session src/cluster/metadata src/replication/replica src/protocols/grpc src/grpc-wire test/unit`,
+    paths: `${GUARANTEE} src/protocols/grpc test/unit`,
     short: [times(1, tests('property'))],
     full: [times(10, project('units')), times(10, project('slow-units'))],
     release: 'full',
@@ -137,14 +124,13 @@ export const SIMULATED: readonly Row[] = [
   {
     name: 'short-properties',
     shows: '`npm run properties`: a minute of `simulate` and `simulate-journal`, reported by promise',
-    paths: 'src/raft src/storage src/replication src/queue',
+    paths: GUARANTEE,
     short: [program('short-properties --seed $SEED')],
   },
   {
     name: 'simulation-tests',
     shows: 'the test files of the simulator with more runs than in `.ci/run`, and those that it leaves out',
-    paths: `src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/admin
-      src/node/store`,
+    paths: `${GUARANTEE} src/services src/admin`,
     short: [times(0.3, tests('simulation/shards', 'new-runs')), project('slow-simulation')],
     full: [times(5, tests('simulation'))],
     release: 'full',
@@ -152,8 +138,7 @@ export const SIMULATED: readonly Row[] = [
   {
     name: 'mutants',
     shows: 'a recorded seed or test notices each mutant, a build that breaks one rule on purpose',
-    paths:
-      'test/simulation src/raft src/storage src/replication src/queue src/cluster src/broker src/services src/node/store',
+    paths: `${GUARANTEE} test/simulation src/services`,
     short: [program('mutants --seed $SEED --sample 2')],
     full: [program('mutants')],
     release: 'full',

@@ -46,6 +46,15 @@ it.each(['simulate', 'simulate-nodes', 'simulation-tests', 'properties', 'mutant
   name => expect(ROWS.find(row => row.name === name)?.release).toBe('full'),
 );
 
+it.each(['package-lock.json', 'src/queue/shard-machine.ts', 'src/lib/bytes.ts', 'src/node/node.ts'])(
+  'a change of %s concerns each row of the guarantee',
+  file => {
+    const rows = ROWS.filter(({ name }) => /^(kill|chaos|simulat.*|stored-data|upgrade)$/.test(name));
+    const others = rows.filter(({ paths }) => wordsOf(paths).every(path => filesIn(path, [file]).length === 0));
+    expect(others.map(({ name }) => name)).toEqual([]);
+  },
+);
+
 it('each program of test/standalone runs in the full form of a row', () => {
   const inRows = ROWS.flatMap(row => stepsOf(row, 'full')).flatMap(step => step.files);
   expect(filesIn('test/standalone', files).filter(file => !inRows.includes(file))).toEqual([]);
