@@ -7,9 +7,9 @@ import { Checkout } from '../../test/soak/checkout.ts';
 import { type Choice, choose } from '../../test/soak/choice.ts';
 import { failedSeed, type Line, lineOf, readLedger, record } from '../../test/soak/ledger.ts';
 import { provide } from '../../test/soak/needs.ts';
-import { type Form, type Row, stepsOf } from '../../test/soak/row.ts';
+import { type Form, type Row, stepsOf, wordsOf } from '../../test/soak/row.ts';
 import { runCommand } from '../../test/soak/run-command.ts';
-import { ROWS } from '../../test/soak/table.ts';
+import { ROWS, SECTIONS } from '../../test/soak/table.ts';
 
 /**
  * Runs rows of the table in `test/soak`, and writes each result into the ledger:
@@ -19,6 +19,7 @@ import { ROWS } from '../../test/soak/table.ts';
  *   npm run soak -- kill chaos --seed 7   these rows
  *   npm run soak -- --due                 lists the rows that are due, and fails if there is one
  *   npm run soak -- --list                lists all rows in the order of `choose`
+ *   npm run soak -- --describe [kill]     prints what all rows, or the named ones, show and need
  *
  * `--minutes`, `--list` and names take the short forms. With `--full`, all commands take the full forms.
  */
@@ -28,6 +29,7 @@ const { values, positionals: names } = parseArgs({
     seed: { type: 'string' },
     full: { type: 'boolean', default: false },
     due: { type: 'boolean', default: false },
+    describe: { type: 'boolean', default: false },
     list: { type: 'boolean', default: false },
   },
   allowPositionals: true,
@@ -50,6 +52,11 @@ const due = (): Choice[] => chosen(values.full ? 'full' : undefined).filter(({ i
 
 const commandOf = ({ row, form, seed }: Line): string =>
   `npm run soak -- ${row}${form === 'full' ? ' --full' : ''}${seed === '-' ? '' : ` --seed ${seed}`}`;
+
+function description({ name, shows, needs, release = 'short' }: Row): string {
+  const needed = needs === undefined ? '' : `; needs ${wordsOf(needs).join(', ')}`;
+  return `  ${name} (${release} form for a release${needed})\n    ${shows}`;
+}
 
 function refuse(reason: string): never {
   console.error(reason);
@@ -114,7 +121,12 @@ if (values.minutes !== undefined && !(Number(values.minutes) > 0)) refuse('--min
 if (names.length > 0 && (values.minutes !== undefined || values.due || values.list))
   refuse('Names of rows cannot be combined with --minutes, --due or --list.');
 
-if (values.due || values.list) {
+if (values.describe) {
+  for (const [section, rows] of Object.entries(SECTIONS)) {
+    const named = rows.filter(({ name }) => names.length === 0 || names.includes(name));
+    if (named.length > 0) console.log([`${section}:`, ...named.map(description)].join('\n'));
+  }
+} else if (values.due || values.list) {
   const listed = values.due ? due() : chosen(asked);
   const width = Math.max(...ROWS.map(({ name }) => name.length));
   const lines = listed.map(({ row, form, reason }) => `${row.name.padEnd(width)}  ${form} form: ${reason}`);

@@ -9,13 +9,11 @@ import { withCommandTable } from './command-texts.ts';
 import { withEndpointTable } from './endpoint-texts.ts';
 import { withNumberTable } from './number-texts.ts';
 import { withSettingsTable } from './settings-table.ts';
-import { withSoakTables } from './soak-texts.ts';
 
 const root = join(import.meta.dirname, '../..');
 
 /** Files with generated tables or lists, and the function that updates them. */
 const PAGES: Readonly<Record<string, (page: string) => string>> = {
-  'docs/develop/testing.md': withSoakTables,
   'docs/reference/arguments.md': withArgumentTables,
   'docs/reference/audit-events.md': withAuditTable,
   'docs/reference/configuration.md': withSettingsTable,
@@ -24,7 +22,7 @@ const PAGES: Readonly<Record<string, (page: string) => string>> = {
   'docs/reference/queue-metrics.md': withNumberTable,
 };
 
-/** Writes below `folder` all that follows from `proto/`, `src/http-api` and the tables of arguments, settings, numbers, commands, endpoints and the soak. */
+/** Writes below `folder` all that follows from `proto/`, `src/http-api` and the tables of arguments, settings, numbers, commands and endpoints. */
 export function generate(folder: string): void {
   generateProto(folder);
   writeFileSync(join(folder, 'src/gen/queue-options.ts'), queueOptionsSource());

@@ -44,8 +44,7 @@ export const FAULTS: readonly Row[] = [
   },
   {
     name: 'test-a-failover',
-    shows:
-      'the test broker with three nodes, the [sample test](../operate/test-a-failover.md#your-application), and `warren dev --chaos`',
+    shows: 'the test broker with three nodes, the sample test, and `warren dev --chaos`',
     paths: 'src/cli/testing src/cli/commands/testing.ts src/cli/server src/client docs/operate/test-a-failover.md',
     short: [tests('serial', 'test-a-failover')],
   },
@@ -208,7 +207,7 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'standby',
     shows:
-      'a [standby](../operate/standby.md) takes over under load, with and without a plan; how far it follows behind a slow link, and how it catches up',
+      'a standby takes over under load, with and without a plan; how far it follows behind a slow link, and how it catches up',
     paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
       src/cli/commands/cluster/failover.ts src/cli/commands/cluster/standby.ts
       src/storage/checkpoints/recovery-point-store.ts`,
@@ -246,7 +245,7 @@ export const FAULTS: readonly Row[] = [
   {
     name: 'disaster-day',
     shows:
-      'the lines of the manual for [failover, switchover, an earlier time and copies](../operate/standby.md) and for [recovery, backup and restore](../operate/recovery.md) are typed twice, as root, on four machines with the Debian package: no confirmed message is lost or doubled',
+      'the lines of the manual for failover, switchover, an earlier time and copies and for recovery, backup and restore are typed twice, as root, on four machines with the Debian package: no confirmed message is lost or doubled',
     needs: 'root mmdebstrap systemd-container iproute2 postgresql',
     paths: `src/cluster/standby src/cluster/metadata/switchovers.ts src/node/store/failover.ts
       src/cli/commands/cluster/failover.ts src/cli/commands/cluster/standby.ts src/cli/commands/backup.ts
@@ -264,8 +263,7 @@ export const FAULTS: readonly Row[] = [
   },
   {
     name: 'killed-moves',
-    shows:
-      '2,000 moves and changes of [partitions](../use/queues.md#partitions) while nodes are killed: each ends after the last node is back',
+    shows: '2,000 moves and changes of partitions while nodes are killed: each ends after the last node is back',
     paths: `src/cluster/queue-moves src/cluster/metadata/queue-mover.ts src/cluster/node-session/queue-holds.ts
       src/queue/*/moving.ts src/queue/*/partition-changes.ts`,
     short: [program('killed-moves --seed $SEED --changes 30')],

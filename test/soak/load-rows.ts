@@ -208,7 +208,7 @@ export const LOAD: readonly Row[] = [
   {
     name: 'large-messages',
     shows:
-      'messages of 1 to 60 MiB from 50 publishers in all protocols, for a node with 512 MiB: whether each is confirmed or refused with [the limit](../reference/connections.md#large-messages), small messages go on, and the node keeps within its memory',
+      'messages of 1 to 60 MiB from 50 publishers in all protocols, for a node with 512 MiB: whether each is confirmed or refused with the limit, small messages go on, and the node keeps within its memory',
     paths: `src/protocols/socket src/protocols/websocket src/protocols/amqp/content-* src/protocols
       src/node/health/large-garbage.ts src/node/health/memory-alarm.ts`,
     short: [program('large-messages --publishers 5')],

@@ -5,7 +5,7 @@ export const OPERATING: readonly Row[] = [
   {
     name: 'installations',
     shows:
-      'installs Warren as [install.md](../operate/install.md) describes, each way in a new Debian system, and runs the systemd unit with Node.js 20, 22 and 24; `--quick` tests only the Debian package',
+      'installs Warren as install.md describes, each way in a new Debian system, and runs the systemd unit with Node.js 20, 22 and 24; `--quick` tests only the Debian package',
     needs: 'root mmdebstrap systemd-container',
     paths: `deploy/debian deploy/systemd docs/operate/install.md scripts/packaging bin
       package.json package-lock.json vite.config.ts src/lib/installation.ts`,
@@ -23,7 +23,7 @@ export const OPERATING: readonly Row[] = [
   {
     name: 'kubernetes',
     shows:
-      'the commands of [kubernetes.md](../operate/kubernetes.md) on a real Kubernetes with three machines, under load: no confirmed message is lost; it needs cgroup v1 and 10 GB of disk',
+      'the commands of kubernetes.md on a real Kubernetes with three machines, under load: no confirmed message is lost; it needs cgroup v1 and 10 GB of disk',
     needs: 'root micromamba',
     paths: `deploy/helm deploy/k8s deploy/image Dockerfile docs/operate/kubernetes.md docs/operate/security.md
       test/harness/kubernetes src/node/config src/protocols/monitor src/cluster/membership`,
@@ -76,7 +76,7 @@ export const OPERATING: readonly Row[] = [
   },
   {
     name: 'web-ui',
-    shows: 'the tests of the [web UI](../operate/web-ui.md) in a browser; `CHROMIUM` names another one',
+    shows: 'the tests of the web UI in a browser; `CHROMIUM` names another one',
     needs: 'chromium python3-celery',
     paths: 'web src/protocols/http src/admin src/admin/diagnostics src/services/clearing src/node/tokens',
     short: [tests('page', 'overview actions')],
@@ -85,7 +85,7 @@ export const OPERATING: readonly Row[] = [
   },
   {
     name: 'page',
-    shows: 'the [web UI](../operate/web-ui.md) with 5,000 queues: messages, retries, a route, and a lost node',
+    shows: 'the web UI with 5,000 queues: messages, retries, a route, and a lost node',
     needs: 'chromium',
     paths: 'web src/protocols/http src/admin/lists',
     short: [program('page --queues 300')],

@@ -5,7 +5,7 @@ import { OPERATING } from './operating-rows.ts';
 import type { Row } from './row.ts';
 import { SIMULATED } from './simulated-rows.ts';
 
-/** The table of the soak, by the sections of docs/develop/testing.md. */
+/** The table of the soak, by its sections. */
 export const SECTIONS: Readonly<Record<string, readonly Row[]>> = {
   simulations: SIMULATED,
   faults: FAULTS,
