@@ -32,7 +32,7 @@ export interface ConnectOptions extends Listeners {
   readonly name?: string;
   /** The release of this worker, such as `1.43`. It gets the messages that need this release or an earlier one. */
   readonly release?: string;
-  /** `true`: the nodes' certificates are signed by the system's authorities. */
+  /** `true`: the nodes' certificates are signed by an authority that Node.js trusts, including those in `NODE_EXTRA_CA_CERTS`. */
   readonly tls?: boolean | TlsOptions;
   /** The time limit for `connect` and declarations, over all nodes; 30 s by default. Publishes and consumers have none. */
   readonly timeoutMs?: number;

@@ -1,11 +1,12 @@
-import type { Socket } from 'node:net';
-import { type ChannelCredentials, Client, credentials } from '@grpc/grpc-js';
+import { isIP, type Socket } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
+import { type ChannelCredentials, type ChannelOptions, Client, credentials, experimental } from '@grpc/grpc-js';
 import { invalid, messageOf } from './errors.ts';
 import type { Route } from './routes.ts';
 
 /** The certificates of a connection with TLS. */
 export interface TlsOptions {
-  /** PEM; by default the system's authorities. */
+  /** The trusted authorities, in PEM. Default: those that Node.js trusts. */
   readonly ca?: string | Uint8Array;
   /** The client's certificate, in PEM. */
   readonly cert?: string | Uint8Array;
@@ -20,13 +21,19 @@ export interface DialOptions {
   readonly tls: TlsOptions | undefined;
 }
 
+/** The owner of the TCP connections of a channel. */
+interface SocketWatcher {
+  readonly opened: (socket: Socket) => void;
+  /** Receives the error of a TLS handshake. */
+  readonly refused: (error: NodeJS.ErrnoException) => void;
+  /** Ends the connections that are not open yet. */
+  readonly signal: AbortSignal;
+}
+
 export const PORT = 7672;
 export const TLS_PORT = 7671;
 /** Larger than any message that a node accepts. */
 export const RESPONSE_BYTES_MAX = 2 ** 30;
-export const PING_EVERY_MS = 5_000;
-/** The timeout of grpc-js also counts the time of a blocked event loop, so it is longer than that of the nodes. */
-const PING_TIMEOUT_MS = 60_000;
 /** The HTTP/2 window for responses. With the default of 64 KiB, a node waits for the client after a few hundred deliveries. */
 const RECEIVE_WINDOW_BYTES = 1024 * 1024;
 
@@ -42,31 +49,60 @@ function credentialsOf(tls: TlsOptions | undefined): ChannelCredentials {
 }
 
 /** grpc-js shows its sockets only to the credentials, which secure them. */
-function showingSockets(secured: ChannelCredentials, opened: (socket: Socket) => void): ChannelCredentials {
+function showingSockets(secured: ChannelCredentials, watcher: SocketWatcher): ChannelCredentials {
   const { _createSecureConnector: createConnector } = secured;
   secured._createSecureConnector = (...request) => {
     const connector = createConnector.apply(secured, request);
-    const { connect } = connector;
+    const { connect, connectionOptions: tls } = connector as typeof connector & {
+      connectionOptions?: ConnectionOptions;
+    };
+    // RFC 6066, 3 forbids an IP address as the server name, and Node.js 25 refuses it. The certificate must still have the address.
+    if (tls?.servername !== undefined && isIP(tls.servername) !== 0) delete tls.servername;
     connector.connect = socket => {
-      opened(socket);
-      return connect.call(connector, socket);
+      watcher.opened(socket);
+      const secure = connect.call(connector, socket);
+      secure.catch(watcher.refused);
+      return secure;
     };
     return connector;
   };
   return secured;
 }
 
-/** Returns a channel, which connects at its first call. `opened` receives each of its TCP connections. */
-export function dial(
-  { address, target, host, proxy }: Route,
-  { tls, name }: DialOptions,
-  opened: (socket: Socket) => void,
-): Client {
-  const serverName = tls?.serverName ?? host;
-  return new Client(target, showingSockets(credentialsOf(tls), opened), {
-    'grpc.keepalive_time_ms': PING_EVERY_MS,
-    'grpc.keepalive_timeout_ms': PING_TIMEOUT_MS,
-    'grpc.keepalive_permit_without_calls': 1,
+/** The scheme of targets whose endpoint is known, and the channel option with that endpoint. */
+const ENDPOINT = 'warren-endpoint';
+
+/** grpc-js never ends a TCP connect. It passes the answer of a resolver to `net.connect`, so that answer can carry a signal. */
+class EndpointResolver implements experimental.Resolver {
+  readonly #answer: () => void;
+  #hasAnswered = false;
+
+  constructor(_target: experimental.GrpcUri, listener: experimental.ResolverListener, options: ChannelOptions) {
+    this.#answer = () => listener({ ok: true, value: [{ addresses: [options[ENDPOINT]] }] }, {}, null, '');
+  }
+
+  static getDefaultAuthority({ path }: experimental.GrpcUri): string {
+    return path;
+  }
+
+  updateResolution(): void {
+    if (!this.#hasAnswered) process.nextTick(this.#answer);
+    this.#hasAnswered = true;
+  }
+
+  destroy(): void {
+    this.#hasAnswered = false;
+  }
+}
+experimental.registerResolver(ENDPOINT, EndpointResolver);
+
+/**
+ * Returns a channel, which connects at its first call. It sends no pings: after a GOAWAY they fail, and grpc-js then ends all calls.
+ */
+export function dial({ address, endpoint, proxy }: Route, { tls, name }: DialOptions, watcher: SocketWatcher): Client {
+  const serverName = tls?.serverName;
+  return new Client(endpoint ? `${ENDPOINT}:${address}` : address, showingSockets(credentialsOf(tls), watcher), {
+    [ENDPOINT]: { ...endpoint, signal: watcher.signal },
     'grpc.max_receive_message_length': RESPONSE_BYTES_MAX,
     'grpc-node.flow_control_window': RECEIVE_WINDOW_BYTES,
     'grpc.enable_channelz': 0,
@@ -75,18 +111,25 @@ export function dial(
     ...(name === undefined ? {} : { 'grpc.primary_user_agent': name }),
     ...(serverName === undefined
       ? {}
-      : { 'grpc.ssl_target_name_override': serverName, 'grpc.default_authority': tls?.serverName ?? address }),
+      : { 'grpc.ssl_target_name_override': serverName, 'grpc.default_authority': serverName }),
   });
 }
 
-/** Explains why a channel has not connected. `details` is the text of grpc-js. */
-export function dialFailure({ proxy }: Route, details: string, isPortOpen: boolean): string {
+/** The codes of OpenSSL for a certificate that no trusted authority has signed. */
+const UNKNOWN_AUTHORITY = /^UNABLE_TO_(GET_ISSUER_CERT|VERIFY_LEAF)|SELF_SIGNED_CERT/;
+
+/** Explains why a channel has not connected. `details` is the text of grpc-js, and `tlsCode` the code of a failed handshake. */
+export function dialFailure({ proxy }: Route, details: string, isPortOpen: boolean, tlsCode = ''): string {
   const cause = details.replace(
     /^No connection established\. Last error: (Error: )?| \(\d{4}-\S+Z\)|\. Resolution note: *$/g,
     '',
   );
   const reasons = [cause === 'undefined' ? 'no connection' : cause.trim()];
-  if (isPortOpen && !/certificate/i.test(cause))
+  if (UNKNOWN_AUTHORITY.test(tlsCode))
+    reasons.push(
+      "to trust the node's authority, pass its certificate as tls.ca, or name its file in NODE_EXTRA_CA_CERTS",
+    );
+  else if (isPortOpen && !/certificate/i.test(cause))
     reasons.push(
       `the port is open, but does not answer in gRPC (its default port is ${PORT}, or ${TLS_PORT} with tls)`,
     );

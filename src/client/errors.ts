@@ -124,7 +124,7 @@ export const isPassing = ({ code, details = '' }: ServiceError): boolean =>
   PASSING.has(code) && !details.startsWith('Request message serialization failure');
 
 /** Returns the reason and the facts of an error, which are in the details of gRPC's error model. */
-export function errorInfoOf({ metadata }: ServiceError): ErrorInfo | undefined {
+export function errorInfoOf({ metadata }: Pick<ServiceError, 'metadata'>): ErrorInfo | undefined {
   const [bytes] = metadata?.get('grpc-status-details-bin') ?? [];
   const [detail] = Buffer.isBuffer(bytes) ? fromBinary(StatusSchema, bytes).details : [];
   return detail && anyUnpack(detail, ErrorInfoSchema);

@@ -3,6 +3,7 @@
  * answered, and no answer is read. So messages are handed out in a way that lets the loop run, and timeouts count only the time in
  * which it ran. The state is global, because all consumers of a process share one loop.
  */
+import { AsyncResource } from 'node:async_hooks';
 import { type Clock, SystemClock } from '../lib/clock.ts';
 
 /** The time after which the loop runs before another message is handed out. */
@@ -50,6 +51,11 @@ function handOutOne(): void {
   isPlanned = false;
   if (waiting.size > 0) plan();
 }
+
+const outside = new AsyncResource('warren');
+
+/** Begins work that all calls share outside the asynchronous context of its caller, and so outside the caller's trace. */
+export const detached = <Value>(run: () => Value): Value => outside.runInAsyncScope(run);
 
 /** Calls `then` when the loop has run for this time. The returned function cancels the call. */
 export function afterRunning(timers: Pick<Clock, 'after'>, delayMs: number, then: () => void): () => void {

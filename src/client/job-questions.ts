@@ -13,7 +13,7 @@ import {
 } from '../gen/warren/v1/broker_pb.ts';
 import { METHODS } from '../grpc-wire/service-methods.ts';
 import { BACKGROUND } from '../lib/clock.ts';
-import type { Connection } from './connection.ts';
+import { type Connection, finish } from './connection.ts';
 import { askEarlierNode } from './earlier-nodes.ts';
 import { closed, toWarrenError, WarrenError } from './errors.ts';
 import { type Link, PAUSE_MAX_MS, PAUSE_MIN_MS, type Stream } from './link.ts';
@@ -137,7 +137,7 @@ export class JobQuestions {
   #rest(): void {
     this.#cancelTick?.();
     this.#cancelTick = undefined;
-    this.#stream?.cancel();
+    if (this.#stream !== undefined) finish(this.#stream);
     this.#stream = undefined;
   }
 

@@ -40,6 +40,7 @@ export function inSpan<Result>(
     operation === 'send' ? context.active() : propagation.extract(trace.deleteSpan(context.active()), headers);
   const attributes = {
     'messaging.system': 'warren',
+    'messaging.operation.name': operation,
     'messaging.operation.type': operation,
     'messaging.destination.name': queue,
     'messaging.message.id': id,

@@ -1,11 +1,11 @@
 import { execFile, spawn } from 'node:child_process';
-import { generateKeyPairSync } from 'node:crypto';
+import { generateKeyPairSync, randomUUID } from 'node:crypto';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { SignJWT } from 'jose';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, type TestContext } from 'vitest';
 import { type ConnectOptions, connect } from '../../src/client/client.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
@@ -89,21 +89,40 @@ const PROXIES = {
       .map(kind => `${kind}_temp_path ${directory};`)
       .join(' ');
     const whole = `daemon off; master_process off; pid ${directory}/pid; error_log stderr; events {} http { access_log off; ${paths} ${sample} }`;
-    return ['-e', 'stderr', '-c', file('nginx.conf', whole)];
+    return ['-e', 'stderr', '-c', file(`${randomUUID()}.conf`, whole)];
   },
   haproxy: (sample: string): string[] => ['-n', '100', '-f', file('haproxy.cfg', sample)],
 };
 
+async function behind(name: keyof typeof PROXIES, { onTestFinished }: TestContext) {
+  const free = await startCutProxy(0);
+  free.close();
+  const sample = MANUAL.split(`\`\`\`${name}\n`)[1]!.split('```')[0]!;
+  const local = sample.replace(/(?<=listen |bind ):?7672/, free.address).replace(/10\.0\.0\.\d:7672/g, address);
+  const proxy = spawn(`/usr/sbin/${name}`, PROXIES[name](local), { stdio: 'inherit' });
+  onTestFinished(() => void proxy.kill('SIGKILL'));
+  return { proxy, warren: await client({}, free.address) };
+}
+
+it.concurrent('keeps a message after a GOAWAY, and still notices that the proxy freezes', async context => {
+  const { proxy, warren } = await behind('nginx', context);
+  const queue = await warren.queue('goaway');
+  await queue.publishAll(['kept', 'lost']);
+  const messages = queue.consume();
+  const [kept, lost] = [(await messages.next()).value!, (await messages.next()).value!];
+  // nginx sends GOAWAY after 1,000 calls.
+  for (let round = 0; round < 20; round++) await Promise.all(Array.from({ length: 50 }, () => queue.count()));
+  await delay(20_000);
+  expect([kept.ack(), lost.signal.aborted]).toEqual([true, false]);
+  proxy.kill('SIGSTOP');
+  await context.expect.poll(() => lost.signal.aborted, { timeout: 15_000 }).toBe(true);
+  await warren.close();
+});
+
 it.concurrent.for(['nginx', 'haproxy'] as const)(
   "carries a large job of 70 s through the manual's %s",
-  async (name, { onTestFinished }) => {
-    const free = await startCutProxy(0);
-    free.close();
-    const sample = MANUAL.split(`\`\`\`${name}\n`)[1]!.split('```')[0]!;
-    const local = sample.replace(/(?<=listen |bind ):?7672/, free.address).replace(/10\.0\.0\.\d:7672/g, address);
-    const proxy = spawn(`/usr/sbin/${name}`, PROXIES[name](local), { stdio: 'inherit' });
-    onTestFinished(() => void proxy.kill('SIGKILL'));
-    const warren = await client({}, free.address);
+  async (name, context) => {
+    const { warren } = await behind(name, context);
     const jobs = await warren.jobs<string>(name);
     let runs = 0;
     jobs.work(({ length }) => delay(70_000, [length, ++runs]));

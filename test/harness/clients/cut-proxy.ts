@@ -24,6 +24,10 @@ export async function startCutProxy(port: number) {
   return {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     cut,
+    /** The present connections stay open, but pass nothing on. */
+    freeze(): void {
+      for (const socket of sockets) socket.unpipe().resume();
+    },
     /** While the proxy is not open, it ends each connection. */
     setOpen(open: boolean): void {
       isOpen = open;
