@@ -44,7 +44,7 @@ export type MessageEnd = Exclude<MessageState, 'unknown' | 'waiting' | 'delayed'
 export interface StatusDetails {
   /** The consumer that has the message, or had it last. */
   readonly worker?: string | undefined;
-  /** The reason of the last failure. */
+  /** The reason of the last failure. In the state `done`: why the result is missing. */
   readonly reason?: string | undefined;
   /** The exchange and the routing key of the dead letter. Without a routing key, it keeps its own. */
   readonly exchange?: string | undefined;
@@ -139,6 +139,13 @@ export interface MessageStatus extends StatusDetails {
   /** Shard time since which the queue remembers all messages with an id. For one that is done without a result: also all results. */
   readonly knownSinceMs: number;
 }
+
+/** The state of a job that is done, and whose result was deleted. Clients recognise it by its times. */
+export const withDeletedResult = <Status extends MessageStatus>(status: Status): Status => ({
+  ...status,
+  reason: 'the result was deleted',
+  knownSinceMs: Math.max(status.knownSinceMs, status.atMs + 1),
+});
 
 /** The records of a queue about an id, apart from the present state and its failed attempts. The oldest are first. */
 export interface EarlierRecords {

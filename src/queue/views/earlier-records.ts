@@ -22,7 +22,7 @@ export function earlierRecords(state: ShardState, queueId: QueueId, id: Digest):
     attempts: part(attempts, ownAttempts, ATTEMPTS_SHOWN_MAX).map(attemptAt),
     ends: part(ends, (hasEnded ? 1 : 0) + (retries?.ends ?? 0), EARLIER_ENDS_SHOWN_MAX).map(({ page, slot }) => {
       const { how, ...details } = page.endAt(slot);
-      return { state: how, atMs: page.timeAt(slot), ...details };
+      return { state: how, atMs: page.timeAt(slot), ...details, reason: details.reason || undefined };
     }),
   };
 }

@@ -36,7 +36,7 @@ export class Settlements {
   }
 
   termsOf(how: SettleHow, failure: Failure | undefined): SettleTerms {
-    // An acknowledgement with a reason ends a message that has failed.
+    // An acknowledgement with a reason ends a message that has failed, or whose result is dropped.
     if (how === 'settle' && failure?.reason === undefined) return NO_TERMS;
     if (how === 'neutral' || how === 'take' || how === 'move' || how === 'spare' || how === 'end') return NO_TERMS;
     const { pauseMs = 0, reason = '', isRecorded = how !== 'release' } = failure ?? {};

@@ -8,6 +8,7 @@ import { idAt } from '../../state/id-window.ts';
 import type { QueueState } from '../../state/queue-state.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 import { scheduleDeadline } from '../next-deadline.ts';
+import { HAD_RESULT, resultsSinceMs } from './result-positions.ts';
 import { openAttempts } from './tracking.ts';
 
 /** The ends and the failed attempts that a queue with `x-track` remembers, on their way into a backup and out of it. */
@@ -27,12 +28,15 @@ export function knownEnds(state: ShardState, id: QueueId, areAttempts: boolean, 
   const known = areAttempts ? tracking?.attempts : tracking?.ends;
   const ends: KnownEnd[] = [];
   if (config?.track === undefined || known === undefined) return { ends, next: undefined };
+  const wholeSinceMs = areAttempts ? 0 : Math.max(tracking!.sinceMs, resultsSinceMs(state, id));
   let [seen, chars] = [0, 0];
   for (const { at, page, slot } of known.from(from, limitsOf(config.track, areAttempts))) {
     if (seen++ === REMEMBERED_MAX || chars >= END_TEXT_CHARS_MAX) return { ends, next: at };
     const atMs = page.timeAt(slot);
     if (atMs + config.track.ms <= state.timeMs) continue;
-    const { how, attempts, tookMs, worker, reason, exchange, routingKey } = page.endAt(slot);
+    const { how, attempts, tookMs, worker, reason: stored, exchange, routingKey } = page.endAt(slot);
+    // A backup lacks the time up to which results were deleted, and ends before `v0_8_0` do not tell whether they had one.
+    const reason = stored ?? (how === 'done' && atMs < wholeSinceMs ? HAD_RESULT : undefined);
     const end = { digest: idAt(page, slot), atMs, how, attempts, tookMs, worker, reason, exchange, routingKey };
     chars += textLengthOf(end);
     ends.push(end);

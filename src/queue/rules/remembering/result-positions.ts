@@ -1,5 +1,6 @@
 import type { Digest } from '../../../lib/digest.ts';
 import type { QueueId } from '../../../lib/ids.ts';
+import { VERSIONS } from '../../../lib/versions.ts';
 import { ResultMode } from '../../../message/message-block.ts';
 import { resultsId } from '../../commands/histories.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
@@ -38,4 +39,19 @@ const RESULT_LEAD_MS = 1_000;
 export function resultsSinceMs(state: ShardState, queue: QueueId): number {
   const cutMs = state.histories.get(resultsId(queue))?.totals?.cutMs;
   return cutMs ? cutMs + RESULT_LEAD_MS : 0;
+}
+
+/** The reason that the end of a job has if its result was stored. So pages and backups tell a deleted result from none without a field. */
+export const HAD_RESULT = '';
+
+/** The reason to store with the end of a job that is done. `dropped`: why its worker has given no result. */
+export function reasonOfDone(
+  state: ShardState,
+  queue: QueueId,
+  id: Digest | undefined,
+  dropped = '',
+): string | undefined {
+  if (state.version < VERSIONS.v0_8_0) return undefined;
+  if (dropped !== '') return dropped;
+  return id && positionOf(state, queue, id, ResultMode.ofMessage) !== undefined ? HAD_RESULT : undefined;
 }

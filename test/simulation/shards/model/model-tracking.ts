@@ -16,7 +16,7 @@ export interface ModelTracking {
   readonly living: Map<string, ModelMessage>;
   /** Earlier messages with their ids, while they are in the queue. */
   readonly earlier: Map<ModelMessage, string>;
-  readonly ends: Map<string, Status>;
+  readonly ends: Map<string, Status & { readonly hadResult: boolean }>;
 }
 
 /** The queue has new settings. */
@@ -51,7 +51,7 @@ export function withId({ tracking }: ModelQueue, id: string): ModelMessage[] {
 
 /** Called when a message has left the queue. */
 export function endTracked(
-  { tracking, totals, config: { deadLetter } }: ModelQueue,
+  { tracking, totals, results, config: { deadLetter } }: ModelQueue,
   message: ModelMessage,
   how: MessageEnd,
   atMs: number,
@@ -77,6 +77,7 @@ export function endTracked(
   const isDone =
     how === 'done' || how === 'delivered' || ((how === 'cancelled' || how === 'replaced') && consumer !== undefined);
   tracking!.ends.set(id, {
+    hadResult: how === 'done' && version >= VERSIONS.v0_8_0 && results?.ready.some(result => result.id === id) === true,
     state: how,
     atMs,
     attempts: message.attempts - message.pardons + (consumer === undefined ? 0 : 1),
@@ -105,9 +106,12 @@ export function statusIn(queue: ModelQueue, digest: Digest, timeMs: number): Mes
   if (cancelled !== undefined) return { ...livingStatus(queue, cancelled), knownSinceMs };
   const end = tracking.ends.get(id);
   const cutMs = end?.state === 'done' && resultAt === undefined && queue.results?.totals.cutMs;
-  return end === undefined || end.atMs + ms <= timeMs
-    ? { ...unknown, knownSinceMs }
-    : { ...end, resultAt, knownSinceMs: cutMs ? Math.max(knownSinceMs, cutMs + 1_000) : knownSinceMs };
+  if (end === undefined || end.atMs + ms <= timeMs) return { ...unknown, knownSinceMs };
+  const { hadResult, ...shown } = end;
+  const sinceMs = cutMs ? Math.max(knownSinceMs, cutMs + 1_000) : knownSinceMs;
+  return hadResult && resultAt === undefined
+    ? { ...shown, resultAt, reason: 'the result was deleted', knownSinceMs: Math.max(sinceMs, end.atMs + 1) }
+    : { ...shown, resultAt, knownSinceMs: sinceMs };
 }
 
 function livingStatus(queue: ModelQueue, message: ModelMessage): Status {
