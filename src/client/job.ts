@@ -21,15 +21,9 @@ export interface Job {
   readonly progress: unknown;
   /** Saves how far the job has come, for the next attempt and for `status`. Operators see `percent`, from 0 to 100. */
   saveProgress(progress: unknown, options?: { readonly percent?: number }): Promise<void>;
-  /** Runs a part of the job, unless an earlier attempt has completed it. Returns its result, which is saved as JSON. */
+  /** Runs a part of the job, unless an earlier attempt has completed it. Returns its result, which is saved as JSON if it fits. */
   step<Result>(name: string, run: () => Result | Promise<Result>): Promise<Result>;
 }
-
-/** Throw this error from a handler to dead-letter the job without further attempts. */
-export class PermanentError extends Error {
-  override name = 'PermanentError';
-}
-markClass(PermanentError, 'PermanentError');
 
 /** Throw this error from a handler to choose the delay before the next attempt: `new RetryError({ afterMs: 60_000 })`. */
 export class RetryError extends Error {

@@ -1,5 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { JobAction, type JobResult, type JobState } from '../gen/warren/v1/broker_pb.ts';
+import { printable } from '../lib/printable.ts';
+import { tellsOfDroppedResult } from '../message/dropped-result.ts';
 import { WarrenError } from './errors.ts';
 import type { JobQuestions } from './job-questions.ts';
 import { inPath, type Link } from './link.ts';
@@ -32,7 +34,7 @@ export interface MessageState {
   readonly tookMs: number | undefined;
   /** The client that has the message, or had it last. */
   readonly worker: string | undefined;
-  /** The reason of the last failure. */
+  /** The reason of the last failure. In the state `done`: why the result is missing. */
   readonly reason: string | undefined;
   /** The progress that a consumer last saved with `Message.saveProgress`. Undefined: none, or the message has ended. */
   readonly progress: { readonly value: unknown; readonly percent: number | undefined; readonly time: Date } | undefined;
@@ -126,13 +128,20 @@ export async function* watchMessage(
 
 /** Waits until the message has ended. */
 export async function messageResult(
-  questions: JobQuestions,
+  { questions, link }: { readonly questions: JobQuestions; readonly link: Link },
   queue: string,
   id: string,
   signal?: AbortSignal,
 ): Promise<unknown> {
   const answer = await questions.ask({ action: JobAction.WAIT, queue, id, signal });
   const { state, reason, result, timeMs = 0n, trackedSinceMs = 0n } = answer;
+  if (state === 'done' && result === undefined && tellsOfDroppedResult(reason)) {
+    // Released programs await this call only for the end of the job.
+    link.notices.error(
+      new WarrenError('WARNING', `message '${printable(id)}' of queue '${queue}' is done, but ${reason}`),
+    );
+    return undefined;
+  }
   if (state === 'done' && (result !== undefined || timeMs >= trackedSinceMs)) return result && parsed(result);
   const cause = state === 'done' ? 'its result is no longer known' : reason;
   const why = cause === undefined ? '' : `: ${cause}`;

@@ -1,5 +1,6 @@
+import { reportOf } from './causes.ts';
 import type { Warn } from './checks.ts';
-import { messageOf, WarrenError } from './errors.ts';
+import { WarrenError } from './errors.ts';
 
 /** `connected`: a node serves this client. `reconnecting`: calls wait for one. `closed`: the application has closed the client. */
 export type ConnectionState = 'connected' | 'reconnecting' | 'closed';
@@ -15,7 +16,7 @@ export interface Listeners {
 /** The maximum number of remembered warnings. Beyond it, they are forgotten, and can be given again. */
 const WARNINGS_MAX = 1_000;
 
-const print = (error: unknown): void => console.error(`warren: ${messageOf(error)}`);
+const print = (error: unknown): void => console.error(`warren: ${reportOf(error)}`);
 
 /** Informs the application. A listener that fails, or that calls the client, does not disturb the caller. */
 export class Notices {

@@ -1,12 +1,14 @@
+import { types } from 'node:util';
 import { BACKGROUND, DELAY_MAX_MS } from '../lib/clock.ts';
-import { bytesIn } from './bodies.ts';
+import { printable } from '../lib/printable.ts';
 import type { Broker } from './broker.ts';
+import { reasonOf } from './causes.ts';
 import { type Checks, callback, checked, milliseconds, whole } from './checks.ts';
 import { type Consumer, DISPOSAL, STOP, type StopOptions } from './consumer.ts';
-import { type ErrorCode, invalid, messageOf, WarrenError } from './errors.ts';
-import { Attempt, type Job, PermanentError, RetryError } from './job.ts';
-import type { Message } from './message.ts';
-import type { Body } from './outgoing.ts';
+import { type ErrorCode, messageOf, WarrenError } from './errors.ts';
+import { Attempt, type Job, RetryError } from './job.ts';
+import { acknowledgement, Message, withoutResult } from './message.ts';
+import { PermanentError } from './permanent-error.ts';
 import { inSpan } from './tracing.ts';
 
 /** The options of a worker. */
@@ -120,24 +122,29 @@ export class Worker {
   }
 
   #done(message: Message, job: Job, result: unknown): void {
-    let isHeld: boolean;
-    try {
-      // Bytes would come back as a string whenever they are valid UTF-8.
-      if (bytesIn(result) !== undefined) throw invalid('the result of a job is JSON: encode bytes as a string');
-      isHeld = message.ack(result === undefined ? undefined : { result: result as Body });
-    } catch (error) {
-      isHeld = message.ack();
-      this.#report('WARNING', job, `is done, but its result is dropped: ${messageOf(error)}`, error);
-    }
+    // Bytes would come back as a string whenever they are valid UTF-8.
+    const settled =
+      ArrayBuffer.isView(result) || types.isAnyArrayBuffer(result)
+        ? withoutResult('a job returns JSON, so encode bytes as a string')
+        : acknowledgement(result, this.#broker.link.notices.warn);
+    const isHeld = Message.settle(message, settled);
+    if (settled.reason !== '') this.#report('WARNING', job, `is done, but ${settled.reason}`);
     if (!isHeld) this.#report('WARNING', job, 'has ended after this worker lost it, so it can run again');
   }
 
-  #failed(message: Message, job: Job, reason: unknown): void {
+  #failed(message: Message, job: Job, thrown: unknown): void {
+    const step = Message.unsavedStep(message);
+    const reason =
+      step === undefined
+        ? thrown
+        : new PermanentError(`step '${step}' has succeeded, but is not saved, so the job is not retried`, {
+            cause: thrown,
+          });
     const { afterMs = 0, counts = true } = reason instanceof RetryError ? reason : {};
     const isPermanent = !(reason instanceof RetryError) && this.#isPermanent(job, reason);
     const isHeld = isPermanent ? message.reject({ reason }) : message.retry({ afterMs, counts, reason });
     if (isHeld && counts)
-      this.#report('JOB_FAILED', job, `has failed in attempt ${job.attempt}: ${messageOf(reason)}`, reason);
+      this.#report('JOB_FAILED', job, `has failed in attempt ${job.attempt}: ${reasonOf(reason)}`, reason);
   }
 
   /** Only `true` counts: the promise of an asynchronous function would dead-letter every job. */
@@ -151,7 +158,7 @@ export class Worker {
   }
 
   #report(code: ErrorCode, { id }: Job, text: string, cause?: unknown): void {
-    const job = id === undefined ? 'a job' : `job '${id}'`;
+    const job = id === undefined ? 'a job' : `job '${printable(id)}'`;
     this.#broker.link.notices.error(new WarrenError(code, `${job} of queue '${this.#queue}' ${text}`, { cause }));
   }
 }

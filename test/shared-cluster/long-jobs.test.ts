@@ -76,7 +76,6 @@ it('runs a step that has ended once, whatever happens to the job', async () => {
   expect(await second.step('charge', run('charge'))).toBe('charge done');
   expect(await second.step('pack', run('pack'))).toBe('pack done');
   expect(second.stepKey('pack')).toBe('order/pack');
-  await expect(second.saveProgress('x'.repeat(4_096))).rejects.toMatchObject({ code: 'TOO_LARGE' });
   second.ack();
   expect(ran).toEqual(['charge', 'pack']);
   await warren.close();

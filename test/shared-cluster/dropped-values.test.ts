@@ -1,0 +1,90 @@
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { type Body, connect, type Warren } from '../../src/client/client.ts';
+import { runHere } from '../harness/nodes/run-warren.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { ODD_VALUES } from '../harness/orders/odd-values.mjs';
+
+const QUICK = { attempts: 3, retryAfterMs: 1 };
+
+let cluster: RunningCluster;
+let warren: Warren;
+const notices: string[] = [];
+const address = (): string => `127.0.0.1:${cluster.ports[0]!.grpc}`;
+
+beforeAll(async () => {
+  cluster = await RunningCluster.shared();
+  warren = await connect(address(), { onError: ({ message }) => notices.push(message) });
+});
+
+afterAll(async () => {
+  await warren?.close();
+  await cluster?.stop();
+});
+
+it('tells deleted, dropped and empty results apart, also after a restore', async () => {
+  const directory = mkdtempSync(join(tmpdir(), 'warren-dropped-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const command = (word: string) => runHere([word, join(directory, 'backup'), '--address', address()]);
+  const jobs = await warren.jobs<keyof typeof ODD_VALUES>('few', { trackMax: 1 });
+  const worker = jobs.work(kind => ODD_VALUES[kind]());
+  const ids = ['5 kB', 'small', '100 kB', 'nothing'] as const;
+  for (const id of ids) await (await jobs.publish(id, { id })).result();
+  await worker.stop();
+  await warren.jobs('few', { trackMax: 100 });
+  const endOf = async (id: string) => [
+    await jobs
+      .job(id)
+      .result()
+      .catch(({ code }) => code),
+    (await jobs.job(id).status()).reason,
+  ];
+  const ends = [
+    ['NO_RESULT', 'the result was deleted'],
+    [{ id: 'ch_1' }, undefined],
+    [undefined, 'the result is dropped: it has 100000 bytes; at most 65536'],
+    [undefined, undefined],
+  ];
+  await expect.poll(() => Promise.all(ids.map(endOf))).toEqual(ends);
+  expect(await command('backup')).toMatchObject({ code: 0 });
+  await jobs.queue.delete();
+  expect(await command('restore')).toMatchObject({ code: 0 });
+  expect(await Promise.all(ids.map(endOf))).toEqual(ends);
+});
+
+it.concurrent.for(['5 kB', 'cyclic', 'BigInt'] as const)(
+  'runs a step once whose result is %s',
+  async (kind, { expect }) => {
+    const jobs = await warren.jobs(`step ${kind}`, QUICK);
+    const seen: unknown[] = [];
+    jobs.work(async (_, { step }) => {
+      seen.push(await step(kind, ODD_VALUES[kind]));
+      throw new Error('down');
+    });
+    const job = await jobs.publish(1);
+    await expect(job.result()).rejects.toThrow(`step '${kind}' has succeeded in an earlier attempt`);
+    expect([seen, (await job.status()).attempts]).toEqual([[ODD_VALUES[kind]()], 2]);
+    expect(notices.join()).toContain(`the result of step '${kind}' is dropped`);
+  },
+);
+
+it.concurrent.for(['100 kB', 'cyclic', 'BigInt', 'Map', 'Response'] as const)(
+  'goes on without a progress and a result that are %s',
+  async (kind, { expect }) => {
+    const queue = await warren.queue(kind, { track: '1h' });
+    await queue.publish(1, { messageId: '1' });
+    const message = (await queue.consume().next()).value!;
+    await message.saveProgress('earlier');
+    await message.saveProgress(ODD_VALUES[kind](), { percent: 50 });
+    expect((await queue.status('1')).progress).toMatchObject({ value: 'earlier', percent: 50 });
+    expect(message.ack({ result: ODD_VALUES[kind]() as Body })).toBe(true);
+    expect(await queue.result('1')).toBeUndefined();
+    const { state, attempts, reason } = await queue.status('1');
+    expect([state, attempts, reason]).toEqual(['done', 1, expect.stringMatching(/^the result is dropped: it /)]);
+    expect(notices).toEqual(
+      expect.arrayContaining([`ack: ${reason}`, `message '1' of queue '${kind}' is done, but ${reason}`]),
+    );
+  },
+);

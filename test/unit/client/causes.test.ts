@@ -1,0 +1,29 @@
+import { expect, it } from 'vitest';
+import { reasonOf, reportOf } from '../../../src/client/causes.ts';
+
+const caused = (text: string, cause: unknown): Error => new Error(text, { cause });
+const cyclic = new Error('inner');
+cyclic.cause = caused('outer', cyclic);
+
+it.each([
+  [caused('no mail', caused('fetch failed', new AggregateError([new Error('refused')]))), 'no mail: refused'],
+  [caused('no mail: refused', 'refused'), 'no mail: refused'],
+  [caused('no mail', { code: 'EPIPE', password: 'secret' }), 'no mail: EPIPE'],
+  [caused('é'.repeat(600), 'full'), `${'é'.repeat(509)}: full`],
+  [cyclic.cause, 'outer: inner'],
+  [Object.defineProperty(new Error('odd'), 'cause', { get: expect.unreachable }), 'odd'],
+  [undefined, ''],
+])('adds the innermost cause to a reason (%#)', (thrown, reason) => {
+  expect(reasonOf(thrown)).toBe(reason);
+});
+
+it('reports each cause with its stack, and escapes control characters', () => {
+  const renderGreeting = (): Error => new TypeError('no\nname', { cause: 'empty' });
+  const lines = reportOf(caused('job 17\x1b[2K', renderGreeting())).split('\n');
+  expect([...lines.slice(0, 3), lines.at(-1)]).toEqual([
+    'job 17\\x1b[2K',
+    '  caused by TypeError: no\\x0aname',
+    expect.stringContaining('at renderGreeting'),
+    '  caused by empty',
+  ]);
+});

@@ -1,0 +1,81 @@
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { PermanentError } from '../../../src/client/permanent-error.ts';
+import { Progress } from '../../../src/client/progress.ts';
+import { ODD_VALUES } from '../../harness/orders/odd-values.mjs';
+import { FIRST_SEED, runs } from '../../harness/runs.ts';
+
+/** Returns a function that begins the next attempt at one job. */
+function attempts(hasRoom = () => true): () => Progress {
+  let saved: string | undefined;
+  const store = async (text: string): Promise<boolean> => {
+    expect(Buffer.byteLength(text)).toBeLessThanOrEqual(4_096);
+    if (hasRoom()) saved = text;
+    return hasRoom();
+  };
+  return () => new Progress(saved, store, () => {});
+}
+
+it('runs no step twice, whatever the steps beside it return', async () => {
+  const value = fc.oneof(
+    fc.constantFrom(
+      ...Object.values(ODD_VALUES),
+      () => Symbol(),
+      () => Number.NaN,
+    ),
+    fc.nat(4_100).map(length => () => 'x'.repeat(length)),
+  );
+  const name = fc.oneof(
+    fc.string(),
+    fc.constant('__proto__'),
+    fc.nat(900).map(length => 'é'.repeat(length)),
+  );
+  const calls = fc.uniqueArray(fc.record({ name, value, isAwaited: fc.boolean(), progress: value }), {
+    selector: call => call.name,
+    size: 'medium',
+    maxLength: 30,
+  });
+  const property = fc.asyncProperty(calls, async all => {
+    const next = attempts();
+    const ran: string[] = [];
+    for (let i = 0; i < 2; i++) {
+      const attempt = next();
+      const steps: Promise<unknown>[] = [];
+      for (const { name, value, isAwaited, progress } of all) {
+        const step = attempt.step(name, () => ran.push(name) && value());
+        steps.push(
+          step.catch(error => expect(error).toBeInstanceOf(PermanentError)),
+          attempt.save(progress(), undefined),
+        );
+        if (isAwaited) await Promise.all(steps);
+      }
+      await Promise.all(steps);
+    }
+    expect(ran).toEqual([...new Set(ran)]);
+  });
+  await fc.assert(property, { seed: FIRST_SEED, numRuns: runs(150) });
+});
+
+it('fails before a step for whose name there is no room', async () => {
+  const attempt = attempts()();
+  await attempt.step('first', () => 'x'.repeat(4_070));
+  await expect(attempt.step('second', expect.unreachable)).rejects.toThrow("step 'second' is not run");
+});
+
+it('saves a result as it was when its step returned, and an emptied one as JSON writes it', async () => {
+  const next = attempts();
+  const first = next();
+  (await first.step('list', (): unknown[] => [1])).push(2n);
+  await first.step('call', ODD_VALUES.Response);
+  expect(await Promise.all(['list', 'call'].map(name => next().step(name, expect.unreachable)))).toEqual([[1], {}]);
+});
+
+it('goes on when the broker has no room, and saves the step with the next one', async () => {
+  let hasRoom = false;
+  const next = attempts(() => hasRoom);
+  const first = next();
+  expect([await first.step('charge', () => 1), first.unsavedStep]).toEqual([1, 'charge']);
+  hasRoom = true;
+  await first.step('mail', () => 2);
+  expect([await next().step('charge', () => 3), first.unsavedStep]).toEqual([1, undefined]);
+});
