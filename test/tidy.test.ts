@@ -248,8 +248,10 @@ const mayMeet: Readonly<Record<string, readonly string[]>> = {
   ],
   'src/replication': ['node:net', 'node:tls', 'node:http2', 'node:dns/promises', 'node:crypto', '@grpc/', '@bufbuild/'],
   'src/client': [
+    'node:async_hooks',
     'node:crypto',
     'node:events',
+    'node:tls',
     'node:net',
     'node:buffer',
     'node:dns',
