@@ -3,6 +3,7 @@ import { status } from '@grpc/grpc-js';
 import type { TakenMessage } from '../../http-api/messages.ts';
 import { at } from '../../http-api/paths.ts';
 import { printable } from '../../lib/printable.ts';
+import { PERSISTENT } from '../../message/delivery-mode.ts';
 import { toJsonText } from '../../protocols/http/requests/json.ts';
 import { type AdminClient, CONNECTION_FLAGS, withAdmin } from '../lib/admin-client.ts';
 import { AdminError } from '../lib/admin-error.ts';
@@ -16,7 +17,6 @@ import { exchangeInPath, nameInPath } from '../lib/topology-names.ts';
 import { IN_VHOST, vhostIn } from '../lib/vhost-option.ts';
 
 const COUNT_MAX = 1_000;
-const PERSISTENT = 2;
 
 /** Files and pipes get the body, and a line end after a text without one. Terminals get one line without control characters. */
 function printBody({ payload, payload_encoding: encoding }: TakenMessage): void {

@@ -1,4 +1,5 @@
 import { utf8Encode } from '../../../lib/bytes.ts';
+import { PERSISTENT } from '../../../message/delivery-mode.ts';
 import type { FieldValue } from '../../../message/field-table.ts';
 import { readAllFields } from '../../../message/field-table-wire.ts';
 import { AmqpReader, readU32 } from '../../../message/primitives.ts';
@@ -18,7 +19,6 @@ export interface DeliveredProperties {
 
 /** The beginning of the first header in messages of MQTT clients: its name and type. */
 const QOS_HEAD = Uint8Array.of(Header.qos.length, ...utf8Encode(Header.qos), 'b'.charCodeAt(0));
-const PERSISTENT = 2;
 /** U+0000 and invalid UTF-8, which MQTT forbids in texts [MQTT-1.5.4-1, -2]. */
 const IS_NO_TEXT = /[\0\ud800-\udfff]/u;
 

@@ -1,4 +1,5 @@
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
+import { PERSISTENT } from '../../../message/delivery-mode.ts';
 import { type FieldValue, text } from '../../../message/field-table.ts';
 import { SHORTSTR_BYTES_MAX } from '../../../message/primitives.ts';
 import { type BasicProperties, encodeProperties } from '../../../message/properties.ts';
@@ -35,7 +36,6 @@ export const Header = {
 } as const;
 const OURS: ReadonlySet<string> = new Set(Object.values(Header));
 
-const PERSISTENT = 2;
 const TRANSIENT = 1;
 /** A byte that is not UTF-8, as `utf8Decode` keeps it. */
 const IS_NO_TEXT = /[\udc80-\udcff]/;

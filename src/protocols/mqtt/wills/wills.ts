@@ -6,6 +6,7 @@ import { WILLS_PREFIX } from '../../../broker/internal/mqtt-queues.ts';
 import type { AbsentClient, Delivery, InternalBroker } from '../../../broker/port/broker.ts';
 import { utf8Decode, utf8Encode } from '../../../lib/bytes.ts';
 import { type Clock, pause } from '../../../lib/clock.ts';
+import { PERSISTENT } from '../../../message/delivery-mode.ts';
 import { EMPTY_TABLE } from '../../../message/field-table.ts';
 import { decodeMessageBlock } from '../../../message/message-block.ts';
 import { decodeProperties, encodeProperties } from '../../../message/properties.ts';
@@ -13,7 +14,6 @@ import type { Will } from '../packets/packets.ts';
 import { sessionIdentity, sessionName } from '../subscriptions/session-queue.ts';
 
 const NAME_BYTES = 16;
-const PERSISTENT = 2;
 /** The interval between searches for wills of failed nodes. */
 const CHECK_MS = 1_000;
 const SECOND_MS = 1_000;

@@ -64,7 +64,7 @@ describe('properties of messages between AMQP and gRPC', () => {
     );
   });
 
-  it('keep everything else, and what is absent stays absent', () => {
+  it('keep everything else, and only an absent delivery mode gets a default', () => {
     const shortArb = fc.string({ maxLength: 40 });
     const propertiesArb: fc.Arbitrary<BasicProperties> = fc.record(
       {
@@ -94,7 +94,7 @@ describe('properties of messages between AMQP and gRPC', () => {
           user: 'guest',
           mayImpersonate: false,
         });
-        expect(back.ok && decodeProperties(back.value.bytes)).toEqual(properties);
+        expect(back.ok && decodeProperties(back.value.bytes)).toEqual({ deliveryMode: 2, ...properties });
         expect(back.ok && back.value.headers).toEqual(properties.headers);
       }),
     );
