@@ -10,10 +10,11 @@ import { readPassword } from '../lib/passwords.ts';
 import { type Column, jsonTable, sortRows, textTable } from '../lib/table.ts';
 import { beginMove } from '../migration/begin.ts';
 import { type Move, readMove, type WantedMove } from '../migration/bridges.ts';
+import { isAnyUncopied } from '../migration/definitions.ts';
 import { finishMove } from '../migration/finish.ts';
 import { OtherBroker } from '../migration/other-broker.ts';
 import { planText, readPlan } from '../migration/plan-text.ts';
-import { type MovingQueue, movingQueues, nextForAll, nextStep, sidesOf } from '../migration/progress.ts';
+import { type MovingQueue, movingQueues, nextForAll, nextStep, sidesOf, UNCOPIED } from '../migration/progress.ts';
 import { recognise, recognised } from '../migration/recognition.ts';
 
 const OTHER_FLAGS: readonly FlagSpec[] = [
@@ -99,6 +100,7 @@ async function status({ flags }: Given): Promise<number> {
     const { old } = sidesOf(client, move);
     const clients = await old.clients(move.vhost);
     print(`${textTable(COLUMNS, rows)}\n\n${nextForAll(rows, printable(old.name), clients.length)}\n`);
+    if (await isAnyUncopied(client, move)) print(`But ${UNCOPIED}.\n`);
     return EXIT_OK;
   });
 }

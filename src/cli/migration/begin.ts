@@ -2,9 +2,9 @@ import type { Clock } from '../../lib/clock.ts';
 import type { AdminClient } from '../lib/admin-client.ts';
 import { complain, EXIT_OK, EXIT_PARTLY, printLines } from '../lib/command.ts';
 import { keepMove, putBridge, readMove, type WantedMove } from './bridges.ts';
-import { importHere, importThere, readDefinitions, recordShared } from './definitions.ts';
+import { importHere, importThere, isAnyUncopied, readDefinitions, recordShared } from './definitions.ts';
 import { persistentFault } from './persistent-fault.ts';
-import { sidesOf } from './progress.ts';
+import { sidesOf, UNCOPIED } from './progress.ts';
 import { problemWith } from './recognition.ts';
 import { idleAmong } from './refusals.ts';
 import { isMeant, keyOf, queuesText } from './side.ts';
@@ -41,7 +41,8 @@ export async function beginMove(client: AdminClient, wanted: WantedMove, clock: 
       : undefined;
   if (fault === undefined) {
     await keepMove(client, wanted, { isComplete: refused.length === 0 });
-    printLines([`${joined}: clients may move now`]);
+    const isWhole = refused.length === 0 && !(await isAnyUncopied(client, wanted));
+    printLines([isWhole ? `${joined}: clients may move now` : `${joined}, but ${UNCOPIED}`]);
     return refused.length === 0 ? EXIT_OK : EXIT_PARTLY;
   }
   printLines([joined]);

@@ -11,6 +11,7 @@ import { type ImportedEntry, sendDefinitions } from '../lib/imported-definitions
 import { rowsOf } from '../lib/node-lists.ts';
 import { WITHOUT_ASKING, warnOfPolicies } from '../lib/policy-warnings.ts';
 import { hasBegun, type Move, type WantedMove } from './bridges.ts';
+import { lackingFeatures } from './lacking-features.ts';
 import { missingDefinitions, sharedMarks } from './missing-definitions.ts';
 import { entriesOf, movedDefinitions } from './moved-definitions.ts';
 import type { Definitions, OtherBroker } from './other-broker.ts';
@@ -39,7 +40,16 @@ export async function readDefinitions(client: AdminClient, move: WantedMove) {
     hasBegun: await hasBegun(client, move),
     paused: to === 'here' ? [] : await pausedWork(client),
   };
-  return { own, others, past, ...missingDefinitions(movedDefinitions(source, { vhost, there }), there, past) };
+  const wanted = movedDefinitions(source, { vhost, there });
+  const { missing, differences, isAnyMissing } = missingDefinitions(wanted, there, past);
+  return { own, others, past, missing, isAnyMissing, differences: [...differences, ...lackingFeatures(wanted, there)] };
+}
+
+/** Whether the new broker lacks a definition, or has another value for it. */
+export async function isAnyUncopied(client: AdminClient, move: WantedMove): Promise<boolean> {
+  const { isAnyMissing, differences } = await readDefinitions(client, move);
+  // The hashes of equal passwords differ by their salts.
+  return isAnyMissing || differences.some(({ item, verdict }) => verdict === 'left' || !item.startsWith('user '));
 }
 
 async function pausedWork(client: AdminClient): Promise<readonly unknown[]> {

@@ -1,10 +1,10 @@
 import { createHash } from 'node:crypto';
-import { itemName, SECTIONS, type Section } from '../../admin/definitions/definitions.ts';
-import { parseDefinitions } from '../../admin/definitions/parser.ts';
+import { SECTIONS, type Section } from '../../admin/definitions/definitions.ts';
+import { JOB_SETTINGS, QUEUE_SETTINGS } from '../../broker/policies/parameter-records.ts';
 import { policyPattern } from '../../broker/policies/policy.ts';
 import { longJsonText } from '../../lib/exact-json.ts';
 import { isSame } from '../../lib/same.ts';
-import { type Entry, entriesOf, isWarren } from './moved-definitions.ts';
+import { type Entry, entriesOf, isWarren, itemOf } from './moved-definitions.ts';
 import type { Definitions } from './other-broker.ts';
 import type { PlanRow } from './plan.ts';
 
@@ -23,6 +23,8 @@ const NAMES = ['vhost', 'component', 'name', 'user', 'exchange', 'source', 'dest
 const CONTENT = ['password_hash', 'configure', 'write', 'read', 'pattern', 'definition', 'apply-to', 'value'];
 /** Their import changes no existing ones, and messages need them. */
 const CONTAINERS: readonly Section[] = ['queues', 'exchanges'];
+/** Each broker exports these entries as it has imported them, so an entry that it lacks was not copied. */
+const COMPARED: readonly Section[] = ['users', 'permissions', 'parameters', 'policies', 'queues'];
 const MARK_LENGTH = 10;
 const DIFFERS = 'it differs between the brokers, and stays as it is on both';
 const LATER = 'it is not copied: a repeated begin copies only new queues, exchanges and bindings, and what these need';
@@ -58,6 +60,9 @@ export function missingDefinitions(wanted: Definitions, there: Definitions, past
     if (isGuest) return "it is not copied: 'guest' is the default administrator";
     if (past.paused.some(key => isSame(key, [vhost, entry.component, name])))
       return 'it is not copied: it is paused here, and would run there';
+    // Without its settings, a job queue would delete the jobs that fail.
+    const isOfQueue = entry.component === JOB_SETTINGS || entry.component === QUEUE_SETTINGS;
+    if (isOfQueue && !has('queues', { vhost, name })) return undefined;
     const isRebuilt =
       section === 'bindings'
         ? !has(`${kind}s` as Section, { vhost, name: destination }) || isIn(fresh, 'exchanges', vhost, source)
@@ -66,7 +71,7 @@ export function missingDefinitions(wanted: Definitions, there: Definitions, past
     if (!isRebuilt && past.marks.has(markOf(past, section, entry))) return 'it is not copied again: it was deleted';
     if (user !== undefined && !has('users', { name: user }) && !isIn(missing, 'users', undefined, user))
       return 'it is not copied: its user is missing';
-    if (!past.hasBegun || section === 'bindings') return undefined;
+    if (!past.hasBegun || section === 'bindings' || entry.component === JOB_SETTINGS) return undefined;
     const policy = entry.component === 'operator_policy' ? { ...(entry.value as Entry), vhost } : entry;
     if (!isFor(policy, fresh)) return LATER;
     return isFor(policy, there) ? 'it is not copied: it would also change existing queues or exchanges' : undefined;
@@ -80,13 +85,12 @@ export function missingDefinitions(wanted: Definitions, there: Definitions, past
       if (found && isSame(contentOf(entry), contentOf(found))) return [];
       const why = found ? DIFFERS : whyLeft(section, entry);
       if (why === undefined) return entry;
-      const parsed = parseDefinitions({ [section]: [entry] }, { vhost: undefined });
-      const item = parsed.ok ? itemName(parsed.value[0]!) : `'${entry.name}' of ${section}`;
-      differences.push({ item, verdict: found ? 'different' : 'left', why });
+      differences.push({ item: itemOf(section, entry), verdict: found ? 'different' : 'left', why });
       return [];
     });
   }
-  return { missing, differences };
+  const isAnyMissing = COMPARED.some(section => entriesOf(missing, section).some(entry => !has(section, entry)));
+  return { missing, differences, isAnyMissing };
 }
 
 /** Brokers write tags as lists or as strings. */

@@ -1,4 +1,5 @@
-import { CLUSTER_PARAMETERS } from '../../admin/definitions/parser.ts';
+import { itemName } from '../../admin/definitions/definitions.ts';
+import { CLUSTER_PARAMETERS, parseDefinitions } from '../../admin/definitions/parser.ts';
 import { isJsonObject, type JsonValue } from '../../broker/policies/json-value.ts';
 import { SHOVEL } from '../../service-definitions/shovel/consent.ts';
 import { leavesUnroutableOpen, UNROUTABLE_FIELD } from '../../service-definitions/shovel/definition.ts';
@@ -9,6 +10,12 @@ export type Entry = Readonly<Record<string, unknown>>;
 
 export const entriesOf = (document: Definitions, section: string): readonly Entry[] =>
   Array.isArray(document[section]) ? document[section] : [];
+
+/** The name of an entry in messages. */
+export function itemOf(section: string, entry: Entry): string {
+  const parsed = parseDefinitions({ [section]: [entry] }, { vhost: undefined });
+  return parsed.ok ? itemName(parsed.value[0]!) : `'${entry.name}' of ${section}`;
+}
 
 /**
  * Returns the definitions that belong on the other broker. Leaves out auto-delete queues, bridges, and the parameters of the cluster itself.

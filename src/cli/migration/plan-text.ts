@@ -13,7 +13,6 @@ import {
   type PlanRow,
   type PlanStage,
   planMove,
-  warningsOnAdditive,
   warningsOnExport,
   warningsOnImport,
   warningsOnLinks,
@@ -42,7 +41,7 @@ export async function readPlan(client: AdminClient, wanted: WantedMove): Promise
   if (to === 'there') {
     const { exchange_types: types = [] } = await other.overview();
     const left = warningsOnExport(parsed.value, new Set(types.map(({ name }) => name)));
-    return planMove([...first, ...left, ...warningsOnAdditive(parsed.value, others)], queues);
+    return planMove([...first, ...left], queues);
   }
   const last = warningsOnLinks(others, vhost);
   const checked: ImportedEntry[] = [];

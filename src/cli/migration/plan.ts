@@ -1,6 +1,5 @@
 import { type Definition, itemName } from '../../admin/definitions/definitions.ts';
 import { QUEUE_ARGUMENTS } from '../../broker/arguments/queue-arguments.ts';
-import { ADDITIVE_POLICY } from '../../broker/policies/parameter-records.ts';
 import type { ImportedEntry } from '../lib/imported-definitions.ts';
 import { DECLARE_OTHERWISE } from './definitions.ts';
 import { endOf, linksIn } from './links.ts';
@@ -97,15 +96,6 @@ export function warningsOnExport(definitions: readonly Definition[], exchangeTyp
     .filter(definition => definition.kind === 'exchange')
     .filter(({ type }) => !exchangeTypes.has(type))
     .map(one => ({ item: itemName(one), verdict: 'left', why: `there is no exchange type '${one.type}'` }));
-}
-
-/** Returns a row for each additive policy that the other broker would ignore. `others` are its definitions. */
-export function warningsOnAdditive(definitions: readonly Definition[], others: Definitions): PlanRow[] {
-  if (others.product_name === 'Warren') return [];
-  const why = 'only Warren has additive policies; set its keys in an ordinary policy there';
-  return definitions
-    .filter(definition => definition.kind === 'parameter' && definition.component === ADDITIVE_POLICY)
-    .map(definition => ({ item: itemName(definition), verdict: 'left', why }));
 }
 
 function rowsOf(definition: Definition, result: ImportedEntry | undefined): PlanRow[] {

@@ -58,6 +58,9 @@ export function nextStep(queue: MovingQueue): string {
   return hasConsumers ? 'wait: its messages are being moved' : 'no consumers: finish moves its messages';
 }
 
+export const UNCOPIED =
+  'not all definitions are copied: before a client moves, check that it needs none of those that warren migrate begin lists';
+
 const IN_WHICH_ORDER =
   'publishers first where the order of messages matters, and callers together with the workers that answer them: replies do not cross';
 

@@ -145,3 +145,13 @@ it.each([
   const { copied } = begin(SHARED, CHANGED, { marks: recorded });
   expect(copied).toEqual(['bindings old', ...expected, 'policies mails'].sort());
 });
+
+it('copies job settings at a later begin, unless they were deleted and their queue was not', () => {
+  const jobs = { ...SHARED, parameters: [{ vhost: '/', component: 'job-settings', name: 'jobs', value: {} }] };
+  const copied = (there: Definitions, shared: Definitions) =>
+    missingDefinitions(jobs, there, { ...FIRST, hasBegun: true, marks: new Set(byMark(shared, FIRST).keys()) }).missing
+      .parameters;
+  expect(copied(SHARED, SHARED)).toEqual(jobs.parameters);
+  expect(copied({ ...SHARED, queues: [] }, jobs)).toEqual(jobs.parameters);
+  expect(copied(SHARED, jobs)).toEqual([]);
+});
