@@ -19,6 +19,8 @@ export interface Message {
   /** The connection that published it, and its place there. */
   readonly publisher: string;
   readonly number: number;
+  /** The number of messages that all clients have published before it. */
+  readonly serial: number;
   outcome: 'unanswered' | 'confirmed' | 'rejected' | 'unknown';
   /** By the name of the queue; those that it must enter are there from the start. */
   readonly copies: Map<string, Copy>;
@@ -32,6 +34,10 @@ export class Auditor {
   readonly #messages = new Map<string, Message>();
   readonly violations: string[] = [];
 
+  get nextSerial(): number {
+    return this.#messages.size;
+  }
+
   violation(text: string): void {
     this.violations.push(text);
   }
@@ -44,13 +50,21 @@ export class Auditor {
     mayBeRejected: boolean,
   ): Message {
     const copies = new Map(must.map(slot => [slot.name, newCopy(slot, slot.ending > 0)]));
-    const message: Message = { id, ...from, outcome: 'unanswered', copies, mayEnter, mayBeRejected };
+    const message: Message = {
+      id,
+      ...from,
+      serial: this.nextSerial,
+      outcome: 'unanswered',
+      copies,
+      mayEnter,
+      mayBeRejected,
+    };
     this.#messages.set(id, message);
     return message;
   }
 
-  /** `order` remembers what the consumer got last from each publisher. */
-  delivered(slot: Slot, received: Received, order: Map<string, number>): void {
+  /** `order` remembers what the consumer got last from each publisher. Messages with a serial below `orderedFrom` may come late. */
+  delivered(slot: Slot, received: Received, order: Map<string, number>, orderedFrom = 0): void {
     const message = this.#messages.get(received.body);
     if (message === undefined) {
       this.violation(`${received.body} was never published`);
@@ -63,7 +77,7 @@ export class Auditor {
       else if (copy.deliveries > 1)
         this.violation(`${message.id} came first from ${slot.name} after it had come again`);
       const last = order.get(message.publisher) ?? 0;
-      if (message.number < last && !slot.hasRivals)
+      if (message.number < last && message.serial >= orderedFrom && !slot.hasRivals)
         this.violation(`${message.id} came from ${slot.name} behind a later one`);
       order.set(message.publisher, Math.max(last, message.number));
     }

@@ -11,8 +11,10 @@ export class Subscriber extends Worker {
   #unsettled: Received[] = [];
   #handle = 0;
   #state: 'idle' | 'asking' | 'consuming' | 'cancelling' = 'idle';
-  /** From each publisher, what the present consumer got last. Undefined: it began as the second consumer, which is promised no order. */
-  #order: Map<string, number> | undefined;
+  /** From each publisher, what the present consumer got last. */
+  #order = new Map<string, number>();
+  /** The serial of the first message that an older consumer cannot have taken and returned. Infinite while there is such a consumer. */
+  #orderedFrom = 0;
   /** Closed connections whose consumers the queue may still have, because their nodes have not confirmed the end. */
   readonly #closing = new Set<ShellClient>();
   /** The present consumer waits for the end of its credit. */
@@ -43,6 +45,7 @@ export class Subscriber extends Worker {
   }
 
   protected work(client: ShellClient): void {
+    if (!this.#isSecond) this.#orderedFrom = Math.min(this.#orderedFrom, this.auditor.nextSerial);
     if (this.#state === 'consuming' && client.cancelledHandles.includes(this.#handle)) {
       if (this.#slot.kind === 'durable') this.auditor.violation(`a consumer of ${this.#slot.name} was cancelled`);
       this.#state = 'idle';
@@ -80,7 +83,7 @@ export class Subscriber extends Worker {
 
   #delivered(client: ShellClient, received: Received): void {
     if (client.closedReason !== undefined) return;
-    this.auditor.delivered(this.#slot, received, this.#order ?? new Map());
+    this.auditor.delivered(this.#slot, received, this.#order, this.#orderedFrom);
     if (received.handle !== this.#handle || this.#state === 'idle') {
       this.auditor.violation(`${received.body} came to a cancelled consumer of ${this.#slot.name}`);
     }
@@ -103,8 +106,8 @@ export class Subscriber extends Worker {
 
   #consume(client: ShellClient): void {
     this.#state = 'asking';
-    const isSecond = [...this.#closing].some(({ node, gateway }) => !node.life.isOver && !gateway.isEnded);
-    this.#order = isSecond ? undefined : new Map();
+    this.#order = new Map();
+    this.#orderedFrom = this.#isSecond ? Number.POSITIVE_INFINITY : 0;
     this.#isDraining = false;
     const window = this.isMoody ? this.random.integer(0, 3) * 10 : 0;
     const request = {
@@ -122,6 +125,10 @@ export class Subscriber extends Worker {
       // While a queue is deleted, a later partition can deliver although the first one refuses the consumer. The messages return.
       if (!result.ok && this.#slot.kind === 'churning') this.#unsettled = [];
     });
+  }
+
+  get #isSecond(): boolean {
+    return [...this.#closing].some(({ node, gateway }) => !node.life.isOver && !gateway.isEnded);
   }
 
   get #isCredited(): boolean {
