@@ -23,8 +23,6 @@ const { values } = parseArgs({ options: { seed: { type: 'string' } } });
 const seed = wholeNumber('seed', values.seed ?? String(randomInt(2 ** 31)), 0, 2 ** 32);
 const PER_SECOND = 100;
 const CALM_MS = 1_000;
-/** No further fault begins after this time, so that a slow machine also ends within two minutes. A given seed runs all. */
-const LAST_FAULT_S = 70;
 
 /** Each node calls each other one through a port of this process. */
 const links = new Map<string, CuttablePort>();
@@ -46,9 +44,7 @@ async function underFaults(cluster: ServerCluster): Promise<Criterion[]> {
   const names = shuffled(Object.keys(PLAIN_FAULTS), world.random);
   for (const [i, name] of names.entries()) {
     const fault = PLAIN_FAULTS[name]!;
-    const isLate = values.seed === undefined && i > 0 && process.uptime() > LAST_FAULT_S;
-    progress(`[${i + 1}/${names.length}] ${fault.what}${isLate ? ': left out, because the time is over' : ''}`);
-    if (isLate) continue;
+    progress(`[${i + 1}/${names.length}] ${fault.what}`);
     await delay(CALM_MS);
     episodes.push(await runFault(world, name, fault, loads, deaths));
   }
@@ -56,12 +52,7 @@ async function underFaults(cluster: ServerCluster): Promise<Criterion[]> {
   progress('reading the remaining messages');
   const [report] = await Promise.all([once.finish(HEALTHY_MAX_MS), ...loads.map(load => load.drain(HEALTHY_MAX_MS))]);
   const waitMs = Math.max(...loads.map(({ history }) => longestWaitMs(history, episodes, span)));
-  const leftOut = names.slice(episodes.length).map(name => note('left out for lack of time', name));
-  return [
-    ...leftOut,
-    ...judge(loads, episodes, deaths, report),
-    note('longest wait on a healthy node, s', waitMs / 1_000),
-  ];
+  return [...judge(loads, episodes, deaths, report), note('longest wait on a healthy node, s', waitMs / 1_000)];
 }
 
 async function run(): Promise<Criterion[]> {

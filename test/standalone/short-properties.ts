@@ -32,6 +32,7 @@ const PROMISES: Readonly<Record<string, readonly string[]>> = {
   'the journal keeps synced data, or reports the damage': ['journal'],
   'work continues when a majority is back': ['liveness'],
 };
+const OTHERS = 'all other invariants and assertions hold';
 
 const tally = new Tally();
 let repeated = `--seed ${first}`;
@@ -63,15 +64,17 @@ async function run(): Promise<Criterion[]> {
     shownS = Math.floor(process.uptime());
     progress(`${shownS} s: ${tally.runs} histories, ${tally.faults} faults, ${statistics.confirmed} confirms`);
   } while (witness === undefined && (runs === undefined ? process.uptime() < SECONDS : tally.runs < runs));
-  const broken = Object.keys(PROMISES).find(promise => PROMISES[promise]!.some(title => title === witness));
+  const broken = Object.keys(PROMISES).find(promise => PROMISES[promise]!.some(title => title === witness)) ?? OTHERS;
+  // A history ends at its first violation, so it proves none of the other promises.
+  const verdict = (promise: string): Criterion =>
+    witness === undefined || promise === broken ? fact(promise, witness === undefined) : note(promise, 'unknown');
   return [
     note('random histories', tally.runs),
     note('faults', tally.faults),
     note('of these, power failures', statistics.powerLosses),
     note('failovers', statistics.leaderChanges),
     note('messages confirmed', statistics.confirmed),
-    ...Object.keys(PROMISES).map(promise => fact(promise, promise !== broken)),
-    fact('all other invariants and assertions hold', witness === undefined || broken !== undefined),
+    ...[...Object.keys(PROMISES), OTHERS].map(verdict),
   ];
 }
 
