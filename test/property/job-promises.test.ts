@@ -23,42 +23,42 @@ it.each([1028, 139378560, 146200640])(
   },
 );
 
-/** The good jobs that release 0.5.0 gives up. In the other scenarios, it gives up none. */
-const GIVEN_UP_BY_0_5_0: Readonly<Record<string, number>> = {
+/** The good jobs that are dead-lettered, each by a rule of docs/reference/retries.md. In the other scenarios, there are none. */
+const GIVEN_UP: Readonly<Record<string, number>> = {
+  // The first job reaches its limit while it fails alone.
   'outage, limit 0': 1,
-  'outage, one customer in order': 22,
-  'outage, one late success': 19,
-  'flicker every 30 s, 30 jobs': 23,
-  'flicker every 30 s, backlog': 93,
-  'flicker every 3 s, backlog': 159,
-  'poison, long jobs': 9,
-  'poison, slow restart': 9,
-  'Celery, quick retries: outage, a job every 5 s': 2,
-  'Celery, quick retries: outage, a job every 25 s': 4,
-  'Celery, quick retries: outage, one customer in order': 95,
-  'Celery, quick retries: flicker every 30 s, 30 jobs': 25,
-  'Celery, slow retries: outage, a job every 25 s': 1,
-  'Celery, slow retries: outage, one customer in order': 95,
-  'Celery, slow retries: flicker every 30 s, 30 jobs': 23,
+  'outage, one customer in order': 1,
+  // The bank answers some calls. Each answer closes the circuit, and the failures before it stay counted. Of these 1,000 jobs, a queue
+  // without a circuit breaker gives up 948.
+  'flicker every 3 s, backlog': 68,
+  // The worker counts published retries itself, so the queue cannot give back the attempts that fail while the circuit is closed.
+  'Celery, quick retries: outage, a job every 5 s': 3,
+  'Celery, quick retries: outage, a job every 25 s': 3,
+  'Celery, quick retries: flicker every 30 s, 30 jobs': 27,
+  'Celery, slow retries: flicker every 30 s, 30 jobs': 24,
 };
 
-/** Each answer of a provider that stays overloaded closes the circuit, and so costs each published retry an attempt. */
-const OVERLOADED = /^Celery.*: flicker every 30 s, 30 jobs$/;
-
-/** Release 0.5.0 opened the circuit sooner, because it counted the retries of the first job while that failed alone. */
-const BEGINS_ALONE = 'Celery, quick retries: outage, a job every 5 s';
+/** Simpler rules give up good jobs in these scenarios, so they always run. */
+const HARD = /one customer in order|^outage, one late success|^flicker|^poison, (long|slow)|: outage, a job every 25/;
 
 /** Invalid jobs with no good one that a probe could reach keep the circuit open. */
 const STAY_OPEN = ['90 % invalid', '12 invalid, then good, in order', 'barrier, 2 invalid', 'barrier, 20 invalid'];
 
-const PLAYED = [...Object.keys(GIVEN_UP_BY_0_5_0), ...STAY_OPEN, ...shareOf(Object.keys(SCENARIOS))];
+const PLAYED = [...Object.keys(GIVEN_UP), ...STAY_OPEN, ...shareOf(Object.keys(SCENARIOS))];
 
-it.each(Object.entries(SCENARIOS).filter(([name]) => PLAYED.includes(name)))('%s', async (name, scenario) => {
-  const { givenUp, goodLeft, callsInOutage, fullSpeedAfter } = await playScenario(scenario);
-  const more = OVERLOADED.test(name) ? 2 : Number(name === BEGINS_ALONE);
-  expect(givenUp).toBeLessThanOrEqual((GIVEN_UP_BY_0_5_0[name] ?? 0) + more);
-  expect(goodLeft > 0).toBe(STAY_OPEN.includes(name));
-  if (name.endsWith('outage of an hour')) expect(callsInOutage).toBeLessThanOrEqual(110);
-  const [from, until] = scenario.outage ?? [0, Number.POSITIVE_INFINITY];
-  if (until - from <= 60) expect(fullSpeedAfter).toBeLessThanOrEqual(15);
+it.each(Object.entries(SCENARIOS).filter(([name]) => PLAYED.includes(name) || HARD.test(name)))(
+  '%s',
+  async (name, scenario) => {
+    const { givenUp, goodLeft, callsInOutage, fullSpeedAfter } = await playScenario(scenario);
+    expect(givenUp).toBe(GIVEN_UP[name] ?? 0);
+    expect(goodLeft > 0).toBe(STAY_OPEN.includes(name));
+    if (name.endsWith('outage of an hour')) expect(callsInOutage).toBeLessThanOrEqual(110);
+    const [from, until] = scenario.outage ?? [0, Number.POSITIVE_INFINITY];
+    if (until - from <= 60) expect(fullSpeedAfter).toBeLessThanOrEqual(15);
+  },
+);
+
+it('two more attempts save all jobs from a service that answers only some calls', async () => {
+  const scenario = { ...SCENARIOS['flicker every 3 s, backlog']!, queue: { 'x-delivery-limit': 6 }, until: 1_200 };
+  expect(await playScenario(scenario)).toMatchObject({ givenUp: 0, goodLeft: 0 });
 });
