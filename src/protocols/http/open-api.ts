@@ -1,4 +1,5 @@
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
+import { PAGING, QUERY_PARAMETERS } from './query-parameters.ts';
 import { type Action, type Endpoint, type Endpoints, methodsOf } from './requests/endpoint.ts';
 import type { JsonObject } from './requests/json.ts';
 
@@ -44,8 +45,11 @@ function pathItem(path: string, endpoint: Endpoint, answers: Schemas): JsonObjec
   const about = endpoint.about.replace(/\[([^\]]*)\]\([^)]*\)/g, '$1');
   const media = path.endsWith('/events') ? 'text/event-stream' : 'application/json';
   const methods = methodsOf(endpoint).map(method => {
-    const schema = answers[`${method} ${path.slice(1)}`];
-    return [method.toLowerCase(), operation(about, endpoint[method]!, schema && { [media]: { schema } })];
+    const route = `${method} ${path.slice(1)}`;
+    const schema = answers[route];
+    const parameters = queryOf(route, schema);
+    const described = operation(about, endpoint[method]!, schema && { [media]: { schema } });
+    return [method.toLowerCase(), parameters.length > 0 ? { ...described, parameters } : described];
   });
   return {
     ...(names.length > 0 && {
@@ -55,10 +59,20 @@ function pathItem(path: string, endpoint: Endpoint, answers: Schemas): JsonObjec
   };
 }
 
-const operation = (about: string, { tag, body }: Action, content: JsonObject | undefined): JsonObject => ({
+function queryOf(route: string, answer: Schema | undefined): JsonObject[] {
+  const hasPages = answer?.anyOf?.some(({ properties }) => properties?.page_count !== undefined);
+  const all = Object.entries({ ...(hasPages && PAGING), ...QUERY_PARAMETERS[route] });
+  return all.map(([name, [type, description]]) => ({ name, in: 'query', description, schema: { type } }));
+}
+
+const DEFINITIONS = { type: 'object', additionalProperties: true, description: 'Definitions, as `GET` exports them.' };
+
+const jsonBody = (schema: JsonObject): JsonObject => ({ requestBody: { content: { 'application/json': { schema } } } });
+
+const operation = (about: string, { tag, body, bodyKind }: Action, content: JsonObject | undefined): JsonObject => ({
   summary: about,
   ...(tag === 'anybody' ? { security: [] } : tag !== 'user' && { description: `Needs the tag \`${tag}\`.` }),
-  ...(body && { requestBody: { content: { 'application/json': { schema: body.schema } } } }),
+  ...(bodyKind === 'definitions' ? jsonBody(DEFINITIONS) : body && jsonBody(body.schema)),
   responses: {
     '2XX': { description: 'Success', content },
     default: { description: 'The reason is in `reason`' },

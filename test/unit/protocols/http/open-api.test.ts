@@ -2,6 +2,7 @@ import { expect, it } from 'vitest';
 import { ANSWER_SCHEMAS } from '../../../../src/gen/answer-schemas.ts';
 import { ENDPOINTS } from '../../../../src/protocols/http/endpoints.ts';
 import { openApi } from '../../../../src/protocols/http/open-api.ts';
+import { QUERY_PARAMETERS } from '../../../../src/protocols/http/query-parameters.ts';
 import { action, NO_CONTENT } from '../../../../src/protocols/http/requests/endpoint.ts';
 import { fields, flag, optional, text, whole } from '../../../../src/protocols/http/requests/fields.ts';
 import { httpContract } from '../../../harness/clients/http-contract.ts';
@@ -55,7 +56,22 @@ it('is served by each node, and describes each endpoint', async () => {
   expect(Object.keys(paths)).toEqual(Object.keys(ENDPOINTS).map(path => path.replace(/:(\w+)/g, '{$1}')));
 });
 
-it('declares answers only for routes that exist', () => {
+it('declares answers and query parameters only for routes that exist', () => {
   const { routes } = httpContract();
-  expect(Object.keys(ANSWER_SCHEMAS.routes).filter(route => !(route in routes))).toEqual([]);
+  expect(Object.keys({ ...ANSWER_SCHEMAS.routes, ...QUERY_PARAMETERS }).filter(route => !(route in routes))).toEqual(
+    [],
+  );
+});
+
+it('describes how to wait for a job, to page, to delete an empty queue, and to import', () => {
+  const takes = (name: string) => ({
+    parameters: expect.arrayContaining([expect.objectContaining({ name, in: 'query' })]),
+  });
+  expect(openApi(ENDPOINTS, ANSWER_SCHEMAS).paths).toMatchObject({
+    '/warren/messages/{vhost}/{id}': { get: takes('wait') },
+    '/queues': { get: takes('page') },
+    '/connections': { get: takes('page_size') },
+    '/queues/{vhost}/{queue}': { delete: takes('if-empty') },
+    '/definitions': { post: { requestBody: { content: { 'application/json': { schema: { type: 'object' } } } } } },
+  });
 });

@@ -1,0 +1,48 @@
+/** The query parameters that the OpenAPI document describes: those of jobs, paging, deletion and imports. */
+
+export type QueryParameters = Readonly<
+  Record<string, readonly [type: 'string' | 'integer' | 'number' | 'boolean', description: string]>
+>;
+
+/** Each list that can answer with a page takes these parameters. */
+export const PAGING: QueryParameters = {
+  page: ['integer', 'The number of the page, from 1. Without it, the answer is an array of all rows.'],
+  page_size: ['integer', 'The number of rows on a page.'],
+  name: ['string', 'With `page`, only rows whose name contains this string.'],
+  use_regex: ['boolean', 'Whether `name` is a regular expression.'],
+  where: ['string', 'With `page`, only rows that meet conditions such as `messages>0,consumers=0`.'],
+  sort: ['string', 'The field by which rows are sorted.'],
+  sort_reverse: ['boolean', 'Whether the order is descending.'],
+  columns: ['string', 'The fields of each row, separated by commas.'],
+};
+
+const QUEUE: QueryParameters = { queue: ['string', 'Looks for the id only in this queue.'] };
+const STATES: QueryParameters = { ...QUEUE, attempts: ['boolean', 'Whether the states list their attempts.'] };
+const JOB: QueryParameters = { ...STATES, wait: ['integer', 'Waits at most this many seconds for the job to end.'] };
+const COUNTED: QueryParameters = { counted: ['boolean', 'Whether the answer has the number of deleted messages.'] };
+const IMPORT: QueryParameters = { results: ['boolean', 'Whether the answer has counts and warnings.'] };
+
+/** The parameters other than `PAGING`, by the keys of `Answers`. */
+export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
+  'GET warren/messages/:vhost/:id': JOB,
+  'DELETE warren/messages/:vhost/:id': {
+    ...JOB,
+    revoke: ['boolean', 'Whether a job with this id is also cancelled if it arrives later.'],
+  },
+  'GET warren/messages/:vhost/:id/events': STATES,
+  'PUT warren/messages/:vhost/:id/result': QUEUE,
+  'GET warren/results/:vhost/:queue/:id': {
+    wait: ['number', 'Waits at most this many seconds for the result.'],
+    version: ['integer', 'With `wait`, waits for a result with another version.'],
+  },
+  'DELETE queues/:vhost/:queue': {
+    'if-empty': ['boolean', 'Deletes the queue only if it has no messages.'],
+    'if-unused': ['boolean', 'Deletes the queue only if it has no consumers.'],
+    ...COUNTED,
+  },
+  'DELETE queues/:vhost/:queue/contents': COUNTED,
+  'DELETE exchanges/:vhost/:exchange': { 'if-unused': ['boolean', 'Deletes the exchange only if it has no bindings.'] },
+  'POST definitions': IMPORT,
+  'POST definitions/:vhost': IMPORT,
+  'POST all-configuration': IMPORT,
+};
