@@ -126,7 +126,7 @@ it('has a command, and sends back what was found', async () => {
   const some = await runWarren(cluster, 'messages', 'find', 'parked', '--where', 'customer=', '--count', '3');
   expect([some.out.split('\n').length, some.error]).toEqual([
     5,
-    expect.stringMatching(/only \d+ messages are searched: --count shows more that match/),
+    expect.stringMatching(/there may be more: --count shows them/),
   ]);
   const moved = await runWarren(cluster, 'messages', 'redrive', 'parked', '--to', 'again', ...sought);
   expect(moved.code).toBe(1);

@@ -69,11 +69,8 @@ export async function* shownPages<Row>(
     yield { rows: answer.messages, ...(isLong && { remark: `${looked} messages searched so far` }) };
   }
   if (after === undefined) return;
-  const remark = looked > 0 ? `only ${looked} messages are searched: --count shows more that match` : MORE;
-  yield { rows: [], remark };
+  yield { rows: [], remark: 'there may be more: --count shows them' };
 }
-
-const MORE = 'there may be more: --count shows them';
 
 export const timeCell = (ms: number | undefined): string | undefined =>
   ms === undefined ? undefined : new Date(ms).toISOString();

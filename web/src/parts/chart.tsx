@@ -12,6 +12,8 @@ interface ChartProps {
 }
 
 const HEIGHT_PX = 170;
+const AXIS_WIDTH_PX_MIN = 52;
+const LABEL_MARGIN_PX = 8;
 /** The minimum of the highest value on the axis, so that small values look small. */
 const HEIGHT_MIN = 4;
 /** The minimum period of the axis, so that the first values appear at its right end. */
@@ -98,6 +100,14 @@ export function Chart({ title, times, lines, format }: ChartProps) {
 const timeMarks = (_: uPlot, times: readonly number[], __: number, ___: number, stepSeconds: number): string[] =>
   times.map(time => (stepSeconds < 60 ? timeOfDay : hoursAndMinutes).format(time * 1_000));
 
+/** uPlot first asks without labels. */
+function axisWidthPx(labels: readonly string[] | null, font: string): number {
+  const context = document.createElement('canvas').getContext('2d')!;
+  context.font = font;
+  const widths = (labels ?? []).map(label => Math.ceil(context.measureText(label).width) + LABEL_MARGIN_PX);
+  return Math.max(AXIS_WIDTH_PX_MIN, ...widths);
+}
+
 function optionsOf(
   element: HTMLElement,
   lines: readonly Line[],
@@ -119,7 +129,12 @@ function optionsOf(
     },
     axes: [
       { ...axis, grid: { show: false }, size: 26, values: timeMarks, space: 76 },
-      { ...axis, size: 52, space: 34, values: (_, splits) => splits.map(value => format(value)) },
+      {
+        ...axis,
+        size: (_, labels) => axisWidthPx(labels, font),
+        space: 34,
+        values: (_, splits) => splits.map(value => format(value)),
+      },
     ],
     series: [
       {},
