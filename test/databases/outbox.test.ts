@@ -4,7 +4,7 @@ import type { DatabaseKind } from '../../src/service-definitions/shovel/database
 import type { Database } from '../../src/services/outbox/database.ts';
 import { BODIES, FullQueue, groupOf } from '../harness/broker/full-queue.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
-import { hasDatabases, MISSING_DATABASES, OwnDatabase } from '../harness/nodes/own-database.ts';
+import { hasDatabase, MISSING_DATABASES, OwnDatabase } from '../harness/nodes/own-database.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -12,7 +12,6 @@ let cluster: RunningCluster;
 let http: HttpTestClient;
 
 beforeAll(async () => {
-  if (!hasDatabases()) throw new Error(MISSING_DATABASES);
   cluster = await RunningCluster.shared();
   http = new HttpTestClient(cluster.ports[0]!.management);
 });
@@ -25,6 +24,7 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
   let channel: Channel;
 
   beforeAll(async () => {
+    if (!hasDatabase(kind)) throw new Error(MISSING_DATABASES);
     database = await OwnDatabase.start(kind);
     shop = await database.createOutbox();
     channel = await (await cluster.connect('guest')).createChannel();

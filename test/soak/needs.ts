@@ -13,7 +13,7 @@ function isMet(need: string): boolean {
 }
 
 /** Installs the Debian packages that the row lacks, if this process can. Returns the needs that are still missing. */
-export function provide(row: Row): string[] {
+export function provide(row: Pick<Row, 'needs'>): string[] {
   const missing = (): string[] => wordsOf(row.needs).filter(need => !isMet(need));
   const packages = missing().filter(need => need !== 'root' && need !== 'micromamba');
   if (packages.length > 0 && isRoot() && hasProgram('apt-get')) {

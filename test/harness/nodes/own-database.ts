@@ -72,8 +72,10 @@ const PROGRAMS: Readonly<Record<DatabaseKind, Program>> = {
 
 const numberOf = (option: '-u' | '-g'): number => Number(execFileSync('id', [option, ACCOUNT]));
 
-export const hasDatabases = (): boolean =>
-  existsSync(POSTGRESQL_BIN ?? POSTGRESQL) && existsSync(MYSQL_BIN ?? '/usr/sbin/mariadbd');
+export const hasDatabase = (kind: DatabaseKind): boolean =>
+  existsSync(kind === 'postgresql' ? (POSTGRESQL_BIN ?? POSTGRESQL) : (MYSQL_BIN ?? '/usr/sbin/mariadbd'));
+
+export const hasDatabases = (): boolean => hasDatabase('postgresql') && hasDatabase('mysql');
 
 export const MISSING_DATABASES =
   'PostgreSQL or MariaDB is missing: install the Debian packages postgresql and mariadb-server';

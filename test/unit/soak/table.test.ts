@@ -55,9 +55,10 @@ it.each(['package-lock.json', 'src/queue/shard-machine.ts', 'src/lib/bytes.ts', 
   },
 );
 
-it('each program of test/standalone runs in the full form of a row', () => {
+it('each program of test/standalone runs in the full form of a row, or whole in `.ci/run`', () => {
   const inRows = ROWS.flatMap(row => stepsOf(row, 'full')).flatMap(step => step.files);
-  expect(filesIn('test/standalone', files).filter(file => !inRows.includes(file))).toEqual([]);
+  const inCi = [...read('.ci/run').matchAll(/long -- ([\w-]+)$/gm)].map(match => `test/standalone/${match[1]}.ts`);
+  expect(filesIn('test/standalone', files).filter(file => ![...inRows, ...inCi].includes(file))).toEqual([]);
 });
 
 it('each path of a row exists', () => {
