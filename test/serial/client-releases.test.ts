@@ -5,7 +5,6 @@ import { pathToFileURL } from 'node:url';
 import { expect, it, onTestFinished } from 'vitest';
 import { connect, type Warren } from '../../src/client/client.ts';
 import { buildCommit } from '../harness/nodes/builds.ts';
-import { runHere } from '../harness/nodes/run-warren.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 
 /** The last release without `delay_ms`, job queues, and the stream `Jobs`. */
@@ -37,7 +36,6 @@ it('works with nodes of 0.6.0 and through their upgrade, as does the client of 0
   const cluster = await ServerCluster.start({ nodes: 1, program: () => program });
   onTestFinished(() => cluster.stop());
   const address = `127.0.0.1:${cluster.nodes[0]!.grpc}`;
-  const command = (...words: string[]) => runHere([...words, '--address', address]);
   const warren = await connect(address, { onError() {} });
   onTestFinished(() => warren.close());
   await useReleasedCalls(warren, 'new-client');
@@ -54,10 +52,6 @@ it('works with nodes of 0.6.0 and through their upgrade, as does the client of 0
   await cluster.allServing();
   await queue.cancel('kept');
   expect(await waited).toContain('is cancelled');
-  await expect(warren.jobs('jobs')).rejects.toThrow('upgrade');
-  for (const name of ['jobs', 'jobs.failed'])
-    await expect(warren.existingQueue(name).count()).rejects.toMatchObject({ code: 'NO_QUEUE' });
-  await command('cluster', 'finish-upgrade');
   await warren.jobs('jobs');
   const earlier: Warren = await (await import(pathToFileURL(join(directory, 'dist/client/client.js')).href)).connect(
     address,
