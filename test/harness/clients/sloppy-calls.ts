@@ -6,10 +6,11 @@ import type * as Client from '../../../src/client/client.ts';
 const circle: Record<string, unknown> = {};
 circle.self = circle;
 
-const wrong: Arbitrary<unknown> = fc.constantFrom<unknown>(
+export const WRONG_VALUES: readonly unknown[] = [
   null,
   undefined,
   true,
+  false,
   Number.NaN,
   Number.POSITIVE_INFINITY,
   -1,
@@ -35,20 +36,27 @@ const wrong: Arbitrary<unknown> = fc.constantFrom<unknown>(
   Promise.resolve(1),
   new Error('wrong'),
   new ArrayBuffer(3),
-);
+  new Response(),
+];
+const wrong = fc.constantFrom(...WRONG_VALUES);
 
 const mostly = (good: Arbitrary<unknown>): Arbitrary<unknown> => fc.oneof({ arbitrary: good, weight: 3 }, wrong);
 const one = (...good: unknown[]): Arbitrary<unknown> => mostly(fc.constantFrom(...good));
+
+/** The generators of the single options, for each generator of an object with options. */
+export const FIELDS_OF_OPTIONS = new Map<Arbitrary<unknown>, Record<string, Arbitrary<unknown>>>();
 
 /** Draws a few of the options, so that a bad one is often alone. */
 function options<Options>(all: Record<keyof NonNullable<Options>, Arbitrary<unknown>>): Arbitrary<unknown> {
   const entries = Object.entries<Arbitrary<unknown>>({ ...all, unknown: wrong }).map(([name, value]) =>
     fc.tuple(fc.constant(name), value),
   );
-  return fc.oneof(
+  const drawn = fc.oneof(
     { arbitrary: fc.array(fc.oneof(...entries), { maxLength: 3 }).map(Object.fromEntries), weight: 9 },
     wrong,
   );
+  FIELDS_OF_OPTIONS.set(drawn, all);
+  return drawn;
 }
 
 type Functions<Of> = {

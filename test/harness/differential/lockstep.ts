@@ -19,11 +19,16 @@ export interface Brokers {
   readonly warren: Broker;
 }
 
-export async function differencesOf(brokers: Brokers, program: Program, pausesMs = PAUSES_MS): Promise<Difference[]> {
+export async function differencesOf(
+  brokers: Brokers,
+  program: Program,
+  pausesMs = PAUSES_MS,
+  isAllowed: (difference: Difference) => unknown = rowOf,
+): Promise<Difference[]> {
   let found: Difference[] = [];
   for (const pauseMs of pausesMs) {
     found = await runOnce(brokers, program, pauseMs);
-    if (found.every(rowOf)) break;
+    if (found.every(isAllowed)) break;
   }
   return found;
 }

@@ -1,0 +1,80 @@
+import { inspect } from 'node:util';
+import fc, { type Arbitrary } from 'fast-check';
+import { CALLS, connectOptions, FIELDS_OF_OPTIONS, WRONG_VALUES } from '../clients/sloppy-calls.ts';
+import type { Call, Scene } from './scene.ts';
+
+/** The calls of `warren/client`: each argument and option alone with each wrong value, and random combinations. */
+
+const WAITING = ['next', 'consume', 'result', 'stop', 'work'];
+const COMBINATIONS = 10;
+const NODE = 'NODE';
+
+const shown = (value: unknown): string =>
+  inspect(value, { depth: 3, maxStringLength: 20, breakLength: Infinity })
+    .replace(/\n\s*at .*/g, '')
+    .replace(/\s+/g, ' ');
+
+const draw = <Value>(values: Arbitrary<Value>, seed: number, numRuns: number): Value[] =>
+  fc.sample(values, { seed, numRuns, unbiased: true });
+
+const good = (values: Arbitrary<unknown>, seed: number): unknown =>
+  draw(values, seed, 30).find(value => !WRONG_VALUES.includes(value));
+
+function plain(values: Arbitrary<unknown>): unknown {
+  const fields = FIELDS_OF_OPTIONS.get(values);
+  if (fields === undefined) return good(values, 1);
+  // A schedule is the only thing with a required option.
+  return 'every' in fields ? { every: '1h' } : {};
+}
+
+function* argumentLists(parameters: readonly Arbitrary<unknown>[], seed: number): Generator<unknown[]> {
+  const base = parameters.map(plain);
+  yield base;
+  for (const [i, values] of parameters.entries()) {
+    for (const value of WRONG_VALUES) yield base.with(i, value);
+    for (const [name, field] of Object.entries(FIELDS_OF_OPTIONS.get(values) ?? {}))
+      for (const value of [good(field, seed), ...WRONG_VALUES])
+        yield base.with(i, { ...Object(base[i]), [name]: value });
+  }
+  if (parameters.length > 0) yield* draw(fc.tuple(...parameters), seed, COMBINATIONS);
+}
+
+function targetOf(scene: Scene, target: keyof typeof CALLS): object {
+  if (target === 'job') return scene.jobs!.job('a');
+  return target === 'worker' ? scene.jobs!.work(() => {}) : scene[target]!;
+}
+
+/** Uses what a call has returned, because an option can fail only then. */
+async function use(name: string, result: Record<string, unknown>): Promise<void> {
+  const { publish, next, ended } = Object(result);
+  if (name === 'queue' || name === 'jobs') await publish.call(result, 'first');
+  await (next?.call(result) ?? ended);
+}
+
+const connectCall = (addresses: unknown, options: unknown): Call => ({
+  text: `connect(${shown(addresses)}, ${shown(options)})`,
+  waits: true,
+  async run({ client, address }) {
+    const real = (one: unknown) => (typeof one === 'string' ? one.replace(NODE, address) : one);
+    const given = Array.isArray(addresses) ? addresses.map(real) : real(addresses);
+    await (await client.connect(given as never, options as never)).close();
+  },
+});
+
+export function* clientCalls(seed: number): Generator<Call> {
+  for (const other of ['', undefined, null, NODE]) yield connectCall([NODE, other], {});
+  // The port has no TLS.
+  for (const [options] of argumentLists([connectOptions], seed))
+    if (!Object(options).tls) yield connectCall(NODE, options);
+  for (const [target, functions] of Object.entries(CALLS))
+    for (const [name, parameters] of Object.entries(functions))
+      for (const args of argumentLists(parameters, seed))
+        yield {
+          text: `${target}.${name}(${args.map(shown).join(', ')})`,
+          waits: WAITING.includes(name),
+          async run(scene) {
+            const object = targetOf(scene, target as keyof typeof CALLS);
+            await use(name, await Reflect.apply(Reflect.get(object, name), object, args));
+          },
+        };
+}

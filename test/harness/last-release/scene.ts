@@ -1,0 +1,63 @@
+import { dirname, join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import type * as Client from '../../../src/client/client.ts';
+import { HttpTestClient } from '../clients/http-client.ts';
+import type { ClusterNode } from '../nodes/warren-cluster.ts';
+
+/** A node, and the build whose client and command line call it. */
+export interface Side {
+  readonly name: string;
+  readonly program: string;
+  readonly node: ClusterNode;
+}
+
+export type Scene = Awaited<ReturnType<typeof openScene>>;
+
+/** A generated call. `run` rejects if the call fails. */
+export interface Call {
+  readonly text: string;
+  /** The call may wait for messages or jobs that never come. */
+  readonly waits?: boolean;
+  run(scene: Scene): Promise<unknown>;
+}
+
+let scenes = 0;
+
+/**
+ * A new virtual host. The tracked queue `orders` has the dead letter `b` in `orders.failed`, the delivered message `held`, and the waiting
+ * message `a`. If the release has job queues, `jobs` has the job `a`.
+ */
+export async function openScene({ program, node }: Side, hasJobs: boolean) {
+  const vhost = `scene-${++scenes}`;
+  const http = new HttpTestClient(node.management);
+  const address = `127.0.0.1:${node.grpc}`;
+  const client: typeof Client = await import(pathToFileURL(join(dirname(program), '../dist/client/client.js')).href);
+  await http.ask('PUT', `/api/vhosts/${vhost}`, {});
+  const warren = await client.connect(address, { vhost });
+  const [failed, queue, exchange, jobs] = await Promise.all([
+    warren.queue('orders.failed'),
+    warren.queue('orders', {
+      track: '1h',
+      historyMaxAge: '1h',
+      deadLetterExchange: '',
+      deadLetterRoutingKey: 'orders.failed',
+    }),
+    warren.exchange('shop', 'fanout'),
+    hasJobs ? warren.jobs('jobs') : undefined,
+  ]);
+  const published = ['b', 'held', 'a'].map(messageId => queue.publish({ messageId }, { messageId }));
+  await Promise.all([...published, queue.bind('shop', 'a'), jobs?.publish({}, { id: 'a' })]);
+  const consumer = queue.consume({ prefetch: 1 });
+  (await consumer.next()).value!.reject();
+  const message = (await consumer.next()).value!;
+  while ((await failed.count()).messages === 0);
+
+  /** Deletes the virtual host, and returns the number of messages that each queue had. */
+  const end = async (): Promise<Record<string, number>> => {
+    await warren.close();
+    const rows = await http.get<{ name: string; messages: number }[]>(`/api/queues/${vhost}?columns=name,messages`);
+    await http.ask('DELETE', `/api/vhosts/${vhost}`);
+    return Object.fromEntries(rows.map(({ name, messages }) => [name, messages]));
+  };
+  return { program, vhost, http, address, client, warren, queue, exchange, jobs, consumer, message, end };
+}
