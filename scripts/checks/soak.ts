@@ -53,9 +53,9 @@ const due = (): Choice[] => chosen(values.full ? 'full' : undefined).filter(({ i
 const commandOf = ({ row, form, seed }: Line): string =>
   `npm run soak -- ${row}${form === 'full' ? ' --full' : ''}${seed === '-' ? '' : ` --seed ${seed}`}`;
 
-function description({ name, shows, needs, release = 'short' }: Row): string {
+function description({ name, shows, needs, release }: Row): string {
   const needed = needs === undefined ? '' : `; needs ${wordsOf(needs).join(', ')}`;
-  return `  ${name} (${release} form for a release${needed})\n    ${shows}`;
+  return `  ${name} (${release ?? 'short'} form for a release${needed})\n    ${shows}`;
 }
 
 function refuse(reason: string): never {
