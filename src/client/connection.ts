@@ -22,7 +22,7 @@ import { BACKGROUND } from '../lib/clock.ts';
 import { failed, type Result, succeeded } from '../lib/result.ts';
 import { type DialOptions, dial, dialFailure } from './dial.ts';
 import { errorInfoOf, isPassing, toWarrenError, WarrenError } from './errors.ts';
-import { afterRunning, detached } from './event-loop.ts';
+import { afterRunning, Blocks, detached } from './event-loop.ts';
 import type { Route } from './routes.ts';
 
 export type Input<Method extends DescMethod> = MessageInitShape<Method['input']>;
@@ -70,6 +70,7 @@ const loginOnly: Interceptor = (options, nextCall) =>
 /** A connection to one node, with its login. Its timeouts count only the time in which the event loop runs. */
 export class Connection {
   readonly route: Route;
+  readonly blocks = new Blocks();
   readonly #client: Client;
   readonly #metadata: Metadata;
   readonly #end = new AbortController();
@@ -229,6 +230,7 @@ export class Connection {
 
   #watchSilence(ageMs: number, earlierBytes: number): void {
     if (this.#isClosed) return;
+    this.blocks.tick();
     const bytes = this.#sockets.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
     this.#silentMs = bytes === earlierBytes ? this.#silentMs + SILENCE_STEP_MS : 0;
     if (this.#silentMs >= SILENCE_MAX_MS) {

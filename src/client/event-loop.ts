@@ -67,3 +67,36 @@ export function afterRunning(timers: Pick<Clock, 'after'>, delayMs: number, then
   let cancel = step(delayMs);
   return () => cancel();
 }
+
+/** A shorter block costs no connection, and a longer one explains a loss only within this time after its end. */
+const LONG_BLOCK_MS = 10_000;
+
+/** Finds long blocks of the loop in the gaps between the ticks of a timer. */
+export class Blocks {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  #tickedMs: number | undefined;
+  #last: { readonly ms: number; readonly endMs: number } | undefined;
+
+  constructor(time: Pick<Clock, 'monotonicMs'> = clock) {
+    this.#clock = time;
+  }
+
+  tick(): void {
+    const endMs = this.#clock.monotonicMs();
+    const ms = endMs - (this.#tickedMs ?? endMs);
+    this.#tickedMs = endMs;
+    if (ms >= LONG_BLOCK_MS) this.#last = { ms, endMs };
+    else if (this.#last && endMs - this.#last.endMs > LONG_BLOCK_MS) this.#last = undefined;
+  }
+
+  /** The warning for a connection that ends now. Undefined: no block explains that. */
+  warning(): string | undefined {
+    // The socket can report its end before the timer runs.
+    this.tick();
+    if (this.#last === undefined) return undefined;
+    return (
+      `the connection has ended after the event loop was blocked, or the process paused, for ${Math.round(this.#last.ms / 1_000)} s, ` +
+      'so running jobs can run again: run long computations in a worker thread'
+    );
+  }
+}

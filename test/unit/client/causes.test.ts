@@ -1,5 +1,6 @@
 import { expect, it } from 'vitest';
 import { reasonOf, reportOf } from '../../../src/client/causes.ts';
+import { Blocks } from '../../../src/client/event-loop.ts';
 
 const caused = (text: string, cause: unknown): Error => new Error(text, { cause });
 const cyclic = new Error('inner');
@@ -26,4 +27,14 @@ it('reports each cause with its stack, and escapes control characters', () => {
     expect.stringContaining('at renderGreeting'),
     '  caused by empty',
   ]);
+});
+
+it('blames the event loop for a lost connection only just after a long block', () => {
+  let nowMs = 100_000;
+  const blocks = new Blocks({ monotonicMs: () => nowMs });
+  const named = [0, 2_000, 55_000, 6_000, 6_000].map(gapMs => {
+    nowMs += gapMs;
+    return blocks.warning()?.match(/\d+ s/)?.[0];
+  });
+  expect(named).toEqual([undefined, undefined, '55 s', '55 s', undefined]);
 });
