@@ -2,45 +2,107 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { expect, it, onTestFinished } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
-import { connect, type JobSettings } from '../../src/client/client.ts';
+import { type ConnectOptions, connect, type Job, type JobSettings } from '../../src/client/client.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
+import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runHere } from '../harness/nodes/run-warren.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
+import { VALUES } from '../harness/orders/bank.ts';
+import { ODD_VALUES } from '../harness/orders/odd-values.mjs';
+import { SecondRuns } from '../harness/orders/second-runs.ts';
 import { FIRST_SEED } from '../harness/runs.ts';
-import { delay } from '../harness/waiting.ts';
+import { delay, nowMs } from '../harness/waiting.ts';
 
 interface Order {
   readonly number: number;
   readonly fails: 'never' | 'once' | 'always' | 'permanently';
+  /** The number of steps, and what each of them returns. */
+  readonly steps?: number;
+  readonly value?: (typeof VALUES)[number];
 }
 
 const QUEUES = ['pushes', 'reports'];
+/** A worker that is back within this time has lost no job. */
+const IN_TIME_MS = 3_000;
+
+function excuseOutages(runs: SecondRuns, worker: string): NonNullable<ConnectOptions['onState']> {
+  let end = (): void => {};
+  return state => {
+    if (state !== 'reconnecting') return end();
+    const lateMs = nowMs() + IN_TIME_MS;
+    let isLate = true;
+    const back = new Promise<void>(resolve => {
+      end = resolve;
+    });
+    void runs.interrupt(
+      'connection lost',
+      run => isLate && run.worker === worker,
+      async () => {
+        await back;
+        isLate = nowMs() > lateMs;
+      },
+    );
+  };
+}
+
+async function work(
+  runs: SecondRuns,
+  worker: string,
+  { fails, steps = 0, value = 'nothing' }: Order,
+  job: Job,
+): Promise<void> {
+  const end = runs.begin(job.id!, worker);
+  try {
+    for (let i = 0; i < steps; i++) {
+      // Forty such names do not fit into a job.
+      await job.step(`${i}`.padEnd(120, '.'), () => {
+        runs.begin(job.id!, worker, `${i}`)('returned');
+        return ODD_VALUES[value]();
+      });
+    }
+    await job.saveProgress(ODD_VALUES[value]());
+    await delay(100);
+    if (fails === 'never' || (fails === 'once' && job.attempt > 1)) return end('returned');
+    end(fails === 'permanently' ? 'gave up' : 'threw');
+    throw fails === 'permanently' ? new RangeError('gone') : new Error('down');
+  } finally {
+    end();
+  }
+}
 
 const command = ({ nodes }: ServerCluster, ...words: string[]) =>
   runHere([...words, '--address', `127.0.0.1:${nodes[0]!.grpc}`]);
 
-it(`each job of a service ends, and each wait gets the result of its worker (SEED=${FIRST_SEED})`, async () => {
+it(`each job of a service ends, runs again only with a cause, and each wait gets the result of its worker (SEED=${FIRST_SEED})`, async () => {
   const cluster = await ServerCluster.start({ nodesMax: 4 });
   onTestFinished(() => cluster.stop());
   const proxies = await Promise.all(cluster.nodes.map(({ grpc }) => startCutProxy(grpc)));
   for (const proxy of proxies) onTestFinished(proxy.close);
-  const client = () =>
+  const client = (options?: ConnectOptions) =>
     connect(
       proxies.map(({ address }) => address),
-      { timeoutMs: 120_000, onError() {} },
+      { timeoutMs: 120_000, onError() {}, ...options },
     );
   const given = new Set<string>();
-  const deploy = async (settings: JobSettings) => {
-    const warren = await client();
+  const runs = new SecondRuns();
+  const http = new HttpTestClient(cluster.nodes[0]!.management);
+  /** Each deploy changes the password, while the earlier workers still run. */
+  const deploy = async (release: string, settings: JobSettings) => {
+    await http.ask('PUT', '/api/users/worker', { password: release, tags: '' });
+    await http.ask('PUT', '/api/permissions/%2F/worker', { configure: '.*', write: '.*', read: '.*' });
+    const warren = await client({ user: 'worker', password: release, onState: excuseOutages(runs, release) });
     for (const name of QUEUES) {
-      const jobs = await warren.jobs<Order, string>(name, { retryAfterMs: 50, track: '7D', ...settings });
+      const jobs = await warren.jobs<Order, string>(name, {
+        retryAfterMs: 50,
+        track: '7D',
+        maxMessages: 20,
+        ...settings,
+      });
       await jobs.schedule('often', { every: '5s' }, { number: -1, fails: 'never' });
       jobs.work(
-        async ({ number, fails }, { attempt }) => {
-          await delay(100);
-          if (fails === 'permanently') throw new RangeError('gone');
-          if (fails === 'always' || (fails === 'once' && attempt === 1)) throw new Error('down');
-          const result = `${number} ${given.size}`;
+        async (order, job) => {
+          await work(runs, release, order, job);
+          const result = `${order.number} ${given.size}`;
           given.add(result);
           return result;
         },
@@ -49,12 +111,17 @@ it(`each job of a service ends, and each wait gets the result of its worker (SEE
     }
     return warren;
   };
-  let workers = await deploy({ attempts: 5, rateLimit: 50 });
+  let workers = await deploy('first', { attempts: 5, rateLimit: 50 });
   const web = await client();
   onTestFinished(() => Promise.all([web.close(), workers.close()]).then(() => {}));
   const queues = await Promise.all(QUEUES.map(name => web.jobs<Order, string>(name)));
 
-  const kinds = fc.sample(fc.constantFrom('never', 'never', 'never', 'once', 'always', 'permanently'), {
+  const kind = fc.record({
+    fails: fc.constantFrom('never', 'never', 'never', 'once', 'always', 'permanently'),
+    steps: fc.constantFrom(0, 0, 0, 1, 1, 1, 2, 3, 40),
+    value: fc.constantFrom(...VALUES),
+  });
+  const kinds = fc.sample(kind, {
     seed: FIRST_SEED,
     numRuns: 97,
   });
@@ -62,10 +129,12 @@ it(`each job of a service ends, and each wait gets the result of its worker (SEE
   const publishing = setInterval(() => {
     const number = outcomes.length;
     const published = queues[number % 2]!.publish(
-      { number, fails: kinds[number % kinds.length]! },
+      { number, ...kinds[number % kinds.length]! },
       { id: `${number}`, delayMs: (number % 3) * 1_000 },
     );
-    outcomes.push(published.then(job => job.result()).catch(({ message }) => message));
+    outcomes.push(
+      published.then(job => job.result()).catch(({ code, message }) => (code === 'REJECTED' ? code : message)),
+    );
   }, 100);
   onTestFinished(() => clearInterval(publishing));
 
@@ -96,7 +165,7 @@ it(`each job of a service ends, and each wait gets the result of its worker (SEE
     },
     async () => {
       const old = workers;
-      workers = await deploy({ attempts: 3, rateLimit: 100 });
+      workers = await deploy('second', { attempts: 3, rateLimit: 100 });
       await old.stop({ timeoutMs: 20_000 });
     },
   ];
@@ -110,8 +179,12 @@ it(`each job of a service ends, and each wait gets the result of its worker (SEE
   clearInterval(publishing);
 
   const ends = await Promise.all(outcomes);
-  const failed = ends.flatMap((end, number) => (given.has(end) && end.startsWith(`${number} `) ? [] : number));
+  const failed = ends.flatMap((end, number) =>
+    end === 'REJECTED' || (given.has(end) && end.startsWith(`${number} `)) ? [] : number,
+  );
   expect(failed.map(number => ends[number]).filter(end => !/ is failed/.test(end!))).toEqual([]);
+  const { causes, unexplained } = runs.judge();
+  expect([unexplained, failed.filter(number => runs.hasSucceeded(`${number}`))]).toEqual([[], []]);
   const letters: number[] = [];
   for (const name of QUEUES) {
     void (async () => {
@@ -122,7 +195,8 @@ it(`each job of a service ends, and each wait gets the result of its worker (SEE
   await expect.poll(() => letters.filter(number => number >= 0).sort((a, b) => a - b)).toEqual(failed);
   const last = await queues[0]!.publish({ number: -1, fails: 'always' });
   await expect.poll(() => last.status()).toMatchObject({ state: 'failed', attempts: 3 });
-  console.log(`${ends.length} jobs, ${failed.length} of them dead letters`);
+  const refused = ends.filter(end => end === 'REJECTED').length;
+  console.log(`${ends.length} jobs, ${refused} refused, ${failed.length} dead letters; second runs:`, causes);
 });
 
 it('job settings survive a backup and a switchover, and a wait goes on at the standby', async () => {

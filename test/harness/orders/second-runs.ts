@@ -62,10 +62,11 @@ export class SecondRuns {
     interruption.untilMs = this.#nowMs();
   }
 
-  /** Whether the last run of a job has returned, and nothing has interrupted it. Such a job must not fail. */
+  /** Whether the last run of a job has returned, and no run that returned was interrupted. Such a job must not fail. */
   hasSucceeded(job: string): boolean {
-    const last = this.#runs.get(job)?.get(undefined)?.at(-1);
-    return last?.outcome === 'returned' && this.#excusesAfter(last).length === 0;
+    const runs = this.#runs.get(job)?.get(undefined) ?? [];
+    const isInterrupted = (run: Run): boolean => run.outcome === 'returned' && this.#excusesAfter(run).length > 0;
+    return runs.at(-1)?.outcome === 'returned' && !runs.some(isInterrupted);
   }
 
   /** The number of second runs for each cause, and a line for each job or step that ran again without one. */

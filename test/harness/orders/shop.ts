@@ -89,7 +89,7 @@ export class Shop {
     const cause = how === 'SIGKILL' ? 'worker killed' : 'stopped at a deadline';
     await this.#options.runs.interrupt(
       cause,
-      ({ worker }) => worker === this.#names.get(old),
+      ({ worker }) => worker.split('/')[0] === this.#names.get(old),
       () => kill(old),
     );
   }
