@@ -16,7 +16,7 @@ import { delay, nowMs } from '../harness/waiting.ts';
 interface Order {
   readonly number: number;
   readonly fails: 'never' | 'once' | 'always' | 'permanently';
-  /** The number of steps, and what each of them returns. */
+  /** The number of steps, and the result of each. */
   readonly steps?: number;
   readonly value?: (typeof VALUES)[number];
 }

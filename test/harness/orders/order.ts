@@ -41,7 +41,7 @@ export interface Order {
   /** The first answers of the bank in each life of the victim. */
   readonly retries: readonly Answer[];
   readonly pauseMs: number;
-  /** What the victim returns. */
+  /** The result of the victim. */
   readonly value: Account['value'];
 }
 

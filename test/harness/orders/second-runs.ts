@@ -19,7 +19,7 @@ export interface Run {
   readonly worker: string;
   readonly beganMs: number;
   endedMs: number;
-  /** What the application's own code did; an error from Warren's client is no outcome. `gave up`: a permanent failure. */
+  /** The outcome of the application's own code; an error from Warren's client is no outcome. `gave up`: a permanent failure. */
   outcome: 'returned' | 'threw' | 'timed out' | 'gave up' | undefined;
 }
 

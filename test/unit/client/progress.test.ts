@@ -16,7 +16,7 @@ function attempts(hasRoom = () => true): () => Progress {
   return () => new Progress(saved, store, () => {});
 }
 
-it('runs no step twice, whatever the steps beside it return', async () => {
+it('runs no step twice, whatever parallel steps return', async () => {
   const value = fc.oneof(
     fc.constantFrom(
       ...Object.values(ODD_VALUES),
