@@ -10,6 +10,7 @@ export const EXAMPLES: Readonly<Record<string, readonly string[]>> = {
   'queues groups': ['jobs --count 5'],
   'queues parts': ['events 4'],
   'queues explain': ['jobs'],
+  'queues leases': ['jobs', 'jobs 2841170533 --release'],
   'queues releases': ['jobs', 'jobs 1.43 --all'],
   'queues settings': ['jobs'],
   'queues pause': ['jobs'],

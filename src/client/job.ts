@@ -15,7 +15,7 @@ export interface Job {
   readonly attempt: number;
   /** The headers of the job's message, without those for deduplication and progress. */
   readonly headers: Readonly<Record<string, Value>>;
-  /** Aborted after `timeoutMs`, when the job is cancelled, when the connection is lost, and at the deadline of `stop`. */
+  /** Aborted after `timeoutMs`, when the job is cancelled, when no node renews its lease in time, and at the deadline of `stop`. */
   readonly signal: AbortSignal;
   /** The last value that this or an earlier attempt has saved with `saveProgress`. */
   readonly progress: unknown;

@@ -134,6 +134,17 @@ export type GroupRow = OfConsumer & {
   readonly connection?: string;
 };
 
+export type LeaseRow = {
+  readonly lease: number;
+  readonly worker: string;
+  readonly messages: number;
+  /** The ids of the first messages. */
+  readonly job_ids: readonly string[];
+  readonly released: boolean;
+  /** The time until the messages return to the queue, unless the lease is renewed. */
+  readonly left_ms: number;
+};
+
 export type ReleaseRow = {
   readonly release: string;
   readonly workers: number;

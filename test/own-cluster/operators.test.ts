@@ -163,6 +163,9 @@ const COMMANDS: Readonly<Record<string, Command | string>> = {
     run: ({ queue }) => ask('PUT', `queues/%2F/${queue}/turns`, { concurrency: 3, turns: 'fair' }),
   },
   'DELETE /queues/:vhost/:queue/turns': { run: ({ queue }) => ask('DELETE', `queues/%2F/${queue}/turns`) },
+  'DELETE /warren/queues/:vhost/:queue/leases/:lease': {
+    run: ({ queue }) => ask('DELETE', `warren/queues/%2F/${queue}/leases/7`),
+  },
   'DELETE /warren/queues/:vhost/:queue/releases/:release': {
     run: ({ queue }) => ask('DELETE', `warren/queues/%2F/${queue}/releases/1.43`),
   },

@@ -96,6 +96,10 @@ export const AUDIT_EVENTS = {
     about: 'an operator let all workers have the messages that need a release',
     fields: ['vhost', 'object', 'after'],
   },
+  'queue.lease.released': {
+    about: 'an operator released the lease of a worker',
+    fields: ['vhost', 'object', 'before'],
+  },
   'queue.offset.deleted': {
     about: 'an operator deleted a stored offset of a stream',
     fields: ['vhost', 'object', 'before'],

@@ -14,7 +14,7 @@ import { useQueuesLater } from './next-deadline.ts';
 import { addBundle, openBundle, prepareBundles } from './remembering/bundling.ts';
 import { dropRecords } from './remembering/drop-records.ts';
 import { cutHistories } from './remembering/history.ts';
-import { closeConsumer, closeSession } from './settling/settlement.ts';
+import { closeSession, closeWithoutFailure } from './settling/settlement.ts';
 
 /** Executes a command that only the shard's leader proposes. It has no client session, and its results are in the effects. `end`: the position after it. */
 export function applyLeaderCommand(state: ShardState, command: Command, end: number): void {
@@ -113,7 +113,7 @@ function restartSession(state: ShardState, { node, incarnation, through }: Comma
   session.lastSequence = through;
   session.outcomes = [];
   for (const upload of [...session.uploads.keys()]) dropUpload(state, session, upload);
-  for (const consumer of [...session.consumers.values()]) if (!consumer.isLeaving) closeConsumer(state, consumer);
+  for (const consumer of [...session.consumers.values()]) if (!consumer.isLeaving) closeWithoutFailure(state, consumer);
 }
 
 function check(state: ShardState, { index, hash }: CommandOf<'check'>): void {

@@ -23,9 +23,9 @@ import type { ShardState } from '../state/shard-state.ts';
 
 /**
  * Why a consumer gets nothing. `priority`: consumers with a higher priority take all messages. `next`: it gets the next message. `none`: no
- * message is ready.
+ * message is ready. `leased`: it only finishes the messages that it has.
  */
-export type IdleReason = Wait | 'shared-limit' | 'priority' | 'next' | 'none';
+export type IdleReason = Wait | 'shared-limit' | 'priority' | 'next' | 'none' | 'leased';
 
 export interface IdleConsumer extends ConsumerAddress {
   readonly tag: string;
@@ -71,7 +71,7 @@ export interface QueueExplanation {
 
 /** Tells operators why the messages of a queue wait, and why each of its first `max` consumers gets nothing. */
 export function explain(state: ShardState, queue: QueueState, max: number): QueueExplanation {
-  const consumers = [...(queue.consumers?.values() ?? [])].filter(one => one.isConsuming).slice(0, max);
+  const consumers = [...(queue.consumers?.values() ?? [])].filter(one => one.isConsuming || one.isLeased).slice(0, max);
   return {
     waiting: queue.isStream ? [] : [...waitingMessages(state, queue)].filter(({ messages }) => messages > 0),
     consumers: consumers.map(one => {
@@ -87,6 +87,7 @@ const permitWait = ({ permits }: QueueState) =>
 
 function idleReason(state: ShardState, queue: QueueState, consumer: QueueConsumer): IdleReason {
   const { messages } = queue;
+  if (consumer.isLeased) return 'leased';
   // Only its node knows whether a reader that fetches has room.
   if (consumer.isReader && (consumer.wait === 'credit' || (consumer.canTake && messages.bundles !== undefined)))
     return blockedReasonOf(state, queue) ?? (nextPosition(queue, consumer) < messages.tail ? 'credit' : 'none');
@@ -105,7 +106,7 @@ function* waitingMessages(state: ShardState, queue: QueueState): Generator<Waiti
   const held = (rateAllows(state, queue) ? breakerWait(state, queue, 'ready') : 'rate') ?? permitWait(queue);
   // Limits also hold back workers that poll. The queue knows these once they have got a message, or have missed a permit.
   const isPolled = held === 'shared-limit' || (held !== undefined && queue.consumers !== undefined);
-  const isUnused = queue.consumerCount === 0 && !isPolled;
+  const isUnused = queue.consumerCount === 0 && !isPolled && queue.firstLeased === undefined;
   const standstill = blockedReasonOf(state, queue) ?? (isUnused ? 'no-consumer' : undefined);
   const missing = standstill === undefined ? withoutRelease(queue) : 0;
   const reason = standstill ?? held ?? 'consumers';

@@ -46,6 +46,12 @@ export class CuttablePort {
     for (const { ends } of this.#wires) for (const socket of ends) socket.destroy();
   }
 
+  /** Like `refuse`, but after `cut` the called side notices nothing. */
+  refuseCallers(): void {
+    this.#isRefusing = true;
+    for (const { ends } of this.#wires) ends[0].destroy();
+  }
+
   /** For connections that are made from now on. */
   heal(): void {
     this.#isCut = false;

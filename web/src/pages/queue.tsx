@@ -20,6 +20,7 @@ import { Consumers } from './queue/consumers.tsx';
 import { Explanation } from './queue/explanation.tsx';
 import { LongestGroups } from './queue/groups.tsx';
 import { History } from './queue/history.tsx';
+import { Leases } from './queue/leases.tsx';
 import { RedriveMessages } from './queue/message-tasks.tsx';
 import { Messages } from './queue/messages.tsx';
 import { Numbers } from './queue/numbers.tsx';
@@ -135,6 +136,9 @@ export function QueuePage({ vhost, name }: QueueProps) {
           {queue.parts !== undefined && <Partitions parts={queue.parts} />}
           {'x-group-header' in queue.arguments && may.look && <LongestGroups vhost={vhost} name={name} />}
           {may.look && !isStream && <Releases vhost={vhost} name={name} mayChange={may.configure} />}
+          {may.look && (queue.messages_unacknowledged ?? 0) > 0 && (
+            <Leases vhost={vhost} name={name} mayChange={may.configure} />
+          )}
           <Consumers of={queue} />
           <Bindings vhost={vhost} name={name} mayBind={may.write} />
         </>

@@ -1,0 +1,11 @@
+/** The jobs that a worker holds without a stream (R41), for operators. */
+export interface LeaseRow {
+  readonly id: number;
+  readonly worker: string;
+  readonly messages: number;
+  /** The ids of the first messages. */
+  readonly jobIds: readonly string[];
+  readonly isReleased: boolean;
+  /** The time until the messages return, unless the lease is renewed. */
+  readonly leftMs: number;
+}

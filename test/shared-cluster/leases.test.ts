@@ -1,0 +1,171 @@
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { afterAll, beforeAll, it, type TestContext } from 'vitest';
+import { connect, type Job, type Warren } from '../../src/client/client.ts';
+import type { LeaseRow } from '../../src/http-api/queues.ts';
+import { startCutProxy } from '../harness/clients/cut-proxy.ts';
+import { errorInfoOf, GrpcTestClient, loginMetadata } from '../harness/clients/grpc-client.ts';
+import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
+import { RunningCluster } from '../harness/nodes/running-cluster.ts';
+import { eventually } from '../harness/waiting.ts';
+
+let cluster: RunningCluster;
+let warren: Warren;
+
+beforeAll(async () => {
+  cluster = await RunningCluster.shared();
+  warren = await connect(`127.0.0.1:${cluster.ports[0]!.grpc}`);
+});
+
+afterAll(async () => {
+  await warren?.close();
+  await cluster?.stop();
+});
+
+const ask = (method: string, path: string) =>
+  fetch(`http://127.0.0.1:${cluster.ports[2]!.management}/api/warren/queues/%2F/${path}`, {
+    method,
+    headers: { authorization: `Basic ${btoa('guest:guest')}` },
+  });
+const leasesOf = async (queue: string) => (await (await ask('GET', `${queue}/leases`)).json()) as LeaseRow[];
+
+/** A worker behind a proxy runs the job `one`, until the test ends it. A second worker says whether the first was told in time. */
+async function running({ onTestFinished }: TestContext, queue: string, attempts: number) {
+  const proxy = await startCutProxy(cluster.ports[1]!.grpc);
+  const own = await connect(proxy.address, { name: 'mailer', onError() {} });
+  onTestFinished(() => own.close().then(proxy.close));
+  const jobs = await warren.jobs(queue, { attempts });
+  const handle = await jobs.publish(1, { id: 'one' });
+  const ownJobs = await own.jobs(queue);
+  const run = await new Promise<{ job: Job; resolve(result: string): void }>(began =>
+    ownJobs.work((_, job) => new Promise(resolve => began({ job, resolve }))),
+  );
+  const { signal } = run.job;
+  jobs.work((_, { attempt }) => ({ attempt, wasTold: signal.aborted }));
+  return { proxy, handle, ...run };
+}
+
+it.concurrent('keeps a job through a cut connection, with its steps and its result', async context => {
+  const { proxy, handle, job, resolve } = await running(context, 'kept', 1);
+  proxy.cut();
+  await Promise.all(Array.from({ length: 40 }, (_, i) => job.saveProgress(`${i}`.padEnd(3_000))));
+  resolve(await job.step('send', () => 'sent'));
+  context.expect([await handle.result(), job.signal.aborted]).toEqual(['sent', false]);
+  context.expect(await leasesOf('kept')).toEqual([]);
+});
+
+it.concurrent('aborts the signal of a worker that is cut off before another one gets its job', async context => {
+  const { proxy, handle } = await running(context, 'cut-off', 2);
+  proxy.setOpen(false);
+  context.expect(await handle.result()).toEqual({ attempt: 2, wasTold: true });
+});
+
+it.concurrent('shows a lease to an operator, who releases it', async context => {
+  const { proxy, handle, job } = await running(context, 'released', 1);
+  proxy.cut();
+  await job.saveProgress(1);
+  const leases = await leasesOf('released');
+  context.expect(leases).toMatchObject([{ worker: 'mailer', messages: 1, job_ids: ['one'], released: false }]);
+  context.expect(await handle.status()).toMatchObject({ state: 'running', worker: 'mailer' });
+  context.expect((await ask('DELETE', 'released/leases/4294967296')).status).toBe(400);
+  await ask('DELETE', `released/leases/${leases[0]!.lease}`);
+  context.expect(await handle.result()).toEqual({ attempt: 1, wasTold: true });
+});
+
+it.concurrent('accepts a handler that returns after the abort, and counts no failure if it throws', async context => {
+  const port = await CuttablePort.open();
+  const errors: string[] = [];
+  const own = await connect(port.leadTo(cluster.ports[1]!.grpc), { onError: ({ code }) => errors.push(code) });
+  context.onTestFinished(() => own.close().then(() => port.close()));
+  const jobs = await warren.jobs('doubted', { attempts: 1 });
+  const runs: string[] = [];
+  const work = async (how: unknown, { signal }: Job): Promise<string> => {
+    if (runs.push(how as string) > 3) return 'again';
+    if (how === 'swallowed') return 'first';
+    await once(signal, 'abort');
+    port.heal();
+    if (how === 'throws') throw signal.reason;
+    return 'first';
+  };
+  (await own.jobs('doubted')).work(
+    (how, job) => {
+      if (how === 'swallowed' && runs.length === 2) port.cut();
+      return work(how, job);
+    },
+    { concurrency: 3, isPermanent: () => true },
+  );
+  const handles = await Promise.all(['returns', 'throws', 'swallowed'].map(how => jobs.publish(how)));
+  await eventually('three jobs to run', () => runs.length === 3);
+  port.refuseCallers();
+  context.expect(await Promise.all(handles.map(one => one.result()))).toEqual(['first', 'again', 'first']);
+  context.expect(errors).not.toContain('JOB_FAILED');
+});
+
+it.concurrent('refuses a wrong, foreign or oversized renewal, and changes nothing', async ({
+  expect,
+  onTestFinished,
+}) => {
+  await cluster.administration().putUser({ user: 'other', password: { clear: 'other' }, tags: [] });
+  await cluster.administration().setPermissions({ user: 'other', vhost: '/', configure: '', write: '', read: '.*' });
+  const client = new GrpcTestClient(cluster.ports[1]!.grpc);
+  const other = new GrpcTestClient(cluster.ports[2]!.grpc, loginMetadata('other', 'other'));
+  const handle = await (await warren.jobs('guarded')).publish(1);
+  const lease = randomBytes(16);
+  const [stream, twin] = [client.consume(), client.consume()];
+  onTestFinished(() => {
+    twin.call.cancel();
+    for (const one of [client, other]) one.close();
+  });
+  for (const one of [stream, twin]) {
+    one.send({ request: { case: 'open', value: { queue: 'guarded', lease, window: 1 } } });
+    await one.until(() => one.responses.length === (one === stream ? 2 : 1));
+  }
+  expect(twin.responses[0]!.response.value).not.toHaveProperty('leaseTimeoutMs');
+
+  const ack = { first: 1n, last: 1n };
+  const good = { queue: 'guarded', lease, begunThrough: 1n, settles: [ack] };
+  const reasonOf = (change: object, by = client) =>
+    by.call('renewLease', { ...good, ...change }).then(
+      () => 'accepted',
+      error => errorInfoOf(error)?.reason,
+    );
+  const wrong = {
+    NO_LEASE: [{ lease: randomBytes(16) }, { queue: 'guarded.failed' }],
+    NO_QUEUE: [{ queue: 'missing' }],
+    INVALID: [
+      { lease: lease.subarray(1) },
+      ...[0n, 2n, 2n ** 48n - 2n, 2n ** 63n].map(begunThrough => ({ begunThrough })),
+      ...[{ first: 0n }, { last: 2n }, { action: 9 }, { pauseMs: 2n ** 60n }].map(one => ({
+        settles: [ack, { ...ack, ...one }],
+      })),
+      { settles: Array(1_001).fill(ack) },
+      { progresses: [{ number: 1n, percent: 101 }] },
+    ],
+    TOO_LARGE: [
+      { progresses: [{ number: 1n, progress: 'x'.repeat(4_097) }] },
+      { settles: [{ ...ack, result: { body: new Uint8Array(65_537) } }] },
+    ],
+  };
+  for (const [reason, changes] of Object.entries(wrong))
+    expect(await Promise.all(changes.map(change => reasonOf(change)))).toEqual(changes.map(() => reason));
+  expect(await reasonOf({}, other)).toBe('NO_LEASE');
+  expect([(await handle.status()).state, await leasesOf('guarded'), stream.error]).toEqual(['running', [], undefined]);
+
+  expect([await reasonOf({}), await reasonOf({})]).toEqual(['accepted', 'NO_LEASE']);
+  expect((await handle.status()).state).toBe('done');
+  expect((await stream.failure()).details).toContain('the lease was renewed');
+});
+
+it.concurrent('stops soon after the deadline although the node does not answer', async ({ expect }) => {
+  const port = await CuttablePort.open();
+  const own = await connect(port.leadTo(cluster.ports[1]!.grpc), { onError() {} });
+  const jobs = await own.jobs('silent');
+  const worker = jobs.work(() => 'done');
+  await (await jobs.publish(1)).result();
+  port.cut();
+  await worker.stop({ timeoutMs: 1 });
+  // The client notices the silence only after ten seconds.
+  expect(own.state).toBe('connected');
+  await port.close();
+  await own.close();
+});
