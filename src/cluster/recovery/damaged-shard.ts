@@ -1,7 +1,18 @@
 import { ByteReader, ByteWriter } from '../../lib/bytes.ts';
-import { type Incarnation, incarnation, type LogIndex, NO_QUEUE_ID, type NodeId, nodeId } from '../../lib/ids.ts';
+import {
+  type Incarnation,
+  incarnation,
+  type LogIndex,
+  NO_QUEUE_ID,
+  type NodeId,
+  nodeId,
+  type QueueId,
+} from '../../lib/ids.ts';
 import { runToEnd } from '../../lib/steps.ts';
-import { writeCommand } from '../../queue/commands/command-table.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { type Command, writeCommand } from '../../queue/commands/command-table.ts';
+import { DeadLetterEnd } from '../../queue/commands/commands.ts';
+import type { BodyReference } from '../../queue/commands/effects.ts';
 import {
   type BatchHeader,
   PAYLOAD_HEADER_BYTES,
@@ -11,8 +22,11 @@ import {
   writeLeaderBatch,
   writePayloadHeader,
 } from '../../queue/commands/entry-codec.ts';
+import { historyId, resultsId } from '../../queue/commands/histories.ts';
 import { REMOVED_MAX } from '../../queue/commands/limits.ts';
+import { type Notes, piecesOf } from '../../queue/pages/notes.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
+import type { QueuePage } from '../../queue/views/browse.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { EntryName, RecoveredGroup } from '../../raft/log-store.ts';
 import { type Entry, type EntryId, EntryKind } from '../../raft/messages.ts';
@@ -24,28 +38,40 @@ const EMPTY = new Uint8Array(0);
 /** The client session of commands that remove lost messages. No member has this id. */
 const REMOVER = nodeId(0xffff_ffff);
 
+/** The size of the stragglers that are checked with one read. */
+const CHECKED_BYTES = 1024 * 1024;
+/** Beyond this number, an entry with messages of several queues may be checked again. */
+const CHECKED_ENTRIES_MAX = 1_000_000;
+
+/** Things of one queue whose bodies cannot be read. */
+export interface Loss {
+  readonly queue: QueueId;
+  readonly kind: 'messages' | 'history entries' | 'results' | 'notes of progress' | 'dead letters';
+  readonly count: number;
+}
+
 /** How a damaged shard continues without the data that cannot be read. */
 export interface SalvagedShard {
   /** The entries that replace the log, from the index of the first entry on. */
   readonly entries: readonly Entry[];
   /** Entries that cannot be read. Each contains messages or acknowledgements of one moment. */
   readonly lostEntries: number;
-  /** Messages that the shard knows, but whose bodies cannot be read. */
-  readonly lostMessages: number;
+  readonly losses: readonly Loss[];
 }
 
 /**
  * Reads a damaged shard whose only copy is on this disk. `sessions`: the last incarnation of each node. Undefined: its checkpoint is lost, and the
- * shard with it. Messages of streams and dead letters on their way are not removed: the shard is damaged again when one is needed.
+ * shard with it. `version`: that with which the cluster continues. Below `v0_8_0`, only messages of queues and dead letters are removed.
  */
 export async function salvageShard(
   found: RecoveredGroup,
   sessions: readonly (readonly [NodeId, Incarnation])[],
   store: NodeStore,
+  version: number,
 ): Promise<SalvagedShard | undefined> {
   const shard = await replayShard(found, store);
-  await shard?.removeLost(sessions);
-  return shard;
+  await shard?.removeLost(sessions, version);
+  return shard && { entries: shard.entries, lostEntries: shard.lostEntries, losses: shard.losses };
 }
 
 /** Applies the whole log of a shard, which may be damaged, without a change to the disk. Undefined: its checkpoint is lost. */
@@ -71,7 +97,7 @@ export async function readEntry(name: EntryName, store: NodeStore): Promise<Entr
 class ReplayedShard implements SalvagedShard {
   readonly entries: Entry[] = [];
   lostEntries = 0;
-  lostMessages = 0;
+  readonly losses: Loss[] = [];
   readonly #found: RecoveredGroup;
   readonly #store: NodeStore;
   readonly #machine: ShardMachine;
@@ -113,47 +139,81 @@ class ReplayedShard implements SalvagedShard {
     while (this.#lastIndex < applied) this.entries.push({ ...this.#applied, index: ++this.#lastIndex });
   }
 
-  /** Removes messages whose bodies are lost. */
-  async removeLost(sessions: readonly (readonly [NodeId, Incarnation])[]): Promise<void> {
+  /** Removes everything whose body is lost. */
+  async removeLost(sessions: readonly (readonly [NodeId, Incarnation])[], version: number): Promise<void> {
     const lost = await this.#lostBodies();
     if (lost.size === 0) return;
     const machine = this.#machine;
+    const hasLost = (pieces: readonly BodyPiece[]): boolean => pieces.some(piece => lost.has(nameOf(piece)));
+    const isLost = (body: BodyReference): boolean => hasLost(body.pieces ?? [body]);
+    const lacksNotes = ({ notes = {} }: { readonly notes?: Notes | undefined }): boolean => hasLost(piecesOf(notes));
     // Messages return to their queues from consumers, which are gone.
-    this.#appendAsLeader(out => {
-      for (const [node, last] of sessions) writeCommand(out, { kind: 'fence', node, incarnation: last });
-    }, sessions.length);
+    this.#appendAsLeader(...sessions.map(([node, last]) => ({ kind: 'fence', node, incarnation: last }) as const), {
+      kind: 'set-version',
+      version,
+    });
     // Each earlier removal of lost messages has fenced its incarnation.
     let remover = incarnation(1);
     while (machine.isFenced(REMOVER, remover)) remover = incarnation(remover + 1);
     let sequence = 1;
+    const remove = (queue: QueueId, positions: readonly number[]): void => {
+      const commands = new ByteWriter();
+      writeCommand(commands, { kind: 'remove-messages', queue, positions });
+      const header = { node: REMOVER, incarnation: remover, firstSequence: sequence++, commandCount: 1 };
+      this.#append(out => writeBatch(out, { ...header, seenThrough: 0, topologyIndex: 0 }, commands.finish()));
+    };
+    const drop = (queue: QueueId, positions: readonly number[]): void => {
+      if (version >= VERSIONS.v0_8_0) this.#appendAsLeader({ kind: 'drop-lost', queue, positions });
+    };
     for (const queue of [...machine.queueIds()]) {
-      for (let next: Parameters<typeof machine.browser.messages>[1]; ; ) {
-        const page = machine.browser.messages(queue, next, {
-          countMax: REMOVED_MAX,
-          bytesMax: Number.POSITIVE_INFINITY,
-        });
-        const gone = page.messages.filter(({ body }) => (body.pieces ?? [body]).some(piece => lost.has(nameOf(piece))));
-        if (gone.length > 0) {
-          const commands = new ByteWriter();
-          writeCommand(commands, { kind: 'remove-messages', queue, positions: gone.map(({ position }) => position) });
-          const header = { node: REMOVER, incarnation: remover, firstSequence: sequence++, commandCount: 1 };
-          this.#append(out => writeBatch(out, { ...header, seenThrough: 0, topologyIndex: 0 }, commands.finish()));
-          this.lostMessages += gone.length;
+      for (const [kind, id, giveUp] of [
+        ['messages', queue, machine.streamView(queue) ? drop : remove],
+        ['notes of progress', queue, drop],
+        ['history entries', historyId(queue), drop],
+        ['results', resultsId(queue), drop],
+      ] as const) {
+        let count = 0;
+        for (const { messages, bundled } of this.#pagesOf(id)) {
+          const gone = messages.filter(kind === 'notes of progress' ? lacksNotes : ({ body }) => isLost(body));
+          if (gone.length > 0)
+            giveUp(
+              id,
+              gone.map(({ position }) => position),
+            );
+          count += gone.length;
+          const row = bundled && machine.streamView(id)?.bundleAt(bundled.first);
+          if (row === undefined || !lost.delete(nameOf(row))) continue;
+          giveUp(id, [bundled!.first]);
+          count += row.first + row.count - bundled!.first;
         }
-        const bundle = page.bundled && machine.streamView(queue)?.bundleAt(page.bundled.first);
-        if (bundle !== undefined && lost.has(nameOf(bundle))) this.lostMessages += page.bundled!.count;
-        next = page.next;
-        if (next === undefined) break;
+        if (count > 0) this.losses.push({ queue, kind, count });
       }
     }
-    this.#appendAsLeader(out => writeCommand(out, { kind: 'fence', node: REMOVER, incarnation: remover }), 1);
+    for (const box of [...machine.deadLetterBoxes()]) {
+      const { queue } = box;
+      const gone = [...box.all()].filter(letter => isLost(machine.bodyOf(letter)) || lacksNotes(letter));
+      for (let i = 0; i < gone.length; i += REMOVED_MAX) {
+        const numbers = gone.slice(i, i + REMOVED_MAX).map(({ number }) => number);
+        this.#appendAsLeader({ kind: 'letters-done', queue, how: DeadLetterEnd.dropped, numbers });
+      }
+      if (gone.length > 0) this.losses.push({ queue, kind: 'dead letters', count: gone.length });
+    }
+    this.#appendAsLeader({ kind: 'fence', node: REMOVER, incarnation: remover });
+  }
+
+  *#pagesOf(queue: QueueId): Generator<QueuePage> {
+    let page: QueuePage | undefined;
+    do {
+      page = this.#machine.browser.messages(queue, page?.next, { countMax: REMOVED_MAX, bytesMax: Infinity });
+      yield page;
+    } while (page.next !== undefined);
   }
 
   /** Appends commands of the shard's leader, and everything that they leave for later. */
-  #appendAsLeader(write: (out: ByteWriter) => void, count: number): void {
+  #appendAsLeader(...list: readonly Command[]): void {
     const commands = new ByteWriter();
-    write(commands);
-    this.#append(out => writeLeaderBatch(out, count, commands.finish()));
+    for (const command of list) writeCommand(commands, command);
+    this.#append(out => writeLeaderBatch(out, list.length, commands.finish()));
     const more = new ByteWriter();
     writeCommand(more, { kind: 'continue' });
     while (this.#machine.continuationWanted) this.#append(out => writeLeaderBatch(out, 1, more.finish()));
@@ -201,25 +261,35 @@ class ReplayedShard implements SalvagedShard {
   }
 
   /** The names of all bodies that the shard needs and that cannot be read. */
-  async #lostBodies(): Promise<ReadonlySet<string>> {
+  async #lostBodies(): Promise<Set<string>> {
     const { group } = this.#found;
-    const written = new Map(this.entries.map(({ index, payload }) => [index, payload.length > 0]));
+    const replaced = new Set(this.entries.flatMap(({ index, payload }) => (payload.length > 0 ? index : [])));
     const runs = this.#store.heldRecords(group, this.#lastIndex);
+    const checked = new Map<LogIndex, boolean>();
+    const isInLog = async (index: LogIndex): Promise<boolean> => {
+      if (replaced.has(index)) return true;
+      const run =
+        this.#store.hasRecord(group, index) && runs.find(({ first, last }) => first <= index && index <= last);
+      return run ? (await readEntry({ group, index, term: run.term }, this.#store)) !== undefined : false;
+    };
     const lost = new Set<string>();
+    let [moved, movedBytes] = [[] as BodyPiece[], 0];
+    const checkMoved = async (): Promise<void> => {
+      const bodies = await this.#store.readStragglers(group, moved);
+      for (const [i, piece] of moved.entries()) if (bodies[i] === undefined) lost.add(nameOf(piece));
+      [moved, movedBytes] = [[], 0];
+    };
     for (const { entries, positions, lengths } of this.#machine.liveReferences(0, this.#machine.applied)) {
+      if (checked.size > CHECKED_ENTRIES_MAX) checked.clear();
       for (const [i, entry] of entries.entries()) {
-        const piece = { entry, position: positions[i]!, length: lengths[i]! };
-        let isThere = written.get(entry);
-        if (isThere === undefined && this.#store.hasRecord(group, entry)) {
-          const run = runs.find(({ first, last }) => first <= entry && entry <= last);
-          isThere =
-            run !== undefined && (await readEntry({ group, index: entry, term: run.term }, this.#store)) !== undefined;
-          written.set(entry, isThere);
-        }
-        isThere ||= (await this.#store.readStragglers(group, [piece]))[0] !== undefined;
-        if (!isThere) lost.add(nameOf(piece));
+        if (!checked.has(entry)) checked.set(entry, await isInLog(entry));
+        if (checked.get(entry)) continue;
+        moved.push({ entry, position: positions[i]!, length: lengths[i]! });
+        movedBytes += lengths[i]!;
+        if (movedBytes >= CHECKED_BYTES) await checkMoved();
       }
     }
+    await checkMoved();
     return lost;
   }
 }

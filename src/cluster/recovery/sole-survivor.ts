@@ -53,11 +53,12 @@ export interface Survivor {
 
 /**
  * Reads the disk without changing it. Returns a sentence if the cluster cannot continue from it. A standby continues with its groups as they
- * were at a moment: see `truncatedAt`.
+ * were at a moment: see `truncatedAt`. `checksAll`: also reads the bodies of shards in which no damage is known.
  */
 export async function inspectSurvivor(
   store: NodeStore,
   recovered: ReadonlyMap<GroupId, RecoveredGroup> = store.recovered,
+  { checksAll = false } = {},
 ): Promise<Result<Survivor, string>> {
   const found = recovered.get(METADATA_GROUP);
   const formation = store.formation && decodeFormation(store.formation);
@@ -89,15 +90,19 @@ export async function inspectSurvivor(
     const shard = recovered.get(group)!;
     const checkpoint = await store.loadCheckpoint(group, shard.base.generation, () => {});
     if (typeof checkpoint !== 'string') checkpoints.set(group, checkpoint);
-    if (assessReplica(shard, checkpoint).from !== 'a-leader' && !incomplete.has(group)) continue;
-    const rest = await salvageShard(shard, sessions, store);
+    const isDamaged = assessReplica(shard, checkpoint).from === 'a-leader' || incomplete.has(group);
+    if (!isDamaged && !checksAll) continue;
+    const rest = await salvageShard(shard, sessions, store, nextVersion(metadata, self));
     if (rest === undefined) damaged.push(group);
-    else rests.set(group, rest);
+    else if (isDamaged || rest.entries.length > 0) rests.set(group, rest);
   }
   const whole = groups.filter(group => !absent.includes(group) && !damaged.includes(group));
   const doubtful = [METADATA_GROUP, ...whole].filter(group => recovered.get(group)!.damaged);
   return succeeded({ self, formation, metadata, whole, doubtful, absent, rests, checkpoints, damaged, recovered });
 }
+
+const nextVersion = ({ members, version }: MetadataMachine, self: NodeId): number =>
+  members.get(self)?.standing === 'standby' ? version : NEWEST_VERSION;
 
 /** Returns the group as it was when this entry was its last one; undefined if its log does not contain the entry. */
 export function truncatedAt(found: RecoveredGroup, { index, term }: EntryId): RecoveredGroup | undefined {
@@ -132,7 +137,7 @@ export async function becomeSoleVoter(
   const recoveries = [...(formation.recoveries ?? []), { of: asCopy ? '' : formation.clusterId, ...recovery }];
   const members = formation.members.filter(({ id }) => !asCopy || id === self);
   const isStandby = metadata.members.get(self)?.standing === 'standby';
-  const version = isStandby ? metadata.version : NEWEST_VERSION;
+  const version = nextVersion(metadata, self);
   // An interrupted promotion is repeated with the same id.
   if (formation.clusterId !== clusterId)
     await store.saveFormation(

@@ -17,7 +17,7 @@ import { type FetchRequest, ShardDelivery, type ShardLink } from './shard-link.t
  * This must hold:
  *
  * - Nothing here outlives an attachment. The node fetches again from the next leader, at the position that it has reached.
- * - A message is skipped only if the stream has dropped it. If the body of another one is missing, and the message has
+ * - A message is skipped only if the stream has dropped it, or has a gap there. If the body of another one is missing, and the message has
  *   not moved into a bundle, the replica is damaged.
  */
 
@@ -160,6 +160,10 @@ export class StreamFetches {
   /** Returns false if the body must be read first. */
   #send(fetch: Fetch, view: ReaderView, message: StreamMessage): boolean {
     const { offset, pieces } = message;
+    if (message.length === 0) {
+      fetch.offset = offset + 1;
+      return true;
+    }
     const delivery = this.#delivery;
     if (pieces === undefined) {
       const content = this.#find(fetch, view, offset, message);
@@ -296,6 +300,6 @@ function* wantedBy({ offset, last, bytes, request }: Fetch, view: ReaderView): I
     const message = view.messageAt(first + i);
     if (!isAllowed && (i >= SINGLES_AHEAD || message.position + message.length > SINGLE_END_MAX)) return;
     total += message.length;
-    if (message.pieces === undefined) yield message;
+    if (message.pieces === undefined && message.length > 0) yield message;
   }
 }

@@ -36,6 +36,8 @@ export interface DiskRecovery {
   readonly doubtfulShards: number;
   /** Messages of these shards that cannot be read on this disk. */
   readonly lostMessages: number;
+  /** The same for each queue, in words. */
+  readonly losses: readonly string[];
   /** Entries of their logs that cannot be read. Each contains messages or acknowledgements of one moment. */
   readonly lostEntries: number;
   /** Shards without data on this disk. Their queues will be empty. */
@@ -130,7 +132,7 @@ export async function recoverCluster(
   logger: RootLogger,
 ): Promise<Result<DiskRecovery, string>> {
   const done = await workOnDisk(config, mode, logger, async (store, clock) => {
-    const survivor = await inspectSurvivor(store);
+    const survivor = await inspectSurvivor(store, store.recovered, { checksAll: true });
     if (!survivor.ok) return failed(`${survivor.error}; use the data directory of another node`);
     const ends = await lastEntries(store);
     if (mode.isForReal) await becomeSoleVoter(newCluster(ends, clock), survivor.value, store, mode);
@@ -170,6 +172,7 @@ function described(
     .queues()
     .filter(({ home }) => home.kind === 'shard' && absent.includes(home.group))
     .map(({ vhost, name }) => `${name} in ${vhost}`);
+  const losses = [...rests.values()].flatMap(rest => rest.losses);
   const { members, shards } = metadata;
   const isRunning = ({ id }: { readonly id: typeof self }) =>
     id !== self && members.currentIncarnation(id) !== undefined;
@@ -184,7 +187,11 @@ function described(
     standbys: members.standbys().flatMap(id => (id === self ? [] : members.get(id)!.name)),
     shards: shards.count,
     doubtfulShards: doubtful.length,
-    lostMessages: [...rests.values()].reduce((sum, rest) => sum + rest.lostMessages, 0),
+    lostMessages: losses.reduce((sum, { count }) => sum + count, 0),
+    losses: losses.map(({ queue, kind, count }) => {
+      const record = metadata.topology.queueById(queue);
+      return `${count} ${kind} of ${record === undefined ? 'an internal or deleted queue' : `${record.name} in ${record.vhost}`}`;
+    }),
     lostEntries: [...rests.values()].reduce((sum, rest) => sum + rest.lostEntries, 0),
     absentShards: absent.length,
     damagedShards: damaged.length,

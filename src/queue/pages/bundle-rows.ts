@@ -26,7 +26,7 @@ export const BUNDLE_ROW_BYTES = FIELDS * Float64Array.BYTES_PER_ELEMENT;
 export const messageBytesOf = ({ shares, length, count }: BundleRow): number =>
   shares === COPIED ? length - count * TABLE_ROW_BYTES : length;
 
-/** The rows of a stream with the numbers from `number * BUNDLE_ROWS_PER_PAGE` on. A row never changes. */
+/** The rows of a stream with the numbers from `number * BUNDLE_ROWS_PER_PAGE` on. A row changes only to a gap. */
 export class BundleRowPage extends StatePage {
   readonly queue: QueueId;
   readonly number: number;
@@ -49,6 +49,11 @@ export class BundleRowPage extends StatePage {
   add({ first, count, entry, position, length, shares, firstMs, lastMs, lastEntry }: BundleRow): void {
     this.#values.set([entry, position, length, shares, first, count, firstMs, lastMs, lastEntry], this.count * FIELDS);
     this.#countRow();
+  }
+
+  /** Sets the length to 0, and the shares to 1. */
+  leaveGap(slot: number): void {
+    this.#values.set([0, 1], slot * FIELDS + 2);
   }
 
   #countRow(): void {

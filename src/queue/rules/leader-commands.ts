@@ -6,6 +6,7 @@ import { dropUpload } from './arriving/enqueue.ts';
 import { deliveredLate } from './delivering/pace.ts';
 import { deadLettersDone, setDeadLettersAside } from './leaving/dead-letters.ts';
 import { raiseVersion } from './leaving/expiry-tracking.ts';
+import { dropLost } from './leaving/lost-bodies.ts';
 import { changeSettings } from './managing/change-settings.ts';
 import { keepQueues, pruneTombstones } from './managing/deletion.ts';
 import { deleteQueueIf } from './managing/queue-commands.ts';
@@ -76,6 +77,9 @@ export function applyLeaderCommand(state: ShardState, command: Command, end: num
       return;
     case 'drop-records':
       dropRecords(state, command);
+      return;
+    case 'drop-lost':
+      dropLost(state, command);
       return;
     case 'ensure-queue': {
       const queue = state.queues.get(command.queue);

@@ -31,7 +31,7 @@ export class Bundles extends StatePage {
   start = 0;
   front = 0;
   end = 0;
-  /** The offset of the oldest message, if `count` is above 0. It is the first of its row, unless the table of that row is here. */
+  /** The offset of the oldest message, if `count` is above 0. It is the first of its row, unless that row is a gap or has its table here. */
   head = 0;
   count = 0;
   /** In a history: the arrival of the last message that was dropped for lack of memory; 0: none was. */
@@ -101,7 +101,7 @@ export class Bundles extends StatePage {
       const rows: BundleRow[] = [];
       for (let slot = Math.max(0, this.start - page.number * BUNDLE_ROWS_PER_PAGE); slot < page.count; slot++) {
         const row = page.rowAt(slot);
-        if (row.entry >= fromIndex && row.entry <= toIndex) rows.push(row);
+        if (row.entry >= fromIndex && row.entry <= toIndex && row.length > 0) rows.push(row);
       }
       yield rows;
     }
@@ -161,6 +161,18 @@ export class Bundles extends StatePage {
     if (this.head < (this.#tables.get(this.front)?.end ?? 0)) return false;
     this.#tables.delete(this.front++);
     return true;
+  }
+
+  /** Makes a gap of the row with this message (`rules/leaving/lost-bodies.ts`). Returns the size of the messages that it had left. */
+  leaveGap(tracker: PageTracker, offset: number): number {
+    const number = this.search(({ first, count }) => first + count > offset);
+    const bytes = number === this.front ? this.firstRow.bytes : messageBytesOf(this.row(number));
+    const page = this.#pages.get(pageNumberOf(number))!;
+    this.#touch(tracker);
+    tracker.touch(page);
+    page.leaveGap(number % BUNDLE_ROWS_PER_PAGE);
+    this.#tables.delete(number);
+    return bytes;
   }
 
   /** Drops all messages in constant time. */

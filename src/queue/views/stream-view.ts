@@ -42,7 +42,7 @@ export class StreamView {
     return row?.shares === COPIED ? row : undefined;
   }
 
-  /** A message of the stream that is in no bundle. */
+  /** A message of the stream that is in no bundle. A gap has the length 0. */
   messageAt(offset: number): StreamMessage {
     if (offset >= this.firstReference) {
       const chunk = this.#messages.chunkOfHeld(offset);

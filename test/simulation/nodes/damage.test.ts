@@ -1,7 +1,11 @@
 import { describe, expect, it } from 'vitest';
 import type { ClusterOptions } from '../../../src/cluster/cluster-options.ts';
+import { historyId } from '../../../src/queue/commands/histories.ts';
 import { parseFileName, segmentFile } from '../../../src/storage/journal/journal-work.ts';
 import { RECORD_HEADER_BYTES, RecordType } from '../../../src/storage/journal/record-codec.ts';
+import { table, text } from '../../harness/broker/metadata.ts';
+import { TINY_BUNDLES } from '../../harness/cluster/tiny-bundles.ts';
+import { checkInvariants } from '../../harness/queue/invariants.ts';
 import { wreck } from '../../harness/storage/journal-damage.ts';
 import { recordsOf } from '../../harness/storage/segment-records.ts';
 import { type ShellClient, ShellCluster } from './shell-cluster.ts';
@@ -152,6 +156,69 @@ describe('a cluster of one node whose operator accepts the loss of damaged messa
     reader.publish('q', 'a new one');
     await world.until('it is confirmed', () => reader.unanswered === 0);
   });
+
+  it.each(
+    ['q', 'amq.history.q'].flatMap(source =>
+      [1, 1_000_000].flatMap(entries => [8, 1_000].map(messagesMin => ({ source, entries, messagesMin }))),
+    ),
+  )(
+    'reads $source past damage that nobody had noticed: checkpoints after $entries, bundles from $messagesMin',
+    async ({ source, entries, messagesMin }) => {
+      const change = (options: ClusterOptions) => ({
+        ...options,
+        bundles: { ...TINY_BUNDLES, messagesMin },
+        replica: { ...options.replica, checkpoints: { ...options.replica.checkpoints, entries, idleMs: 1e9 } },
+      });
+      const cluster = await ShellCluster.formed({ nodes: 1, change });
+      const { world } = cluster;
+      const publish = async (client: ShellClient, bodies: readonly string[]): Promise<void> => {
+        await world.until('publishes are allowed', () => client.connection.mayPublish);
+        for (const body of bodies) {
+          client.publish('q', body);
+          await world.run(300);
+        }
+      };
+      const client = await cluster.client('node-0');
+      const kind =
+        source === 'q'
+          ? { 'x-queue-type': text('stream'), 'x-max-age': text('60s') }
+          : { 'x-history-max-age': text('60s') };
+      await client.declare('q', { arguments: table(kind) });
+      const shard = cluster.homeOf('q');
+      const sent = Array.from({ length: 40 }, (_, i) => `<message ${i}>`);
+      await publish(client, sent.slice(0, 30));
+      cluster.kill('node-0', 'process');
+      const { files } = cluster.diskOf('node-0');
+      const damaged = [sent[1]!, sent[13]!, sent[26]!];
+      for (const { position, length } of recordsOf(files, segmentFile(1))) {
+        const payload = Buffer.from(files.read(segmentFile(1), position + RECORD_HEADER_BYTES, length));
+        if (damaged.some(body => payload.includes(body))) wreck(files, 1, position + RECORD_HEADER_BYTES + 20);
+      }
+      const { losses, lostEntries } = (await cluster.recover('node-0')).rests.get(shard)!;
+      const announced =
+        losses.find(loss => loss.kind === (source === 'q' ? 'messages' : 'history entries'))?.count ?? 0;
+      expect((await cluster.recover('node-0')).rests.size).toBe(0);
+
+      const node = cluster.start('node-0');
+      await cluster.allReady();
+      const reader = await cluster.client('node-0');
+      await publish(reader, sent.slice(30));
+      const request = { consumer: 1, tag: '', autoAck: false, exclusive: false, arguments: new Map(), window: 100 };
+      void reader.session.consume({ ...request, queue: source, start: { from: 'first' } });
+      await world.until('the last one comes', () => reader.bodies.at(-1) === sent.at(-1));
+      const missing = sent.filter(body => !reader.bodies.includes(body));
+      expect(missing).toEqual(expect.arrayContaining(damaged));
+      expect(missing.length).toBeLessThanOrEqual(announced + lostEntries);
+      expect(missing.length).toBeLessThanOrEqual(9);
+
+      await world.run(65_000);
+      const { machine } = node.cluster!.replicas.shard(shard)!;
+      const { id } = node.cluster!.replicas.metadata.machine.topology.queue('/', 'q')!;
+      expect(machine.queueCounts(source === 'q' ? id : historyId(id))).toMatchObject({ ready: 0 });
+      checkInvariants(machine);
+      expect(node.life.isOver).toBe(false);
+    },
+  );
 });
 
 it('a replica is intact after a restart although its snapshot had no bodies of messages that were gone already', async () => {

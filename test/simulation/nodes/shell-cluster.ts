@@ -219,7 +219,7 @@ export class ShellCluster {
   async recover(name: string): Promise<Survivor> {
     const atMs = this.node(name).clock.wallMs();
     return this.withDisk(name, async store => {
-      const survivor = await inspectSurvivor(store);
+      const survivor = await inspectSurvivor(store, store.recovered, { checksAll: true });
       if (!survivor.ok) throw new Error(survivor.error);
       const clusterId = `recovered-${this.#recoveries++}`;
       await becomeSoleVoter({ clusterId, atMs, newestMs: newestMs(await lastEntries(store)) }, survivor.value, store);

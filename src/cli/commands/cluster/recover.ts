@@ -86,6 +86,7 @@ function warning(recovery: DiskRecovery, asCopy: boolean): string[] {
       ? []
       : [
           `  - ${lostMessages} messages that cannot be read on this disk, and ${lostEntries} log entries, each with messages or acknowledgements of one moment.`,
+          ...recovery.losses.map(loss => `    ${loss}`),
         ]),
     ...(absentShards === 0
       ? []

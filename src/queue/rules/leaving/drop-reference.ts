@@ -43,10 +43,11 @@ export function releaseDeadLetter(
   if (notes !== undefined) releaseNotes(state, notes);
 }
 
-function release(state: ShardState, entry: LogIndex, position: number, length: number, shares: number): void {
+/** Releases a share of a body. A gap in a stream has none. */
+export function release(state: ShardState, entry: LogIndex, position: number, length: number, shares: number): void {
   const { bodiesReleased } = state.effects;
   if (shares === LARGE) state.large.release(state.tracker, position, bodiesReleased);
-  else bodiesReleased.add(entry, accountedBytes(length, shares));
+  else if (length > 0) bodiesReleased.add(entry, accountedBytes(length, shares));
 }
 
 /** Releases the body of the oldest row that has no messages any more. */
