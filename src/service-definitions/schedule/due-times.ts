@@ -11,6 +11,8 @@ export interface DueTimes {
 }
 
 const SECOND_MS = 1_000;
+/** Each check of a zone takes memory outside the heap, which is freed late. */
+const knownZones = new Set<string>();
 
 /** The time between two runs. Undefined if the text is not a duration of whole seconds. */
 export function intervalMs(text: string): number | undefined {
@@ -52,23 +54,37 @@ export class IntervalTimes implements DueTimes {
  * its first occurrence in a repeated hour.
  */
 export class CronTimes implements DueTimes {
-  readonly #cron: Cron;
+  /** A parsed expression has a table of all years, so only the one that was used last is kept. */
+  static #parsed: { readonly of: CronTimes; readonly cron: Cron } | undefined;
+  readonly #expression: string;
+  readonly #timezone: string;
 
-  private constructor(cron: Cron) {
-    this.#cron = cron;
+  private constructor(expression: string, timezone: string) {
+    this.#expression = expression;
+    this.#timezone = timezone;
+  }
+
+  get #cron(): Cron {
+    if (CronTimes.#parsed?.of !== this) {
+      const cron = new Cron(this.#expression, { timezone: this.#timezone, fixedTimeRule: 'no-wildcard', paused: true });
+      CronTimes.#parsed = { of: this, cron };
+    }
+    return CronTimes.#parsed.cron;
   }
 
   static parse(expression: string, timezone: string): Result<CronTimes, string> {
     try {
-      new Intl.DateTimeFormat('en', { timeZone: timezone });
+      if (!knownZones.has(timezone))
+        knownZones.add(new Intl.DateTimeFormat('en', { timeZone: timezone }).resolvedOptions().timeZone);
     } catch {
       return failed(`there is no time zone '${timezone}'; an example is Europe/Berlin`);
     }
     try {
-      const cron = new Cron(expression, { timezone, fixedTimeRule: 'no-wildcard', paused: true });
+      const times = new CronTimes(expression, timezone);
+      const cron = times.#cron;
       if (cron.getPattern() === undefined)
         return failed('a cron expression has five fields: minute, hour, day, month, weekday');
-      return cron.nextRun() === null ? failed('it is never due') : succeeded(new CronTimes(cron));
+      return cron.nextRun() === null ? failed('it is never due') : succeeded(times);
     } catch (error) {
       return failed((error as Error).message.replace(/^CronPattern: /, ''));
     }
