@@ -8,7 +8,7 @@ import type { Messages } from '../messages/messages.ts';
 /** Jobs that failed for good, and were not sent back, moved or deleted since. */
 export interface FailedJobs {
   readonly vhost: string;
-  /** The queue in which they failed. */
+  /** The queue in which they failed; until they are read, the one that holds them. */
   readonly queue: string;
   /** The queues in which their messages are now. */
   readonly heldBy: readonly string[];
@@ -66,13 +66,18 @@ export class FailedJobCounter {
     const endMs = this.#clock.monotonicMs() + READING_MS;
     const counted = new Map<QueueId, Counted>();
     const jobs = new Map<string, FailedJobs & { readonly most: number }>();
-    for (const queue of queues) {
+    const dueMs = ({ record }: FilledQueue): number => this.#counted.get(record.id)?.untilMs ?? 0;
+    for (const queue of queues.toSorted((a, b) => dueMs(a) - dueMs(b))) {
       const { id, vhost, name } = queue.record;
       const one = await this.#read(queue, endMs);
-      if (one === undefined) continue;
+      const length = queue.counts.ready + queue.counts.unacked + queue.counts.resting;
+      if (one === undefined) {
+        jobs.set(String(id), { ...NONE, vhost, queue: name, heldBy: [name], unread: length });
+        continue;
+      }
       counted.set(id, one);
       const { looked, next } = one.page;
-      const left = queue.counts.ready + queue.counts.unacked + queue.counts.resting - looked;
+      const left = length - looked;
       // An answer is kept for a while, in which many messages may arrive.
       const unreadEach = next !== undefined || left > LOOKED_MIN ? Math.max(0, left) / looked : 0;
       for (const { queue: failedIn, reason, messages } of one.page.groups) {

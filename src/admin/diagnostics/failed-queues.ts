@@ -14,8 +14,8 @@ export interface FailedQueue extends Pick<QueueRecord, 'vhost' | 'name'> {
   /** Some of the queues whose dead letters arrive here, and their total number. */
   readonly sources: readonly string[];
   readonly sourceCount: number;
-  /** The last death of the oldest message. Undefined if it is not a dead letter, or if no node answers. */
-  readonly oldest: Death | undefined;
+  /** Reads the last death of the oldest message. Undefined if it is not a dead letter, or if no node answers. */
+  readonly oldest: () => Promise<Death | undefined>;
 }
 
 export interface FailedQueuesDependencies extends DeadLetterRoutesDependencies {
@@ -23,8 +23,6 @@ export interface FailedQueuesDependencies extends DeadLetterRoutesDependencies {
   readonly queueRows: (queues: readonly QueueRecord[]) => Promise<(queue: QueueRecord) => QueueRow>;
 }
 
-/** The maximum number of queues in one answer. The longest ones come first. */
-const QUEUES_MAX = 50;
 const SOURCES_SHOWN = 3;
 
 const lengthOf = ({ ready, unacked, resting }: FilledQueue['counts']): number => ready + unacked + resting;
@@ -71,7 +69,7 @@ export class FailedQueues {
       const { counts } = rowOf(record);
       return counts === undefined || counts.consumers > 0 || lengthOf(counts) === 0 ? [] : [{ record, counts }];
     });
-    return filled.sort((a, b) => lengthOf(b.counts) - lengthOf(a.counts)).slice(0, QUEUES_MAX);
+    return filled.sort((a, b) => lengthOf(b.counts) - lengthOf(a.counts));
   }
 
   async #find(): Promise<readonly FailedQueue[]> {
@@ -80,7 +78,8 @@ export class FailedQueues {
       const { vhost, name } = record;
       const { names: sources, count: sourceCount } = await this.deadLetters.sourcesOf([record], SOURCES_SHOWN);
       const messages = lengthOf(counts);
-      found.push({ vhost, name, messages, sources, sourceCount, oldest: await this.#oldest(record) });
+      const oldest = new CachedAnswer(this.#deps.clock, () => this.#oldest(record));
+      found.push({ vhost, name, messages, sources, sourceCount, oldest: () => oldest.get() });
     }
     return found;
   }

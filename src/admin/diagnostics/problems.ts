@@ -206,21 +206,20 @@ function* ofStandbys({ standbys, awaitedMessages }: Facts): Generator<Problem> {
   }
 }
 
-/** The maximum number of virtual hosts with a warning about failed jobs, and of queues that each warning names. */
-const FAILED_VHOSTS_LISTED_MAX = 20;
+/** The maximum number of queues that a warning about failed jobs names. */
 const FAILED_QUEUES_LISTED_MAX = 5;
 
 /** Each virtual host has its own warning, because users may see the queues of some virtual hosts only. */
 function ofFailedJobs({ failedJobs = [] }: Facts): Problem[] {
   const vhosts = new Map<string, FailedJobs[]>();
   for (const one of failedJobs) getOrCreate(vhosts, one.vhost, () => []).push(one);
-  return [...vhosts].slice(0, FAILED_VHOSTS_LISTED_MAX).map(([vhost, queues]) => {
+  return [...vhosts].map(([vhost, queues]) => {
     const sorted = queues.sort((a, b) => b.count + b.unread - a.count - a.unread);
     const count = sorted.reduce((sum, one) => sum + one.count + one.unread, 0);
     const [about, among] = sorted.some(({ unread }) => unread > 0) ? ['about ', 'the oldest: '] : ['', ''];
     const named = sorted
       .slice(0, FAILED_QUEUES_LISTED_MAX)
-      .map(({ queue, count: each }) => `${queue} ${formatCount(each)}`);
+      .map(({ queue, count: each, unread }) => `${queue} ${formatCount(each || unread)}`);
     const more = sorted.length > named.length ? [`${sorted.length - named.length} more queues`] : [];
     const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
     return {
@@ -268,7 +267,7 @@ function* ofSchedules({ waitingSchedules }: Facts): Generator<Problem> {
   };
 }
 
-/** The maximum number of virtual hosts whose objects of one kind are named for a lost shard, and of the objects of each. */
+/** The maximum number of objects of one kind and virtual host that are named for a lost shard. */
 const LOST_LISTED_MAX = 20;
 
 /** Each virtual host has its own problem, because users may see the queues of some virtual hosts only. */
@@ -307,7 +306,7 @@ function* ofLostShards({ lostShards = [], shards, lostMajority }: Facts): Genera
 function byVhost(objects: readonly QueueInVhost[]) {
   const vhosts = new Map<string, string[]>();
   for (const { vhost, name } of objects) getOrCreate(vhosts, vhost, () => []).push(name);
-  return [...vhosts].slice(0, LOST_LISTED_MAX).map(([vhost, names]) => {
+  return [...vhosts].map(([vhost, names]) => {
     const more = names.length > LOST_LISTED_MAX ? ` and ${formatCount(names.length - LOST_LISTED_MAX)} more` : '';
     const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
     return { vhost, name: names[0]!, place, list: `${names.slice(0, LOST_LISTED_MAX).join(', ')}${more}` };

@@ -52,13 +52,22 @@ export interface SearchCourseDependencies {
 /** Whether the caller may see the messages of a queue, or those that an exchange delays. */
 export type MaySee = (kind: 'queue' | 'exchange', record: QueueRecord) => boolean;
 
+/** The cursor names the dead-letter queues that are searched first. Further ones are searched with all other queues. */
+const FAILED_FIRST_MAX = 50;
+
 /** Returns the position at which a search begins. */
 export async function searchStart(
   { gateway, failed }: Pick<SearchCourseDependencies, 'gateway' | 'failed'>,
   begunMs: number,
 ): Promise<SearchCursor> {
   const queues = (await failed.all()).flatMap(({ vhost, name }) => gateway.topology.queue(vhost, name)?.id ?? []);
-  return { begunMs: Math.floor(begunMs), failed: queues, stage: 0, queue: 0, from: undefined };
+  return {
+    begunMs: Math.floor(begunMs),
+    failed: queues.slice(0, FAILED_FIRST_MAX),
+    stage: 0,
+    queue: 0,
+    from: undefined,
+  };
 }
 
 /**

@@ -89,12 +89,17 @@ const showTopology = action('management', async (call: Call) => {
   return ok({ nodes, edges, left_out: leftOut });
 });
 
+/** The oldest message is read in this number of queues, the longest that the caller sees. */
+const FAILED_READ_MAX = 50;
+
 /** Only users who can see the messages of the queue get the details of the oldest one. */
 const listFailed = action('management', async (call: Call) => {
   const { management, caller } = call;
   const queues = visible(call, await management.failed.all());
+  const deaths = await Promise.all(queues.slice(0, FAILED_READ_MAX).map(({ oldest }) => oldest()));
   return ok(
-    queues.map(({ vhost, name, messages, sources, sourceCount, oldest }) => {
+    queues.map(({ vhost, name, messages, sources, sourceCount }, i) => {
+      const oldest = deaths[i];
       const mayLook = caller.isViewer || management.accessOf(caller.identity, vhost).queue('read', name) === undefined;
       const death = mayLook && oldest !== undefined ? deathJson(oldest) : undefined;
       return { vhost, name, messages, sources, source_count: sourceCount, oldest: death };
