@@ -83,7 +83,7 @@ async function run(cluster: ServerCluster) {
       ' %',
     ),
     fact('the killed node has installed a snapshot', logged('installed a snapshot') > 0),
-    fact('the status reports deleted records', problems.includes('memory was full')),
+    fact('the status reports deleted records', problems.includes('budget for records was full')),
   ];
   return [
     none('memory alarms', logged('publishers on this node are stopped')),

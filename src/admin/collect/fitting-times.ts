@@ -1,4 +1,4 @@
-import type { MemoryRoom } from '../../cluster/node-session/record-room.ts';
+import { getOrCreate } from '../../lib/maps.ts';
 import { TRACK_MS_MAX } from '../../queue/commands/limits.ts';
 import type { Kept, KeptPast } from '../../queue/views/kept-past.ts';
 
@@ -15,19 +15,32 @@ const MEASURED_MIN = 50_000;
 const UNBUNDLED_MAX = 10_000;
 
 /**
- * Returns the queues whose times will not fit into the memory of a node at the present rates, each with the time that would. The largest
- * queues give first, so these get equal shares of the room that the others leave. `queueBytes` is the present memory of all queues.
+ * Returns the entries whose times will not fit into `roomBytes` at the present rates, each with the time that would. The largest virtual
+ * hosts give first, and their largest queues, so these get equal shares of the room that the others leave.
  */
-export function fittingTimes(pasts: readonly KeptPast[], queueBytes: number, room: MemoryRoom): Map<KeptPast, number> {
-  const growing = pasts.filter(past => past.kept.some(isGrowing));
-  const fixedBytes =
-    queueBytes - sum(growing, ({ kept, memory }) => sum(kept.filter(isGrowing), ({ kind }) => memory[kind]));
-  const needs = growing.map(past => bytesFor(past, TRACK_MS_MAX));
-  const totalWith = (shareBytes: number): number => fixedBytes + sum(needs, bytes => Math.min(bytes, shareBytes));
-  if (totalWith(Number.POSITIVE_INFINITY) <= room.bytes) return new Map();
-  const shareBytes = highest(room.bytes, bytes => totalWith(bytes) <= room.afterCutBytes);
-  const large = growing.filter((_, i) => needs[i]! > shareBytes);
-  return new Map(large.map(past => [past, highest(TRACK_MS_MAX, ms => bytesFor(past, ms) <= shareBytes)]));
+export function fittingTimes(pasts: readonly KeptPast[], roomBytes: number): Map<Kept, number> {
+  const byVhost = new Map<string, KeptPast[]>();
+  for (const past of pasts) getOrCreate(byVhost, past.memory.vhost, () => []).push(past);
+  const needOf = (past: KeptPast): number => bytesFor(past, TRACK_MS_MAX);
+  const vhostBytes = shareOf(
+    Array.from(byVhost.values(), queues => sum(queues, needOf)),
+    roomBytes,
+  );
+  const times = new Map<Kept, number>();
+  for (const queues of byVhost.values()) {
+    const queueBytes = shareOf(queues.map(needOf), vhostBytes);
+    for (const past of queues.filter(one => needOf(one) > queueBytes)) {
+      const fitsMs = highest(TRACK_MS_MAX, ms => bytesFor(past, ms) <= queueBytes);
+      for (const kept of past.kept) times.set(kept, fitsMs);
+    }
+  }
+  return times;
+}
+
+/** The size to which the largest needs must shrink. */
+function shareOf(needs: readonly number[], roomBytes: number): number {
+  const fits = (shareBytes: number): boolean => sum(needs, bytes => Math.min(bytes, shareBytes)) <= roomBytes;
+  return fits(Number.POSITIVE_INFINITY) ? Number.POSITIVE_INFINITY : highest(roomBytes, fits);
 }
 
 /** A stream without limits has no size at which it stops. The trend of the node's memory reports it. */
@@ -36,7 +49,9 @@ const isGrowing = ({ perMs, wantedMs, countMax }: Kept): boolean =>
 
 /** The memory of a queue that keeps nothing for longer than `ms`, except its history, which is bundled instead. */
 const bytesFor = ({ kept, memory }: KeptPast, ms: number): number =>
-  sum(kept.filter(isGrowing), ({ kind, count, countMax, perMs, wantedMs, bundledBytes }) => {
+  sum(kept, one => {
+    const { kind, count, countMax, perMs, wantedMs, bundledBytes } = one;
+    if (!isGrowing(one)) return memory[kind];
     const entries = Math.min(countMax, perMs * (kind === 'histories' ? wantedMs : Math.min(wantedMs, ms)));
     if (bundledBytes !== undefined)
       return bundledBytes * entries + ENTRY_BYTES[kind] * Math.min(entries, UNBUNDLED_MAX);

@@ -34,30 +34,38 @@ export interface ShortTime extends Shortfall {
   readonly queue: string;
   readonly time: SettingPlace;
   readonly count?: SettingPlace | undefined;
+  /** Whether the node's records are well below their budget. */
+  readonly hasRoom?: boolean;
 }
 
-/** Returns at most `max` short times of the queues with a replica on this node, the largest queues first. */
+const isNeverCut = ({ kind }: Pick<Kept, 'kind'>): boolean => kind === 'streams' || kind === 'ids';
+
+/** Returns `max` short times of the queues on this node, the largest queues first, and a cut of each further virtual host that has one. */
 export function shortTimesOf(node: ClusterNode, max: number, nowMs: number): ShortTime[] {
   const pasts = [...node.hostedShards()].flatMap(({ machine }) => [...machine.keptPasts(nowMs)]);
   if (pasts.length === 0 || node.nodeSession === undefined) return [];
-  const fitting = node.memoryRoom && fittingTimes(pasts, node.records.measure().queueBytes, node.memoryRoom);
+  const only = (isMeant: (kept: Kept) => boolean) => pasts.map(past => ({ ...past, kept: past.kept.filter(isMeant) }));
+  const fitting = new Map([
+    ...fittingTimes(
+      only(kept => !isNeverCut(kept)),
+      node.records.bytesMax,
+    ),
+    ...fittingTimes(only(isNeverCut), node.memoryRoomBytes),
+  ]);
+  const hasRoom = !node.records.isNearBudget();
   const found: ShortTime[] = [];
+  const named = new Set<string>();
   for (const past of pasts.sort((a, b) => bytesOf(b.memory) - bytesOf(a.memory))) {
     const { vhost, name: queue } = past.memory;
-    for (const short of past.kept.flatMap(kept => shortfallOf(kept, fitting?.get(past)) ?? [])) {
+    for (const short of past.kept.flatMap(kept => shortfallOf(kept, fitting.get(kept)) ?? [])) {
+      const isCut = short.cause === 'cut';
+      if (found.length >= max && (!isCut || named.has(vhost))) continue;
       const [time, count] = KEYS[short.kind].map(key => placeOf(node, vhost, queue, key));
-      if (isDefault(time!) && short.cause !== 'cut') continue;
-      found.push({
-        ...short,
-        vhost,
-        queue,
-        time: time!,
-        count,
-      });
+      if (isCut) named.add(vhost);
+      if (isCut || !isDefault(time!)) found.push({ ...short, vhost, queue, time: time!, count, hasRoom });
     }
-    if (found.length >= max) break;
   }
-  return found.slice(0, max);
+  return found;
 }
 
 /** `fittingMs`: the time that fits into the memory. A limit that is reached has its own problem, and that of a stream is its purpose. */
@@ -70,7 +78,7 @@ export function shortfallOf(kept: Kept, fittingMs = Number.POSITIVE_INFINITY): S
   if (memoryMs < countMs) return { kind, cause: 'memory', wantedMs, fitsMs: memoryMs / MARGIN };
   if (count + 1 >= countMax || kind === 'streams') return undefined;
   const needed = Number((perMs * wantedMs * MARGIN).toPrecision(2));
-  const neededCount = kind !== 'histories' && needed <= ID_WINDOW_IDS_MAX ? needed : undefined;
+  const neededCount = kind === 'histories' || needed <= ID_WINDOW_IDS_MAX ? needed : undefined;
   return { kind, cause: 'count', wantedMs, fitsMs: countMs / MARGIN, neededCount };
 }
 
@@ -79,7 +87,7 @@ export const oncePerSetting = (found: readonly ShortTime[]): ShortTime[] =>
   mergeByKey(
     found,
     ({ vhost, queue, kind, cause }) => JSON.stringify([vhost, queue, cause === 'cut' ? kind : KEYS[kind][0]]),
-    (a, b) => (a.fitsMs <= b.fitsMs ? a : b),
+    (a, b) => ({ ...(a.fitsMs <= b.fitsMs ? a : b), hasRoom: a.hasRoom === true && b.hasRoom === true }),
   ).filter(
     (one, _, all) => one.cause === 'cut' || !all.some(other => other.cause === 'cut' && isSameSetting(one, other)),
   );
@@ -97,29 +105,34 @@ export function shortTimeProblem({
   neededCount,
   time,
   count,
+  hasRoom,
 }: ShortTime): FoundProblem {
   const [timeKey, countKey] = KEYS[kind];
   // JSON has no infinite number.
   const wanted = Number.isFinite(wantedMs) ? ` instead of ${durationText(wantedMs)}` : '';
   const keeps = `${MEMORY_WORDS[kind]} for ${durationText(fitsMs)}${wanted}`;
-  const isNeverCut = kind === 'streams' || kind === 'ids';
+  const place = vhost === '/' ? '' : ` in virtual host ${vhost}`;
   const texts = {
-    cut: `queue ${queue} keeps ${keeps}, because a node's memory was full: the oldest were deleted`,
-    memory: `at the present rate, queue ${queue} has memory to keep ${keeps}; then ${isNeverCut ? 'publishers are blocked' : 'the oldest are deleted'}`,
+    cut: `queue ${queue}${place} keeps ${keeps}, because a node's budget for records was full: the oldest were deleted`,
+    memory: `at the present rate, queue ${queue} has memory to keep ${keeps}; then ${isNeverCut({ kind }) ? 'publishers are blocked' : 'the oldest are deleted'}`,
     count: `at the present rate, ${kind === 'histories' ? 'the length limit of its history' : countKey} lets queue ${queue} keep ${keeps}`,
   };
   const value = kind === 'ids' ? String(Math.max(1, Math.floor(fitsMs / 1_000)) * 1_000) : intervalText(fitsMs);
-  const steps = [
+  const shorten =
     time === 'argument'
-      ? `declare the queue again with x-${timeKey} ${value}`
-      : `set ${timeKey} to ${value} ${placeText(time)}`,
-    ...(cause === 'count' ? [] : ['give the nodes more memory']),
-    ...(neededCount === undefined || count === 'argument'
-      ? []
-      : [`set ${countKey} to ${neededCount} ${placeText(count)}`]),
-  ];
+      ? `declare the queue again with x-${timeKey} ${value}, which deletes its messages and ${MEMORY_WORDS[kind]}`
+      : `set ${timeKey} to ${value} ${placeText(time)}, which deletes older ${timeKey === 'track' ? 'job states and results' : MEMORY_WORDS[kind]} at once`;
+  const raise =
+    neededCount === undefined || count === 'argument'
+      ? 'spread the messages over several queues'
+      : `set ${countKey} to ${neededCount} ${placeText(count)}${kind === 'histories' ? ', and raise history-max-length-bytes if it is set' : ''}`;
+  const steps = {
+    cut: [hasRoom ? 'nothing needs to be done, because the nodes have room again' : 'give the nodes more memory'],
+    memory: ['give the nodes more memory', shorten],
+    count: [raise, shorten],
+  }[cause];
   return {
-    level: isDefault(time) ? 'note' : 'warning',
+    level: isDefault(time) || (cause === 'cut' && hasRoom) ? 'note' : 'warning',
     text: texts[cause],
     next: `${steps.join(', or ')}; see docs/operate/capacity.md`,
     about: { kind: 'queue', vhost, name: queue },

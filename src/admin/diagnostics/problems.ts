@@ -32,7 +32,7 @@ type QueueInVhost = Pick<QueueRecord, 'vhost' | 'name'>;
 const LAG_MAX = 10_000;
 
 const ROOM =
-  'publishers are blocked until there is more: consume or purge messages, or give the node more resources; see docs/operate/nodes.md';
+  'publishers are blocked until there is more: add disk space, or consume messages, or purge a queue, which deletes its messages; see docs/operate/nodes.md';
 
 const LEVELS: readonly Problem['level'][] = ['error', 'warning', 'note'];
 
@@ -78,7 +78,7 @@ function* ofLostMajority({ lostMajority }: Facts): Generator<Problem> {
   yield {
     level: 'error',
     text: `the cluster has lost its majority, because these nodes run with empty data directories: ${lostMajority.join(', ')}`,
-    next: 'put their former data directories back; otherwise stop all nodes, and run warren cluster recover on a node with data, or fail over to a standby; see docs/operate/recovery.md',
+    next: 'put their former data directories back; otherwise stop all nodes, and run warren cluster recover on a node with data, or fail over to a standby, which both lose what only the former directories had; see docs/operate/recovery.md',
   };
 }
 
@@ -369,7 +369,7 @@ function* ofHistories({ shortHistories, fillingDisks }: Facts): Generator<Proble
     yield {
       level: 'warning',
       text: `at the present rate, the histories of queues fill the disk of node ${node} in ${durationText(inMs)}`,
-      next: 'add disk space, or set a lower history-max-age in a policy; on a full disk, the oldest messages are deleted first',
+      next: 'add disk space, or set a lower history-max-age in a policy, which deletes older history entries at once; on a full disk, the oldest messages are deleted first',
       about: { kind: 'node', name: node },
     };
   }

@@ -130,7 +130,8 @@ export function alarmsIn({
   trends,
 }: NodeFacts): { readonly disk: number | undefined; readonly memory: number | undefined } {
   const { diskFreePerHour, memoryPerHour = 0, neededPerHour = memoryPerHour } = trends;
-  const neededBytes = heapBytes + bufferBytes - (memory === undefined ? 0 : recordBytesOf(memory.use));
+  const neededBytes =
+    heapBytes + bufferBytes - (memory === undefined ? 0 : (memory.spareBytes ?? recordBytesOf(memory.use)));
   return {
     disk: msUntilExhausted(diskFreeBytes - diskFreeBytesMin, diskFreePerHour),
     memory: msUntilExhausted(memoryBytesMax - neededBytes, -neededPerHour),

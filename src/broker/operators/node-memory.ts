@@ -5,10 +5,11 @@ import {
   type MemoryKind,
   type MemoryUse,
   type QueueMemory,
+  recordBytesOf,
 } from '../../queue/views/memory-view.ts';
 import { formatCount } from './problem.ts';
 
-export { bytesOf, MEMORY_KINDS, type MemoryKind, type MemoryUse };
+export { bytesOf, MEMORY_KINDS, type MemoryKind, type MemoryUse, recordBytesOf };
 
 /** The number of queues that a node names. */
 const LARGEST_MAX = 5;
@@ -17,6 +18,9 @@ const MIB = 1024 * 1024;
 /** The memory of one node that its queues take. */
 export interface NodeMemory {
   readonly use: MemoryUse;
+  /** The size up to which records grow, and the part of them that does not count towards the watermark. Missing in 0.7.0. */
+  readonly recordBytesMax?: number;
+  readonly spareBytes?: number;
   /** The largest first. The partitions of a queue count together. */
   readonly largest: readonly { readonly vhost: string; readonly name: string; readonly use: MemoryUse }[];
 }

@@ -65,7 +65,7 @@ export class DiskProblems {
     const { name } = disks.sort((a, b) => b.newestMs - a.newestMs || Number(a.isDamaged) - Number(b.isDamaged))[0]!;
     return {
       text: `the cluster cannot elect a leader, because the data of ${outdated.join(', ')} is outdated or damaged; of the nodes that answer, ${name} has the newest disk`,
-      next: `nothing was deleted: put newer disks back, or stop all nodes and run 'warren cluster recover' on ${name}; ${MANUAL}`,
+      next: `nothing was deleted: put newer disks back, or stop all nodes and run 'warren cluster recover' on ${name}, which loses what only newer disks have; ${MANUAL}`,
       node: name,
     };
   }

@@ -60,10 +60,9 @@ const stepOf = (count: number): number => Math.min(IDS_PER_PAGE - 1, Math.floor(
 const BUNDLED_STEP = 1 / 20;
 
 /** The time for the next `drop-records`, which drops at least one record. `NEVER`: the queue has none. */
-export function nextCutMs(state: ShardState, id: QueueId, areResults: boolean): number {
-  const queue = state.stored(areResults ? resultsId(id) : id);
+export function nextCutMs(state: ShardState, id: QueueId): number {
+  const queue = state.stored(id);
   if (queue === undefined) return NEVER;
-  if (areResults) return resultsCutMs(queue);
   const { tracking, history, messages } = queue;
   if (queue.isStream)
     return messages.ready === 0
@@ -71,7 +70,11 @@ export function nextCutMs(state: ShardState, id: QueueId, areResults: boolean): 
       : arrivalMs(messages, messages.head + Math.floor(messages.ready * BUNDLED_STEP));
   const kept = history?.messages;
   const historyMs = kept?.ready && kept.bundled === 0 ? arrivalMs(kept, kept.head + stepOf(kept.ready)) : NEVER;
-  return Math.min(historyMs, windowCutMs(tracking?.ends), windowCutMs(tracking?.attempts));
+  const [ends, results] = [tracking?.ends, state.histories.get(resultsId(id))];
+  const othersMs = Math.min(historyMs, windowCutMs(tracking?.attempts), results ? resultsCutMs(results) : NEVER);
+  // A large window loses only whole pages, so a time within a page would part results from their states.
+  const isInPage = ends !== undefined && ends.end - ends.start > FEW_ENDS && ends.timeAt(ends.start) <= othersMs;
+  return Math.min(windowCutMs(ends), isInPage ? NEVER : othersMs);
 }
 
 function windowCutMs(ends: IdWindow | undefined): number {

@@ -5,8 +5,6 @@ export class SetMemory implements MemoryGauge {
   share = 0;
   /** The part of `share` that only `collect` frees. */
   garbage = 0;
-  /** The share that is resident in addition to `share`. */
-  uncounted = 0;
   pressCount = 0;
   mayDouble = false;
 
@@ -14,10 +12,6 @@ export class SetMemory implements MemoryGauge {
 
   bytesInUse(): number {
     return this.share * this.bytesMax;
-  }
-
-  ownResidentBytes(): number {
-    return (this.share + this.uncounted) * this.bytesMax;
   }
 
   shareInUse(spareBytes = 0): number {

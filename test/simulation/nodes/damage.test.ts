@@ -162,7 +162,7 @@ describe('a cluster of one node whose operator accepts the loss of damaged messa
       [1, 1_000_000].flatMap(entries => [8, 1_000].map(messagesMin => ({ source, entries, messagesMin }))),
     ),
   )(
-    'reads $source past damage that nobody had noticed: checkpoints after $entries, bundles from $messagesMin',
+    'reads $source past unnoticed damage: checkpoints after $entries, bundles from $messagesMin',
     async ({ source, entries, messagesMin }) => {
       const change = (options: ClusterOptions) => ({
         ...options,

@@ -92,7 +92,9 @@ it('drops a history on all replicas when the memory of a follower is full, and k
   const { cluster } = await remembering();
   const group = cluster.homeOf('q');
   const follower = cluster.names.find(name => name !== cluster.leaderOf(group)!.name)!;
-  cluster.node(follower).memory.recordBytesMax = 0;
+  // The node measures what it has loaded first.
+  await cluster.world.run(LONG_MS / 4);
+  cluster.node(follower).memory.recordBudget = 0;
   await cluster.world.run(LONG_MS / 2);
   for (const name of cluster.names) {
     const { machine } = cluster.node(name).cluster!.replicas.shard(group)!;

@@ -50,7 +50,7 @@ export class ShellNode {
   readonly life = new Life();
   readonly broker: BrokerFacade;
   readonly store: ShellStore;
-  readonly memory: { isShort: boolean; recordBytesMax?: number } = { isShort: false };
+  readonly memory: { isShort: boolean; recordBudget?: number } = { isShort: false };
   readonly clock: WorldClock;
   readonly loop: LoopLoad;
   /** The publishes and deliveries per second in the shards that the node leads which would fill its event loop. */

@@ -3,6 +3,7 @@ import { status } from '@grpc/grpc-js';
 import { problemsOf } from '../../../admin/diagnostics/problems.ts';
 import type { Management } from '../../../admin/management.ts';
 import type { ClusterState } from '../../../broker/operators/cluster-state.ts';
+import { recordBytesOf } from '../../../broker/operators/node-memory.ts';
 import { isOfCluster, nextStepText, type Problem } from '../../../broker/operators/problem.ts';
 import { hasTag, type Identity, NO_IDENTITY } from '../../../broker/port/identity.ts';
 import { Concern_Level, type GetStatusResponse, GetStatusResponseSchema } from '../../../gen/warren/v1/admin_pb.ts';
@@ -47,8 +48,12 @@ function responseOf(report: ClusterState, found: readonly Problem[], maySeeQueue
   return create(GetStatusResponseSchema, {
     clusterId: cluster.id,
     clusterName: cluster.name,
-    nodes: nodes.map(({ pid, connections, ...node }) => ({
+    nodes: nodes.map(({ pid, connections, facts, ...node }) => ({
       ...node,
+      ...(facts?.memory?.recordBytesMax !== undefined && {
+        recordBytes: BigInt(Math.round(recordBytesOf(facts.memory.use))),
+        recordBytesMax: BigInt(Math.round(facts.memory.recordBytesMax)),
+      }),
       isEmpty: report.lostMajority?.includes(node.name) === true,
       ...(pid === undefined ? {} : { pid }),
       ...(connections === undefined ? {} : { connections }),

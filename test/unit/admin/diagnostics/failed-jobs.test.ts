@@ -68,8 +68,9 @@ it('reads as many queues as there is time for, and the others with the next requ
   const pages = Object.fromEntries(names.map(name => [name, { groups: [group(`of ${name}`, 'rejected', 1)] }]));
   const { counter } = counterOf(pages, 200);
   const queues = names.map(name => filled(name, 1));
-  expect(await counter.count(queues)).toHaveLength(3);
-  expect(await counter.count(queues)).toHaveLength(5);
+  const unread = async () => (await counter.count(queues)).map(jobs => jobs.unread);
+  expect(await unread()).toEqual([0, 0, 0, 1, 1]);
+  expect(await unread()).toEqual([0, 0, 0, 0, 0]);
 });
 
 it('estimates the rest if a queue has too many messages for the time, and counts them later', async () => {

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { RecordRoom } from '../../../../src/cluster/node-session/record-room.ts';
+import { RecordRoom, type RecordRoomDependencies } from '../../../../src/cluster/node-session/record-room.ts';
 import { Bundler } from '../../../../src/cluster/shard/bundler.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
 import { type Command, writeCommand } from '../../../../src/queue/commands/command-table.ts';
@@ -9,29 +9,63 @@ import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { ALICE, declare, encodeCommands, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
 import { statusOfId } from '../../../harness/queue/shard-views.ts';
 
-/** No leader bundles, as during a disk alarm. */
-const NO_BUNDLES = { hurry: () => {}, ...BUNDLE_SIZES };
 const ALL = ['state', 'history', 'result'];
 
-/** Each request reaches the leader twice, as those of two replicas do. */
-function cutTo(driver: ShardDriver, share: number): void {
-  let nowMs = 0;
+/** A node that has loaded its shards. No leader bundles, and each request reaches it twice, as those of two replicas do. */
+function nodeWith(drivers: readonly ShardDriver[], more: Partial<RecordRoomDependencies> = {}) {
+  const node = { nowMs: 0, snapshots: 0, recordBudget: Number.POSITIVE_INFINITY };
   const room = new RecordRoom({
-    shards: () => [{ home: { kind: 'shard', group: groupId(1) }, machine: driver.machine }],
+    ...BUNDLE_SIZES,
+    shards: () => drivers.map(({ machine }, i) => ({ home: { kind: 'shard', group: groupId(i + 1) }, machine })),
     ask: ({ command }) => {
-      for (const _ of [1, 2]) driver.lead(out => writeCommand(out, command));
+      for (const _ of [1, 2]) drivers[0]!.lead(out => writeCommand(out, command));
     },
-    monotonicMs: () => nowMs,
-    ...NO_BUNDLES,
+    hurry: () => {},
+    loaded: () => String(node.snapshots),
+    memory: node,
+    monotonicMs: () => node.nowMs,
     logger: { warn: () => {} },
+    ...more,
   });
-  const keptBytes = room.measure().recordBytes * share;
-  for (let tick = 0; tick < 100; tick++, nowMs += 500) room.tick(keptBytes);
-  expect(room.measure().recordBytes).toBeLessThanOrEqual(keptBytes);
+  const run = (ms: number, tickMs = 500): void => {
+    for (const endMs = node.nowMs + ms; node.nowMs < endMs; node.nowMs += tickMs) room.tick();
+  };
+  run(10_000);
+  return { node, room, run };
+}
+
+function cutTo(driver: ShardDriver, share: number): void {
+  const { node, room, run } = nodeWith([driver]);
+  node.recordBudget = room.measure() * share;
+  run(100_000);
+  expect(room.measure()).toBeLessThanOrEqual(node.recordBudget);
   driver.restore();
 }
 
-it('drops the oldest states and history of the largest queue first, results last, and never messages or ids', () => {
+it('keeps what it finds at its start or in a snapshot, and replaces old records only for new ones', () => {
+  const driver = new ShardDriver();
+  const { track } = RECORDS;
+  const first = new FinishedJobs(driver, queueId(1), 2_000, { track });
+  const { node, room, run } = nodeWith([driver], { memory: { recordBudget: 1_000, isTight: true } });
+  new FinishedJobs(driver, queueId(2), 500, { track });
+  node.snapshots++;
+  run(20_000);
+  const found = room.measure();
+  expect([first.recordsOf(1), room.bytesMax]).toEqual([['state', 'result'], found]);
+  new FinishedJobs(driver, queueId(3), 100, { track });
+  run(20_000);
+  expect([first.recordsOf(1), room.bytesMax, room.measure() <= found]).toEqual([[], found, true]);
+});
+
+it('takes from the virtual host with most records, even if another one has the largest queue', () => {
+  const driver = new ShardDriver();
+  const bank = new FinishedJobs(driver, queueId(1), 1_000, { ...RECORDS, vhost: 'bank' });
+  for (let id = 2; id < 8; id++) new FinishedJobs(driver, queueId(id), 500, { ...RECORDS, vhost: 'shop' });
+  cutTo(driver, 0.8);
+  expect(bank.recordsOf(1)).toEqual(ALL);
+});
+
+it('drops the oldest records of the largest queue together, and never messages or ids', () => {
   const driver = new ShardDriver();
   const deduplication = { header: 'id', window: RECORDS.track };
   const small = new FinishedJobs(driver, queueId(1), 1_000);
@@ -41,10 +75,12 @@ it('drops the oldest states and history of the largest queue first, results last
   driver.run(ALICE, enqueue('waits', ...others));
   const before = driver.machine.queueCounts(queueId(2))!;
   cutTo(driver, 0.8);
-  expect([small.recordsOf(1), large.recordsOf(1), large.recordsOf(15_000)]).toEqual([ALL, ['result'], ALL]);
+  expect([small.recordsOf(1), large.recordsOf(1), large.recordsOf(15_000)]).toEqual([ALL, [], ALL]);
+  const parted = Array.from({ length: 20_000 }, (_, i) => large.recordsOf(i + 1).length % 3).filter(Boolean);
+  expect(parted.length).toBeLessThan(100);
   expect(driver.machine.queueCounts(queueId(2))!.statesSinceMs).toBeGreaterThan(before.statesSinceMs! + 40_000);
   const cut = [...driver.machine.keptPasts(0)].flatMap(({ kept }) => kept.filter(({ cutToMs }) => cutToMs));
-  expect(cut.map(({ kind }) => kind)).toEqual(['histories', 'states']);
+  expect(cut.map(({ kind }) => kind)).toEqual(['histories', 'states', 'results']);
   expect([...driver.machine.histories()].filter(({ isCut }) => isCut)).toEqual([]);
   cutTo(driver, 0.5);
   expect([large.recordsOf(1), large.recordsOf(20_000)]).toEqual([[], ALL]);
@@ -63,31 +99,25 @@ it('bundles a history instead of dropping it, and drops its bundles after the st
   const find = (entry: number, at: number, length: number) => driver.log.get(entry)!.subarray(at, at + length);
   const deps = { machine, propose, isDiskShort: () => false, shouldWait: () => true, monotonicMs: () => 0 };
   const bundler = new Bundler(BUNDLE_SIZES, { ...deps, bodies: { find, load: () => expect.fail() } });
-  const room = new RecordRoom({
-    ...deps,
-    ...BUNDLE_SIZES,
-    shards: () => [{ home: { kind: 'shard', group: groupId(1) }, machine }],
+  const { node, room, run } = nodeWith([driver], {
     ask: ({ command }) => propose(command),
     hurry: () => bundler.hurry(),
-    monotonicMs: () => nowMs,
-    logger: { warn: () => {} },
   });
-  let nowMs = 0;
   const free = async (bytes: number): Promise<void> => {
-    const keptBytes = room.measure().recordBytes - bytes;
-    for (let tick = 0; tick < 200; tick++, nowMs += 50) {
-      room.tick(keptBytes);
+    node.recordBudget = room.measure() - bytes;
+    for (let tick = 0; tick < 300; tick++) {
+      run(50, 50);
       bundler.reconcile();
       await new Promise(setImmediate);
       for (const command of proposed.splice(0)) bundler.applied(driver.lead(out => out.bytes(command)));
     }
-    expect(room.measure().recordBytes).toBeLessThanOrEqual(keptBytes);
+    expect(room.measure()).toBeLessThanOrEqual(node.recordBudget);
     checkInvariants(machine);
   };
   const cutKinds = () => [...machine.keptPasts(0)][0]!.kept.flatMap(({ kind, cutToMs }) => (cutToMs ? kind : []));
   await free(jobs.memory.histories);
-  expect([jobs.recordsOf(1), cutKinds()]).toEqual([['history', 'result'], ['states']]);
-  await free(room.measure().recordBytes);
+  expect([jobs.recordsOf(1), cutKinds()]).toEqual([['history'], ['states', 'results']]);
+  await free(room.measure());
   expect([jobs.recordsOf(30_000), cutKinds()]).toEqual([[], ['histories', 'states', 'results']]);
 });
 
@@ -107,35 +137,23 @@ it('cuts all queues that must give in the same round', () => {
   const driver = new ShardDriver();
   for (const count of [4_000, 2_000, 10]) new FinishedJobs(driver, queueId(count), count);
   const asked = new Set<number>();
-  const room = new RecordRoom({
-    shards: () => [{ home: { kind: 'shard', group: groupId(1) }, machine: driver.machine }],
-    ask: ({ command }) => void asked.add(command.queue),
-    monotonicMs: () => 0,
-    ...NO_BUNDLES,
-    logger: { warn: () => {} },
-  });
-  room.tick(room.measure().recordBytes * 0.3);
+  const { node, room } = nodeWith([driver], { ask: ({ command }) => void asked.add(command.queue) });
+  node.recordBudget = room.measure() * 0.3;
+  room.tick();
   expect([...asked]).toEqual([4_000, 2_000]);
 });
 
 it('turns to other shards while the one with most has no leader', () => {
-  const shards = [1_000, 100].map((count, group) => {
+  const drivers = [1_000, 100].map(count => {
     const driver = new ShardDriver();
     new FinishedJobs(driver, queueId(count), count);
-    return { home: { kind: 'shard', group: groupId(group + 1) }, machine: driver.machine } as const;
+    return driver;
   });
   const asked: number[] = [];
-  let nowMs = 0;
-  const room = new RecordRoom({
-    shards: () => shards,
-    ask: ({ command }) => void asked.push(command.queue),
-    monotonicMs: () => nowMs,
-    ...NO_BUNDLES,
-    logger: { warn: () => {} },
-  });
-  const keptBytes = room.measure().recordBytes * 0.8;
-  for (; nowMs < 9_000; nowMs += 500) room.tick(keptBytes);
+  const { node, room, run } = nodeWith(drivers, { ask: ({ command }) => void asked.push(command.queue) });
+  node.recordBudget = room.measure() * 0.8;
+  run(9_000);
   expect(asked).not.toContain(100);
-  for (; nowMs < 12_000; nowMs += 500) room.tick(keptBytes);
+  run(3_000);
   expect(asked).toContain(100);
 });

@@ -8,15 +8,13 @@ let memory: SetMemory;
 let alarm: MemoryAlarm;
 /** The share of the memory that records take. */
 let records: number;
-let backlog: number;
-const queues = () => ({ queueBytes: (records + backlog) * memory.bytesMax, recordBytes: records * memory.bytesMax });
+const recordBytes = () => records * memory.bytesMax;
 
 beforeEach(() => {
   clock = new ManualClock();
   memory = new SetMemory();
   records = 0;
-  backlog = 0;
-  alarm = new MemoryAlarm({ highWatermark: 0.6, checkMs: 1_000 }, { clock, gauge: memory, queues });
+  alarm = new MemoryAlarm({ highWatermark: 0.6, checkMs: 1_000 }, { clock, gauge: memory, recordBytes });
 });
 
 /** One look for each share; whether memory was short after each. */
@@ -77,34 +75,10 @@ it('looks no more once it is closed', () => {
 });
 
 const stays = (share: number, seconds: number): boolean[] => looks(...new Array<number>(seconds).fill(share));
-const keptShare = (): number | undefined => alarm.recordBytesMax && alarm.recordBytesMax / memory.bytesMax;
 
-it('has records cut to a tenth below the watermark when the alarm would begin, and not again for their garbage', () => {
-  records = 0.39;
-  stays(0.59, 100);
-  records = 0.41;
-  stays(0.61, 4);
-  expect(keptShare()).toBeUndefined();
-  expect(stays(0.61, 10)).not.toContain(true);
-  expect(keptShare()).toBeCloseTo(0.34);
-  records = 0.34;
-  expect(stays(0.61, 20)).not.toContain(true);
-  expect(keptShare()).toBeUndefined();
-});
-
-it.each([0.7, 0.9])('keeps the records during a peak of other memory to %d, unless it lasts for a minute', share => {
-  records = 0.39;
-  stays(0.59, 100);
-  expect(stays(share, 45).at(-1)).toBe(share === 0.9);
-  expect(keptShare()).toBeUndefined();
-  stays(share, 15);
-  expect(keptShare()).toBeCloseTo(0.54 - (share - records));
-});
-
-it('keeps the records if the node is full without them', () => {
-  records = 0.05;
-  expect(stays(0.7, 100).at(-1)).toBe(true);
-  expect(keptShare()).toBeUndefined();
+it('has a budget for records that no other memory changes', () => {
+  stays(0.9, 100);
+  expect(Math.round(alarm.recordBudget / 2 ** 20)).toBe(614 - 190);
 });
 
 it('does not take garbage for a shortage if V8 is slow to collect it', () => {
@@ -113,26 +87,11 @@ it('does not take garbage for a shortage if V8 is slow to collect it', () => {
   expect(alarm.isShort).toBe(false);
 });
 
-it('keeps the records during a short backlog, unless it would block publishers', () => {
-  records = 0.35;
-  stays(0.5, 100);
-  backlog = 0.18;
-  expect(stays(0.68, 40)).not.toContain(true);
-  expect(keptShare()).toBeUndefined();
-  backlog = 0.22;
-  expect(stays(0.72, 1)).toEqual([false]);
-  expect(keptShare()).toBeCloseTo(0.27);
-});
-
-it.each([0.6, 0.9, 1])('ends an alarm at the watermark %d that only records prolong', highWatermark => {
-  alarm = new MemoryAlarm({ highWatermark, checkMs: 1_000 }, { clock, gauge: memory, queues });
-  records = highWatermark - 0.22;
-  expect(looks(records + 0.2, 1.01)).toEqual([false, true]);
-  for (let second = 0; second < 10; second++) {
-    looks(records + 0.2);
-    records = keptShare() ?? records;
-  }
-  expect(alarm.isShort).toBe(false);
+it.each([0.6, 0.9, 1])('ends an alarm at the watermark %d with full records and a million jobs', highWatermark => {
+  alarm = new MemoryAlarm({ highWatermark, checkMs: 1_000 }, { clock, gauge: memory, recordBytes });
+  records = alarm.recordBudget / memory.bytesMax;
+  expect(looks(1.01)).toEqual([true]);
+  expect(stays(records + 189 / 1_024, 10).at(-1)).toBe(false);
 });
 
 it('collects the garbage before an alarm, also while records keep the node above its watermark', () => {
@@ -141,23 +100,4 @@ it('collects the garbage before an alarm, also while records keep the node above
   Object.assign(memory, { share: 0.75, garbage: 0.14 });
   clock.advance(6_000);
   expect(alarm.isShort).toBe(false);
-});
-
-it('has records cut below the watermark if the resident memory stays near the limit', () => {
-  records = 0.47;
-  memory.uncounted = 0.3;
-  stays(0.57, 100);
-  memory.uncounted = 0.36;
-  stays(0.57, 25);
-  expect(keptShare()).toBeUndefined();
-  expect(stays(0.57, 25)).not.toContain(true);
-  expect(keptShare()).toBeCloseTo(0.356);
-});
-
-it('has no records cut for a short peak that takes the resident memory near the limit', () => {
-  records = 0.47;
-  memory.uncounted = 0.28;
-  stays(0.57, 100);
-  stays(0.68, 25);
-  expect(keptShare()).toBeUndefined();
 });
