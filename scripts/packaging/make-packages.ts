@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, join } from 'node:path';
 import { makeClientPackage } from './client-package.ts';
@@ -76,7 +76,9 @@ function makeNpmPackage(folder: string, work: string, version: string): string {
   const program = join(work, 'package');
   writeFileSync(join(program, 'package.json'), json(publishedManifest(JSON.parse(read('package.json')), lock())));
   writeFileSync(join(program, 'npm-shrinkwrap.json'), json(shrinkwrap(lock())));
-  run(program, 'npm', 'pack', '--silent', '--pack-destination', folder);
+  // npm 12 neither packs nor reads npm-shrinkwrap.json, but earlier releases install from it.
+  run(work, 'tar', '--owner=0', '--group=0', '--sort=name', '-czf', join(folder, `warren-${version}.tgz`), 'package');
+  renameSync(join(program, 'npm-shrinkwrap.json'), join(program, 'package-lock.json'));
   // Copies of the links in `node_modules/.bin` would point into this temporary folder.
   run(program, 'npm', 'ci', '--ignore-scripts', '--no-bin-links', '--no-audit', '--no-fund');
   return program;
