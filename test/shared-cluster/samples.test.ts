@@ -389,11 +389,11 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     const add = (hook: () => unknown) => hooks.push(hook);
     const startShop = async (url: string) => {
       const client = await connectAmqp(url);
-      ends.push(() => client.close());
       const queue = await client.createChannel();
       await queue.assertQueue('payments', { arguments: { 'x-delayed-retry-min': 1_800_000 } });
       const paid: number[] = [];
       return {
+        stop: () => client.close(),
         failToPay: async (payment: number) => {
           queue.sendToQueue('payments', Buffer.from(String(payment)));
           queue.reject(await eventually('it', async () => (await queue.get('payments')) || undefined), true);
@@ -404,10 +404,19 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     };
     const afterAll = (hook: () => unknown) => ends.push(hook);
     const it = (_name: string, body: () => unknown) => hooks.push(body);
-    await runSample(code, { startBroker, startShop, beforeAll: add, beforeEach: add, afterAll, it, expect });
+    await runSample(code, {
+      startBroker,
+      startShop,
+      beforeAll: add,
+      beforeEach: add,
+      afterEach: afterAll,
+      afterAll,
+      it,
+      expect,
+    });
     for (const hook of hooks) await hook();
-    for (const end of ends.reverse()) await end();
-    expect(hooks).toHaveLength(3);
+    for (const end of ends) await end();
+    expect([hooks.length, ends.length]).toEqual([3, 2]);
   },
   [OUTBOX]: async code => {
     await channel.assertQueue('payments');
