@@ -14,7 +14,7 @@ import {
   type PolicyComponent,
   VHOST_LIMITS,
 } from '../../broker/policies/parameter-records.ts';
-import { policyValue, splitSettings } from '../../broker/policies/policy.ts';
+import { policyValue, splitSettings, storedDefinition } from '../../broker/policies/policy.ts';
 import {
   DEFAULT_QUEUE_TYPES,
   defaultQueueTypeSetting,
@@ -260,10 +260,8 @@ function parseParameter(fields: DefinitionFields, context: Context): readonly De
   return [checkedParameter({ vhost, component, name, value: jsonText(fields.json('value')) })];
 }
 
-function jobSettings(
-  { vhost, name }: { readonly vhost: string; readonly name: string },
-  settings: JsonValue,
-): Definition {
+function jobSettings({ vhost, name }: { readonly vhost: string; readonly name: string }, given: JsonValue): Definition {
+  const settings = storedDefinition(given);
   const fault = jobSettingsFault(settings);
   if (fault !== undefined) throw new WrongDefinition(fault);
   return checkedParameter({ vhost, component: JOB_SETTINGS, name, value: jsonText(settings) });

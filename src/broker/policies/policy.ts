@@ -39,7 +39,8 @@ export function policyValue(fields: JsonObject): string {
   return jsonText({ pattern, priority, 'apply-to': applyTo, definition: storedDefinition(definitionOf(fields)) });
 }
 
-function storedDefinition(definition: JsonValue = null): JsonValue {
+/** Converts durations and sizes to their stored format. */
+export function storedDefinition(definition: JsonValue = null): JsonValue {
   if (!isJsonObject(definition)) return definition;
   const entries = Object.entries(definition).map(([key, value]): [string, JsonValue] => {
     const argument = POLICY_KEYS.get(key)?.argument;
