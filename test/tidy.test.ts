@@ -105,7 +105,7 @@ const mayImport: Readonly<Record<string, readonly string[]>> = {
     'src/protocols/amqp',
     'src/protocols/socket',
   ],
-  'src/client': ['src/lib', 'src/message', 'src/gen', 'src/grpc-wire'],
+  'src/client': ['src/lib', 'src/message', 'src/gen', 'src/grpc-wire', 'src/http-api'],
   'src/cli': [
     'src/lib',
     'src/http-api',

@@ -5,12 +5,13 @@
  * Programs without types pass numbers as ids, and strings from the environment as numbers. Values with one clear meaning are converted.
  */
 import { types } from 'node:util';
-import { invalid } from './errors.ts';
+import { invalid, messageOf } from './errors.ts';
 
 /** Returns the value to use, or throws an error that has the name. */
 export type Check<Value> = (name: string, value: unknown) => Value;
+type OptionCheck<Value> = (name: string, value: unknown, warn?: Warn) => Value | undefined;
 /** A check for each option. */
-export type Checks<Options> = { readonly [Name in keyof Options]-?: Check<Exclude<Options[Name], undefined>> };
+export type Checks<Options> = { readonly [Name in keyof Options]-?: OptionCheck<Exclude<Options[Name], undefined>> };
 export type Warn = (text: string) => void;
 
 /** The name of an object's built-in class. Unlike `instanceof`, it also works in the sandbox of Jest. */
@@ -107,6 +108,22 @@ export const abortSignal: Check<AbortSignal> = (name, value) => {
 export const record = <Value>(name: string, value: unknown): Value =>
   classOf(value) === 'Object' ? (value as Value) : refuse(name, 'an object with properties', value);
 
+/** The results of expressions such as `Number(unset)` and `id && { id }`. */
+const meansNone = (value: unknown): boolean =>
+  !value || value === Number.POSITIVE_INFINITY || (Array.isArray(value) && value.length === 0);
+
+/** For a limit or a table. A call that has `warn` ignores a bad value that means "none", as earlier releases have. */
+export const orNone =
+  <Value>(check: Check<Value>): OptionCheck<Value> =>
+  (name, value, warn) => {
+    try {
+      return check(name, value);
+    } catch (error) {
+      if (!meansNone(value)) throw error;
+      return void ignore(messageOf(error), warn);
+    }
+  };
+
 /**
  * Returns the checked options of a call, without those that are null or undefined. Unknown options are refused, unless the call has
  * `warn`: earlier releases have ignored them there.
@@ -115,7 +132,7 @@ export function checked<Options>(call: string, given: unknown, checks: Checks<Op
   const options: Record<string, unknown> = {};
   if (given == null) return options as Options;
   if (typeof given !== 'object' || types.isPromise(given) || Symbol.iterator in given) {
-    unknown(`the options of ${call} must be an object with properties`, warn);
+    ignore(`the options of ${call} must be an object with properties`, warn);
     return options as Options;
   }
   // The instance of a class can have options as getters.
@@ -123,14 +140,14 @@ export function checked<Options>(call: string, given: unknown, checks: Checks<Op
   for (const name of Object.keys(isPlain ? given : { ...given, ...checks })) {
     const value = (given as Record<string, unknown>)[name];
     if (value == null) continue;
-    if (Object.hasOwn(checks, name)) options[name] = checks[name as keyof Options](name, value);
+    if (Object.hasOwn(checks, name)) options[name] = checks[name as keyof Options](name, value, warn);
     else
-      unknown(`${call} has no option '${name}'${Object.hasOwn(checks, `${name}Ms`) ? `, but '${name}Ms'` : ''}`, warn);
+      ignore(`${call} has no option '${name}'${Object.hasOwn(checks, `${name}Ms`) ? `, but '${name}Ms'` : ''}`, warn);
   }
   return options as Options;
 }
 
-function unknown(problem: string, warn: Warn | undefined): void {
+function ignore(problem: string, warn: Warn | undefined): void {
   if (warn === undefined) throw invalid(problem);
   warn(`${problem}; the value is ignored`);
 }

@@ -7,6 +7,7 @@ import {
   checked,
   flag,
   milliseconds,
+  orNone,
   record,
   refuse,
   shortText,
@@ -70,11 +71,14 @@ export const CONNECT: Checks<ConnectOptions> = {
   name: clientName,
   release: shortText,
   tls: (name, value) => (typeof value === 'object' ? record<TlsOptions>(name, value) : flag(name, value)),
-  timeoutMs: milliseconds(Number.POSITIVE_INFINITY),
+  timeoutMs: orNone(milliseconds(Number.POSITIVE_INFINITY)),
   otel: openTelemetry,
   onState: callback,
   onError: callback,
 };
+
+const hasHost = (address: unknown): boolean =>
+  typeof address === 'string' ? !/^(:\d+)?$/.test(address) : Boolean(address);
 
 function withPort(address: unknown, port: number): string {
   if (typeof address !== 'string') return refuse('an address', 'a string', address);
@@ -89,8 +93,10 @@ function withPort(address: unknown, port: number): string {
 export function linkOptions(nodes: unknown, options: ConnectOptions, warn: Warn): LinkOptions {
   const { user, password = 'guest', token, vhost = '/', name, tls: given = false, timeoutMs = TIMEOUT_MS } = options;
   const tls = given === false ? undefined : checked<TlsOptions>('tls', given === true ? {} : given, TLS, warn);
-  const addresses = [nodes].flat().map(address => withPort(address, tls === undefined ? PORT : TLS_PORT));
+  const listed = [nodes].flat();
+  const addresses = listed.filter(hasHost).map(address => withPort(address, tls === undefined ? PORT : TLS_PORT));
   if (addresses.length === 0) throw invalid('there is no address to connect to');
+  if (addresses.length < listed.length) warn('an address of connect is empty; the value is ignored');
   const login = token ?? (user === undefined && tls?.cert !== undefined ? undefined : `${user ?? 'guest'}:${password}`);
   return { ...options, addresses, login, vhost, name, tls, timeoutMs };
 }

@@ -4,6 +4,7 @@ import { anyUnpack } from '@bufbuild/protobuf/wkt';
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { type ErrorInfo, ErrorInfoSchema } from '../gen/google/rpc/error_details_pb.ts';
 import { StatusSchema } from '../gen/google/rpc/status_pb.ts';
+import type { RefusalCode } from '../http-api/common.ts';
 
 /** The code of an error. Later brokers may send other codes. */
 export type ErrorCode =
@@ -97,6 +98,7 @@ export function messageOf(thrown: unknown): string {
 }
 
 export const closed = (): WarrenError => new WarrenError('CLOSED', 'the client is closed');
+export const notSent = (): WarrenError => new WarrenError('ABORTED', 'given up before it was sent');
 
 /** The stream of the consumer has ended: the connection has broken, or the program has stopped the consumer. */
 export const lostMessage = (): WarrenError =>
@@ -130,12 +132,18 @@ export function errorInfoOf({ metadata }: Pick<ServiceError, 'metadata'>): Error
   return detail && anyUnpack(detail, ErrorInfoSchema);
 }
 
+/** The HTTP API of nodes before 0.8.0 sends no code. Their texts are released, and cannot change. */
+function earlierCode(text: string): RefusalCode | undefined {
+  if (text.startsWith('this node does not know')) return 'NOT_IMPLEMENTED';
+  return text.startsWith('inequivalent') ? 'INEQUIVALENT' : undefined;
+}
+
 /** Converts the error of a call. */
 export function toWarrenError(error: ServiceError): WarrenError {
   const text = error.details || error.message;
   if (error.code === status.UNAUTHENTICATED) return new WarrenError('UNAUTHENTICATED', text);
-  const given = errorInfoOf(error)?.reason;
-  // The HTTP API has no codes.
-  const reason = given === 'REFUSED' ? REFUSALS[error.code] : given;
+  const info = errorInfoOf(error);
+  const reason =
+    info?.reason === 'REFUSED' ? (info.metadata.code ?? earlierCode(text)) || REFUSALS[error.code] : info?.reason;
   return new WarrenError(reason ?? (isPassing(error) ? 'UNAVAILABLE' : (status[error.code] ?? 'UNKNOWN')), text);
 }

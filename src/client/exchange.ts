@@ -1,6 +1,6 @@
 import type { Broker } from './broker.ts';
-import { type Checks, flag, record } from './checks.ts';
-import type { Value } from './fields.ts';
+import { type Checks, flag } from './checks.ts';
+import { table, type Value } from './fields.ts';
 import type { Body, PublishOptions } from './outgoing.ts';
 
 /** The options of an exchange. */
@@ -12,7 +12,7 @@ export interface ExchangeOptions {
   readonly arguments?: Readonly<Record<string, Value>>;
 }
 
-export const EXCHANGE: Checks<ExchangeOptions> = { durable: flag, autoDelete: flag, arguments: record };
+export const EXCHANGE: Checks<ExchangeOptions> = { durable: flag, autoDelete: flag, arguments: table };
 
 /** An exchange of the cluster. It copies each message to all queues with a matching binding. */
 export class Exchange {

@@ -1,8 +1,8 @@
 import { ARGUMENT_OF_OPTION, type QueueArgumentOptions } from '../gen/queue-options.ts';
 import { type Checks, whole } from './checks.ts';
 import { WarrenError } from './errors.ts';
-import { inPath, type Link } from './link.ts';
-import { QUEUE, withOptions } from './queue-declaration.ts';
+import { type Link, pathOf } from './link.ts';
+import { QUEUE, unitHints, withOptions } from './queue-declaration.ts';
 import { type Schema, standardSchema } from './schema.ts';
 
 /** The settings of a job queue. A call with any of them replaces all earlier ones; a call with none keeps them. */
@@ -86,9 +86,6 @@ export interface EffectiveArguments {
   readonly 'x-queue-type'?: string;
 }
 
-export const jobQueuePath = ({ vhost }: Link, queue: string): string =>
-  `warren/job-queues/${inPath(vhost)}/${inPath(queue)}`;
-
 export async function declareJobQueue(link: Link, name: string, options: JobsOptions): Promise<EffectiveArguments> {
   const { schema: _, groupHeader, maxPriority, ...given } = options;
   if (given.attempts !== undefined) given.attempts--;
@@ -97,23 +94,18 @@ export async function declareJobQueue(link: Link, name: string, options: JobsOpt
     settings: settings.length === 0 ? undefined : Object.fromEntries(settings),
     arguments: { [ARGUMENTS.groupHeader]: groupHeader, [ARGUMENTS.maxPriority]: maxPriority },
   };
-  type Answer = { readonly effective_arguments: EffectiveArguments; readonly warnings: readonly string[] };
-  const answer = await link.api<Answer>('PUT', jobQueuePath(link, name), request).catch((error: WarrenError) => {
-    throw explained(error);
+  const path = pathOf('warren/job-queues/:vhost/:queue', link.vhost, name);
+  const answer = await link.api('PUT', path, request).catch((error: WarrenError) => {
+    throw explained(error, options);
   });
   for (const warning of answer.warnings) link.notices.warn(`queue '${name}': ${withOptions(warning, KEYS)}`);
   return answer.effective_arguments;
 }
 
-/** The HTTP API has no codes of errors, so this function tells them by their texts. */
-function explained({ code, message }: WarrenError): WarrenError {
-  if (message.startsWith('this node does not know'))
-    return new WarrenError(
-      'NOT_IMPLEMENTED',
-      'job queues need Warren 0.7.0 or later on all nodes, and a finished upgrade',
-    );
+function explained({ code, message }: WarrenError, options: JobsOptions): WarrenError {
+  const tooOld = 'job queues need Warren 0.7.0 or later on all nodes, and a finished upgrade';
   return new WarrenError(
-    message.startsWith('inequivalent') ? 'INEQUIVALENT' : code,
-    withOptions(withOptions(message, KEYS)),
+    code,
+    code === 'NOT_IMPLEMENTED' ? tooOld : withOptions(withOptions(message, KEYS)) + unitHints(options),
   );
 }

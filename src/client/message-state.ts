@@ -4,7 +4,7 @@ import { printable } from '../lib/printable.ts';
 import { tellsOfDroppedResult } from '../message/dropped-result.ts';
 import { WarrenError } from './errors.ts';
 import type { JobQuestions } from './job-questions.ts';
-import { inPath, type Link } from './link.ts';
+import { type Link, pathOf } from './link.ts';
 import { JSON_TYPE } from './outgoing.ts';
 import { progressIn } from './progress.ts';
 
@@ -155,23 +155,17 @@ function parsed({ body, contentType }: JobResult): unknown {
   return contentType === JSON_TYPE ? JSON.parse(bytes.toString()) : bytes.toString();
 }
 
-interface Found {
-  readonly free: number;
-  readonly held: number;
-  readonly next?: string;
-}
-
 /** Each answer counts the matches among the next thousands of messages. */
 export async function countUnfinished(
   link: Link,
   queue: string,
   where: Readonly<Record<string, string>>,
 ): Promise<number> {
-  const path = `warren/queues/${inPath(link.vhost)}/${inPath(queue)}/find`;
+  const path = pathOf('warren/queues/:vhost/:queue/find', link.vhost, queue);
   let count = 0;
   let after: string | undefined;
   do {
-    const found = await link.api<Found>('POST', path, { where, count: 0, after });
+    const found = await link.api('POST', path, { where, count: 0, after });
     count += found.free + found.held;
     after = found.next;
   } while (after !== undefined);

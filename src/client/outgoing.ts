@@ -3,19 +3,8 @@ import { newFieldValue, newMessage } from '../grpc-wire/message-wire.ts';
 import { DELAY_MAX_MS } from '../message/delay-header.ts';
 import { DEFERRED_TIME } from '../message/delivery-time.ts';
 import { bytesIn, jsonOf } from './bodies.ts';
-import {
-  abortSignal,
-  type Checks,
-  date,
-  flag,
-  milliseconds,
-  record,
-  shortText,
-  text,
-  type Warn,
-  whole,
-} from './checks.ts';
-import { secondsOf, toFields, type Value } from './fields.ts';
+import { abortSignal, type Checks, date, flag, milliseconds, shortText, text, type Warn, whole } from './checks.ts';
+import { secondsOf, table, toFields, type Value } from './fields.ts';
 
 /** Strings and bytes of any kind are sent unchanged, other values as JSON. Do not change the bytes before the publish has ended. */
 export type Body = string | Uint8Array | object | number | boolean | null;
@@ -54,7 +43,7 @@ export const JSON_TYPE = 'application/json';
 export const delay = milliseconds(DELAY_MAX_MS);
 
 export const PUBLISH: Checks<PublishOptions> = {
-  headers: record,
+  headers: table,
   messageId: shortText,
   group: text,
   correlationId: shortText,

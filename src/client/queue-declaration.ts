@@ -1,8 +1,9 @@
 import { ARGUMENT_OF_OPTION, type QueueArgumentOptions } from '../gen/queue-options.ts';
+import { DURATION_EXAMPLES, parseDuration } from '../lib/typed-values.ts';
 import type { Broker } from './broker.ts';
-import { type Check, type Checks, flag, milliseconds, record, refuse, shortText, whole } from './checks.ts';
+import { type Check, type Checks, flag, milliseconds, orNone, refuse, shortText, whole } from './checks.ts';
 import { WarrenError } from './errors.ts';
-import { toFields, type Value } from './fields.ts';
+import { table, toFields, type Value } from './fields.ts';
 
 /** The options of a queue. */
 export interface QueueOptions extends QueueArgumentOptions {
@@ -25,18 +26,33 @@ const scalar: Check<unknown> = (name, value) =>
     ? value
     : refuse(name, 'a number, a string or a boolean', value);
 
-const checkOf = (option: string): Check<unknown> => (/Ms(Max)?$/.test(option) ? milliseconds() : scalar);
+/** Without one of these options, the queue has no such limit. */
+const LIMITS = [
+  'consumerTimeoutMs',
+  'expiresMs',
+  'messageTtlMs',
+  'maxMessages',
+  'maxBytes',
+  'rateLimit',
+  'groupRateLimit',
+];
+
+function checkOf(option: string): Check<unknown> {
+  const check = /Ms(Max)?$/.test(option) ? milliseconds() : scalar;
+  return LIMITS.includes(option) ? orNone(check) : check;
+}
 
 export const QUEUE: Checks<QueueOptions> = {
   ...(Object.fromEntries(
     Object.keys(ARGUMENT_OF_OPTION).map(option => [option, checkOf(option)]),
   ) as Checks<QueueArgumentOptions>),
   // The node ignores a limit that is no integer, as RabbitMQ does. For Infinity, that is the right result.
-  deliveryLimit: (name, value) =>
+  deliveryLimit: orNone((name, value) =>
     value === Number.POSITIVE_INFINITY ? value : whole(Number.MIN_SAFE_INTEGER)(name, value),
+  ),
   durable: flag,
   autoDelete: flag,
-  arguments: record,
+  arguments: table,
 };
 
 /** Adds the names of the options to a text in which a node names arguments or settings. */
@@ -45,6 +61,13 @@ export function withOptions(text: string, argumentOf: Readonly<Record<string, st
   const options = Object.keys(argumentOf).filter(option => words.has(argumentOf[option]!));
   return options.length === 0 ? text : `${text} (option ${options.join(', ')})`;
 }
+
+/** A node refuses a duration in RabbitMQ's words, which name no unit. Returns the addition to such a refusal. */
+export const unitHints = (options: QueueArgumentOptions): string =>
+  (['track', 'maxAge', 'historyMaxAge'] as const)
+    .filter(name => options[name] !== undefined && parseDuration(String(options[name])) === undefined)
+    .map(name => `; ${name} must be a duration with a unit, such as ${DURATION_EXAMPLES}`)
+    .join('');
 
 /** Returns the name of the queue, which the broker chooses if none is given. */
 export async function declareQueue(broker: Broker, name: string, given: QueueOptions | undefined): Promise<string> {
@@ -57,7 +80,7 @@ export async function declareQueue(broker: Broker, name: string, given: QueueOpt
     arguments: toFields(queueArguments(options)),
   };
   const declared = await broker.link.call('declareQueue', request).catch(({ code, message }: WarrenError) => {
-    throw new WarrenError(code, withOptions(message));
+    throw new WarrenError(code, withOptions(message) + unitHints(options));
   });
   for (const warning of declared.warnings) broker.link.notices.warn(withOptions(warning));
   return declared.name;

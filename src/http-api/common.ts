@@ -41,3 +41,6 @@ export type MessageStats = Rated<
   'publish' | 'confirm' | 'return_unroutable' | 'drop_unroutable' | 'redeliver' | 'ack'
 > &
   Rated<'deliver' | 'deliver_no_ack' | 'get' | 'get_no_ack' | 'get_empty' | 'deliver_get'>;
+
+/** The causes of a refusal that its status does not tell. `CallApi` sends them in the fact `code`. */
+export type RefusalCode = 'INEQUIVALENT' | 'NOT_IMPLEMENTED';

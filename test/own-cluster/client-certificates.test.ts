@@ -174,6 +174,16 @@ it('tells gRPC who calls, unless the metadata do', async () => {
   expect(await refusalOf(nameless())).toBe('wrong user or password');
 });
 
+it('lets warren/client check an IP address, and name the remedy for an unknown authority', async () => {
+  const { certificate: cert, key } = named('device');
+  const [address, tls] = [`127.0.0.1:${ports().grpcTls}`, { ca: certificates.authority, cert, key }];
+  await (await connect(address, { tls })).close();
+  const faultWith = (given: object): Promise<unknown> =>
+    connect(address, { tls: given, timeoutMs: 300, onError() {} }).then(warren => warren.close(), String);
+  await expect.poll(() => faultWith({ ...tls, serverName: '127.0.0.2' })).toContain('does not match');
+  await expect.poll(() => faultWith({ cert, key })).toContain('NODE_EXTRA_CA_CERTS');
+});
+
 it('tells our own programs apart that name no user', async () => {
   const { grpcTls } = ports();
   const { certificate: cert, key } = named('device');

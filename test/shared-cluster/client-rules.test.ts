@@ -113,6 +113,25 @@ describe('a value', () => {
   });
 });
 
+it('ignores values that mean "none", with a warning for each', async () => {
+  const told: string[] = [];
+  const one = await client({ onError: ({ message }) => told.push(message.split(' ')[0]!) }, [
+    address(),
+    '',
+    undefined,
+  ] as never);
+  const none = await one.queue('none', { deliveryLimit: Number.NaN, maxBytes: Number.POSITIVE_INFINITY });
+  await none.bind('amq.direct', 'none', '' as never);
+  await none.publish('job', { headers: false as never });
+  expect((await none.consume({ consumerTimeoutMs: Number.POSITIVE_INFINITY }).next()).value?.text()).toBe('job');
+  expect(told).toEqual(['an', 'deliveryLimit', 'maxBytes', 'arguments', 'headers', 'consumerTimeoutMs']);
+});
+
+it.each(['queue', 'jobs'] as const)('takes 7d and 7D alike, and asks for a missing unit: %s', async call => {
+  for (const track of ['7d', '7D']) await warren[call](`week-${call}`, { track });
+  for (const track of ['7', 7]) await expect(warren[call]('week', { track } as never)).rejects.toThrow('with a unit');
+});
+
 it('delays a message by the clock of the broker', async () => {
   const beforeMs = Date.now();
   await queue.publish('later', { messageId: 'later', delayMs: 3_600_000 });

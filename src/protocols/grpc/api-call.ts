@@ -43,8 +43,11 @@ export async function* callApi(
 ): AsyncGenerator<CallApiResponse> {
   const { status: code, body = '' } = await api.ask(identity, peerAddress, request, hasGone);
   if (code >= 400) {
-    const { reason } = JSON.parse(String(body)) as { readonly reason: string };
-    const facts = { status: String(code), user: identity.name };
+    const { reason, code: cause = '' } = JSON.parse(String(body)) as {
+      readonly reason: string;
+      readonly code?: string;
+    };
+    const facts = { status: String(code), user: identity.name, code: cause };
     throw new RefusedCall(callError(CODES[code] ?? status.INTERNAL, 'REFUSED', reason, facts));
   }
   for await (const piece of typeof body === 'string' ? [Buffer.from(body)] : body) {

@@ -1,4 +1,5 @@
 import { type BrokerError, brokerErrorText } from '../../../broker/port/broker-error.ts';
+import type { RefusalCode } from '../../../http-api/common.ts';
 
 /**
  * An error in the form of RabbitMQ's HTTP API. Actions throw it, and the server answers with it. `message` is a sentence for people;
@@ -7,11 +8,18 @@ import { type BrokerError, brokerErrorText } from '../../../broker/port/broker-e
 export class Refusal extends Error {
   readonly status: number;
   readonly body: { readonly error: string; readonly reason: string };
+  /** The cause for callers over gRPC, where RabbitMQ's `error` does not tell it. */
+  code: RefusalCode | undefined;
 
   constructor(status: number, error: string, reason: string, message = reason) {
     super(message);
     this.status = status;
     this.body = { error, reason };
+  }
+
+  withCode(code: RefusalCode): this {
+    this.code = code;
+    return this;
   }
 }
 
@@ -62,7 +70,7 @@ export function refusalOf(error: BrokerError): Refusal {
     case 'inequivalent': {
       const { kind, name, vhost, argument, received, current } = error;
       const what = `inequivalent arg '${argument}' for ${kind} '${name}' in vhost '${vhost}'`;
-      return badRequest(`${what}: received ${received} but current is ${current}`);
+      return badRequest(`${what}: received ${received} but current is ${current}`).withCode('INEQUIVALENT');
     }
     default:
       return badRequest(text);
