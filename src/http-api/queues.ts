@@ -40,7 +40,7 @@ type Flow = 'publish' | 'deliver' | 'get' | 'redeliver' | 'ack';
 
 type Ending = 'expired' | 'maxlen' | 'rejected' | 'delivery_limit' | 'purged' | 'cancelled' | 'moved' | 'truncated';
 
-type OtherTotal = 'dead_lettered' | 'dropped' | 'cycled' | 'deduplicated' | 'timed' | 'worked_ms';
+type OtherTotal = 'dead_lettered' | 'dropped' | 'cycled' | 'deduplicated' | 'refused' | 'timed' | 'worked_ms';
 
 // The generator of the schemas misreads a `Record` whose keys are a union of named unions.
 export type QueueTotals = Readonly<Partial<Record<Flow, number> & Record<Ending, number> & Record<OtherTotal, number>>>;

@@ -297,6 +297,12 @@ export const QUEUE_NUMBERS: Readonly<Record<keyof QueueNumbers, QueueNumber>> = 
     metric: { name: 'queue_dead_letters_cycled_total', families: ENDINGS },
     page: [DEAD_LETTERS, 'Dropped in a cycle'],
   },
+  refused: {
+    meaning: 'Publishes that were refused because the queue was at its length limit. Each attempt counts.',
+    json: 'message_stats.refused',
+    metric: { name: 'queue_messages_refused_total', families: ENDINGS },
+    page: ['Publishes to a full queue', 'Refused'],
+  },
   deduplicated: {
     meaning:
       'Duplicates, which were confirmed and not stored, and waiting messages that a newer one with the same id replaced.',

@@ -179,6 +179,8 @@ export class ModelPublishes {
     const targets = named.filter(queue => !duplicates.includes(queue));
     const isWhole =
       letter !== undefined || about.isWhole || (producerSequence !== undefined && isLasting(producerSequence));
+    for (const queue of this.#queues.version >= VERSIONS.v0_8_0 ? targets : [])
+      if (this.isCrowded([queue.id], bytesOf(pieces), about)) queue.totals.refused++;
     if (isWhole && targets.some(queue => this.#refuses(queue, bytesOf(pieces), about))) return REFUSED;
     for (const queue of duplicates) {
       queue.totals.deduplicated++;

@@ -33,6 +33,7 @@ export class ModelTotals {
   cycled = 0;
   dropped = 0;
   deduplicated = 0;
+  refused = 0;
   timed = 0;
   workedMs = 0;
   /** See `QueueTotals`; what the machine tells of it is in `HistoryView`. */

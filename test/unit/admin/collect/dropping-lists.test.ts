@@ -11,6 +11,7 @@ const NONE = {
   cycled: 0,
   dropped: 0,
   deduplicated: 0,
+  refused: 0,
 };
 const GIVEN_UP = { expired: 0, maxlen: 42_000, rejected: 7, deliveryLimit: 0 };
 const seen: DropReport = {

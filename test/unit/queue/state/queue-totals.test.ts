@@ -46,6 +46,7 @@ const EACH_WAY = {
   rejected: 2,
   deliveryLimit: 2,
   deduplicated: 0,
+  refused: 0,
 };
 
 describe('what became of the messages of a queue', () => {
@@ -129,4 +130,15 @@ describe('what a leader hears of given up messages', () => {
     );
     expect(deadLettersEnded).toMatchObject([{ id: QUEUE, how: DeadLetterEnd.delivered, count: 2 }]);
   });
+});
+
+it('counts refused publishes, and reports the queue until it has room and has refused none for a minute', () => {
+  const driver = new ShardDriver();
+  const fullAfter = (ms: number) => [...driver.machine.fullQueues(driver.machine.timeMs + ms)];
+  driver.run(ALICE, declare(QUEUE, { length: { maxMessages: 1, overflow: 'reject-publish' } }), enqueue('a'));
+  expect(fullAfter(0)).toEqual([]);
+  driver.run(ALICE, enqueue('b'), enqueue('c'));
+  expect([driver.machine.queueEndings(QUEUE)!.refused, fullAfter(3_600_000)]).toEqual([2, [QUEUE]]);
+  driver.run(ALICE, out => writeCommand(out, { kind: 'purge', queue: QUEUE }));
+  expect([fullAfter(50_000), fullAfter(60_000)]).toEqual([[QUEUE], []]);
 });
