@@ -19,7 +19,9 @@ export const definitionParts = (document: Document): Generator<string> =>
 
 /** A preset creates its dead-letter queue if that is missing, so an entry for that queue must not be in a later part. */
 const presetsLast = (queues: readonly unknown[]): unknown[] =>
-  queues.toSorted((a, b) => Number('preset' in Object(a)) - Number('preset' in Object(b)));
+  queues.toSorted((a, b) => Number(hasPreset(a)) - Number(hasPreset(b)));
+
+export const hasPreset = (entry: unknown): boolean => Boolean(Object(entry).preset);
 
 /** `textsOf` returns the entries of a list as JSON, several at a time, separated by commas. */
 export function* partDocuments(

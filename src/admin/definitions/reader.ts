@@ -1,7 +1,8 @@
 import { parseJson } from '../../broker/policies/json-value.ts';
 import { isObject } from '../../broker/records/json-arguments.ts';
+import { longJsonText, parseLongJson } from '../../lib/exact-json.ts';
 import { RelaxedJson, TOO_DEEP } from '../../lib/relaxed-json.ts';
-import { IMPORT_LENGTH_MAX, PART_ENTRIES_MAX, PART_LENGTH_MAX, partDocuments } from './parts.ts';
+import { hasPreset, IMPORT_LENGTH_MAX, PART_ENTRIES_MAX, PART_LENGTH_MAX, partDocuments } from './parts.ts';
 
 /** The maximum length of a document without its lists. This rest is parsed at once. */
 const FRAME_LENGTH_MAX = 1024 * 1024;
@@ -21,6 +22,8 @@ export class DefinitionsReader {
   #frame = '';
   /** Complete parts of the current list. Undefined outside of lists. */
   #parts: string[] | undefined;
+  /** Parts with the presets of the current list. They follow its other parts, as in `definitionParts`. */
+  readonly #presets: string[] = [];
   #part = '';
   #entries = 0;
   #depth = 0;
@@ -61,6 +64,7 @@ export class DefinitionsReader {
       } else if (code === LIST_ENDS || code === OBJECT_ENDS) {
         if (--this.#depth !== 1 || this.#parts === undefined) continue;
         this.#endPart(text.slice(from, at));
+        this.#parts.push(...this.#presets.splice(0));
         if (this.#parts.length > 0) this.#frame += this.#lists.push(this.#parts) - 1;
         this.#parts = undefined;
         from = at;
@@ -68,6 +72,7 @@ export class DefinitionsReader {
         const length = this.#part.length + at - from;
         if (++this.#entries < PART_ENTRIES_MAX && length < PART_LENGTH_MAX) continue;
         this.#endPart(text.slice(from, at));
+        this.#postponePresets();
         from = at + 1;
       }
     }
@@ -86,11 +91,23 @@ export class DefinitionsReader {
     return isObject(frame) ? partDocuments(frame, ([number]) => this.#lists[number as number] ?? []) : undefined;
   }
 
+  /** Takes the presets out of the last part. */
+  #postponePresets(): void {
+    const part = this.#parts!.at(-1);
+    if (this.#isBroken || !part?.includes('"preset"') || part.length > IMPORT_LENGTH_MAX) return;
+    const entries = parseLongJson(`[${part}]`) as readonly unknown[];
+    const [presets, others] = [entries.filter(hasPreset), entries.filter(entry => !hasPreset(entry))];
+    if (presets.length === 0) return;
+    this.#parts!.pop();
+    if (others.length > 0) this.#parts!.push(longJsonText(others).slice(1, -1));
+    this.#presets.push(longJsonText(presets).slice(1, -1));
+  }
+
   #endPart(rest: string): void {
     const part = this.#part + rest;
     this.#part = '';
     this.#entries = 0;
-    const isEmptyList = this.#parts!.length === 0 && part.trim() === '';
+    const isEmptyList = this.#parts!.length + this.#presets.length === 0 && part.trim() === '';
     if (isEmptyList) return;
     // The import refuses a longer part without parsing it.
     this.#isBroken ||= part.trim() === '' || (part.length <= IMPORT_LENGTH_MAX && parseJson(`[${part}]`) === undefined);

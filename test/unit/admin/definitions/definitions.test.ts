@@ -399,6 +399,16 @@ describe('a document that is read while it arrives', () => {
     for (const length of [1, 1_000]) expect(read(text, length)![0]).toEqual({ queues: [{ name: 'a' }, { name: 'b' }] });
   });
 
+  it.each([1, 200, 400, 450])('has the entry of a dead-letter queue at place %i no later than its preset', place => {
+    const presets: object[] = Array.from({ length: 450 }, (_, i) => ({ name: `q${i}`, preset: 'jobs' }));
+    const text = JSON.stringify({ queues: presets.toSpliced(place, 0, { name: 'q0.failed' }) });
+    const names = (read(text) as { queues?: { name: string }[] }[]).flatMap(({ queues = [] }) =>
+      queues.map(one => one.name),
+    );
+    expect([names.length, new Set(names).size]).toEqual([451, 451]);
+    expect(names.indexOf('q0.failed')).toBeLessThan(names.indexOf('q0'));
+  });
+
   it('has the parts of one that was read before, however it is cut', () => {
     const queues = Array.from({ length: 450 }, (_, i) => queue({ name: `q${i},]}"\\[{`, arguments: { a: [1, [2]] } }));
     const document = { rabbit_version: '3.4.0', queues, vhosts: [], note: { queues: [1] }, other: [[1], 2], b: [] };
