@@ -86,7 +86,13 @@ export interface EffectiveArguments {
   readonly 'x-queue-type'?: string;
 }
 
-export async function declareJobQueue(link: Link, name: string, options: JobsOptions): Promise<EffectiveArguments> {
+export interface Declaration {
+  readonly effective: EffectiveArguments;
+  /** Publishers are meant to give no settings, so only a worker reports that earlier ones stay. */
+  readonly workerWarning: string | undefined;
+}
+
+export async function declareJobQueue(link: Link, name: string, options: JobsOptions): Promise<Declaration> {
   const { schema: _, groupHeader, maxPriority, ...given } = options;
   if (given.attempts !== undefined) given.attempts--;
   const settings = Object.entries(given).map(([option, value]) => [KEYS[option], value]);
@@ -99,7 +105,12 @@ export async function declareJobQueue(link: Link, name: string, options: JobsOpt
     throw explained(error, options);
   });
   for (const warning of answer.warnings) link.notices.warn(`queue '${name}': ${withOptions(warning, KEYS)}`);
-  return answer.effective_arguments;
+  const kept = answer.kept_settings && withOptions(JSON.stringify(answer.kept_settings), KEYS);
+  return {
+    effective: answer.effective_arguments,
+    workerWarning:
+      kept && `queue '${name}': this worker gives no settings, so those of an earlier declaration stay: ${kept}`,
+  };
 }
 
 function explained({ code, message }: WarrenError, options: JobsOptions): WarrenError {

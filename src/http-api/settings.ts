@@ -45,6 +45,8 @@ export type DeclaredJobQueue = {
   /** The names of the queues that did not exist. */
   readonly created: readonly string[];
   readonly changes: readonly { readonly setting: string; readonly from?: unknown; readonly to?: unknown }[];
+  /** The settings of an earlier call, if this one has given none. */
+  readonly kept_settings?: Table;
   readonly effective_arguments: Table;
   readonly warnings: readonly string[];
 };

@@ -165,6 +165,85 @@ it.each([{ configure: '^guarded$' }, { configure: 'failed' }, { read: 'failed' }
   },
 );
 
+describe('a declaration warns', () => {
+  const declared = async (name: string, body: object = {}): Promise<string> =>
+    ((await put(`warren/job-queues/%2F/${name}`, body)).json as { warnings: string[] }).warnings.join('; ');
+
+  async function expectWarning(name: string, body: object, text: string): Promise<void> {
+    const queues = [{ vhost: '/', name, preset: 'jobs', ...body }];
+    const { json } = await http.ask('POST', '/api/definitions?results=true', { queues });
+    expect(json).toMatchObject({ results: [{ detail: expect.stringContaining(text) }] });
+    expect(await declared(name, body)).toContain(text);
+  }
+
+  it.each(['message-ttl', 'expires', 'max-length', 'max-length-bytes'])('of %s on its dead letters', async key => {
+    await policy('emptied.failed', 0, { [key]: 600_000 });
+    await expectWarning('emptied', {}, `'${key}' of policy 'emptied.failed' removes dead letters`);
+    await policy('emptied.failed', 0, { 'max-length': 1, overflow: 'reject-publish' });
+    expect(await declared('emptied')).toBe('');
+  });
+
+  it('of dead letters that go elsewhere', async () => {
+    const loop = { arguments: { 'x-dead-letter-exchange': '', 'x-dead-letter-routing-key': 'wait' } };
+    await expectWarning('looped', loop, "to queue 'wait' instead of queue 'looped.failed'");
+    await policy('diverted', -1, { 'dead-letter-exchange': 'amq.fanout' });
+    await expectWarning('diverted', {}, "policy 'diverted' sends dead letters to exchange 'amq.fanout'");
+  });
+
+  it('of fields without effect', async () => {
+    await expectWarning('outside', { 'delivery-limit': 0 }, `put 'delivery-limit' into "settings"`);
+    await expectWarning('among', { arguments: { 'delivery-limit': 0 } }, `put 'delivery-limit' into "settings"`);
+    await expectWarning('misspelt', { setings: {} }, "the field 'setings' has no effect");
+  });
+
+  it("of an operator's rate, but not of its own earlier one", async () => {
+    await (await warren.jobs('paced', { rateLimit: 5 })).publish(1);
+    expect(await declared('paced', { settings: { 'rate-limit': 50 } })).toBe('');
+    await runHere(['queues', 'rate', 'paced', '2', '--address', addressOf(0)]);
+    expect(await declared('paced', { settings: { 'rate-limit': 50 } })).toContain('queues rate has set it to 2');
+  });
+
+  it('a worker, but no publisher, of the settings of an earlier deploy', async () => {
+    await warren.jobs('rolled', { attempts: 1 });
+    const jobs = await warren.jobs('rolled');
+    const told = () => warnings.filter(text => text.includes("'rolled'"));
+    await jobs.publish(1);
+    expect(told()).toEqual([]);
+    await jobs.work(() => {}).stop();
+    expect(told()).toEqual([expect.stringContaining('{"delivery-limit":0}')]);
+  });
+
+  it('a publisher that may not create the deleted dead-letter queue', async () => {
+    await warren.jobs('tidied');
+    await warren.existingQueue('tidied.failed').delete();
+    await put('users/api', { password: 'api', tags: '' });
+    await put('permissions/%2F/api', { configure: '', write: '.*', read: '' });
+    const api = await connect(addressOf(0), {
+      user: 'api',
+      password: 'api',
+      onError: ({ message }) => warnings.push(message),
+    });
+    onTestFinished(() => api.close());
+    await (await api.jobs('tidied')).publish(1);
+    expect(warnings).toContainEqual(expect.stringContaining("'tidied.failed' is missing"));
+    expect(await exists('queues/%2F/tidied.failed')).toBe(false);
+    await warren.jobs('tidied');
+    expect(await exists('queues/%2F/tidied.failed')).toBe(true);
+  });
+});
+
+it('shows operators its refusals and the ids of its jobs, which are persistent', async () => {
+  const jobs = await warren.jobs('crowded', { maxMessages: 1 });
+  await jobs.publish(1, { id: 'order-1' });
+  await expect(Promise.all([jobs.publish(2), jobs.publish(3)])).rejects.toMatchObject({ code: 'REJECTED' });
+  const run = async (...words: string[]) => (await runHere([...words, '--address', addressOf(1)])).out;
+  await expect.poll(() => http.get('/api/queues/%2F/crowded')).toMatchObject({ message_stats: { refused: 2 } });
+  await expect.poll(() => run('status')).toContain('queue crowded has refused 2 publishes');
+  expect(await run('messages', 'peek', 'crowded', '--columns', 'jobId')).toContain('order-1');
+  const channel = await (await cluster.connect('guest')).createChannel();
+  expect(await channel.get('crowded')).toMatchObject({ properties: { deliveryMode: 2 } });
+});
+
 describe('a schedule', () => {
   async function stateOf(path: string): Promise<string> {
     const { state, reason } = await http.get<{ state: string; reason?: string }>(`/api/${path}`);

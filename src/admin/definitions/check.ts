@@ -72,6 +72,8 @@ export function unchanging({
   };
 
   return {
+    // These warnings depend on the policies and settings that only a real import stores.
+    jobQueueWarnings: () => [],
     inSafeOrder,
     administration: {
       view: {

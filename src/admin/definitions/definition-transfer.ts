@@ -8,6 +8,7 @@ import { attempt } from '../../lib/attempt.ts';
 import { parseLongJson } from '../../lib/exact-json.ts';
 import { boundedJson } from '../../lib/relaxed-json.ts';
 import { GROUPS_PER_TURN } from '../lists/access-rows.ts';
+import { jobQueueWarnings } from '../parameters/job-queue-warnings.ts';
 import type { PolicyChange } from '../parameters/policy-change.ts';
 import { inSafeOrder, type OrderDependencies } from '../parameters/policy-order.ts';
 import { unchanging } from './check.ts';
@@ -84,6 +85,7 @@ export class DefinitionTransfer {
       parameters,
       gateway,
       declareQueue: request => declareQueue(gateway, request),
+      jobQueueWarnings: queue => jobQueueWarnings(gateway, queue),
       inSafeOrder: policies => inSafeOrder(this.#deps, policies),
     };
   }

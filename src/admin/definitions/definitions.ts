@@ -63,6 +63,8 @@ export type Definition =
       readonly isImplied?: true;
       /** Without its job settings, the queue would drop failed jobs. */
       readonly isForJobs?: true;
+      /** Warnings of the fields of a preset that have no effect. */
+      readonly warnings?: readonly string[];
     }
   | {
       readonly kind: 'binding';

@@ -35,6 +35,7 @@ import { longJsonText } from '../../lib/exact-json.ts';
 import { failed, type Result, succeeded } from '../../lib/result.ts';
 import { splitNames } from '../../lib/typed-values.ts';
 import type { FieldTable } from '../../message/field-table.ts';
+import { unknownFields } from '../parameters/job-queue-warnings.ts';
 import { unfitForJobs } from '../parameters/job-queues.ts';
 import {
   type Definition,
@@ -346,6 +347,18 @@ function parseQueue(fields: DefinitionFields, context: Context): Definition {
   return checked(definition, checkNewQueue({ kind: 'queue', vhost, name }, { ...definition, exclusive: false }));
 }
 
+const PRESET_FIELDS = [
+  'vhost',
+  'name',
+  'type',
+  'durable',
+  'auto_delete',
+  'arguments',
+  'quorum_priorities',
+  'preset',
+  'settings',
+];
+
 /** A queue with `"preset": "jobs"` stands for the three parts of a job queue. */
 function withPreset(queue: Definition, fields: DefinitionFields): readonly Definition[] {
   const preset = fields.get('preset');
@@ -361,7 +374,8 @@ function withPreset(queue: Definition, fields: DefinitionFields): readonly Defin
   const failedQueue = parseQueue(new DefinitionFields({ name: failedQueueOf(name) }), { vhost, version: '' });
   const settings = jobSettings({ vhost, name }, hasSettings ? fields.json('settings') : {});
   const implied = (definition: Definition) => ({ ...definition, isImplied: true }) as Definition;
-  return [implied(failedQueue), { ...queue, isForJobs: true }, hasSettings ? settings : implied(settings)];
+  const warnings = unknownFields(fields.names, PRESET_FIELDS, queue.arguments);
+  return [implied(failedQueue), { ...queue, isForJobs: true, warnings }, hasSettings ? settings : implied(settings)];
 }
 
 function parseBinding(fields: DefinitionFields, context: Context): Definition {
@@ -436,6 +450,10 @@ export class DefinitionFields {
     if (Array.isArray(entry) && entry.length === 0) this.#fields = {};
     else if (isObject(entry)) this.#fields = entry;
     else throw new WrongDefinition('it must be an object');
+  }
+
+  get names(): readonly string[] {
+    return Object.keys(this.#fields);
   }
 
   /** Returns the value of a field. Undefined if it is missing or null. */

@@ -1,5 +1,6 @@
 import { QUEUE_ARGUMENTS } from '../../broker/arguments/queue-arguments.ts';
 import { QUEUE_TYPE } from '../../broker/arguments/queue-type.ts';
+import { keptSettingsText } from '../../broker/policies/job-settings.ts';
 import { at } from '../../http-api/paths.ts';
 import { type JsonObject, toJsonText } from '../../protocols/http/requests/json.ts';
 import { CONNECTION_FLAGS, sendRequest, withAdmin } from '../lib/admin-client.ts';
@@ -17,12 +18,13 @@ async function declareJobQueue(name: string, flags: Given['flags'], queueArgumen
   const body = { settings: flags.has('settings') ? objectIn(flags, 'settings') : undefined, arguments: queueArguments };
   const shown = (value: unknown): string => (value === undefined ? 'default' : toJsonText(value));
   return withAdmin(flags, async client => {
-    const { changes, warnings } = await client.api(
-      'PUT',
-      at('warren/job-queues/:vhost/:queue', vhostIn(flags), name),
-      body,
-    );
+    const {
+      changes,
+      kept_settings: kept,
+      warnings,
+    } = await client.api('PUT', at('warren/job-queues/:vhost/:queue', vhostIn(flags), name), body);
     for (const { setting, from, to } of changes) print(`${setting}: ${shown(from)} -> ${shown(to)}\n`);
+    if (kept !== undefined) complain(keptSettingsText(toJsonText(kept)));
     for (const warning of warnings) complain(warning);
     return EXIT_OK;
   });

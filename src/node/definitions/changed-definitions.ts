@@ -165,7 +165,7 @@ export class ChangedDefinitions {
       );
     }
     const entries = await withMissing(changed, all, deps);
-    const results = await importHarmless(entries, deps);
+    const results = await importHarmless(entries, { ...deps, logger });
     const count = [...results.values()].filter(result => isImported(result) && !isUnchanged(result)).length;
     if (count > 0) logger.info({}, `imported ${formatCount(count)} changed definitions from ${path}`);
     return entries.flatMap(entry => {

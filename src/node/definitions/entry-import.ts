@@ -5,6 +5,7 @@ import type { Management } from '../../admin/management.ts';
 import { ADMINISTRATOR } from '../../admin/parameters/agreed-work.ts';
 import { brokerErrorText } from '../../broker/port/broker-error.ts';
 import type { ImportResult } from '../../http-api/settings.ts';
+import type { Logger } from '../../lib/logger.ts';
 import type { FileEntry } from './definitions-file.ts';
 
 /** The results of entries, by their items. */
@@ -14,6 +15,8 @@ export interface EntryImportDependencies {
   readonly management: Management;
   readonly nextTurn: () => Promise<void>;
 }
+
+type Logging = EntryImportDependencies & { readonly logger: Logger };
 
 export const isImported = ({ outcome }: ImportResult): boolean =>
   ['created', 'updated', 'existed', 'ignored'].includes(outcome);
@@ -27,11 +30,13 @@ export const checkEntries = (entries: readonly FileEntry[], deps: EntryImportDep
 /** The author of the file consents to the shovels, links and schedules in it, so they run, unless they are among `paused`. */
 export async function importEntries(
   entries: readonly FileEntry[],
-  deps: EntryImportDependencies,
+  deps: Logging,
   paused: ReadonlySet<FileEntry> = new Set(),
 ): Promise<EntryResults> {
   const { definitions, parameters } = deps.management;
-  const results = await inParts(entries, definitions.newImport(), deps);
+  const importer = definitions.newImport();
+  const results = await inParts(entries, importer, deps);
+  for (const warning of importer.warnings) deps.logger.warn({}, `in definitionsFile: ${warning}`);
   for (const entry of entries) {
     const { item, definition } = entry;
     if (definition.kind !== 'parameter' || paused.has(entry) || !parameters.isPaused(definition)) continue;
@@ -42,10 +47,7 @@ export async function importEntries(
 }
 
 /** Imports into a cluster that has messages and running work. Entries that would harm either are left out. */
-export async function importHarmless(
-  entries: readonly FileEntry[],
-  deps: EntryImportDependencies,
-): Promise<EntryResults> {
+export async function importHarmless(entries: readonly FileEntry[], deps: Logging): Promise<EntryResults> {
   const { parameters, jobQueues } = deps.management;
   const refusals = await deletingPolicies(entries, deps);
   const paused = new Set<FileEntry>();

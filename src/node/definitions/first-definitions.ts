@@ -65,7 +65,7 @@ export class FirstDefinitions {
     const { logger, nextTurn } = this.#deps;
     const [gateway, management] = [this.#deps.gateway(), this.#deps.management()];
     if (gateway === undefined || management === undefined) return;
-    for (const result of (await importEntries(entries, { management, nextTurn })).values()) {
+    for (const result of (await importEntries(entries, { management, nextTurn, logger })).values()) {
       const { item, outcome, detail } = result;
       if (!isImported(result)) logger.warn({}, `${outcome} in definitionsFile: ${item}: ${detail}`);
     }

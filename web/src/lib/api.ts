@@ -66,10 +66,10 @@ export async function api<M extends Method, P extends string>(
   return (text === '' ? undefined : JSON.parse(text)) as Answer<M, P>;
 }
 
-/** Creates an object; `what` names it, such as `a user called worker`. An existing one is not changed. */
-export async function putNew(what: string, path: string, body: unknown): Promise<void> {
+/** Creates an object; `what` names it, such as `a user called worker`. An existing one is not changed. Returns the answer. */
+export async function putNew(what: string, path: string, body: unknown): Promise<string> {
   try {
-    await apiText('PUT', path, body, undefined, { 'if-none-match': '*' });
+    return await apiText('PUT', path, body, undefined, { 'if-none-match': '*' });
   } catch (error) {
     const isThere = error instanceof ApiError && error.status === 412;
     throw isThere ? new ApiError(412, `${capitalized(what)} exists already. Nothing was changed.`) : error;

@@ -58,7 +58,8 @@ const importDefinitions = action('administrator', async (call: Call) => {
   if (failed.length > 0) throw badRequest(failed.join('; '));
   const warnings = await deadLettersNowhere(call, vhost);
   if (warnings.length > 0) logger.warn({ warnings }, 'some queues have dead letters without a target queue');
-  const warned = <Answer = never>(response: HttpResponse<Answer>) => withWarnings(response, ofPolicies.warnings);
+  const warned = <Answer = never>(response: HttpResponse<Answer>) =>
+    withWarnings(response, [...ofPolicies.warnings, ...importer.warnings]);
   if (call.query.results === 'true') {
     return warned(ok({ counts, results, warnings: [...ofPolicies.warnings, ...warnings] }));
   }

@@ -1,9 +1,10 @@
 import { useState } from 'preact/hooks';
+import type { DeclaredJobQueue } from '../../../../src/http-api/settings.ts';
 import { ApiError, at, putNew } from '../../lib/api.ts';
 import { go } from '../../lib/route.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
 import { AreaField, ChoiceField, objectOf, TextField } from '../../parts/fields.tsx';
-import { say } from '../../parts/notices.tsx';
+import { complain, say } from '../../parts/notices.tsx';
 import { useChosenVhost, useVhosts } from '../../parts/vhosts.tsx';
 import { ArgumentFields, argumentsOf, type Typed, useQueueArguments } from './argument-fields.tsx';
 import { failedQueue, NO_RETRIES, RetryFields, retryArguments } from './retries.tsx';
@@ -44,11 +45,14 @@ export function DeclareQueue({ onClose, onDone }: DeclareProps) {
   const isStream = kind === 'stream';
   const isJobs = kind === 'jobs';
   const known = useQueueArguments(isStream ? 'streams' : 'queues');
-  const createJobQueue = (): Promise<void> =>
-    putNew(`a queue called ${name}`, at('warren/job-queues/:vhost/:queue', vhost, name), {
+  const createJobQueue = async (): Promise<void> => {
+    const answer = await putNew(`a queue called ${name}`, at('warren/job-queues/:vhost/:queue', vhost, name), {
       settings: objectOf(settings, 'Settings'),
       arguments: objectOf(more, 'More arguments'),
     });
+    for (const warning of (JSON.parse(answer) as DeclaredJobQueue).warnings)
+      complain(new Error(`Queue ${name}: ${warning}`));
+  };
   const createQueue = async (): Promise<void> => {
     const given = {
       'x-queue-type': kind,
