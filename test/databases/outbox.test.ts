@@ -4,6 +4,7 @@ import type { DatabaseKind } from '../../src/service-definitions/shovel/database
 import type { Database } from '../../src/services/outbox/database.ts';
 import { BODIES, FullQueue, groupOf } from '../harness/broker/full-queue.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { clientOf, expectJobsToRun, JOB_IDS, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { hasDatabase, MISSING_DATABASES, OwnDatabase } from '../harness/nodes/own-database.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
@@ -82,6 +83,13 @@ describe.each<DatabaseKind>(['postgresql', 'mysql'])('a table in %s', kind => {
       contentType: 'text/plain',
       deliveryMode: 2,
     });
+  });
+
+  it('publishes rows as the jobs of a job queue', async () => {
+    const [warren, name] = [await clientOf(cluster.ports[0]!), `payments-${kind}`];
+    await warren.jobs(name, TWO_ATTEMPTS);
+    for (const id of JOB_IDS) await insert({ routing_key: name, message_id: id, body: JSON.stringify({ order: id }) });
+    await expectJobsToRun(warren, name);
   });
 
   it('holds up only the rows that no queue takes', async () => {

@@ -1,6 +1,7 @@
 import { type Channel, type ConfirmChannel, connect, type Message } from 'amqplib';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -484,4 +485,13 @@ it('each link has its own connection, which it may stop reading while its queue 
   for (const name of names) await running(third, name);
   const all = await apis[1]!.get<readonly { timeout?: number }[]>('/api/connections');
   expect(all.filter(({ timeout }) => timeout === 77)).toHaveLength(names.length);
+});
+
+it('a federated job queue runs the jobs of its upstream with its own settings', async () => {
+  const [near, far] = [await clientOf(clusters[here]!.ports[0]!), await clientOf(clusters[there]!.ports[0]!)];
+  await near.jobs('payments', TWO_ATTEMPTS);
+  await publishJobs(await far.jobs('payments'));
+  await upstream(here, 'bank', { uri: uriOf(there) });
+  await put(here, 'policies/%2F/payments', { pattern: '^payments$', definition: { 'federation-upstream': 'bank' } });
+  await expectJobsToRun(near, 'payments');
 });

@@ -1,5 +1,6 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
 import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
@@ -53,7 +54,7 @@ it('a move by the guide: plan, begin, clients move one by one, finish; and all o
 
   expect(await migrate('begin', '--from', ...other)).toEqual({
     code: 0,
-    text: expect.stringMatching(/^joined 1 queue with 127/),
+    text: expect.stringMatching(/^joined 1 queue with 127.*: clients may move now/),
   });
   const [near, far] = [here, there].map(({ ports }) => new HttpTestClient(ports[0]!.management));
   await near!.ask('DELETE', '/api/permissions/%2F/app');
@@ -166,4 +167,15 @@ it('says what is wrong with the other broker, and what to do', async () => {
   expect((await migrate('status')).text).toMatch(/no migration is in progress/);
   const named = url.replace('//', '//a:b@');
   expect((await migrate('plan', '--from', uri, '--management', named)).text).toMatch(/takes no user/);
+});
+
+it('moves a job queue that was declared after the first begin, and says when definitions are not copied', async () => {
+  expect(await migrate('begin', '--from', ...other)).toEqual({
+    code: 0,
+    text: expect.stringContaining('not all definitions are copied'),
+  });
+  await publishJobs(await (await clientOf(there.ports[0]!)).jobs('payments', TWO_ATTEMPTS));
+  expect((await migrate('status')).text).toContain('not all definitions are copied');
+  expect(await migrate('begin')).toEqual({ code: 0, text: expect.not.stringMatching(/payments|may move now/) });
+  await expectJobsToRun(await clientOf(here.ports[0]!), 'payments');
 });

@@ -7,6 +7,7 @@ import type { AmqpChannel } from '../../src/services/ends/amqp-channel.ts';
 import { reachAlone } from '../../src/services/ends/reach.ts';
 import type { PumpedMessage } from '../../src/services/pump/ends.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
+import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { valueOrError } from '../harness/results.ts';
 import { eventually } from '../harness/waiting.ts';
@@ -349,4 +350,22 @@ it('a message with every property and each type of header arrives byte for byte'
   expect(Buffer.compare(message.body[0]!, body)).toBe(0);
   source.close();
   target.close();
+});
+
+it('carries jobs to the job queue of another cluster, and makes messages without a delivery mode persistent', async () => {
+  const [near, far] = [await clientOf(here.ports[0]!), await clientOf(there.ports[0]!)];
+  await far.jobs('payments', TWO_ATTEMPTS);
+  await publishJobs(await near.jobs('payments'));
+  await shovel('payments', {
+    'src-uri': 'amqp://',
+    'src-queue': 'payments',
+    'dest-uri': uri,
+    'dest-queue': 'payments',
+  });
+  await expectJobsToRun(far, 'payments');
+  await fill(here, 'payments', ['{}']);
+  const channel = await (await there.connect('guest')).createChannel();
+  expect(await eventually('the message', () => channel.get('payments'))).toMatchObject({
+    properties: { deliveryMode: 2 },
+  });
 });

@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 import { connect, type GetMessage } from 'amqplib';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
+import { clientOf, expectJobsToRun, publishJobs, TWO_ATTEMPTS } from '../harness/clients/travelling-jobs.ts';
 import { PROGRAM, ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -42,6 +43,9 @@ it('takes over with everything when the site is lost, and the nodes of that site
   await channel.assertQueue('jobs');
   for (let i = 0; i < MESSAGES; i++) channel.sendToQueue('jobs', Buffer.from(String(i)), { persistent: true });
   await channel.waitForConfirms();
+  const before = await clientOf(cluster.node(site));
+  await publishJobs(await before.jobs('payments', TWO_ATTEMPTS));
+  await before.close();
   await followed(site, standby);
   await Promise.all([site, standby].map(name => cluster.stopNode(name)));
   expect(await failOver(standby)).toContain('Nothing was changed.');
@@ -52,6 +56,10 @@ it('takes over with everything when the site is lost, and the nodes of that site
   const other = await connect(cluster.url(standby));
   expect((await (await other.createChannel()).checkQueue('jobs')).messageCount).toBe(MESSAGES);
   await other.close();
+  const after = await clientOf(cluster.node(standby));
+  // The standby knows the ids, so a publisher may repeat its jobs.
+  await publishJobs(await after.jobs('payments'));
+  await expectJobsToRun(after, 'payments');
   cluster.startNode(site);
   await eventually('the former node to end', () => !cluster.node(site).running);
   expect(readFileSync(cluster.logFile(site), 'utf8')).toContain(`standby ${standby} became the primary at`);
