@@ -76,4 +76,9 @@ export interface SearchRequest extends Omit<PageRequest, 'skip' | 'countMax'> {
   readonly areReturned?: boolean | undefined;
   /** The position in a stream at which the search ends. */
   readonly end?: number;
+  /**
+   * All matches belong to the job with this id, so the leader uses its index of jobs. The search ends after `lookedMax` messages, which
+   * bounds that index. Release 0.7.0 ignores it.
+   */
+  readonly job?: { readonly id: string; readonly lookedMax: number };
 }
