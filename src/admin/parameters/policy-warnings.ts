@@ -72,7 +72,7 @@ export class PolicyWarningTexts {
 const listText = (words: readonly string[]): string =>
   words.length === 1 ? words[0]! : `${words.slice(0, -1).join(', ')} and ${words.at(-1)}`;
 
-function namesText(kind: string, names: readonly string[]): string {
+export function namesText(kind: string, names: readonly string[]): string {
   const named = names.slice(0, NAMED_MAX).map(name => `'${name}'`);
   const more = names.length > NAMED_MAX ? [`${formatCount(names.length - NAMED_MAX)} more`] : [];
   return `${kind}${names.length === 1 ? '' : 's'} ${listText([...named, ...more])}`;
