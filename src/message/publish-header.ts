@@ -1,4 +1,5 @@
 import type { FieldTable, FieldValue } from './field-table.ts';
+import { Way } from './job-way.ts';
 import type { ProducerSequence } from './message-block.ts';
 import { decodeProperties, encodeProperties } from './properties.ts';
 
@@ -10,19 +11,25 @@ export const PUBLISH_NUMBER = 'x-warren-publish';
 
 const NUMBER_MAX = 2 ** 48 - 1;
 
-export function withPublishNumber(properties: Uint8Array, producerSequence: ProducerSequence): Uint8Array {
+/** The `Way` of the message follows the three numbers of its sequence. Releases before 0.8.0 ignore it. */
+export function withPublishNumber(properties: Uint8Array, producerSequence: ProducerSequence, way = 0): Uint8Array {
   const known = decodeProperties(properties) ?? {};
-  const numbers = [producerSequence.publisher[0], producerSequence.number, producerSequence.settledTo];
+  const numbers = [producerSequence.publisher[0], producerSequence.number, producerSequence.settledTo, way];
   const value = numbers.map((number): FieldValue => ({ type: 'int64', value: BigInt(number) }));
   return encodeProperties({ ...known, headers: new Map(known.headers).set(PUBLISH_NUMBER, { type: 'array', value }) });
 }
 
+function numbersIn(headers: FieldTable | undefined): number[] {
+  const field = headers?.get(PUBLISH_NUMBER);
+  return field?.type === 'array' ? field.value.map(item => (item.type === 'int64' ? Number(item.value) : 0)) : [];
+}
+
+/** Another cluster can only say that its shovel carries the message. */
+export const wayIn = (headers: FieldTable | undefined): number => (numbersIn(headers)[3] ?? 0) & Way.carried;
+
 /** Undefined: the message has no number, or an invalid one. */
 export function publishNumberIn(headers: FieldTable | undefined): ProducerSequence | undefined {
-  const field = headers?.get(PUBLISH_NUMBER);
-  const numbers =
-    field?.type === 'array' ? field.value.map(item => (item.type === 'int64' ? Number(item.value) : 0)) : [];
-  const [publisher = 0, number = 0, settledTo = 0] = numbers;
+  const [publisher = 0, number = 0, settledTo = 0] = numbersIn(headers);
   const isValid = publisher > 0 && settledTo >= 0 && settledTo < number && Math.max(publisher, number) <= NUMBER_MAX;
   // The second half of the id keeps it apart from the publishers of this cluster, which last.
   return isValid ? { publisher: [publisher, 0], number, settledTo, isInOrder: true } : undefined;

@@ -2,7 +2,7 @@ import type { PublishResult } from '../../broker/port/broker.ts';
 import { numberIn } from '../../message/delay-header.ts';
 import { isPercent, PERCENT } from '../../message/note-headers.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../message/properties.ts';
-import { publishNumberIn } from '../../message/publish-header.ts';
+import { publishNumberIn, wayIn } from '../../message/publish-header.ts';
 import { decodeText } from '../../message/text.ts';
 import { type AmqpError, amqpError, isAmqpError } from './amqp-error.ts';
 import { AmqpPublish } from './amqp-publish.ts';
@@ -233,6 +233,7 @@ export class ChannelPublisher {
     if (isAmqpError(keys)) return keys;
     this.#publish.moreRoutingKeys = keys;
     this.#publish.producerSequence = publishNumberIn(properties.headers);
+    this.#publish.way = wayIn(properties.headers);
     this.#publish.properties = encodeProperties(storedProperties(properties));
     return undefined;
   }
