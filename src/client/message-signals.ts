@@ -1,6 +1,7 @@
+import { JobAction, type JobState } from '../gen/warren/v1/broker_pb.ts';
+import { deliveryNameOf } from '../message/delivery-name.ts';
 import type { Broker } from './broker.ts';
 import { lostMessage, WarrenError } from './errors.ts';
-import { watchMessage } from './message-state.ts';
 
 /** Messages that are settled sooner are not watched. */
 const SHORT_MS = 100;
@@ -13,6 +14,8 @@ interface Watched {
 
 /** The signals of the messages that one consumer holds, by their numbers. A message has a signal only if its handler has asked for it. */
 export class MessageSignals {
+  /** Empty with nodes before 0.8.0. */
+  consumerName = '';
   readonly #broker: Broker;
   readonly #queue: string;
   readonly #watched = new Map<number, Watched>();
@@ -26,7 +29,8 @@ export class MessageSignals {
   of(number: number, id: string | undefined): AbortSignal {
     const watched: Watched = { controller: new AbortController(), end: () => {} };
     // A queue without `track` refuses the watch.
-    if (id) watched.end = this.#broker.link.after(SHORT_MS, () => void this.#watch(id, watched).catch(() => {}));
+    if (id)
+      watched.end = this.#broker.link.after(SHORT_MS, () => void this.#watch(number, id, watched).catch(() => {}));
     this.#watched.set(number, watched);
     return watched.controller.signal;
   }
@@ -44,11 +48,24 @@ export class MessageSignals {
     if (watched !== undefined) queueMicrotask(() => watched.controller.abort(lostMessage()));
   }
 
-  async #watch(id: string, watched: Watched): Promise<void> {
+  async #watch(number: number, id: string, watched: Watched): Promise<void> {
     const ending = new AbortController();
     watched.end = () => ending.abort();
-    for await (const { isCancelled } of watchMessage(this.#broker.questions, this.#queue, id, ending.signal)) {
-      if (isCancelled) return watched.controller.abort(new WarrenError('CANCELLED', `message '${id}' was cancelled`));
-    }
+    const delivery = deliveryNameOf(this.consumerName, number);
+    // If the id was published again, the state is that of the new job.
+    const changed = ({ cancelled, cancelledDeliveries }: JobState): void => {
+      if (!cancelled && !cancelledDeliveries.includes(delivery)) return;
+      queueMicrotask(() => {
+        watched.end();
+        watched.controller.abort(new WarrenError('CANCELLED', `message '${id}' was cancelled`));
+      });
+    };
+    await this.#broker.questions.ask({
+      action: JobAction.WATCH,
+      queue: this.#queue,
+      id,
+      signal: ending.signal,
+      changed,
+    });
   }
 }

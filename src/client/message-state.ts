@@ -42,6 +42,8 @@ export interface MessageState {
   readonly isCancelled: boolean;
   /** The time since which the queue remembers its messages. */
   readonly trackedSince: Date | undefined;
+  /** Set by a `cancel` that has deleted dead letters of the message: their number. */
+  readonly deletedDeadLetters?: number;
 }
 
 /** The maximum number of states that wait for a slow loop. The oldest are left out. */
@@ -59,6 +61,7 @@ function stateIn({
   progress,
   cancelled,
   trackedSinceMs,
+  deletedDeadLetters,
 }: JobState): MessageState {
   return {
     state,
@@ -74,6 +77,7 @@ function stateIn({
     },
     isCancelled: cancelled,
     trackedSince: dateOf(trackedSinceMs),
+    ...(deletedDeadLetters && { deletedDeadLetters }),
   };
 }
 

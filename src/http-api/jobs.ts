@@ -50,6 +50,8 @@ export type JobStates = {
   readonly tracked_since?: number;
   /** Queues without a leader, which may know the id, too. */
   readonly silent_queues?: readonly string[];
+  /** Set if a cancellation has deleted dead letters of the job. */
+  readonly deleted_dead_letters?: number;
 };
 
 export type Results = {

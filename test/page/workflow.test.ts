@@ -22,6 +22,8 @@ const cutOff = (page: Page, selector: string): Promise<string[]> =>
   page.evaluate(`[...document.querySelectorAll('${selector}')]
     .filter(one => one.scrollWidth > one.clientWidth).map(one => one.textContent)`);
 
+const ready = (queue: string) => test.asClient(async channel => (await channel.checkQueue(queue)).messageCount);
+
 it('opens an order from the id of its last task, and completes it by sending its dead letter back', async () => {
   const { lastId, stop } = await failedOrder(test.cluster);
   onTestFinished(stop);
@@ -62,7 +64,6 @@ it('opens an order from the id of its last task, and completes it by sending its
 
 it('sends back the dead letter of the chosen row if a job has failed in two queues', async () => {
   const queues = ['invoices', 'labels'];
-  const ready = (queue: string) => test.asClient(async channel => (await channel.checkQueue(queue)).messageCount);
   await test.asClient(async channel => {
     const worker = new RetryingWorker(channel);
     await channel.assertQueue('shared.failed');
@@ -90,4 +91,19 @@ it('cancels a job on its page', async () => {
   await page.getByRole('button', { name: 'Cancel the job' }).click();
   await page.locator('.timeline li', { hasText: 'Cancelled' }).waitFor();
   expect(await page.getByRole('button', { name: 'Cancel job…' }).count()).toBe(0);
+});
+
+it('cancels only the job of one queue', async () => {
+  const queues = ['letters', 'refunds'];
+  await test.asClient(async channel => {
+    for (const queue of queues) {
+      await channel.assertQueue(queue, { arguments: { 'x-track': '1h' } });
+      await new RetryingWorker(channel).publish(queue, 'order-18');
+    }
+  });
+  const page = await test.open('/search/%2F/order-18');
+  await page.getByRole('button', { name: 'Cancel job in letters…' }).click();
+  await page.getByRole('button', { name: 'Cancel the job' }).click();
+  await page.locator('.timeline li', { hasText: 'Cancelled' }).waitFor();
+  expect(await Promise.all(queues.map(ready))).toEqual([0, 1]);
 });

@@ -6,14 +6,16 @@ import { fromBrokerError } from './status.ts';
 
 const whole = (ms: number): bigint => BigInt(Math.max(0, Math.round(ms)));
 
-function stateOf({ found: [found], knownSinceMs }: MessageStates): JobState {
-  const { state = 'unknown', attempts = 0, isCancelled = false } = found ?? {};
+function stateOf({ found: [found], knownSinceMs, deletedDeadLetters }: MessageStates): JobState {
+  const { state = 'unknown', attempts = 0, isCancelled = false, cancelledDeliveries = [] } = found ?? {};
   const job: JobState = {
     $typeName: 'warren.v1.JobState',
     state: STATE_NAMES[state] ?? state,
     attempts,
     cancelled: isCancelled,
+    cancelledDeliveries: [...cancelledDeliveries],
   };
+  if (deletedDeadLetters) job.deletedDeadLetters = deletedDeadLetters;
   if (knownSinceMs !== undefined) job.trackedSinceMs = whole(knownSinceMs);
   if (found === undefined) return job;
   job.trackedSinceMs = whole(found.knownSinceMs);

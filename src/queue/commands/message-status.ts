@@ -130,6 +130,8 @@ export interface MessageStatus extends StatusDetails {
   readonly attempts: number;
   /** The message is not delivered again when its consumer returns it. */
   readonly isCancelled: boolean;
+  /** The deliveries of earlier messages with the id that were cancelled, and that consumers still have (`message/delivery-name.ts`). */
+  readonly cancelledDeliveries?: readonly string[] | undefined;
   /** The position of its result: see `resultsId`. Undefined: it has none. */
   readonly resultAt?: number | undefined;
   /** How long the last attempt took, in milliseconds from its delivery. Undefined: the message has not ended, or the time is not known. */
@@ -163,10 +165,19 @@ export function markOf(status: MessageStatus | undefined): string {
 
 const CANCELLED = 0x80;
 const IS_TIMED = 0x40;
+const HAS_DELIVERIES = 0x20;
+
+/** A state names the latest of its cancelled deliveries. */
+export const CANCELLED_DELIVERIES_MAX = 100;
+const deliveryNames = list('u8', text(64), CANCELLED_DELIVERIES_MAX);
 
 export function writeMessageStatus(out: ByteWriter, status: MessageStatus): void {
   const isTimed = status.tookMs !== undefined;
-  out.u8(MESSAGE_STATES.indexOf(status.state) | (status.isCancelled ? CANCELLED : 0) | (isTimed ? IS_TIMED : 0));
+  const { cancelledDeliveries } = status;
+  const flags =
+    (status.isCancelled ? CANCELLED : 0) | (isTimed ? IS_TIMED : 0) | (cancelledDeliveries ? HAS_DELIVERIES : 0);
+  out.u8(MESSAGE_STATES.indexOf(status.state) | flags);
+  if (cancelledDeliveries) deliveryNames.write(out, cancelledDeliveries);
   if (isTimed) out.u32(status.tookMs);
   out.f64(status.atMs);
   out.u16(Math.min(status.attempts, 0xffff));
@@ -191,8 +202,9 @@ function readPercent(from: ByteReader): number | undefined {
 
 export function readMessageStatus(from: ByteReader): MessageStatus {
   const flagged = from.u8();
-  const state = MESSAGE_STATES[flagged & ~(CANCELLED | IS_TIMED)];
+  const state = MESSAGE_STATES[flagged & ~(CANCELLED | IS_TIMED | HAS_DELIVERIES)];
   assert(state !== undefined, () => `message state ${flagged} is unknown`);
+  const cancelledDeliveries = (flagged & HAS_DELIVERIES) === 0 ? undefined : deliveryNames.read(from);
   const tookMs = (flagged & IS_TIMED) === 0 ? undefined : from.u32();
   const [atMs, attempts, knownSinceMs] = [from.f64(), from.u16(), from.f64()];
   const [resultAt, position] = [from.u48(), from.u48()].map(place => (place === 0 ? undefined : place - 1));
@@ -204,6 +216,7 @@ export function readMessageStatus(from: ByteReader): MessageStatus {
     atMs,
     attempts,
     isCancelled,
+    cancelledDeliveries,
     knownSinceMs,
     resultAt,
     tookMs,

@@ -123,8 +123,16 @@ export class Unsettled {
 
   /** Whether the consumer holds the message at a queue position. */
   holds(position: number): boolean {
-    for (const page of this.#pages.values()) if (page.positions.includes(position + 1)) return true;
-    return false;
+    return this.numberAt(position) > 0;
+  }
+
+  /** The number of the held delivery of the message at a queue position; 0 if there is none. */
+  numberAt(position: number): number {
+    for (const { index, positions } of this.#pages.values()) {
+      const at = positions.indexOf(position + 1);
+      if (at !== -1) return index * UNSETTLED_PER_PAGE + at + 1;
+    }
+    return 0;
   }
 
   /** The queue position of a held delivery. */

@@ -1,7 +1,9 @@
 import { useState } from 'preact/hooks';
 import type { JobState } from '../../../../src/http-api/jobs.ts';
 import { api, at } from '../../lib/api.ts';
+import { plural } from '../../lib/format.ts';
 import { FormDialog } from '../../parts/dialog.tsx';
+import { say } from '../../parts/notices.tsx';
 
 interface CancelProps {
   readonly vhost: string;
@@ -14,30 +16,37 @@ interface CancelProps {
 const mayRun = ({ state, cancelled, sent_to: target }: JobState): boolean =>
   !cancelled && state !== 'cancelled' && (target !== undefined || ['waiting', 'delayed', 'running'].includes(state));
 
-/** A user sees a state only with the permission to read its queue, which also allows the cancellation. */
+/**
+ * One button for each queue, because jobs of different queues can have the same id. A user sees a state only with the permission to read
+ * its queue, which also allows the cancellation.
+ */
 export function CancelJob({ vhost, id, states, onCancelled }: CancelProps) {
-  const [isAsked, setAsked] = useState(false);
-  const cancel = async (): Promise<void> => {
-    await api('DELETE', at('warren/messages/:vhost/:id', vhost, id));
+  const [asked, setAsked] = useState<string | undefined>();
+  const jobs = states.filter(state => !state.dead_letter);
+  const cancel = async (queue: string): Promise<void> => {
+    const path = at('warren/messages/:vhost/:id', vhost, id);
+    const { deleted_dead_letters: deleted } = await api('DELETE', `${path}?queue=${encodeURIComponent(queue)}`);
+    if (deleted) say(`Deleted ${plural(deleted, 'dead letter')}.`);
     onCancelled();
   };
   return (
     <>
-      {states.some(mayRun) && (
-        <button type="button" onClick={() => setAsked(true)}>
-          Cancel job…
+      {jobs.filter(mayRun).map(({ queue }) => (
+        <button key={queue} type="button" onClick={() => setAsked(queue)}>
+          {jobs.length === 1 ? 'Cancel job…' : `Cancel job in ${queue}…`}
         </button>
-      )}
-      {isAsked && (
+      ))}
+      {asked !== undefined && (
         <FormDialog
           title={`Cancel job ${id}`}
           action="Cancel the job"
           isDangerous
-          run={cancel}
-          onClose={() => setAsked(false)}
+          run={() => cancel(asked)}
+          onClose={() => setAsked(undefined)}
         >
           <p>
-            The job is deleted with its retries and its dead letter. An attempt that a worker has now can still succeed.
+            The job of the queue <b>{asked}</b> is deleted with its retries and its dead letter. An attempt that a
+            worker has now can still succeed.
           </p>
         </FormDialog>
       )}
