@@ -4,7 +4,6 @@ import { expect, it, onTestFinished } from 'vitest';
 import { listedStandbys } from '../../src/cli/commands/cluster/standby.ts';
 import { type ConnectOptions, connect, type Job, type JobSettings } from '../../src/client/client.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
-import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { runHere } from '../harness/nodes/run-warren.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { VALUES } from '../harness/orders/bank.ts';
@@ -85,11 +84,12 @@ it(`each job of a service ends, runs again only with a cause, and each wait gets
     );
   const given = new Set<string>();
   const runs = new SecondRuns();
-  const http = new HttpTestClient(cluster.nodes[0]!.management);
   /** Each deploy changes the password, while the earlier workers still run. */
   const deploy = async (release: string, settings: JobSettings) => {
-    await http.ask('PUT', '/api/users/worker', { password: release, tags: '' });
-    await http.ask('PUT', '/api/permissions/%2F/worker', { configure: '.*', write: '.*', read: '.*' });
+    expect(
+      await command(cluster, 'users', release === 'first' ? 'add' : 'change-password', 'worker', release),
+    ).toMatchObject({ code: 0 });
+    await command(cluster, 'permissions', 'set', 'worker', '.*', '.*', '.*');
     const warren = await client({ user: 'worker', password: release, onState: excuseOutages(runs, release) });
     for (const name of QUEUES) {
       const jobs = await warren.jobs<Order, string>(name, {

@@ -49,7 +49,7 @@ it('tells deleted, dropped and empty results apart, also after a restore', async
   ];
   await expect.poll(() => Promise.all(ids.map(endOf))).toEqual(ends);
   expect(await command('backup')).toMatchObject({ code: 0 });
-  await jobs.queue.delete();
+  for (const name of ['few', 'few.failed']) await warren.existingQueue(name).delete();
   expect(await command('restore')).toMatchObject({ code: 0 });
   expect(await Promise.all(ids.map(endOf))).toEqual(ends);
 });

@@ -63,7 +63,7 @@ export class Shop {
         arguments: name === 'slow' ? { 'x-track': '1D' } : {},
       });
       await operator.ask('PUT', `queues/%/${name}`, { durable: true, arguments: this.#queues[name] });
-      const settings = name === 'plain' ? { 'cache-ttl': 1 } : {};
+      const settings = { 'delayed-retry-min': 1, ...(name === 'plain' && { 'cache-ttl': 1 }) };
       if (setup === 'jobs') await operator.ask('PUT', `warren/job-queues/%/${name}`, { settings });
     }
     this.#workers.push(this.#start(true), this.#start(true));
