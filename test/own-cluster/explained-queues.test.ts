@@ -282,12 +282,14 @@ it.each(Object.entries(CASES))(
 
 /** `explain.test.ts` and `give-up.test.ts` draw these from the machine of a shard, and `explain-queue.test.ts` those about nodes that do not answer. */
 const ELSEWHERE = ['moving', 'regrouping', 'dead-letters', 'recovering', 'busy', 'credit', 'no-leader', 'silent-node'];
+/** `test/shared-cluster/leases.test.ts` draws this one. */
+const LEASED = 'leased';
 /** These last no longer than an entry of the log. */
 const PASSING = ['ended', 'next'];
 
 it('draws each reason', () => {
   const drawn = Object.values(CASES).flatMap(({ wanted }) => wanted.map(one => one.replace(/^.*: /, '')));
-  expect(new Set([...drawn, ...ELSEWHERE, ...PASSING])).toEqual(
+  expect(new Set([...drawn, ...ELSEWHERE, LEASED, ...PASSING])).toEqual(
     new Set([...Object.keys(OF_MESSAGES), ...Object.keys(OF_CONSUMER)]),
   );
 });

@@ -6,6 +6,7 @@ import type { LeaseRow } from '../../src/http-api/queues.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { errorInfoOf, GrpcTestClient, loginMetadata } from '../harness/clients/grpc-client.ts';
 import { CuttablePort } from '../harness/nodes/cuttable-port.ts';
+import { runWarren } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { eventually } from '../harness/waiting.ts';
 
@@ -68,7 +69,11 @@ it.concurrent('shows a lease to an operator, who releases it', async context => 
   context.expect(leases).toMatchObject([{ worker: 'mailer', messages: 1, job_ids: ['one'], released: false }]);
   context.expect(await handle.status()).toMatchObject({ state: 'running', worker: 'mailer' });
   context.expect((await ask('DELETE', 'released/leases/4294967296')).status).toBe(400);
-  await ask('DELETE', `released/leases/${leases[0]!.lease}`);
+  context
+    .expect(await (await ask('GET', 'released/explanation')).json())
+    .toContainEqual(context.expect.objectContaining({ reason: 'leased', client_name: 'mailer' }));
+  const { out } = await runWarren(cluster, 'queues', 'leases', 'released', `${leases[0]!.lease}`, '--release');
+  context.expect(out).toMatch(/mailer +released +\d +1 +one/);
   context.expect(await handle.result()).toEqual({ attempt: 1, wasTold: true });
 });
 

@@ -36,6 +36,19 @@ export const FAULTS: readonly Row[] = [
     short: [program('short-chaos --seed $SEED')],
   },
   {
+    name: 'running-jobs',
+    shows: '10,000 jobs of up to 20 s pass 50 kills, freezes, partitions and restarts of nodes, and none runs twice',
+    paths: `${GUARANTEE} src/client src/protocols/grpc`,
+    short: [program('running-jobs --seed $SEED --jobs 800 --faults 4')],
+    full: [program('running-jobs --seed $SEED')],
+  },
+  {
+    name: 'lost-workers',
+    shows: 'how soon a job runs again after its worker is killed, killed with its node, or silent',
+    paths: 'src/queue/rules/settling src/protocols/grpc src/message/job-lease.ts',
+    short: [program('lost-workers')],
+  },
+  {
     name: 'drill',
     shows:
       '`warren drill` passes through kills, a freeze and a rolling restart, and fails after a purge or when the cluster stays down',

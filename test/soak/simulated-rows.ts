@@ -79,6 +79,14 @@ export const SIMULATED: readonly Row[] = [
     full: [program('simulate-limits --seed $SEED --runs 10')],
   },
   {
+    name: 'simulate-leases',
+    shows:
+      'leases with groups, shared limits, circuit breakers, cancels, moves and snapshots while nodes and workers fail, in the simulator: no job has two holders, and the lease of a dead worker ends in time',
+    paths: GUARANTEE,
+    short: [program('simulate-leases --seed $SEED --runs 2')],
+    full: [program('simulate-leases --seed $SEED --runs 30')],
+  },
+  {
     name: 'simulate-lost-shards',
     shows:
       'shards of five nodes lose their majority, and an operator recovers them, in the simulator: also twice, interrupted, and while the old replicas return; only what the command has announced is lost',

@@ -316,6 +316,7 @@ export class ShellCluster {
 export interface Received {
   readonly handle: number;
   readonly number: number;
+  readonly receipt?: number;
   readonly body: string;
   readonly redelivered: boolean;
 }
@@ -348,6 +349,7 @@ export class ShellClient implements SessionListener {
   isHeld = false;
   onDelivery: (received: Received) => void = () => {};
   onResumed: () => void = () => {};
+  leaseGranted: () => void = () => {};
   /** Called when a publish is confirmed or refused. */
   onDecided: (number: number) => void = () => {};
   #sequence = 0;
@@ -481,8 +483,8 @@ export class ShellClient implements SessionListener {
   }
 
   deliver(delivery: Delivery): void {
-    const { consumer: handle, number, redelivered } = delivery;
-    const received = { handle, number, body: bodyOf(delivery), redelivered };
+    const { consumer: handle, number, redelivered, receipt } = delivery;
+    const received = { handle, number, body: bodyOf(delivery), redelivered, ...(receipt && { receipt }) };
     this.received.push(received);
     this.flush();
     this.onDelivery(received);
