@@ -58,6 +58,8 @@ function showingSockets(secured: ChannelCredentials, watcher: SocketWatcher): Ch
     };
     // RFC 6066, 3 forbids an IP address as the server name, and Node.js 25 refuses it. The certificate must still have the address.
     if (tls?.servername !== undefined && isIP(tls.servername) !== 0) delete tls.servername;
+    // A closed channel still repeats a failed attempt, and `net.connect` leaks its socket if the signal is aborted already.
+    connector.waitForReady = async () => watcher.signal.throwIfAborted();
     connector.connect = socket => {
       watcher.opened(socket);
       const secure = connect.call(connector, socket);

@@ -8,7 +8,7 @@ import { type ConnectOptions, connect } from '../../src/client/client.ts';
 import { dial } from '../../src/client/dial.ts';
 import { startCutProxy } from '../harness/clients/cut-proxy.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
-import { nowMs } from '../harness/waiting.ts';
+import { delay, nowMs } from '../harness/waiting.ts';
 
 let cluster: RunningCluster;
 let port: number;
@@ -61,6 +61,19 @@ it('can end a TCP connection that is not open yet', async () => {
   expect([socket.destroyed, opened.mock.calls]).toEqual([true, []]);
 });
 
+it('opens no socket for an attempt that has failed', async () => {
+  const proxy = await startCutProxy(port);
+  proxy.close();
+  const refused = Number(proxy.address.split(':')[1]);
+  await expect(client(proxy.address, { timeoutMs: 200 })).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  const accepted = vi.fn((socket: Socket) => socket.destroy());
+  const server = createServer(accepted).listen(refused, '127.0.0.1');
+  onTestFinished(() => void server.close());
+  // grpc-js repeats an attempt after at most 1.2 seconds.
+  await delay(1_300);
+  expect(accepted).not.toHaveBeenCalled();
+});
+
 it('opens another connection before a proxy would let calls wait', async () => {
   const { address, sockets } = await balancer(0);
   const states: string[] = [];
@@ -80,7 +93,9 @@ it('keeps no stream of a consumer that was stopped at once', async () => {
   await queue.publish('opens one stream');
   const headers = { authorization: `Basic ${btoa('guest:guest')}` };
   const streams = async (): Promise<unknown[]> => {
-    const all = await (await fetch(`http://127.0.0.1:${cluster.ports[0]!.management}/api/connections`, { headers })).json();
+    const all = await (
+      await fetch(`http://127.0.0.1:${cluster.ports[0]!.management}/api/connections`, { headers })
+    ).json();
     return (all as unknown[]).filter(row => JSON.stringify(row).includes(name));
   };
   await expect.poll(streams).toHaveLength(1);
