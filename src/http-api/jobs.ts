@@ -54,7 +54,7 @@ export type JobStates = {
   readonly deleted_dead_letters?: number;
 };
 
-export type Results = {
+type Results = {
   readonly results: readonly (Payload & {
     readonly id: string;
     readonly version: number;
@@ -63,6 +63,13 @@ export type Results = {
   /** The number of ids that were read. */
   readonly read: number;
 };
+
+export type ManyResults = Results & {
+  /** The time for which the queue keeps a result. */
+  readonly kept_ms?: number;
+};
+
+export type ResultWithStates = Results & Partial<JobStates>;
 
 export type WorkflowStep = Partial<Job> & {
   readonly id: string;

@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, expect, it } from 'vitest';
+import type { ResultWithStates } from '../../src/http-api/jobs.ts';
 import { HttpTestClient } from '../harness/clients/http-client.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 
@@ -87,4 +88,28 @@ it('hides the results from a user who may not read the queue', async () => {
   expect(await statusOf('PUT', 'jobs/secret', { payload: 'other' }, 'writer')).toBe(404);
   expect(await statusOf('DELETE', 'jobs/secret', undefined, 'writer')).toBe(404);
   expect((await read('jobs/secret')).results).toMatchObject([{ payload: 'kept' }]);
+});
+
+it('finds a job among many queues, and marks only those in which a revoked one can arrive', async () => {
+  const channel = await (await cluster.connect('guest')).createConfirmChannel();
+  const queues = Array.from({ length: 30 }, (_, i) => `q${i}`);
+  for (const queue of queues) await channel.assertQueue(queue, { arguments: { 'x-track': '1D' } });
+  const publish = (messageId: string, ...targets: string[]): Promise<void> => {
+    for (const queue of targets) channel.sendToQueue(queue, Buffer.alloc(0), { messageId });
+    return channel.waitForConfirms();
+  };
+  const statesOf = async (id: string) => ((await ask('GET', `jobs/${id}?states=true`)).json as ResultWithStates).states;
+  const http = new HttpTestClient(cluster.ports[0]!.management!);
+  const cancelledIn = async (id: string, query = ''): Promise<string[]> => {
+    await http.ask('DELETE', `/api/warren/messages/%2F/${id}?revoke=true${query}`);
+    await publish(id, ...queues);
+    return (await statesOf(id))!.flatMap(({ queue, state }) => (state === 'cancelled' ? queue : [])).sort();
+  };
+  await publish('waiting', 'q7');
+  expect(await statesOf('waiting')).toMatchObject([{ queue: 'q7', state: 'waiting' }]);
+  expect(await cancelledIn('waiting')).toEqual(['q7']);
+  expect(await cancelledIn('expected', '&expected_in=q1,q2,missing')).toEqual(['q1', 'q2']);
+  expect(await cancelledIn('anywhere')).toHaveLength(queues.length);
+  await ask('PUT', 'jobs/waiting', { payload: '', final: true });
+  expect(await statesOf('waiting')).toBeUndefined();
 });

@@ -77,6 +77,21 @@ it('counts a job whose retry has not arrived among those that a replay by state 
   expect(await failed()).toEqual({ messages: 0, undecided: 1 });
 });
 
+it('does not call a workflow complete whose chord has no body', async () => {
+  const errback = { options: { task_id: 'part' } };
+  const body = [[], {}, { chord: { options: { task_id: 'book', link_error: [errback] } } }];
+  const headers = { id: 'part', task: 'shop.part', root_id: 'part', group: 'parts' };
+  worker.channel.sendToQueue('jobs', Buffer.from(JSON.stringify(body)), { messageId: 'part', headers });
+  await worker.finish(await worker.take('jobs'));
+  expect(await workflowOf('part')).toMatchObject({
+    complete: false,
+    gaps: [expect.stringMatching(/body of the chord/)],
+  });
+  await publishTask('jobs', 'book', 'part', 'part');
+  await worker.finish(await worker.take('jobs'));
+  expect(await workflowOf('part')).toMatchObject({ complete: true, gaps: [] });
+});
+
 it('cancels the waiting retry of a job', async () => {
   await worker.publish('jobs', 'cancelled');
   await worker.retry(await worker.take('jobs'));

@@ -3,6 +3,8 @@ import { type Cancel, isRetried } from '../../broker/operators/message-status.ts
 import type { Result } from '../../broker/port/broker.ts';
 import type { QueueRecord } from '../../broker/records/topology-records.ts';
 import { jobIdOf, retryIdOf } from '../../message/job-id.ts';
+import { jobSearch } from './job-search.ts';
+import type { AskingDependencies } from './leader-answer.ts';
 import { hasEnded, type MessageStates, messageStates, type QueueStatus, type StatesGateway } from './message-states.ts';
 
 /**
@@ -18,14 +20,17 @@ const MISSING_MAX = 20;
 /** The times of shards differ, so a retry can seem to have ended this long before the attempt that has published it. */
 const SKEW_MS = 10_000;
 
+type Dependencies = AskingDependencies & { readonly gateway: StatesGateway };
+
 /** Returns the states of the job to which this id belongs, the present one first. With `cancel`, the job is cancelled first. */
 export async function jobStates(
-  gateway: StatesGateway,
+  deps: Dependencies,
   queues: readonly QueueRecord[],
   id: string,
   cancel: Cancel,
 ): Promise<Result<MessageStates>> {
-  const states = await followed(gateway, queues, id, cancel);
+  const { gateway } = deps;
+  const states = await followed(deps, queues, id, cancel);
   if (!states.ok || states.value.found.length < 2) return states;
   const { found } = states.value;
   // A job that expires into a queue with a dead-letter target of its own has only been delayed.
@@ -40,14 +45,14 @@ export async function jobStates(
 }
 
 async function followed(
-  gateway: StatesGateway,
+  deps: Dependencies,
   queues: readonly QueueRecord[],
   askedId: string,
   cancel: Cancel,
 ): Promise<Result<MessageStates>> {
   const id = jobIdOf(askedId);
   const read = (trackedId: string) =>
-    messageStates(gateway, queues, trackedId, trackedId === id ? cancel : cancel !== false);
+    messageStates(deps.gateway, queues, trackedId, trackedId === id ? cancel : cancel !== false, jobSearch(deps));
   let own = await read(id);
   if (!own.ok) return own;
   const isHandedOn = own.value.found.some(isRetried);

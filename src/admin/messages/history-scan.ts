@@ -44,9 +44,9 @@ export class HistoryScan {
     this.#unsearched = ALL;
   }
 
-  /** The message with this offset. */
-  at(offset: number): Promise<QueuedMessageRow[]> {
-    return this.#read({ first: offset, end: offset + 1 }, {});
+  /** The message with this offset, and this many bytes of its body. */
+  at(offset: number, bytesMax = 0): Promise<QueuedMessageRow[]> {
+    return this.#read({ first: offset, end: offset + 1 }, {}, bytesMax);
   }
 
   /** The matches among the last messages. */
@@ -90,10 +90,10 @@ export class HistoryScan {
     return places.ok ? places.value : undefined;
   }
 
-  async #read({ first, end }: StreamRange, search: MessageSearch): Promise<QueuedMessageRow[]> {
+  async #read({ first, end }: StreamRange, search: MessageSearch, bytesMax = 0): Promise<QueuedMessageRow[]> {
     const rows: QueuedMessageRow[] = [];
     for (let next = Math.max(0, first); next < end && this.#control.mayGoOn(); ) {
-      const request = { first: next, end, search, countMax: PAGE_MESSAGES, bytesMax: 0, isCount: false };
+      const request = { first: next, end, search, countMax: PAGE_MESSAGES, bytesMax, isCount: false };
       const page = await leaderAnswer(this.#deps, 'stream-page', this.#history, request);
       if (page.ok) rows.push(...page.value.rows);
       else this.#control.silent();

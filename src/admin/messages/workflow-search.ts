@@ -6,7 +6,7 @@ import type { Clock } from '../../lib/clock.ts';
 import { getOrCreate } from '../../lib/maps.ts';
 import { lastDeathReason } from '../../message/first-life.ts';
 import { jobIdOf } from '../../message/job-id.ts';
-import { CHORD_POLL, jobNameOf, workflowPlaceOf } from '../../message/job-name.ts';
+import { CHORD_POLL, chordBodyIds, jobNameOf, workflowPlaceOf } from '../../message/job-name.ts';
 import { decodeMessageBlock } from '../../message/message-block.ts';
 import { decodeProperties, trackedIdOf } from '../../message/properties.ts';
 import { jobStates } from './followed-retries.ts';
@@ -37,6 +37,8 @@ const ROOTS_MAX = 100;
 const READS_AT_ONCE = 200;
 /** The maximum number of periods in one question. */
 const PERIODS_MAX = 1_000;
+/** The chord of a task with a larger message is not checked. */
+const CHORD_BYTES_MAX = 512 * 1024;
 
 type Dependencies = AskingDependencies & {
   readonly gateway: StatesGateway;
@@ -54,7 +56,7 @@ export interface Workflow {
   /** Undefined: no message was found that names a workflow. */
   readonly id: string | undefined;
   readonly steps: readonly Step[];
-  /** False if the search has stopped early, or a queue has not answered. */
+  /** False if the search has stopped early, a queue has not answered, or the body of a chord is missing. */
   readonly isComplete: boolean;
   /** The reasons for which jobs or their states may be missing, as sentences. */
   readonly gaps: readonly string[];
@@ -145,10 +147,29 @@ class WorkflowSearch {
       } else await this.#searchNext(isKnown(root) ? MARGIN_MESSAGES : BLIND_MESSAGES);
     }
     const steps = stepsOf([...this.#jobs.values()].filter(job => isKnown(job) && isMember(job)));
+    if (this.#stops.size === 0 && steps.every(({ status }) => status?.state === 'done')) await this.#checkChords();
     const mayBeginEarlier = !isKnown(root) && [...this.#histories.values()].some(({ hasEarlier }) => hasEarlier);
     const gaps = [...this.#stops, ...this.#missingRecords(steps)];
     if (mayBeginEarlier) gaps.push(`Earlier jobs may be missing: no job has the id of the workflow, '${workflow}'.`);
     return { id: first?.workflow, steps, isComplete: this.#stops.size === 0, gaps };
+  }
+
+  /** A chord that Redis counts has no poll, so only the messages of its tasks tell that a body must follow. */
+  async #checkChords(): Promise<void> {
+    const members = new Map<string, Job>();
+    for (const job of this.#jobs.values()) if (job.latest?.group !== undefined) members.set(job.latest.group, job);
+    for (const { latest } of this.#jobs.values())
+      if (latest?.named?.name === CHORD_POLL) members.delete(latest.group ?? '');
+    for (const { id, states } of members.values()) {
+      const { queue = '', offset } = states[0] ?? {};
+      const [row] = offset === undefined ? [] : ((await this.#histories.get(queue)?.at(offset, CHORD_BYTES_MAX)) ?? []);
+      const ids = row === undefined ? [] : chordBodyIds(decodeMessageBlock(row.block).body);
+      if (ids.length === 0 || ids.some(one => this.#jobs.has(one))) continue;
+      if ((await this.#statesOf(ids[0]!)).length > 0) continue;
+      this.#stops.add(
+        `The body of the chord with task '${id}' was not found. If a task of the chord has failed, Celery does not start the body after a redrive.`,
+      );
+    }
   }
 
   #mayGoOn(): boolean {
@@ -203,7 +224,7 @@ class WorkflowSearch {
   }
 
   async #statesOf(id: string): Promise<QueueStatus[]> {
-    const states = await jobStates(this.#deps.gateway, this.#tracking, id, false);
+    const states = await jobStates(this.#deps, this.#tracking, id, false);
     if (!states.ok) this.#stops.add('Jobs may be missing: a queue has no leader.');
     for (const queue of states.ok ? states.value.silent : []) this.#silent(queue);
     const detailed = async (status: QueueStatus): Promise<QueueStatus> => {

@@ -6,9 +6,11 @@ import { resultsId } from '../../commands/histories.ts';
 import { NOT_FOUND } from '../../pages/id-table.ts';
 import type { ShardState } from '../../state/shard-state.ts';
 
-/** The ways in which an id can have a result. The first one that it has counts. */
+/** The ways in which an id can have a result. */
 export const STORED_MODES = [ResultMode.final, ResultMode.kept, ResultMode.ofMessage] as const;
 export type StoredMode = (typeof STORED_MODES)[number];
+/** The first result that an id has counts. A kept one removes that of the message, so it is the older one if both exist. */
+const LATEST_FIRST = [ResultMode.final, ResultMode.ofMessage, ResultMode.kept] as const;
 
 /** The id under which a result is stored. It tells the way, so the references of results need no field for it. */
 export const keyOf = ([first, second, third]: Digest, mode: StoredMode): Digest => [
@@ -25,7 +27,7 @@ export function positionOf(state: ShardState, queue: QueueId, id: Digest, mode: 
 
 /** The position of the result of an id in the queue with results. */
 export function resultPosition(state: ShardState, queue: QueueId, id: Digest): number | undefined {
-  for (const mode of STORED_MODES) {
+  for (const mode of state.version >= VERSIONS.v0_8_0 ? LATEST_FIRST : STORED_MODES) {
     const position = positionOf(state, queue, id, mode);
     if (position !== undefined) return position;
   }

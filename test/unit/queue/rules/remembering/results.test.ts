@@ -97,6 +97,13 @@ it('keeps it when a message with its id arrives, or is delivered again', () => {
   expect(statusOfId(driver.machine, QUEUE, idOf(1))).toMatchObject({ resultAt: 0 });
 });
 
+it('prefers the later result of a message to one that is not final', () => {
+  const driver = driverWith();
+  driver.run(ALICE, send(1), give(1, ResultMode.kept), give(1, ResultMode.ofMessage));
+  driver.run(ALICE, send(2), give(2, ResultMode.final), give(2, ResultMode.ofMessage));
+  expect(versions(driver, 1, 2)).toEqual([1, 2]);
+});
+
 it('reads and deletes the result of a message, too', () => {
   const driver = driverWith();
   driver.run(ALICE, send(1), give(1, ResultMode.ofMessage));
