@@ -13,6 +13,7 @@ import { startRedis } from './peers/redis-peer.ts';
  *   npm run bench -- jobs [--peers one,bullmq,three,celery,rabbitmq --habits 'call:1 call:100' --seconds 4 --rounds 2 --turns 1]
  *
  * `one` and `three` are numbers of nodes; the peer `before` has three nodes and the client of the built checkout in `--before`.
+ * `--celery-habits 'delay and get,chord of 5'` measures only these calls of Celery.
  * Redis is Debian's, and syncs each write. `--python` must have Celery 5.5 or later, and redis.
  */
 const HABITS =
@@ -21,6 +22,7 @@ const { values } = parseArgs({
   options: {
     peers: { type: 'string', default: 'one,bullmq,three,celery,rabbitmq' },
     habits: { type: 'string', default: HABITS },
+    'celery-habits': { type: 'string', default: '' },
     seconds: { type: 'string', default: '4' },
     rounds: { type: 'string', default: '2' },
     turns: { type: 'string', default: '1' },
@@ -66,6 +68,7 @@ const jobApi = (count: number, checkout = ROOT): Promise<void> =>
 const celery = (env: object): Promise<void> =>
   run(values.python, 'celery_habits.py', [], {
     PYTHONPATH: join(ROOT, 'integrations/celery/src'),
+    HABITS: values['celery-habits'],
     PYTHONDONTWRITEBYTECODE: '1',
     ...env,
   });

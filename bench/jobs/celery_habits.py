@@ -56,12 +56,13 @@ HABITS = {
 }
 
 if __name__ == "__main__":
+    chosen = {name: HABITS[name] for name in os.environ["HABITS"].split(",") if name} or HABITS
     words = "-B -m celery -q -A celery_habits worker -c 4 --without-mingle --without-gossip".split()
     worker = subprocess.Popen([sys.executable, *words], cwd=os.path.dirname(__file__), stderr=subprocess.DEVNULL)
     try:
         step.delay(0).get(60)
         for is_warm in False, True:
-            for name, (run, wanted) in HABITS.items():
+            for name, (run, wanted) in chosen.items():
                 line = timed(run, wanted)
                 if is_warm:
                     print(f"{name}: {line}", flush=True)

@@ -14,13 +14,18 @@ import { DevCluster } from '../harness/nodes/warren-cluster.ts';
  * The package `integrations/celery`, installed outside the checkout: from its sources beside Debian's Celery, and from its wheel beside
  * that of conda-forge. Its tests run with both against three nodes. `ruff` checks all of it, and `mypy` its sources.
  *
- *   npm run long -- celery [--install] [--tasks 200] [TEST...]
+ *   npm run long -- celery [--install] [--slow] [--tasks 200] [TEST...]
  *
  * `--install` fetches missing programs from Debian, as root, and from conda-forge, with `micromamba`. `--tasks`: the size of the chord
- * during which a worker and a node are killed. `TEST`: only these tests, as `unittest` names them.
+ * during which a worker and a node are killed. `--slow` adds the tests that wait for time limits and expiry, and those with Redis.
+ * `TEST`: only these tests, as `unittest` names them.
  */
 const { values, positionals: chosen } = parseArgs({
-  options: { install: { type: 'boolean', default: false }, tasks: { type: 'string', default: '200' } },
+  options: {
+    install: { type: 'boolean', default: false },
+    slow: { type: 'boolean', default: false },
+    tasks: { type: 'string', default: '200' },
+  },
   allowPositionals: true,
 });
 const ROOT = join(import.meta.dirname, '../..');
@@ -89,6 +94,7 @@ await runAcceptance('The package for Celery', async () => {
   const installAndTest = async (name: string, python: string, source: string): Promise<Criterion[]> => [
     await install(name, python, source),
     await test(name, python, chosen),
+    ...(values.slow ? [await test(name, python, ['returned'])] : []),
   ];
   try {
     const checks = await Promise.all([
@@ -103,7 +109,10 @@ await runAcceptance('The package for Celery', async () => {
       installAndTest('celery-5.6', celeryTool('python'), wheel),
       succeeds('mypy', [celeryTool('mypy')], { cwd }),
     ]);
-    const outage = chosen.length > 0 ? [] : [await test('celery-5.6', celeryTool('python'), ['outage'])];
+    const outage =
+      chosen.length > 0
+        ? []
+        : [await test('celery-5.6', celeryTool('python'), [...(values.slow ? ['with_redis'] : []), 'outage'])];
     return [...checks, ...tested.flat(), ...outage];
   } finally {
     await cluster.stop();

@@ -22,6 +22,14 @@ def lines(file):
     return Path(file).read_text().splitlines() if Path(file).exists() else []
 
 
+class Careless(Task):
+    def __call__(self, *args, **kwargs):
+        return super().__call__(*args, **kwargs)
+
+    def on_success(self, *_):
+        raise OSError("the metrics are down")
+
+
 def make_app(settings):
     app = Celery("shop", set_as_current=False)
     queues = [Queue(settings.get("task_default_queue", "celery"), no_declare=True)]
@@ -46,6 +54,26 @@ def make_app(settings):
     @task()
     def broken_until(file):
         return lines(file)[0]
+
+    @task()
+    def write(value, file):
+        note(file, value)
+
+    @task(bind=True)
+    def odd(self):
+        self.update_state(state="PROGRESS", meta=object())
+        return object()
+
+    @task(base=Careless)
+    def careless():
+        return "paid"
+
+    @task()
+    def wrapped():
+        try:
+            raise OSError("no route") from KeyError("bank.example.com")
+        except OSError as error:
+            raise ValueError("not paid") from error
 
     @task(time_limit=0.3)
     def hang():

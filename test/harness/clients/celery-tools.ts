@@ -5,7 +5,7 @@ import { installPackages } from '../../clients/programs.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const TOOLS = join(ROOT, 'node_modules/.cache/celery');
-const OF_CONDA = ['python=3.12', 'celery=5.6', 'pip', 'ruff', 'mypy'];
+const OF_CONDA = ['python=3.12', 'celery=5.6', 'pip', 'ruff', 'mypy', 'redis-py', 'redis-server'];
 const OF_DEBIAN = ['celery', 'pip', 'setuptools', 'wheel'];
 
 /** A program from conda-forge. */
@@ -13,9 +13,9 @@ export const celeryTool = (name: string): string => join(TOOLS, 'bin', name);
 
 export function provideCelery(mayInstall: boolean): void {
   const missing = OF_DEBIAN.filter(name => !existsSync(`/usr/lib/python3/dist-packages/${name}`));
-  const hasConda = ['celery', 'pip', 'ruff', 'mypy'].every(name => existsSync(celeryTool(name)));
+  const hasConda = ['celery', 'pip', 'ruff', 'mypy', 'redis-server'].every(name => existsSync(celeryTool(name)));
   if (missing.length === 0 && hasConda) return;
-  if (!mayInstall) throw new Error('Celery, pip, ruff or mypy cannot be found: --install fetches them');
+  if (!mayInstall) throw new Error('Celery, Redis, pip, ruff or mypy cannot be found: --install fetches them');
   if (missing.length > 0) installPackages(missing.map(name => `python3-${name}`));
   if (hasConda) return;
   rmSync(TOOLS, { recursive: true, force: true });

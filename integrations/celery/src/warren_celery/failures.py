@@ -51,7 +51,7 @@ def living(found: list[State]) -> list[State]:
 class Failures:
     """Gets the functions that read the stored result of a task, and the states of its message."""
 
-    def __init__(self, stored: Callable[[str], Meta], found: Callable[[str], list[State]]) -> None:
+    def __init__(self, stored: Callable[[str, list[State]], Meta], found: Callable[[str], list[State]]) -> None:
         self._stored = stored
         self._found = found
 
@@ -73,14 +73,16 @@ class Failures:
 
     def _has_gone_on(self, task_id: str) -> bool:
         # A task has its new result before its message ends, so the result is read last.
-        found, meta = self._found(task_id), self._stored(task_id)
+        found = self._found(task_id)
+        meta = self._stored(task_id, found)
         if meta["status"] in states.PROPAGATE_STATES:
             return self.is_outdated(meta, found)
         return meta["status"] == states.SUCCESS or bool(living(found)) or any(one["state"] == "done" for one in found)
 
     def may_return(self, task_id: str) -> bool:
         """Whether a failed task can still succeed by a redrive."""
-        found, meta = self._found(task_id), self._stored(task_id)
+        found = self._found(task_id)
+        meta = self._stored(task_id, found)
         if CAUSES in meta and not found:
             return all(map(self.may_return, meta[CAUSES]))
         is_dead_letter = any("sent_to" in one and one["state"] != "cancelled" for one in found)

@@ -11,6 +11,8 @@ from .api import Api, NoResults, WarrenError, path_of, reason_of
 # Limits of the broker.
 RESULT_BYTES_MAX = 64 * 1024
 IDS_MAX = 1000
+# The `x-track` of a job queue. Warren before 0.8 does not tell the real one.
+USUAL_KEPT_MS = 24 * 3600 * 1000
 
 
 class Stored(NamedTuple):
@@ -54,10 +56,14 @@ class Store:
         query = f"?wait={seconds:.3f}" + ("" if known is None else f"&version={known.version}")
         return _results(self._ask("GET", self._path(key) + query, wait=seconds)).get(key)
 
-    def states(self, message_id: str, cancel: bool = False) -> list[dict[str, Any]]:
-        """The states of a message in all queues with `x-track`."""
-        path = path_of("warren", "messages", self._api.address.vhost, message_id)
-        return list((self._ask("DELETE", f"{path}?revoke=true") if cancel else self._ask("GET", path))["states"])
+    def read_with_states(self, key: str) -> tuple[Stored | None, list[dict[str, Any]] | None]:
+        """Also returns the states of the message with this id, unless the result is final or Warren is before 0.8."""
+        answer = self._ask("GET", f"{self._path(key)}?states=true")
+        return _results(answer).get(key), answer.get("states")
+
+    def kept_seconds(self) -> float:
+        """The time for which the queue keeps a result."""
+        return float(self._ask("POST", self._path(), {"ids": []}).get("kept_ms", USUAL_KEPT_MS) / 1000)
 
     def _path(self, *key: str) -> str:
         return path_of("warren", "results", self._api.address.vhost, self._queue, *key)
@@ -76,9 +82,9 @@ class Store:
 
 
 def _results(answer: Any) -> dict[str, Stored]:
-    return {one["id"]: Stored(_payload(one), one["version"]) for one in answer["results"]}
+    return {one["id"]: Stored(payload_of(one), one["version"]) for one in answer["results"]}
 
 
-def _payload(result: dict[str, Any]) -> bytes:
+def payload_of(result: dict[str, Any]) -> bytes:
     text: str = result["payload"]
     return b64decode(text) if result["payload_encoding"] == "base64" else text.encode()

@@ -1,0 +1,112 @@
+"""Tasks that have returned, and chords, when results or next steps cannot be stored."""
+
+import socket
+import time
+
+from celery import chord
+from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until
+from kombu import Queue
+from scene import Scene
+from shop import lines, note
+
+import warren_celery
+from warren_celery.api import Api
+
+
+class Returned(Scene):
+    def test_a_worker_with_a_wrong_password_sends_results_with_its_acknowledgements(self):
+        for queue in "celery", "results":
+            self.open(task_track_started=True, result_backend_transport_options={"queue": queue})
+            self.vhost.declare("results", {"x-track": "1D"})
+            paid, large, failed = (
+                one.delay() for one in (self.s("pay", self.file, 1), self.s("text", 70_000), self.s("fail"))
+            )
+            self.app.backend.store_result(paid.id, None, "QUEUED")
+            url = f"http://{self.vhost.user}:outdated@127.0.0.1:{CLUSTER['amqp'][0] + 10_000}"
+            self.work(result_backend=f"warren_celery:Results+{url}")
+            self.assertEqual(paid.get(timeout=LIMIT_SECONDS), 1)
+            self.assertEqual((self.end_of(paid), lines(self.file)), (("done", None), ["0", "1"]))
+            with self.assertRaisesRegex(warren_celery.ResultTooLarge, "has succeeded"):
+                large.get(timeout=LIMIT_SECONDS)
+            with self.assertRaisesRegex(warren_celery.WarrenError, "the card has expired"):
+                failed.get(timeout=LIMIT_SECONDS)
+
+    def test_a_silent_backend_does_not_hold_a_task_until_its_time_limit(self):
+        self.open()
+        port = self.stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+        self.work(result_backend=f"warren_celery:Results+http://127.0.0.1:{port}", task_time_limit=4)
+        result = self.s("add", 1, 2).delay()
+        self.assertEqual((self.end_of(result), result.result), (("done", None), 3))
+
+    def test_a_refused_next_step_is_sent_again_and_in_the_end_given_up(self):
+        self.open()
+        self.work()
+        queue = {"queue": "celery", "exchange": "later", "routing_key": "celery"}
+        administer("PUT", "permissions", self.vhost.name, self.vhost.user, body={**PERMISSIONS, "write": ".*"})
+        patient = (self.s("pay", self.file, 0) | self.s("add", 5).set(**queue)).delay()
+        hasty = (self.s("add", 1, 1).set(time_limit=3) | self.s("add", 5).set(**queue)).delay()
+        self.assertRegex(self.end_of(hasty.parent)[1], "^raised NextStepNotSent: the task itself has succeeded.*later")
+        self.assertIsInstance(hasty.parent.result, warren_celery.NextStepNotSent)
+        administer("PUT", "exchanges", self.vhost.name, "rest", body={"type": "fanout"})
+        administer("POST", "bindings", self.vhost.name, "e", "rest", "q", "celery", body={})
+        later = {"type": "direct", "arguments": {"alternate-exchange": "rest"}}
+        administer("PUT", "exchanges", self.vhost.name, "later", body=later)
+        self.assertEqual((patient.get(timeout=LIMIT_SECONDS), lines(self.file)), (5, ["0"]))
+
+
+class Chords(Scene):
+    def test_a_chord_outlasts_its_results_even_if_they_are_ignored(self):
+        self.open(track="6s", task_ignore_result=True)
+        self.work()
+        header = [self.s("add", 1, 1).set(task_id="early"), self.s("broken_until", self.file).set(task_id="late")]
+        chord(header, self.s("write", f"{self.file}-body")).delay()
+        until("dead letter", self.dead_letters)
+        until("expiry", lambda: not self.vhost.states("early") and not self.vhost.states("late"))
+        note(self.file, "repaired")
+        self.vhost.redrive("failed", "late")
+        self.assertEqual(until("body", lambda: lines(f"{self.file}-body")), ["[2, 'repaired']"])
+
+    def test_a_chord_waits_for_a_slow_task_but_not_for_a_lost_one(self):
+        self.open(track="4s")
+        self.work()
+        self.s("add", 1, 1).delay().get(timeout=LIMIT_SECONDS)
+        slow = self.s("add", 1, 1).set(countdown=6) | self.s("add", 1)
+        lost = self.s("add", 1, 1).set(queue=Queue("nowhere", no_declare=True))
+        for last in slow, lost:
+            chord([self.s("add", 1, 1), last], self.s("write", self.file)).delay()
+        self.assertEqual(until("body", lambda: lines(self.file)), ["[2, 3]"])
+        self.assertEqual(until("failed poll", self.dead_letters), 1)
+
+    def test_a_poll_that_has_read_no_results_for_a_day_fails(self):
+        self.open()
+        self.work(result_backend_transport_options={"queue": "failed"})
+        times = dict.fromkeys(["warren_since", "warren_unread"], time.time() - 86_401)
+        options = {"result": [self.app.AsyncResult("part").as_tuple()], **times}
+        poll = self.app.send_task("celery.chord_unlock", ["group", self.s("total")], options, retries=5)
+        self.assertRegex(self.end_of(poll)[1], "^raised NoResults")
+
+
+class Revoked(Scene):
+    def test_a_task_is_cancelled_with_any_backend(self):
+        for backend in "rpc://", "cache+memory://", "disabled":
+            self.open(result_backend=backend)
+            result = self.s("add", 1, 1).delay()
+            result.revoke()
+            self.assertEqual(self.end_of(result)[0], "cancelled")
+            if backend != "disabled":
+                until("state", lambda result=result: result.state == "REVOKED")
+
+    def test_a_caller_that_the_api_refuses_gets_a_warning(self):
+        self.open(result_backend="disabled")
+        self.app.control.broadcast("ping")
+        administer("PUT", "users", self.vhost.user, body={"password": "another one", "tags": ""})
+        until(
+            "refusal",
+            lambda: all(
+                Api(self.app, f"http://127.0.0.1:{port + 10_000}").ask("GET", "whoami")[0] == 401
+                for port in CLUSTER["amqp"]
+            ),
+        )
+        with self.assertLogs("warren_celery") as logs:
+            self.app.control.revoke("payment")
+        self.assertIn("not cancelled in its queue", logs.output[0])

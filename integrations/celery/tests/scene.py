@@ -1,0 +1,35 @@
+"""The base of tests that need a virtual host and workers of their own."""
+
+import tempfile
+import unittest
+from contextlib import ExitStack
+
+from cluster import DEDUPLICATION, Vhost, until, worker
+from shop import make_app
+
+
+class Scene(unittest.TestCase):
+    def open(self, track="1D", **settings):
+        self.stack = ExitStack()
+        self.addCleanup(self.stack.close)
+        self.file = f"{self.stack.enter_context(tempfile.TemporaryDirectory())}/notes"
+        self.vhost = Vhost()
+        failed = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "failed"}
+        self.vhost.declare("celery", {"x-track": track, **DEDUPLICATION, **failed})
+        self.vhost.declare("failed", {})
+        self.settings = {"broker_url": self.vhost.urls, **settings}
+        self.app = make_app(self.settings)
+
+    def work(self, **settings):
+        self.stack.enter_context(worker({**self.settings, **settings}))
+
+    def s(self, name, *args, **kwargs):
+        return self.app.tasks[name].s(*args, **kwargs)
+
+    def end_of(self, result):
+        [end] = until("end", lambda: [one for one in self.vhost.states(result.id) if "at" in one])
+        return end["state"], end.get("reason")
+
+    def dead_letters(self):
+        with self.app.connection() as connection:
+            return connection.default_channel.queue_declare("failed", passive=True).message_count

@@ -1,0 +1,56 @@
+"""Tests with results in Redis, whose server must be beside this Python."""
+
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from celery import chord, group
+from celery.exceptions import ChordError
+from cluster import LIMIT_SECONDS, administer, until
+from scene import Scene
+
+
+class WithRedis(Scene):
+    def setUp(self):
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        command = [Path(sys.executable).with_name("redis-server"), "--port", "0", "--unixsocket", f"{folder}/redis"]
+        self.redis = self.enterContext(subprocess.Popen(command, cwd=folder, stdout=subprocess.DEVNULL))
+        self.addCleanup(self.redis.kill)
+        until("Redis", Path(folder, "redis").exists)
+        self.open(result_backend=f"redis+socket://{folder}/redis")
+        self.work(result_backend_transport_options={"retry_policy": {"max_retries": 1}})
+
+    def test_chords_end_and_a_task_that_has_returned_is_done_without_redis(self):
+        policy = {"pattern": "^celery$", "definition": {"history-max-age": "1D"}}
+        administer("PUT", "policies", self.vhost.name, "history", body=policy)
+        for body in self.s("total"), self.s("total") | self.s("add", 1), group(self.s("total"), self.s("total")):
+            first = self.s("add", 1, 1)
+            task_id = first.freeze().id
+            chord([first, self.s("add", 1, 2)], body).delay().get(timeout=LIMIT_SECONDS)
+            path = "warren", "messages", self.vhost.name, task_id, "workflow"
+            until("ends", lambda path=path: all(one["state"] == "done" for one in administer("GET", *path)["jobs"]))
+            self.assertEqual(administer("GET", *path)["gaps"], [])
+
+        def parts(task_id):
+            return chord(
+                [self.s("now").set(task_id=task_id, countdown=3600, immutable=True), self.s("now").set(immutable=True)],
+                self.s("total"),
+            )
+
+        waiting = parts("waiting").delay()
+        self.app.control.revoke(["waiting", "unpublished"])
+        later = (self.s("now") | parts("unpublished")).delay()
+        odd = chord([self.s("odd"), self.s("now")], self.s("total")).delay()
+        for result in waiting, later, odd:
+            with self.assertRaises(ChordError):
+                self.app.AsyncResult(result.id).get(timeout=LIMIT_SECONDS)
+        self.assertEqual(self.dead_letters(), 0)
+
+        result = self.s("report", self.file).delay()
+        until("progress", lambda: result.state == "PROGRESS")
+        self.redis.kill()
+        self.redis.wait()
+        Path(self.file).touch()
+        self.assertEqual(self.end_of(result), ("done", None))
+        self.assertIn("has not stored the result", self.vhost.states(result.id)[0]["result"]["payload"])
