@@ -66,6 +66,20 @@ class Chords(Scene):
         self.vhost.redrive("failed", "late")
         self.assertEqual(until("body", lambda: lines(f"{self.file}-body")), ["[2, 'repaired']"])
 
+    def test_a_poll_that_has_given_up_completes_its_chord_after_a_redrive(self):
+        self.open(track="8s")
+        self.work()
+        early = self.s("add", 1, 1).delay()
+        early.get(timeout=LIMIT_SECONDS)
+        late, body = self.s("broken_until", self.file).delay(), self.s("write", f"{self.file}-body")
+        body.freeze()
+        options = {"result": [early.as_tuple(), late.as_tuple()], "warren_broken": time.time() - 86_395}
+        poll = self.app.send_task("celery.chord_unlock", ["group", body], options, retries=5)
+        until("Monday", lambda: self.dead_letters() == 2 and not self.vhost.states(poll.id))
+        note(self.file, "repaired")
+        administer("POST", "queues", self.vhost.name, "failed", "redrive", body={})
+        self.assertEqual(until("body", lambda: lines(f"{self.file}-body")), ["[2, 'repaired']"])
+
     def test_a_chord_waits_for_a_slow_task_but_not_for_a_lost_one(self):
         self.open(track="4s")
         self.work()

@@ -3,7 +3,7 @@ import type { QueueId } from '../../lib/ids.ts';
 import { statusOf } from '../rules/remembering/tracking.ts';
 import type { ShardState } from '../state/shard-state.ts';
 
-export interface JobQueues {
+export interface JobHolders {
   /** The indexes of the queues that know the job, and of those for which this shard cannot answer. */
   readonly indexes: readonly number[];
   /** The start of the time that all other queues remember. Undefined: there are none. */
@@ -11,7 +11,7 @@ export interface JobQueues {
 }
 
 /** Finds the queues that may know a job. */
-export function jobQueues(state: ShardState, queues: readonly QueueId[], id: Digest): JobQueues {
+export function jobHolders(state: ShardState, queues: readonly QueueId[], id: Digest): JobHolders {
   const indexes: number[] = [];
   let knownSinceMs: number | undefined;
   for (const [index, queueId] of queues.entries()) {
