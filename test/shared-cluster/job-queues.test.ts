@@ -240,6 +240,7 @@ it('shows operators its refusals and the ids of its jobs, which are persistent',
   await expect.poll(() => http.get('/api/queues/%2F/crowded')).toMatchObject({ message_stats: { refused: 2 } });
   await expect.poll(() => run('status')).toContain('queue crowded has refused 2 publishes');
   expect(await run('messages', 'peek', 'crowded', '--columns', 'jobId')).toContain('order-1');
+  expect(await run('messages', 'peek', 'crowded')).not.toContain('jobId');
   const channel = await (await cluster.connect('guest')).createChannel();
   expect(await channel.get('crowded')).toMatchObject({ properties: { deliveryMode: 2 } });
 });

@@ -91,7 +91,7 @@ function failureOf({ properties, last_failure: last, job }: Message): string | u
 export const CONTENT_COLUMNS: readonly Column<Message>[] = [
   { name: 'job', value: message => message.job_name, isDetail: 'some' },
   { name: 'arguments', value: message => message.job_arguments, isDetail: 'some' },
-  { name: 'jobId', value: message => message.job_id, isDetail: 'some' },
+  { name: 'jobId', value: message => message.job_id, isDetail: 'some', shownWith: message => message.job_name },
   { name: 'exchange', value: ({ exchange }) => exchange },
   { name: 'routingKey', value: message => message.routing_key },
   { name: 'messageId', value: ({ properties }) => properties.message_id, isDetail: true },

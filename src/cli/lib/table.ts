@@ -14,12 +14,16 @@ export interface Column<Row> {
   readonly value: (row: Row) => Cell;
   /** Whether tables show the column only on request, or, with `some`, only if a row has a value in it. */
   readonly isDetail?: boolean | 'some';
+  /** With `some`: the value that decides instead of the column's own. */
+  readonly shownWith?: (row: Row) => Cell;
 }
 
 /** Returns the columns of a table without `--columns`. Optional ones come last, because scripts rely on the positions of the others. */
 export const usualColumns = <Row>(columns: readonly Column<Row>[], rows: readonly Row[]): readonly Column<Row>[] => [
   ...columns.filter(({ isDetail }) => !isDetail),
-  ...columns.filter(({ isDetail, value }) => isDetail === 'some' && rows.some(row => value(row) !== undefined)),
+  ...columns.filter(
+    ({ isDetail, value, shownWith = value }) => isDetail === 'some' && rows.some(row => shownWith(row) !== undefined),
+  ),
 ];
 
 /** Spaces between two columns. */
