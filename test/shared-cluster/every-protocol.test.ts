@@ -204,10 +204,9 @@ const SEEN = {
     },
   },
   grpc: {
-    amqp: { contentType: 'text/plain', headers: { text: 'x', number: 7 }, body: 'from gRPC' },
+    amqp: { contentType: 'text/plain', deliveryMode: 2, headers: { text: 'x', number: 7 }, body: 'from gRPC' },
     amqp10: {
       ...AMQP10,
-      durable: false,
       content_type: 'text/plain',
       application_properties: { text: 'x', number: 7 },
       message_annotations: AMQP10_ROUTED,
@@ -216,20 +215,21 @@ const SEEN = {
     grpc: {
       ...ROUTED,
       contentType: 'text/plain',
+      deliveryMode: '2',
       headers: { text: 'string', number: 'int8' },
       body: 'from gRPC',
     },
-    // It did not ask to be persistent.
-    mqtt: { ...TOPIC, qos: 0, body: 'from gRPC' },
+    mqtt: { ...TOPIC, qos: 1, body: 'from gRPC' },
     mqtt5: {
       ...TOPIC,
-      qos: 0,
+      qos: 1,
       contentType: 'text/plain',
       userProperties: { text: 'x', number: '7' },
       body: 'from gRPC',
     },
     stomp: {
       ...MESSAGE,
+      persistent: 'true',
       'content-type': 'text/plain',
       text: 'x',
       number: '7',
