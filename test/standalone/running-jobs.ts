@@ -29,12 +29,14 @@ async function underFaults(world: PlainWorld): Promise<Criterion[]> {
     Math.ceil(PER_FAULT / 3),
   );
   const random = new SeededRandom(seed).fork('jobs');
+  // Short faults end during an election, and long ones after the node is declared dead.
+  const faultMs = (): number => (random.next() < 0.3 ? random.integer(8_000, 15_000) : random.integer(200, 3_000));
   const deaths: string[] = [];
   const names = Array.from({ length: faults }, (_, i) => KINDS[i % KINDS.length]!);
   for (const name of shuffled(names, random)) {
     jobs.publish(PER_FAULT, 20_000, random);
     await delay(random.integer(0, 1_000));
-    await runFault(world, name, PLAIN_FAULTS[name]!, [], deaths);
+    await runFault({ ...world, faultMs }, name, PLAIN_FAULTS[name]!, [], deaths);
   }
   return [note('faults', faults), ...(await jobs.finish()), none('nodes that ended by themselves', deaths.length)];
 }

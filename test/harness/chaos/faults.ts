@@ -21,6 +21,8 @@ export interface PlainWorld {
   readonly cluster: ServerCluster;
   readonly network: { lose(from: string, to: string): void; heal(): void };
   readonly random: Random;
+  /** Draws the duration of a fault. Default: 3 to 15 s. */
+  readonly faultMs?: () => number;
 }
 
 export interface FaultWorld extends PlainWorld {
@@ -42,7 +44,8 @@ export interface Fault<World> {
 const SHORTEST_MS = 3_000;
 const LONGEST_MS = 15_000;
 
-const aWhile = ({ random }: PlainWorld): Promise<void> => delay(random.integer(SHORTEST_MS, LONGEST_MS));
+const aWhile = ({ random, faultMs }: PlainWorld): Promise<void> =>
+  delay(faultMs?.() ?? random.integer(SHORTEST_MS, LONGEST_MS));
 
 /** Nothing goes from any of `some` to any of `others`, nor back. */
 function part({ network }: PlainWorld, some: readonly string[], others: readonly string[]): void {
