@@ -51,7 +51,7 @@ async function rescue(courses: readonly Course[], operator: Operator, file: stri
   await playAll(courses, 'goOn');
 }
 
-async function disturb(random: Random, cluster: DevCluster, { shop, bank }: World): Promise<void> {
+async function disturb(random: Random, cluster: DevCluster, { shop, bank, isCelery }: World): Promise<void> {
   await delay(random.integer(2_000, 10_000));
   const how = pick(random, ['SIGTERM', 'SIGKILL', 'node'] as const);
   progress(`disturbance: ${how}`);
@@ -60,7 +60,8 @@ async function disturb(random: Random, cluster: DevCluster, { shop, bank }: Worl
     const { name } = pick(random, cluster.nodes);
     await bank.runs.interrupt(
       'connection lost',
-      () => true,
+      // The other nodes are running, so `jobs.work` keeps its jobs.
+      ({ worker }) => isCelery || worker.endsWith('/consume'),
       async () => {
         cluster.kill(name);
         await cluster.revive(name);
