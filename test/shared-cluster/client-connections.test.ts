@@ -101,7 +101,7 @@ it('keeps no stream of a consumer that was stopped at once', async () => {
   await expect.poll(streams).toHaveLength(1);
 });
 
-it('stops in time beside a frozen node', async () => {
+it('stops in time although its node is frozen', async () => {
   const proxy = await startCutProxy(port);
   onTestFinished(proxy.close);
   const warren = await client(proxy.address);
