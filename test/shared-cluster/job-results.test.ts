@@ -71,6 +71,13 @@ it('gives each wait its result, above the share and through a broken connection'
   await worker.stop();
 });
 
+it('answers each question once if requests have more than can begin at a time', async () => {
+  const { stream, answers, ask } = await openStream();
+  for (const count of [1_000, 333]) ask(JobAction.STATE, 'missing', count);
+  await once(stream.end(), 'end');
+  expect([answers.length, new Set(answers.map(({ number }) => number)).size]).toEqual([1_333, 1_333]);
+});
+
 it('answers bad questions one by one, and ends after the last answer', async () => {
   const { stream, answers, ask } = await openStream();
   ask(9 as JobAction, 'a');

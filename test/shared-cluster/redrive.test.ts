@@ -355,3 +355,19 @@ describe('a task', () => {
     expect(await runWarren(cluster, 'messages', 'redrive', 'parked', '--where', 'n')).toMatchObject({ code: 1 });
   });
 });
+
+it('lists each of many dead-letter queues', async () => {
+  await channel.assertExchange('lost', 'fanout');
+  await channel.assertQueue('losing', { deadLetterExchange: 'lost' });
+  for (let i = 0; i < 51; i++) {
+    await channel.assertQueue(`lost-${i}`);
+    await channel.bindQueue(`lost-${i}`, 'lost', '');
+  }
+  channel.sendToQueue('losing', Buffer.from('x'));
+  channel.reject(await get('losing'), false);
+  const listed = () => nodes[0]!.get<readonly { readonly name: string }[]>('/api/warren/failed-queues');
+  await eventually(
+    'all queues',
+    async () => (await listed()).filter(({ name }) => name.startsWith('lost-')).length === 51,
+  );
+});

@@ -103,9 +103,9 @@ export const FAULTS: readonly Row[] = [
     shows: 'the file system of one node is full, then those of all nodes; with `--standby`, that of a standby',
     needs: 'root',
     paths: `src/storage/files/disk-room.ts src/storage/journal/journal-space.ts src/storage/journal
-      src/node/health/alarms.ts src/replication/replica/journal-cleaner.ts`,
-    short: [program('full-disk')],
-    full: [program('full-disk'), program('full-disk --standby')],
+      src/node/health/alarms.ts src/replication/replica/journal-cleaner.ts src/storage/checkpoints/level-store.ts`,
+    short: [program('torn-batch'), program('full-disk')],
+    full: [program('torn-batch'), program('full-disk'), program('full-disk --standby')],
     release: 'full',
   },
   {

@@ -29,6 +29,22 @@ export const LOAD: readonly Row[] = [
     full: [program('records')],
   },
   {
+    name: 'records-upgrade',
+    shows: 'three nodes of the previous release that are full of records are upgraded, get a new disk, and lose none',
+    paths: 'src/cluster/node-session/record-room.ts src/node/health/memory-alarm.ts',
+    short: [program('records-upgrade --jobs 160000 --budget-mib 16')],
+    full: [program('records-upgrade')],
+  },
+  {
+    name: 'limits',
+    shows:
+      'a node with 2 GiB at each number of objects that the manual allows: the status, the metrics and a restart work, and one more is refused',
+    paths:
+      'src/broker/access/access-control.ts src/broker/policies/parameters.ts src/admin/parameters src/admin/diagnostics src/service-definitions/schedule',
+    short: [program('limits --kinds policies')],
+    full: [program('limits'), program('limits --kinds schedules --mib 512')],
+  },
+  {
     name: 'capacity',
     shows:
       'the memory of a node is within a quarter of what the manual predicts, for finished jobs, a backlog and a stream',

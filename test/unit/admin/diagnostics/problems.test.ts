@@ -214,3 +214,9 @@ it('begins with failed jobs, for each virtual host, and mentions their messages 
     grows,
   ]);
 });
+
+it('reports the failed jobs of each virtual host, however many have some', () => {
+  const one = { queue: 'q', heldBy: ['failed'], count: 1, unread: 0, reason: undefined };
+  const failedJobs = Array.from({ length: 60 }, (_, i) => ({ ...one, vhost: `host-${i}` }));
+  expect(problemsOf(WELL as ClusterState, [], () => true, { failedJobs })).toHaveLength(60);
+});
