@@ -4,7 +4,7 @@ import { TruncatedError } from '../lib/bytes.ts';
 import { type GroupId, groupId, incarnation, type NodeId } from '../lib/ids.ts';
 import { decoded } from '../lib/layout.ts';
 import type { Logger } from '../lib/logger.ts';
-import { checkBatch, PAYLOAD_HEADER_BYTES } from '../queue/commands/entry-codec.ts';
+import { checkBatch, PAYLOAD_HEADER_BYTES_MAX } from '../queue/commands/entry-codec.ts';
 import type { EntryExchange } from '../replication/replica/entry-exchange.ts';
 import type { GroupHost } from '../replication/replica/group-host.ts';
 import type { ReplicaOptions } from '../replication/replica/replica.ts';
@@ -188,7 +188,7 @@ export class ClusterDispatch {
     if (kind === FrameKind.fetch) {
       if (leader?.fetch(from, decodeFetch(payload))) return;
     } else if (leader !== undefined) {
-      const check = checkBatch(payload, this.#options.replica.entryBytesMax - PAYLOAD_HEADER_BYTES);
+      const check = checkBatch(payload, this.#options.replica.entryBytesMax - PAYLOAD_HEADER_BYTES_MAX);
       if (check.ok && check.value.node === from && this.#propose(leader, from, payload)) return;
       if (!check.ok) {
         this.#deps.logger.error(

@@ -87,7 +87,8 @@ export function pausedQueuesOf(node: ClusterNode, max: number) {
   const { topology } = node.replicas.metadata.machine;
   const found = node.rates.pausedQueues().flatMap(id => {
     const record = topology.queueById(id);
-    const sinceMs = record && node.leaderOf(record.home)?.machine.queueCounts(id)?.pausedSinceMs;
+    const machine = record && node.leaderOf(record.home)?.machine;
+    const sinceMs = machine?.dayTimes.dayMs(machine.queueCounts(id)?.pausedSinceMs);
     return record === undefined || sinceMs === undefined ? [] : [{ vhost: record.vhost, queue: record.name, sinceMs }];
   });
   return found.sort((a, b) => a.sinceMs - b.sinceMs).slice(0, max);

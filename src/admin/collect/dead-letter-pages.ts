@@ -26,7 +26,7 @@ export async function deadLetterPage(
     if (block === undefined) return [];
     const { vhost, name, deadLetter, delays } = config;
     const source = { vhost, name, deadLetter, delays };
-    return [{ queue, number, source, reason, timeMs, failure, length, block }];
+    return [{ queue, number, source, reason, timeMs: machine.dayTimes.dayMs(timeMs), failure, length, block }];
   });
   return { rows, next };
 }

@@ -71,6 +71,7 @@ export class MessageGroupCounter {
     const { groups, longest } = lengths;
     const connectionOf = await this.#deps.holders.of(longest.flatMap(({ holder }) => holder ?? []));
     const rows: LongMessageGroupRow[] = [];
+    const nowMs = leader.machine.dayTimes.dueMs(this.#deps.clock.wallMs());
     for (const messageGroup of longest) {
       // One by one, because a whole entry of the log is read for each message.
       const [block] = await readBlocks(leader.bodies, [messageGroup.body], 0, 0);
@@ -78,7 +79,7 @@ export class MessageGroupCounter {
       if (block === undefined) continue;
       const { headers } = decodeProperties(decodeMessageBlock(block).properties)!;
       const name = messageGroupNameIn(header, headers).slice(0, NAME_LENGTH_MAX);
-      rows.push({ name, ...this.#row(messageGroup, connectionOf) });
+      rows.push({ name, ...this.#row(messageGroup, connectionOf, nowMs) });
     }
     return { groups, rows };
   }
@@ -97,8 +98,8 @@ export class MessageGroupCounter {
   #row(
     { messages, out, first, atMs, readySinceMs, holder }: LongMessageGroup,
     connectionOf: Awaited<ReturnType<Holders['of']>>,
+    nowMs: number,
   ): Omit<LongMessageGroupRow, 'name'> {
-    const nowMs = this.#deps.clock.wallMs();
     const fromNowMs = atMs === undefined ? 0 : Math.round(atMs - nowMs);
     const readyMs = readySinceMs === undefined ? undefined : Math.max(0, Math.round(nowMs - readySinceMs));
     const row = { messages, out, first, readyMs };

@@ -66,7 +66,7 @@ export class AuditList {
     const { clock } = this.#deps;
     const { sinceMs = 0, untilMs } = search;
     const times = [Math.max(0, sinceMs - CLOCKS_MS), untilMs === undefined ? 0 : untilMs + LATE_MS];
-    const places = await leaderAnswer(this.#deps, 'stream-places', auditStream, { timesMs: times });
+    const places = await leaderAnswer(this.#deps, 'stream-places', auditStream, { timesMs: times, isRange: true });
     if (!places.ok) return places;
     const [first, last] = places.value.since as [number, number];
     let end = Math.min(before ?? Number.POSITIVE_INFINITY, untilMs === undefined ? places.value.end : last);

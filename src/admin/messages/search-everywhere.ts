@@ -112,7 +112,7 @@ export class SearchEverywhere {
     const { vhost, name } = queue;
     const page = await this.#deps.kept.find(
       { vhost, queue: name, from: from?.position, ...wanted },
-      { ...order, sinceMs, untilMs },
+      { ...order, sinceMs, untilMs, hasNeighbours: true },
     );
     if (!page.ok) return page;
     const { next, ...rest } = page.value;

@@ -21,8 +21,6 @@ export interface OpenStream {
   readonly exists: boolean;
   /** The number of nodes that store the stream. */
   replicaCount(): number;
-  /** How far the times of arrival are behind the time of day, usually by a tenth of a second (R28). */
-  behindMs(): number;
   /** The offsets of the stream, and the numbers that it has for the reader and the publisher with this name. */
   state(name: string): Promise<Result<StreamState>>;
   /** Clients get no answer. Operators are told of a name that is too long, or one too many. */

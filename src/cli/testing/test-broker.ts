@@ -5,7 +5,7 @@ import { LOGIN, type StartedNode, startNodes } from './start-nodes.ts';
 
 /** Shards jump to a time that is further ahead than this (R28). A shorter time must pass in reality. */
 const JUMP_MS = 5_500;
-/** The usual maximum delay of shard time behind the clock. */
+/** The usual maximum delay with which shards know the clocks. */
 const LATE_MS = 200;
 /** A command fails if the nodes have not followed it within this time. */
 const WAIT = { forMs: 120_000, everyMs: 10 };

@@ -9,10 +9,11 @@ import { type MetadataRequest, readCommand, writeCommand } from './metadata-comm
  * an id, the id (u32 node, u32 incarnation, u48 number, u48 seen-through), u8 kind, the command's fields. All values are big-endian.
  */
 export const METADATA_FORMAT = 1;
-export const METADATA_HEAD_BYTES = 1;
+export const METADATA_HEAD = Uint8Array.of(METADATA_FORMAT);
+export const METADATA_HEAD_BYTES = METADATA_HEAD.length;
 
 export function writeMetadataHead(payload: Uint8Array): void {
-  payload[0] = METADATA_FORMAT;
+  payload.set(METADATA_HEAD);
 }
 
 const requestId = record({

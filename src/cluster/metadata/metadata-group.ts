@@ -10,7 +10,7 @@ import type { NodeStore } from '../../replication/replica/node-store.ts';
 import type { Replica, Replicate } from '../../replication/replica/replica.ts';
 import type { Formation } from './formation.ts';
 import type { LeaseOptions } from './lease-table.ts';
-import { encodeRequest, METADATA_HEAD_BYTES, writeMetadataHead } from './metadata-command-codec.ts';
+import { encodeRequest, METADATA_HEAD, METADATA_HEAD_BYTES } from './metadata-command-codec.ts';
 import { bootstrap, changeAccess, changeParameter } from './metadata-commands.ts';
 import { MetadataLeaderRole, type MetadataLeaderRoleDependencies } from './metadata-leader-role.ts';
 import type { MetadataMachine } from './metadata-machine.ts';
@@ -54,8 +54,8 @@ export class MetadataGroup implements GroupListener<MetadataEffects> {
       group: METADATA_GROUP,
       machine: deps.machine,
       listener: this,
-      headBytes: METADATA_HEAD_BYTES,
-      writeHead: writeMetadataHead,
+      headBytesMax: METADATA_HEAD_BYTES,
+      head: () => METADATA_HEAD,
       entryTimeMs: () => 0,
       liveReferences: () => [],
       restore: () => {

@@ -65,7 +65,7 @@ export interface FollowedGroups {
 
 export interface ReplicasDependencies
   extends Omit<ReplicaDependencies, 'wake' | 'isStandby' | 'refillPace'>,
-    Omit<ReplicatedShardDependencies, 'machine' | 'replicate' | 'version' | 'diverged' | 'after'> {
+    Omit<ReplicatedShardDependencies, 'logger' | 'machine' | 'replicate' | 'version' | 'diverged' | 'after'> {
   /** Undefined unless this node is a standby. */
   readonly followed?: FollowedGroups | undefined;
   readonly host: GroupHost;

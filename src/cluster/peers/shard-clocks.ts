@@ -1,9 +1,9 @@
 import type { QueueHome } from '../../broker/records/topology-records.ts';
 import { METADATA_GROUP, type NodeId } from '../../lib/ids.ts';
 import type { MessageFields } from '../../message/message-block.ts';
+import { timeOfShard } from '../../queue/commands/shard-time.ts';
 import type { ReportedTime } from '../metadata/lease-frames.ts';
 import type { Replicas } from '../node-session/replicas.ts';
-import { SLOWING } from '../shard/shard-time.ts';
 import type { VolatileShard } from '../shard/volatile-shard.ts';
 
 /** Smaller differences are due to the network, and to clocks that NTP corrects. */
@@ -21,8 +21,7 @@ export interface ShardClocksDependencies {
 type HomeNumber = number;
 
 /**
- * How far the times of shards are ahead of the time of day (R28). Clocks that were wrong once can leave them ahead for long. Messages wait for
- * a time of their shard, so a time of day has to be converted first; otherwise it would seem to be in the past.
+ * How far the times of shards are ahead of the time of day (R28). Clocks that were wrong once can leave them ahead for long.
  */
 export class ShardClocks {
   readonly #deps: ShardClocksDependencies;
@@ -48,14 +47,15 @@ export class ShardClocks {
     this.#aheadMs.set(group || -node, timeMs - this.#deps.wallMs());
   }
 
-  /** Returns the message with times of the home instead of times of day. */
+  /** Returns the message with times of the home instead of times of day. Homes do that themselves once an upgrade from 0.7.0 is finished. */
   converted(message: MessageFields, home: QueueHome): MessageFields {
     const { notBeforeMs, notBeforeEachMs } = message;
     if (notBeforeMs === undefined && notBeforeEachMs === undefined) return message;
     const aheadMs = this.#clockLeadMs(home);
     if (aheadMs < AHEAD_MIN_MS) return message;
     const nowMs = this.#deps.wallMs();
-    const convert = (dayMs: number): number => timeOfShard(dayMs, nowMs, aheadMs);
+    const convert = (dayMs: number): number =>
+      dayMs <= nowMs ? dayMs : timeOfShard(dayMs, nowMs + aheadMs, { lagMs: 0, aheadMs });
     return {
       ...message,
       notBeforeMs: notBeforeMs && convert(notBeforeMs),
@@ -77,7 +77,3 @@ export class ShardClocks {
     return timeMs === undefined ? 0 : timeMs - this.#deps.wallMs();
   }
 }
-
-/** The time that a shard will have at a time of day: while it is ahead, it runs slower. */
-export const timeOfShard = (dayMs: number, nowMs: number, aheadMs: number): number =>
-  dayMs <= nowMs ? dayMs : Math.ceil(Math.max(dayMs, nowMs + aheadMs + (dayMs - nowMs) * (1 - SLOWING)));

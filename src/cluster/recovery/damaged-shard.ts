@@ -15,7 +15,6 @@ import { DeadLetterEnd } from '../../queue/commands/commands.ts';
 import type { BodyReference } from '../../queue/commands/effects.ts';
 import {
   type BatchHeader,
-  PAYLOAD_HEADER_BYTES,
   readBatchHeader,
   readPayloadHeader,
   writeBatch,
@@ -238,7 +237,10 @@ class ReplayedShard implements SalvagedShard {
     const { payload } = log[at]!;
     const machine = this.#machine;
     const out = new ByteWriter();
-    out.bytes(payload.subarray(0, PAYLOAD_HEADER_BYTES));
+    const reader = new ByteReader(payload);
+    if (payload.length > 0) readPayloadHeader(reader);
+    const headBytes = reader.position;
+    out.bytes(payload.subarray(0, headBytes));
     const checked = new Set<string>();
     for (const header of batchesOf(log[at]!)) {
       const { node, incarnation: started, firstSequence: first } = header;
@@ -255,8 +257,8 @@ class ReplayedShard implements SalvagedShard {
       const filler = { ...header, firstSequence: expected, seenThrough: 0, commandCount: first - expected };
       writeBatch(out, filler, commands.finish());
     }
-    if (out.length === PAYLOAD_HEADER_BYTES) return payload;
-    out.bytes(payload.subarray(PAYLOAD_HEADER_BYTES));
+    if (out.length === headBytes) return payload;
+    out.bytes(payload.subarray(headBytes));
     return out.finish();
   }
 

@@ -368,7 +368,7 @@ export class DeadLetterSender {
       number,
       config: this.#configOf(box),
       reason,
-      timeMs,
+      timeMs: this.#deps.machine.dayTimes.dayMs(timeMs),
       failure,
       hasConsumers: this.#deps.machine.hasConsumers(box.queue),
       content: content!,

@@ -1,4 +1,3 @@
-import { DELAY_MAX_MS } from '../../lib/clock.ts';
 import { reached } from '../../lib/reached.ts';
 import { NEVER } from '../../queue/commands/shard-time.ts';
 
@@ -6,6 +5,8 @@ import { NEVER } from '../../queue/commands/shard-time.ts';
 const RETRY_MS = 50;
 /** The minimum delay of the timer, which fires early and is set again if shard time runs slower than its clock. */
 const DELAY_MIN_MS = 1;
+/** The maximum delay of the timer. Shard time jumps after the machine has slept or its clock was set, and timers do not. */
+const DELAY_MAX_MS = 1_000;
 /** The minimum time between two entries. Where thousands of messages expire in a second, each entry ends all that are due. */
 const PACE_MS = 10;
 

@@ -1,11 +1,16 @@
 import { ByteWriter } from '../../lib/bytes.ts';
-import { BEHIND_LATE, PAYLOAD_HEADER_BYTES, writePayloadHeader } from '../../queue/commands/entry-codec.ts';
+import { VERSIONS } from '../../lib/versions.ts';
+import { BEHIND_LATE, PAYLOAD_HEADER_BYTES_MAX, writePayloadHeader } from '../../queue/commands/entry-codec.ts';
+import type { DayOffset } from '../../queue/commands/shard-time.ts';
 
-const head = new ByteWriter(PAYLOAD_HEADER_BYTES);
+const head = new ByteWriter(PAYLOAD_HEADER_BYTES_MAX);
 
-/** Writes the header of a shard's entry, which stands before its batches. `isBehindLate`: earlier entries are late. */
-export function writePayloadHead(payload: Uint8Array, timeMs: number, isBehindLate = false): void {
+/**
+ * Returns the header of a shard's entry, which is valid until the next call. `version`: that of the cluster. `isBehindLate`: earlier entries
+ * are late.
+ */
+export function payloadHead(version: number, timeMs: number, offset: DayOffset, isBehindLate = false): Uint8Array {
   head.reset();
-  writePayloadHeader(head, timeMs, isBehindLate ? BEHIND_LATE : 0);
-  payload.set(head.view());
+  writePayloadHeader(head, timeMs, isBehindLate ? BEHIND_LATE : 0, version >= VERSIONS.v0_8_0 ? offset : undefined);
+  return head.view();
 }

@@ -201,7 +201,8 @@ export class QueueRateSampler {
           machine.queueCounts(queue) ?? UNUSED,
           machine.otherPartition(queue),
         );
-        if (pausedSinceMs !== undefined && clock.wallMs() - pausedSinceMs > PAUSED_MS) paused.push(queue);
+        if (pausedSinceMs !== undefined && clock.wallMs() - machine.dayTimes.dayMs(pausedSinceMs) > PAUSED_MS)
+          paused.push(queue);
         if (circuitOpenSinceMs !== undefined || (consumersOnTrial ?? 0) + machine.waitingSuspects(queue) > 0)
           failing.push(queue);
         load += loadOf(this.#tracks.get(queue));

@@ -225,7 +225,7 @@ export class StreamFetches {
     delivery.consumer = fetch.request.consumer;
     delivery.number = ++fetch.last;
     delivery.offset = offset;
-    delivery.arrivedMs = arrivedMs;
+    delivery.arrivedMs = view.dayTimes.dayMs(arrivedMs);
     delivery.streamEnd = view.tail;
     this.#deps.link.deliver(delivery);
   }

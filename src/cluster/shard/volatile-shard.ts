@@ -1,14 +1,16 @@
 import { assert } from '../../lib/assert.ts';
 import type { Clock } from '../../lib/clock.ts';
 import type { LogIndex } from '../../lib/ids.ts';
-import { PAYLOAD_HEADER_BYTES } from '../../queue/commands/entry-codec.ts';
+import type { Logger } from '../../lib/logger.ts';
+import { PAYLOAD_HEADER_BYTES_MAX } from '../../queue/commands/entry-codec.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
 import type { TurnTask } from '../../replication/replica/group-host.ts';
 import { ProposalBuffer } from '../../replication/replica/proposal-buffer.ts';
 import { BodyReader } from './body-reader.ts';
-import { writePayloadHead } from './payload-head.ts';
+import { payloadHead } from './payload-head.ts';
 import { ShardLeaderRole, type ShardLeaderRoleDependencies } from './shard-leader-role.ts';
 import { ShardTime } from './shard-time.ts';
+import { logTimeChange } from './time-changes.ts';
 import { type SpillFile, VolatileLog } from './volatile-log.ts';
 
 export interface VolatileShardOptions {
@@ -25,6 +27,7 @@ export interface VolatileShardDependencies
     'version' | 'fenced' | 'removeName' | 'deadLetters' | 'settings' | 'tellLimits'
   > {
   readonly spill: SpillFile;
+  readonly logger?: Logger;
   readonly clock: Pick<Clock, 'monotonicMs' | 'wallMs' | 'after'>;
   readonly wake: (shard: TurnTask) => void;
 }
@@ -46,15 +49,22 @@ export class VolatileShard implements TurnTask {
   constructor(options: VolatileShardOptions, deps: VolatileShardDependencies) {
     this.#deps = deps;
     this.#sliceMs = options.sliceMs;
-    this.#time = new ShardTime(deps.clock.wallMs(), deps.clock.monotonicMs());
+    this.#time = new ShardTime(deps.clock.wallMs(), deps.clock.monotonicMs(), {
+      ownWallMs: () => deps.clock.wallMs(),
+      recorded: timeMs => this.machine.dayTimes.offsetAt(timeMs),
+      changed: (change, byMs) => deps.logger && logTimeChange(deps.logger, change, byMs),
+    });
     this.#log = new VolatileLog(options, deps.spill);
     this.#proposals = new ProposalBuffer(
       {
         entryBytesMax: options.entryBytesMax,
         waitingBytesMax: options.waitingBytesMax,
-        headBytes: PAYLOAD_HEADER_BYTES,
+        headBytesMax: PAYLOAD_HEADER_BYTES_MAX,
       },
-      { allocate: bytes => new Uint8Array(bytes), writeHead: (payload, timeMs) => writePayloadHead(payload, timeMs) },
+      {
+        allocate: bytes => new Uint8Array(bytes),
+        head: timeMs => payloadHead(deps.version(), timeMs, this.#time.offset),
+      },
     );
     this.leaderRole = new ShardLeaderRole({
       machine: this.machine,
@@ -85,7 +95,8 @@ export class VolatileShard implements TurnTask {
 
   #timeMs(): number {
     const { clock } = this.#deps;
-    return this.#time.now(clock.monotonicMs(), [clock.wallMs()], 1);
+    const wallMs = clock.wallMs();
+    return this.#time.now(clock.monotonicMs(), [wallMs], 1);
   }
 
   /** Adds a batch to the next entry; returns false if there is no room now. */

@@ -8,15 +8,18 @@ import { isEnqueueValid } from './enqueue-fields.ts';
 import { PIECE_BYTES_MAX } from './limits.ts';
 import { isQueueConfigValid } from './queue-config-codec.ts';
 import { areTermsValid, settlementOf } from './settle-terms.ts';
+import type { DayOffset } from './shard-time.ts';
 
 /**
  * The payload of a shard's entry: u8 format version, with `BEHIND_LATE` if earlier entries were late when this one was written, f64 shard
- * time in ms, then batches until the end. A batch: u32 length of the rest, u32 node, u32 incarnation, u48 first sequence, u48 seen-through,
+ * time in ms, with `HAS_OFFSET` the u16 `lagMs` and the u48 `aheadMs` of its `DayOffset`, then batches until the end.
+ * A batch: u32 length of the rest, u32 node, u32 incarnation, u48 first sequence, u48 seen-through,
  * u48 topology index, u32 command count, then the commands. All values are big-endian.
  */
 export const PAYLOAD_FORMAT = 1;
 export const BEHIND_LATE = 0x80;
-export const PAYLOAD_HEADER_BYTES = 9;
+const HAS_OFFSET = 0x40;
+export const PAYLOAD_HEADER_BYTES_MAX = 17;
 /** Includes the length field. */
 export const BATCH_HEADER_BYTES = 34;
 
@@ -34,15 +37,26 @@ export interface BatchHeader {
 }
 
 /** `flags`: 0 or `BEHIND_LATE`. */
-export function writePayloadHeader(out: ByteWriter, timeMs: number, flags = 0): void {
-  out.u8(PAYLOAD_FORMAT | flags);
+export function writePayloadHeader(out: ByteWriter, timeMs: number, flags = 0, offset?: DayOffset): void {
+  out.u8(PAYLOAD_FORMAT | flags | (offset === undefined ? 0 : HAS_OFFSET));
   out.f64(timeMs);
+  if (offset === undefined) return;
+  out.u16(offset.lagMs);
+  out.u48(offset.aheadMs);
 }
 
-export function readPayloadHeader(from: ByteReader): { readonly timeMs: number; readonly isBehindLate: boolean } {
+interface PayloadHeader {
+  readonly timeMs: number;
+  readonly isBehindLate: boolean;
+  readonly offset: DayOffset | undefined;
+}
+
+export function readPayloadHeader(from: ByteReader): PayloadHeader {
   const format = from.u8();
-  assert((format & ~BEHIND_LATE) === PAYLOAD_FORMAT, () => `payload of format ${format}`);
-  return { timeMs: from.f64(), isBehindLate: (format & BEHIND_LATE) !== 0 };
+  assert((format & ~(BEHIND_LATE | HAS_OFFSET)) === PAYLOAD_FORMAT, () => `payload of format ${format}`);
+  const timeMs = from.f64();
+  const offset = (format & HAS_OFFSET) === 0 ? undefined : { lagMs: from.u16(), aheadMs: from.u48() };
+  return { timeMs, isBehindLate: (format & BEHIND_LATE) !== 0, offset };
 }
 
 /** `commands` contains `header.commandCount` encoded commands. */

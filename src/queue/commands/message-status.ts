@@ -121,7 +121,7 @@ export interface SavedProgress {
   readonly percent: number | undefined;
 }
 
-/** The state of a message in one queue. */
+/** The state of a message in one queue. Outside the shard, its times are times of day: see `DayTimes`. */
 export interface MessageStatus extends StatusDetails {
   readonly state: MessageState;
   /** Shard time: when the message ended, since when a consumer has it, or until when it is delayed. 0: none of these. */

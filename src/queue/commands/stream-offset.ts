@@ -6,7 +6,7 @@ export type StreamOffset =
   | { readonly from: 'first' | 'last' | 'next' }
   /** The message with this offset, a safe integer. Offsets begin at 0. */
   | { readonly from: 'offset'; readonly offset: number }
-  /** The first message that arrived at this shard time or later. */
+  /** The first message that arrived at this time or later. Commands have a time of day, which `DayTimes` converts. */
   | { readonly from: 'time'; readonly timeMs: number }
   /** The first message that is no older than this. */
   | { readonly from: 'age'; readonly ageMs: number };

@@ -21,5 +21,5 @@ export function jobHolders(state: ShardState, queues: readonly QueueId[], id: Di
     if (status?.state === 'unknown') knownSinceMs = Math.max(knownSinceMs ?? 0, status.knownSinceMs);
     else indexes.push(index);
   }
-  return { indexes, knownSinceMs };
+  return { indexes, knownSinceMs: state.dayTimes.dayMs(knownSinceMs) };
 }

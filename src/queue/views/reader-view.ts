@@ -1,4 +1,5 @@
 import type { QueueId } from '../../lib/ids.ts';
+import type { DayTimes } from '../pages/day-times.ts';
 import { blockedReasonOf } from '../rules/delivering/gate.ts';
 import type { QueueConsumer } from '../state/consumers.ts';
 import type { QueueState } from '../state/queue-state.ts';
@@ -12,12 +13,14 @@ export class ReaderView extends StreamView {
   readonly mayRead: boolean;
   /** See `QueueConsumer.sinceMs`. */
   readonly sinceMs: number;
+  readonly dayTimes: DayTimes;
 
   constructor(state: ShardState, queue: QueueState, reader: QueueConsumer) {
     super(state, queue.messages);
     this.stream = queue.id;
     this.mayRead = reader.state === 'active' && blockedReasonOf(state, queue) === undefined;
     this.sinceMs = reader.sinceMs;
+    this.dayTimes = state.dayTimes;
   }
 }
 

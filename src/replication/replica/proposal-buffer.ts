@@ -6,13 +6,13 @@ export interface ProposalBufferOptions {
   readonly entryBytesMax: number;
   /** When this many bytes wait, `add` refuses more; senders keep unanswered batches and try again. */
   readonly waitingBytesMax: number;
-  /** The size of the header before the batches, written by `writeHead`. */
-  readonly headBytes: number;
+  /** The maximum size of the header before the batches. */
+  readonly headBytesMax: number;
 }
 
 export interface ProposalBufferDependencies {
   readonly allocate: (bytes: number) => Uint8Array;
-  readonly writeHead: (payload: Uint8Array, timeMs: number) => void;
+  readonly head: (timeMs: number) => Uint8Array;
 }
 
 /** Batches of commands that wait for the next entry. An entry contains as many as fit (R6). */
@@ -43,9 +43,9 @@ export class ProposalBuffer {
 
   /** Adds a batch, whose bytes must not change until it is in an entry. Returns false if there is no room. */
   add(batch: Uint8Array): boolean {
-    const { entryBytesMax, headBytes, waitingBytesMax } = this.#options;
+    const { entryBytesMax, headBytesMax, waitingBytesMax } = this.#options;
     assert(
-      batch.length + headBytes <= entryBytesMax,
+      batch.length + headBytesMax <= entryBytesMax,
       () => `a batch of ${batch.length} bytes does not fit into an entry`,
     );
     if (this.#waitingBytes + batch.length > waitingBytesMax) return false;
@@ -57,21 +57,22 @@ export class ProposalBuffer {
 
   /** Returns the payload of one entry: as many waiting batches as fit, in order. */
   takeEntry(timeMs: number): Uint8Array {
-    const { entryBytesMax, headBytes } = this.#options;
+    const { entryBytesMax } = this.#options;
+    const head = this.#deps.head(timeMs);
     let end = this.#next;
-    let bytes = headBytes;
+    let bytes = head.length;
     while (end < this.#waiting.length && bytes + this.#waiting[end]!.length <= entryBytesMax)
       bytes += this.#waiting[end++]!.length;
     const payload = this.#deps.allocate(bytes);
-    this.#deps.writeHead(payload, timeMs);
-    let position = headBytes;
+    payload.set(head);
+    let position = head.length;
     while (this.#next < end) {
       const batch = this.#waiting[this.#next++]!;
       copyBytes(batch, payload, position);
       Arena.release(batch);
       position += batch.length;
     }
-    this.#waitingBytes -= bytes - headBytes;
+    this.#waitingBytes -= bytes - head.length;
     if (this.#next === this.#waiting.length) {
       this.#waiting = [];
       this.#next = 0;

@@ -72,9 +72,9 @@ export interface Replicated<Effects> {
   readonly group: GroupId;
   readonly machine: StateMachine<Effects> & Checkpointable & { readonly applied: LogIndex };
   readonly listener: GroupListener<Effects>;
-  /** The size of the header before the batches of an entry. */
-  readonly headBytes: number;
-  readonly writeHead: (payload: Uint8Array, timeMs: number) => void;
+  /** The maximum size of the header before the batches of an entry. */
+  readonly headBytesMax: number;
+  readonly head: (timeMs: number) => Uint8Array;
   /** Returns the shard time for an entry that is written now. */
   readonly entryTimeMs: () => number;
   readonly liveReferences: CleanableGroup['liveReferences'];
@@ -230,11 +230,11 @@ export class Replica<Effects> implements HostedGroup, CleanableGroup {
   }
 
   #createProposals({ entryBytesMax, proposalBytesMax }: ReplicaOptions): ProposalBuffer {
-    const { headBytes, writeHead } = this.#replicated;
+    const { headBytesMax, head } = this.#replicated;
     const { journal } = this.#deps.store;
     return new ProposalBuffer(
-      { entryBytesMax, waitingBytesMax: proposalBytesMax, headBytes },
-      { allocate: bytes => journal.allocate(this.group, bytes), writeHead },
+      { entryBytesMax, waitingBytesMax: proposalBytesMax, headBytesMax },
+      { allocate: bytes => journal.allocate(this.group, bytes), head },
     );
   }
 

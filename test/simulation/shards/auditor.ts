@@ -400,7 +400,7 @@ export class Auditor extends Checker {
     fate.how = 'held';
     const leftMs = this.timeLeft(queue, id);
     const { notBeforeMs = 0 } = this.#records.get(id)!.message;
-    const { timeMs } = this.model(fate.group)!;
+    const { reachedDayMs: timeMs } = this.model(fate.group)!;
     if (timeMs < notBeforeMs && !message.wasChosen && !this.#isStream(queue))
       this.fail(`message ${id} of queue ${queue} is handed out ${notBeforeMs - timeMs} ms before its time`);
     // A message without any waiting time may be handed out by the entry that contains it.

@@ -9,7 +9,7 @@ import type { SessionQueues } from './session-queues.ts';
 
 /** Finds a stream for the stream protocol. Queues of other types count as missing. */
 export function openStream(
-  gateway: Pick<ClusterGateway, 'topology' | 'aheadMs' | 'version' | 'replicaCount'>,
+  gateway: Pick<ClusterGateway, 'topology' | 'version' | 'replicaCount'>,
   queues: SessionQueues,
   watch: StreamWatch,
   { vhost, name }: { readonly vhost: string; readonly name: string },
@@ -24,7 +24,6 @@ export function openStream(
       return !topology.isRemoved(queue.id);
     },
     replicaCount: () => gateway.replicaCount(queue.home),
-    behindMs: () => Math.max(0, -Math.floor(gateway.aheadMs(queue.home, Number.NEGATIVE_INFINITY))),
     async state(client) {
       const outcome = await queues.askAll(queue, { kind: 'stream-state', name: client });
       return outcome?.kind === 'stream-state' ? { ok: true, value: outcome } : queues.gone(queue, outcome);

@@ -226,7 +226,7 @@ export class ModelCommands {
           const wasThere = this.#remove(queue, one => one === message, 'cancelled') > 0;
           message.isCancelled = !wasThere;
         }
-        return { kind: 'status', status: statusIn(queue, id, this.#queues.timeMs) };
+        return { kind: 'status', status: this.#queues.dayTimes.datedStatus(statusIn(queue, id, this.#queues.timeMs)) };
       }
       case 'delete-queue': {
         if (command.ifUnused && consumers > 0) return { kind: 'in-use' };
@@ -269,7 +269,9 @@ export class ModelCommands {
     const { consumer: id, tag, worker = '', exclusive: isExclusive } = command;
     const state = singleActive && queue.turn !== undefined ? 'waiting' : 'active';
     const priority = isStream(queue) ? 0 : command.priority;
-    const start = isStream(queue) ? placeOf(queue, command.offset, this.#queues.timeMs) : -1;
+    const start = isStream(queue)
+      ? placeOf(queue, this.#queues.dayTimes.start(command.offset, this.#queues.timeMs), this.#queues.timeMs)
+      : -1;
     const cursor = toldPlace(queue, command.offset, start);
     const added = { id, tag, worker, isExclusive, priority, cursor, state, credit: command } as const;
     const consumer = newConsumer(session, queue, added);
@@ -357,7 +359,7 @@ export class ModelCommands {
       deliveryCount: countFor(getter, message, this.#queues.version, isMarked(getter, this.#queues.timeMs)),
       readyLeft: queue.ready.length + queue.suspects.length,
       autoSettle,
-      ...(isDelayed && { restsUntilMs: message.delayedAgainUntilMs }),
+      ...(isDelayed && { restsUntilMs: this.#queues.dayTimes.dayMs(message.delayedAgainUntilMs) }),
     };
   }
 }

@@ -199,7 +199,7 @@ export class ModelPublishes {
     const shares = takers.length + givers.length;
     for (const queue of [...takers, ...givers]) {
       const isRestored = again?.isAboveLimit === true && this.#queues.version >= VERSIONS.v0_4_0;
-      const askedMs = notBeforeIn.get(queue.id)!;
+      const askedMs = this.#queues.dayTimes.dueMs(notBeforeIn.get(queue.id)!);
       const waitMs = about.isDeferred && takers.includes(queue) && !isStream(queue) ? askedMs - this.#queues.timeMs : 0;
       const queueTtlMs = (isRestored ? undefined : queue.config.messageTtlMs) ?? Number.POSITIVE_INFINITY;
       const keptMs = waitMs > 0 ? waitMs + Math.max(queueTtlMs, CREDIT_WAIT_MS) : queueTtlMs;

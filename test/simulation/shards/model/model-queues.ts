@@ -6,6 +6,7 @@ import type { ConsumerAddress } from '../../../../src/queue/commands/effects.ts'
 import { historyId } from '../../../../src/queue/commands/histories.ts';
 import { SUSPECT_CRASHES } from '../../../../src/queue/commands/limits.ts';
 import { NO_TERMS, type SettleTerms } from '../../../../src/queue/commands/settle-terms.ts';
+import { DayTimes } from '../../../../src/queue/pages/day-times.ts';
 import type { PastAttempt } from '../../../../src/queue/rules/failing/failures.ts';
 import { countsAsAttempt, pauseMsOf } from '../../../../src/queue/rules/failing/retry-pause.ts';
 import type { MessageCounters } from '../../../../src/queue/state/shard-state.ts';
@@ -83,6 +84,8 @@ export class ModelQueues {
   timeMs = 0;
   /** Messages that leave now leave together with those of earlier entries. */
   isBehindLate = false;
+  /** `test/simulation/nodes/times-of-day.test.ts` checks the conversions themselves. */
+  readonly dayTimes = new DayTimes();
   cancelled: ConsumerAddress[] = [];
   deleted: QueueId[] = [];
 

@@ -131,6 +131,9 @@ export class ShardModel {
   }
 
   /** As of the entry that was followed last. */
+  /** The latest time of day that an entry has had, unless clocks were set back. */
+  reachedDayMs = 0;
+
   get timeMs(): number {
     return this.#all.timeMs;
   }
@@ -170,7 +173,9 @@ export class ShardModel {
     const deliveries = new DeliveryReader(effects.deliveries);
     if (payload.length > 0) {
       const reader = new ByteReader(payload);
-      const { timeMs, isBehindLate } = readPayloadHeader(reader);
+      const { timeMs, isBehindLate, offset } = readPayloadHeader(reader);
+      if (offset !== undefined) this.#all.dayTimes.add({ touch() {} }, this.#all.timeMs, timeMs, offset);
+      this.reachedDayMs = Math.max(this.reachedDayMs, timeMs + (offset?.lagMs ?? 0));
       this.#all.isBehindLate = isBehindLate;
       this.#all.timeMs = Math.max(this.#all.timeMs, timeMs);
       this.#handedOut = 0;

@@ -19,7 +19,7 @@ export const retriesOf = (swarm: DelaySwarm | undefined): Pick<QueueConfig, 'ret
 export function drawNotBefore(workload: Workload, records: readonly QueueRecord[], random: Random): number | undefined {
   const { rests } = workload.swarm;
   if (rests === undefined || random.next() >= rests.later) return undefined;
-  const times = records.map(({ id }) => workload.auditor.model(workload.homeOf(id))?.timeMs ?? 0);
+  const times = records.map(({ id }) => workload.auditor.model(workload.homeOf(id))?.reachedDayMs ?? 0);
   return Math.ceil(Math.min(...times)) + random.integer(1, rests.laterMsMax);
 }
 

@@ -4,7 +4,7 @@ import { QueueMover } from '../../../../src/cluster/metadata/queue-mover.ts';
 import { ShardClient } from '../../../../src/cluster/shard/shard-client.ts';
 import { groupId, incarnation, nodeId, queueId } from '../../../../src/lib/ids.ts';
 import { LIMITS } from '../../../../src/node/config/limits.ts';
-import { checkBatch, PAYLOAD_HEADER_BYTES } from '../../../../src/queue/commands/entry-codec.ts';
+import { checkBatch, PAYLOAD_HEADER_BYTES_MAX } from '../../../../src/queue/commands/entry-codec.ts';
 import { MOVED_STATE_BYTES_MAX } from '../../../../src/queue/commands/limits.ts';
 import { partitionNumbers } from '../../../../src/queue/commands/partition-numbers.ts';
 import { ProposalBuffer } from '../../../../src/replication/replica/proposal-buffer.ts';
@@ -135,8 +135,8 @@ it('the largest state of a queue fits into an entry, whatever else waits for the
   void mover.bring({ queue, to, state }, from, false);
   client.publish([queueId(1)], message(new Uint8Array(11_000)), undefined, 0);
   const proposals = new ProposalBuffer(
-    { entryBytesMax, waitingBytesMax: LIMITS.proposalBytesMax, headBytes: PAYLOAD_HEADER_BYTES },
-    { allocate: bytes => new Uint8Array(bytes), writeHead: () => {} },
+    { entryBytesMax, waitingBytesMax: LIMITS.proposalBytesMax, headBytesMax: PAYLOAD_HEADER_BYTES_MAX },
+    { allocate: bytes => new Uint8Array(bytes), head: () => new Uint8Array(PAYLOAD_HEADER_BYTES_MAX) },
   );
   let commands = 0;
   client.sendBuffer.flush({

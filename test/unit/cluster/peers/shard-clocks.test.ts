@@ -39,7 +39,7 @@ describe('a delivery time in a shard whose time is ahead', () => {
     clocks.told(nodeId(1), { group: HOME.group, timeMs: NOW_MS + aheadMs });
     const { notBeforeMs } = clocks.converted(message({ notBeforeMs: NOW_MS + delayMs }), HOME);
     // The shard's time runs on until then.
-    const time = new ShardTime(NOW_MS + aheadMs, 0);
+    const time = new ShardTime(NOW_MS + aheadMs, 0, { ownWallMs: () => 0, recorded: () => undefined, changed() {} });
     const stepMs = delayMs / 10_000;
     for (let i = 1; i <= 10_000; i++) time.now(i * stepMs, [NOW_MS + i * stepMs], 1);
     expect(Math.abs(time.now(delayMs, [NOW_MS + delayMs], 1) - notBeforeMs!)).toBeLessThan(stepMs + 200);
@@ -51,7 +51,7 @@ describe('a delivery time in a shard whose time is ahead', () => {
     clocks.told(nodeId(1), { group: HOME.group, timeMs: NOW_MS + 900 });
     expect(clocks.converted(given, HOME)).toBe(given);
     clocks.told(nodeId(1), { group: HOME.group, timeMs: NOW_MS + 10_000 });
-    expect(clocks.converted(given, HOME).notBeforeEachMs).toEqual([0, NOW_MS + 10_007]);
+    expect(clocks.converted(given, HOME).notBeforeEachMs).toEqual([0, NOW_MS + 10_006]);
     expect(clocks.converted(message({ notBeforeMs: NOW_MS - 5 }), HOME).notBeforeMs).toBe(NOW_MS - 5);
   });
 

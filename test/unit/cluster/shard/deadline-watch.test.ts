@@ -1,6 +1,5 @@
 import { expect, it } from 'vitest';
 import { DeadlineWatch } from '../../../../src/cluster/shard/deadline-watch.ts';
-import { DELAY_MAX_MS } from '../../../../src/lib/clock.ts';
 import { queueId } from '../../../../src/lib/ids.ts';
 import { NEVER } from '../../../../src/queue/commands/shard-time.ts';
 import { LeadingShard } from '../../../harness/cluster/leading-shard.ts';
@@ -77,11 +76,13 @@ it('waits for the rest when shard time is slower than the clock', () => {
   expect(watched.proposals).toBe(1);
 });
 
-it('sets no timer above a day', () => {
+it('notices within a second that shard time has jumped', () => {
   const watched = new Watched();
-  watched.setTo(3.5 * DELAY_MAX_MS);
-  watched.clock.advance(4 * DELAY_MAX_MS);
-  expect(Math.max(...watched.delays)).toBe(DELAY_MAX_MS);
+  watched.setTo(3_600_000);
+  watched.clock.advance(5_000);
+  expect(watched.proposals).toBe(0);
+  watched.rate = 1_000;
+  watched.clock.advance(1_000);
   expect(watched.proposals).toBe(1);
 });
 

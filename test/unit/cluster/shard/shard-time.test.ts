@@ -1,30 +1,33 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { ShardTime } from '../../../../src/cluster/shard/shard-time.ts';
+import { ShardTime, type ShardTimeDependencies } from '../../../../src/cluster/shard/shard-time.ts';
 
 const HOUR_MS = 3_600_000;
 
+const timeFrom = (timeMs: number, monotonicMs: number, deps: Partial<ShardTimeDependencies> = {}): ShardTime =>
+  new ShardTime(timeMs, monotonicMs, { ownWallMs: () => 0, recorded: () => undefined, changed() {}, ...deps });
+
 describe("a shard's time", () => {
   it('goes with the monotonic clock while no majority of wall clocks is known', () => {
-    const time = new ShardTime(1_000, 0);
+    const time = timeFrom(1_000, 0);
     expect(time.now(500, [HOUR_MS], 3)).toBe(1_500);
     expect(time.now(700, [], 3)).toBe(1_700);
   });
 
   it('believes a majority that is far ahead, and not a single clock', () => {
-    const time = new ShardTime(0, 0);
+    const time = timeFrom(0, 0);
     expect(time.now(10, [HOUR_MS, 0], 3)).toBeLessThan(100);
-    expect(time.now(20, [HOUR_MS, HOUR_MS, 0], 3)).toBe(HOUR_MS - 100);
+    expect(time.now(20, [HOUR_MS, HOUR_MS, 0], 3)).toBe(HOUR_MS);
   });
 
   it('does not take most of those that it knows for most of those that vote', () => {
-    const time = new ShardTime(0, 0);
+    const time = timeFrom(0, 0);
     expect(time.now(10, [HOUR_MS, HOUR_MS, 0], 5)).toBeLessThan(100);
-    expect(time.now(20, [HOUR_MS, HOUR_MS, HOUR_MS], 5)).toBe(HOUR_MS - 100);
+    expect(time.now(20, [HOUR_MS, HOUR_MS, HOUR_MS], 5)).toBe(HOUR_MS);
   });
 
   it('goes on from where another leader was, at the pace of its own monotonic clock', () => {
-    const time = new ShardTime(1_000, 0);
+    const time = timeFrom(1_000, 0);
     // The other leader's wall clocks were set back: its time is ahead of them.
     time.follow(HOUR_MS, 50);
     expect(time.now(60, [20_000, 20_000, 20_000], 3)).toBe(HOUR_MS + 9);
@@ -33,12 +36,12 @@ describe("a shard's time", () => {
   });
 
   it('counts the time without a leader, less the maximum delay of the last one', () => {
-    const time = new ShardTime(100_000, 0);
+    const time = timeFrom(100_000, 0);
     expect(time.now(10, [103_000, 103_001, 103_002], 3)).toBe(103_001 - 250);
   });
 
   it('goes on where the leader was that it heard, whatever the wall clocks say', () => {
-    const time = new ShardTime(100_000, 0);
+    const time = timeFrom(100_000, 0);
     time.leaderChanged();
     time.told(110_000, 20);
     expect(time.now(30, [113_000, 113_000, 113_000], 3)).toBe(110_010);
@@ -51,17 +54,40 @@ describe("a shard's time", () => {
   });
 
   it('is no later than it must be for an entry that was applied late', () => {
-    const time = new ShardTime(100_000, 0);
+    const time = timeFrom(100_000, 0);
     time.told(110_000, 20);
     time.follow(110_010, 120);
-    expect(time.now(120, [], 3)).toBe(110_090);
+    expect(time.now(120, [], 3)).toBe(110_100);
   });
 
   it('goes to the wall clocks while nothing waits for its end', () => {
-    const time = new ShardTime(100_000, 0);
+    const time = timeFrom(100_000, 0);
     time.told(110_000, 0);
     expect(time.now(10, [113_000, 113_000, 113_000], 3)).toBe(110_010);
-    expect(time.now(20, [113_000, 113_000, 113_000], 3, true)).toBe(112_900);
+    expect(time.now(20, [113_000, 113_000, 113_000], 3, true)).toBe(113_000);
+  });
+
+  it('keeps its lag through a restart, and through clocks that jump, and reports each change', () => {
+    const changes: unknown[] = [];
+    const recorded = () => ({ lagMs: 1_800, aheadMs: 0 });
+    const time = timeFrom(100_000, 0, { recorded, changed: (...change) => changes.push(change) });
+    expect(time.now(0, [110_000], 1)).toBe(108_197);
+    expect(time.now(0, [170_000], 1)).toBe(168_200);
+    expect(time.now(0, [172_000], 1)).toBe(168_200);
+    expect(time.now(1_000, [170_000], 1)).toBe(169_100);
+    expect(time.offset).toEqual({ lagMs: 3_800, aheadMs: 2_900 });
+    expect(changes).toEqual([
+      ['caught-up', 8_197],
+      ['jumped', 60_003],
+      ['lags', 2_000],
+      ['slows', 3_000],
+    ]);
+  });
+
+  it('does not run slower for late news of other clocks, or for one of two that is behind', () => {
+    const time = timeFrom(100_000, 0, { ownWallMs: () => 101_000 });
+    expect(time.now(1_000, [101_000, 100_500, 100_500], 3)).toBe(101_000);
+    expect(time.now(2_000, [102_000, 0], 3)).toBe(102_000);
   });
 
   it('lets nothing end early: it is never faster than the monotonic clock, nor more than a tenth slower', () => {
@@ -71,7 +97,7 @@ describe("a shard's time", () => {
     });
     fc.assert(
       fc.property(fc.array(step, { maxLength: 50 }), steps => {
-        const time = new ShardTime(100_000, 0);
+        const time = timeFrom(100_000, 0);
         let monotonicMs = 0;
         let last = time.now(0, [100_000, 100_000, 100_000], 3);
         for (const { elapsedMs, errorMs } of steps) {

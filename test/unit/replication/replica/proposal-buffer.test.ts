@@ -4,10 +4,10 @@ import { ProposalBuffer } from '../../../../src/replication/replica/proposal-buf
 
 const buffer = (waitingBytesMax = 1_000) =>
   new ProposalBuffer(
-    { entryBytesMax: 50, waitingBytesMax, headBytes: 2 },
+    { entryBytesMax: 50, waitingBytesMax, headBytesMax: 2 },
     {
       allocate: bytes => new Uint8Array(bytes),
-      writeHead: (payload, timeMs) => payload.set([255, timeMs]),
+      head: timeMs => Uint8Array.of(255, timeMs),
     },
   );
 
