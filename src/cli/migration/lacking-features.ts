@@ -38,14 +38,12 @@ export function lackingFeatures(wanted: Definitions, there: Definitions): PlanRo
     Object.keys(definition ?? {})
       .filter(key => lacking.includes(settingName(key)))
       .map(key => `this RabbitMQ has no '${key}' of its own, and refuses a policy with an unknown key`);
-  const ofQueue = (queue: Entry): string[] => {
-    const given: Entry = Object(queue.arguments);
-    return Object.keys(given).flatMap(name => {
-      if (lacking.includes(name)) return `this RabbitMQ has no ${name} of its own`;
-      const needsQuorum = OF_QUORUM_QUEUES.includes(name) && given['x-queue-type'] !== 'quorum';
-      return needsQuorum ? `in RabbitMQ, only quorum queues have ${name}` : [];
-    });
-  };
+  const ofQueue = (queue: Entry): string[] =>
+    lacking.filter(name => name in Object(queue.arguments)).map(name => `this RabbitMQ has no ${name} of its own`);
+  const ofClassicQueue = ({ arguments: given }: Entry): string[] =>
+    (Object(given)['x-queue-type'] === 'quorum' ? [] : OF_QUORUM_QUEUES)
+      .filter(name => name in Object(given) && !lacking.includes(name))
+      .map(name => `RabbitMQ accepts ${name} only for quorum queues`);
   const ofParameter = ({ component, value }: Entry): string[] => {
     if (component === OPERATOR_POLICY) return ofPolicy(Object(value));
     const why = component === SHOVEL ? ofShovel(Object(value)) : COMPONENTS.get(component);
@@ -59,6 +57,7 @@ export function lackingFeatures(wanted: Definitions, there: Definitions): PlanRo
     ...rows('parameters', 'left', ofParameter),
     ...rows('additive_policies', 'left', () => [ADDITIVE]),
     ...rows('policies', 'left', ofPolicy),
+    ...rows('queues', 'left', ofClassicQueue),
     ...rows('queues', 'different', ofQueue),
   ];
 }
