@@ -7,15 +7,15 @@ import { DevCluster } from '../harness/nodes/warren-cluster.ts';
 import { Bank } from '../harness/orders/bank.ts';
 import { Course, PROMISES, type World } from '../harness/orders/course.ts';
 import { Operator } from '../harness/orders/operator.ts';
-import { drawOrder, pick } from '../harness/orders/order.ts';
-import { SETUPS, Shop } from '../harness/orders/shop.ts';
+import { drawOrder, pick, SETUPS } from '../harness/orders/order.ts';
+import { Shop } from '../harness/orders/shop.ts';
 import { delay } from '../harness/waiting.ts';
 
 /**
  * Draws orders and what happens to them, and runs them with real workers on three nodes. The jobs tell a bank what they really do. That
  * record is compared with their states, their workflows and Celery's results. Each second run needs a cause.
  *
- *   npm run long -- orders [--install] [--seed 1] [--orders 2000] [--setup celery] [--calm]
+ *   npm run long -- orders [--install] [--seed 1] [--orders 2000] [--setup celery,redis] [--calm]
  *
  * The seed determines the orders, but not their timing. `--calm`: without deploys and kills. `BROKER_PROGRAM` names `bin/warren.js` of
  * another checkout, whose clients are used, too.
@@ -51,17 +51,24 @@ async function rescue(courses: readonly Course[], operator: Operator, file: stri
   await playAll(courses, 'goOn');
 }
 
-async function disturb(random: Random, cluster: DevCluster, { shop, bank, isCelery }: World): Promise<void> {
+async function disturb(
+  random: Random,
+  cluster: DevCluster,
+  { shop, bank, setup }: World,
+  courses: readonly Course[],
+): Promise<void> {
   await delay(random.integer(2_000, 10_000));
   const how = pick(random, ['SIGTERM', 'SIGKILL', 'node'] as const);
   progress(`disturbance: ${how}`);
   shop.disturbances++;
+  if (how !== 'SIGTERM')
+    for (const one of courses) one.excuseCopies(how === 'node' ? 'connection lost' : 'worker killed');
   if (how === 'node') {
     const { name } = pick(random, cluster.nodes);
     await bank.runs.interrupt(
       'connection lost',
       // The other nodes are running, so `jobs.work` keeps its jobs.
-      ({ worker }) => isCelery || worker.endsWith('/consume'),
+      ({ worker }) => setup !== 'jobs' || worker.endsWith('/consume'),
       async () => {
         cluster.kill(name);
         await cluster.revive(name);
@@ -74,7 +81,7 @@ async function disturb(random: Random, cluster: DevCluster, { shop, bank, isCele
 
 await runAcceptance(`Orders with seed ${values.seed}`, async () => {
   if (values.setup !== 'jobs') provideCelery(values.install);
-  const setups = SETUPS.filter(setup => setup === (values.setup ?? setup));
+  const setups = SETUPS.filter(setup => values.setup?.split(',').includes(setup) ?? true);
   const count = Math.ceil(Number(values.orders) / setups.length);
   const bank = new Bank();
   const port = await bank.open();
@@ -89,17 +96,17 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
       const random = new SeededRandom(Number(values.seed)).fork(setup);
       const operator = new Operator(cluster, setup);
       const shop = new Shop({ cluster, operator, setup, bank: port, runs: bank.runs, python: celeryTool('python') });
-      const world = { bank, shop, operator, report, isCelery: setup !== 'jobs' };
+      const world = { bank, shop, operator, report, setup };
       await shop.open();
       for (let first = 0; first < count; first += ROUND) {
         const names = Array.from({ length: Math.min(ROUND, count - first) }, (_, i) => `${setup}-${first + i}`);
-        const courses = names.map(name => new Course(drawOrder(random.fork(name), name, world.isCelery), world));
+        const courses = names.map(name => new Course(drawOrder(random.fork(name), name, setup), world));
         const rescued = courses.filter(({ order }) => order.next === 'restore');
         const others = courses.filter(course => !rescued.includes(course));
         await Promise.all([
           playAll(others, 'begin', 'meetEvent', 'goOn'),
           rescue(rescued, operator, join(cluster.directory, `${names[0]}.backup`)),
-          values.calm || disturb(random, cluster, world),
+          values.calm || disturb(random, cluster, world, courses),
         ]);
         await playAll(courses, 'judge');
         progress(`${setup}: ${first + names.length} orders`);

@@ -1,7 +1,8 @@
 import { delay, nowMs } from '../waiting.ts';
 import type { Account, Bank } from './bank.ts';
 import { isLiving, type Operator, type State } from './operator.ts';
-import { LONG, type Order, stepsBefore } from './order.ts';
+import { isStorable, LONG, type Order, type Setup, stepsBefore } from './order.ts';
+import type { Cause } from './second-runs.ts';
 import type { Shop } from './shop.ts';
 
 /** The promises of `docs/use/job-state.md`, and that about second runs. */
@@ -22,9 +23,11 @@ export interface World {
   readonly bank: Bank;
   readonly shop: Shop;
   readonly operator: Operator;
-  readonly isCelery: boolean;
+  readonly setup: Setup;
   readonly report: (promise: keyof typeof PROMISES, text: string) => void;
 }
+
+const hasOwnResults = (setup: Setup): boolean => ['celery', 'quorum', 'locked-out'].includes(setup);
 
 /** Plays one order, and compares what the bank has seen with what Warren and Celery say. */
 export class Course {
@@ -50,6 +53,17 @@ export class Course {
     await this[part]().catch(error => this.#broken('end', String(error)));
   }
 
+  /** An interrupted publisher, task or poll of Celery publishes again, and a queue that does not deduplicate stores each copy. */
+  excuseCopies(cause: Cause): void {
+    const { steps, retries, victim } = this.order;
+    const { setup, bank } = this.#world;
+    for (const [i, step] of setup === 'jobs' ? [] : steps.entries()) {
+      const publishes = [step, ...(step === victim ? retries : [])];
+      if (!publishes.some(one => 'queue' in one && one.queue === 'plain')) continue;
+      for (let copies = 0; copies <= i; copies++) bank.runs.excuse(step.id, cause);
+    }
+  }
+
   async begin(): Promise<void> {
     const { event, retries, shape, steps } = this.order;
     const { shop } = this.#world;
@@ -66,7 +80,7 @@ export class Course {
         return this.#cancel(true).catch(error => this.#broken('cancel', String(error)));
       };
     }
-    await shop.call('submit', shape, steps);
+    await shop.submit(shape, steps);
   }
 
   async meetEvent(): Promise<void> {
@@ -110,8 +124,7 @@ export class Course {
     this.#account.during = () => this.#checkRunning().catch(error => this.#broken('failed', String(error)));
     for (const step of steps.slice(steps.indexOf(victim))) this.#world.bank.runs.excuse(step.id, 'replayed');
     if (next === 'submit')
-      await shop.call(
-        'submit',
+      await shop.submit(
         shape,
         steps.map(step => ({ ...step, countdown: undefined })),
       );
@@ -132,19 +145,23 @@ export class Course {
   }
 
   async judge(): Promise<void> {
-    const { operator, shop, isCelery } = this.#world;
+    const { operator, shop, setup } = this.#world;
     const { steps } = this.order;
     for (const [i, { id }] of steps.entries()) {
       const isConfirmed = !this.#isOver && stepsBefore(this.order, i).every(before => this.#hasRun(before.id));
       const found = isConfirmed
         ? await this.#until(`the end of ${id}`, () => this.#accountedFor(id))
         : await this.#state(id);
-      const result = isCelery ? await shop.call('state', id) : undefined;
+      const result =
+        hasOwnResults(setup) || (setup === 'redis' && found?.state === 'done')
+          ? await shop.call('state', id)
+          : undefined;
       const said = `${id} is ${found?.state}, and ${result}`;
       if ((found?.state === 'done' || result === 'SUCCESS') && !this.#hasRun(id)) this.#broken('done', said);
       if (found?.state === 'failed' && this.#world.bank.runs.hasSucceeded(id))
         this.#broken('returned', `${said}: ${found.reason}`);
-      const results = found?.state === 'done' ? ['SUCCESS'] : ['SUCCESS', 'FAILURE', 'REVOKED'];
+      const results =
+        found?.state === 'done' ? [this.#isStorable(id) ? 'SUCCESS' : 'FAILURE'] : ['SUCCESS', 'FAILURE', 'REVOKED'];
       if (isConfirmed && result !== undefined && !results.includes(result)) this.#broken('end', said);
     }
     this.#checkCancellation();
@@ -193,8 +210,9 @@ export class Course {
 
   /** The bank refuses the victim no more, so neither it nor the end of its order may look failed. */
   async #checkRunning(): Promise<void> {
-    const { shop, isCelery } = this.#world;
-    const ids = isCelery ? [...new Set([this.#id, this.order.steps.at(-1)!.id])] : [];
+    const { shop, setup } = this.#world;
+    const ids =
+      hasOwnResults(setup) && this.#isStorable(this.#id) ? [...new Set([this.#id, this.order.steps.at(-1)!.id])] : [];
     const said = [(await this.#state())?.state, ...(await Promise.all(ids.map(id => shop.call('state', id))))];
     if (!this.#isDisturbed && said.some(one => /^(failed|expired|FAILURE|REVOKED)$/.test(one ?? '')))
       this.#broken('failed', said.join(', '));
@@ -202,6 +220,10 @@ export class Course {
 
   get #isDisturbed(): boolean {
     return this.#world.shop.disturbances !== this.#disturbances;
+  }
+
+  #isStorable(id: string): boolean {
+    return id !== this.#id || isStorable(this.order.value, this.#world.setup);
   }
 
   #hasRun(id: string): boolean {

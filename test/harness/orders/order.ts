@@ -3,6 +3,17 @@ import { type Account, type Answer, VALUES } from './bank.ts';
 
 /** `plain` does not deduplicate, so it accepts a second submission. `rescued` has the orders that come back from a backup. */
 export const QUEUES = ['jobs', 'slow', 'plain', 'rescued'] as const;
+/**
+ * `jobs` is `jobs.work`, and the others are Celery. `quorum` has quorum queues behind a topic exchange, as native delayed delivery needs
+ * them. In `locked-out`, one worker has an outdated password for its results, and one cannot reach them. `no-results` also has a full queue.
+ */
+export const SETUPS = ['celery', 'quorum', 'locked-out', 'redis', 'no-results', 'jobs'] as const;
+export type Setup = (typeof SETUPS)[number];
+
+/** Whether the result backend of Celery can store a value. */
+export const isStorable = (value: Order['value'], setup: Setup): boolean =>
+  value === '100 kB' ? setup === 'redis' : !['cyclic', 'Map', 'Response'].includes(value);
+
 /** A delay that outlasts the test, in seconds. */
 export const LONG = 86_400;
 
@@ -48,13 +59,18 @@ export interface Order {
 export const pick = <One>(random: Random, all: readonly One[]): One => all[random.integer(0, all.length - 1)]!;
 
 /** Only Celery has workflows, expiry and `revoke()`. */
-export function drawOrder(random: Random, name: string, isCelery: boolean): Order {
+export function drawOrder(random: Random, name: string, setup: Setup): Order {
+  const isCelery = setup !== 'jobs';
   const events = (Object.keys(EVENTS) as Event[]).filter(one => isCelery || !/expires|revoked/.test(one));
   const event = pick(random, [...events, 'fails', 'fails', 'is cancelled while it runs'] as const);
   const next = pick<Order['next']>(random, EVENTS[event]);
   // The poll of a chord ends when one of its tasks is cancelled.
   const isFirst = next === 'submit' || next === 'restore' || (next === 'replay' && event !== 'fails');
-  const shape = isCelery ? pick(random, ['single', 'single', 'chain', 'chord'] as const) : 'single';
+  // A chord needs results, and with Redis it does not survive a failure.
+  const hasChords = setup === 'redis' ? next === 'nothing' : setup !== 'no-results';
+  const shape = isCelery
+    ? pick(random, ['single', 'single', 'chain', hasChords ? 'chord' : 'chain'] as const)
+    : 'single';
   const length = { single: 1, chain: 3, chord: 4 }[shape];
   const at = isFirst ? 0 : random.integer(0, length - 1);
   const queue = (): string => pick(random, QUEUES.slice(0, 3));
@@ -75,10 +91,25 @@ export function drawOrder(random: Random, name: string, isCelery: boolean): Orde
       queue: pick(random, [undefined, queue()]),
     }),
   );
+  // The body of a chord needs the values of its header.
+  const isInHeader = shape === 'chord' && (at === 1 || at === 2);
   const revokes =
     (!isCelery || next === 'nothing') && (event === 'is revoked before it arrives' || random.next() < 0.5);
   const pauseMs = random.integer(0, 1_500);
-  return { shape, steps, victim: steps[at]!, event, next, revokes, retries, pauseMs, value: pick(random, VALUES) };
+  return {
+    shape,
+    steps,
+    victim: steps[at]!,
+    event,
+    next,
+    revokes,
+    retries,
+    pauseMs,
+    value: pick(
+      random,
+      VALUES.filter(one => !isInHeader || isStorable(one, setup)),
+    ),
+  };
 }
 
 /** The steps that must have run before this one is published. */

@@ -11,7 +11,7 @@ from celery import Celery, chain, chord
 from kombu import Exchange, Queue
 
 SETUP = json.loads(os.environ["ORDERS"])
-app = Celery("orders", broker=SETUP["urls"])
+app = Celery("orders", broker=SETUP["urls"], backend=SETUP.get("backend"))
 app.conf.task_default_queue = "jobs"
 app.conf.task_queues = [
     Queue(name, Exchange("work", "topic"), name, queue_arguments=arguments)
@@ -21,6 +21,22 @@ app.conf.task_queues = [
 ]
 app.conf.task_publish_retry_policy = {"max_retries": 100}
 warren_celery.setup(app)
+if SETUP.get("outageSeconds"):
+    warren_celery.api.OUTAGE_SECONDS = SETUP["outageSeconds"]
+
+CYCLE = []
+CYCLE.append(CYCLE)
+VALUES = {
+    "nothing": None,
+    "small": {"receipt": 17},
+    "5 kB": "x" * 5_000,
+    "100 kB": "x" * 100_000,
+    "cyclic": CYCLE,
+    "BigInt": 10**30,
+    "bytes": b"\xff\x00",
+    "Map": {(1, 2): 3},
+    "Response": object(),
+}
 
 
 @app.task(name="step", bind=True, max_retries=None)
@@ -36,6 +52,9 @@ def step(self):
         if answer["kind"] == "fail":
             raise ValueError("invalid IBAN")
         bank.sendall(b"end\n")
+    if self.request.retries:
+        self.update_state(state="PROGRESS", meta=VALUES[answer["value"]])
+    return VALUES[answer["value"]]
 
 
 def submit(shape, steps):

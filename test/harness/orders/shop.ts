@@ -5,26 +5,27 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { disown, own, signal } from '../nodes/owned-processes.ts';
 import { PROGRAM, type WarrenCluster } from '../nodes/warren-cluster.ts';
+import { delay } from '../waiting.ts';
 import type { Operator } from './operator.ts';
-import { QUEUES } from './order.ts';
+import { QUEUES, type Setup } from './order.ts';
+import { type Backends, openBackends } from './results.ts';
 import type { SecondRuns } from './second-runs.ts';
 
-/** `quorum` is Celery with quorum queues behind a topic exchange, as its native delayed delivery needs them. `jobs` is `jobs.work`. */
-export const SETUPS = ['celery', 'quorum', 'jobs'] as const;
-
+/** The password changes after this number of calls. */
+const PASSWORD_CALLS = 20;
 /** A worker that has not ended by then is killed, as by Kubernetes. */
 const GRACE_MS = 30_000;
 
 export interface ShopOptions {
   readonly cluster: WarrenCluster;
   readonly operator: Operator;
-  readonly setup: (typeof SETUPS)[number];
+  readonly setup: Setup;
   readonly bank: number;
   readonly runs: SecondRuns;
   readonly python: string;
 }
 
-/** The processes of an application: two workers, and one that submits orders and reads their results. */
+/** The processes of an application: workers, and one that submits orders and reads their results. */
 export class Shop {
   /** The number of kills and deploys that have begun or ended. */
   disturbances = 0;
@@ -35,6 +36,7 @@ export class Shop {
   readonly #calls: ((answer: { value?: string; error?: string }) => void)[] = [];
   #web: ChildProcess | undefined;
   #started = 0;
+  #backends: Backends = { all: [] };
 
   constructor(options: ShopOptions) {
     this.#options = options;
@@ -56,6 +58,7 @@ export class Shop {
             'x-deduplication-header': 'message-id',
             'x-cache-ttl': 86_400_000,
           }),
+        ...(setup === 'no-results' && name === 'slow' && { 'x-max-length': 5, 'x-overflow': 'reject-publish' }),
         ...(setup === 'quorum' && { 'x-queue-type': 'quorum' }),
       };
       await operator.ask('PUT', `queues/%/${name}.failed`, {
@@ -66,7 +69,8 @@ export class Shop {
       const settings = { 'delayed-retry-min': 1, ...(name === 'plain' && { 'cache-ttl': 1 }) };
       if (setup === 'jobs') await operator.ask('PUT', `warren/job-queues/%/${name}`, { settings });
     }
-    this.#workers.push(this.#start(true), this.#start(true));
+    this.#backends = await openBackends(setup, this.#options.cluster, operator);
+    this.#workers.push(...this.#backends.all.map(() => this.#start(true)));
     this.#web = this.#start(false);
     createInterface({ input: this.#web.stdout! }).on('line', line => {
       const [number, answer] = JSON.parse(line);
@@ -75,10 +79,17 @@ export class Shop {
   }
 
   call(name: 'submit' | 'revoke' | 'state', ...values: readonly unknown[]): Promise<string | undefined> {
+    if (this.#calls.length === PASSWORD_CALLS) void this.#backends.changePassword?.();
     return new Promise((resolve, reject) => {
       const count = this.#calls.push(({ value, error }) => (error ? reject(new Error(error)) : resolve(value)));
       this.#web!.stdin!.write(`${JSON.stringify([count - 1, name, ...values])}\n`);
     });
+  }
+
+  /** Waits while the queue is full. */
+  async submit(...values: readonly unknown[]): Promise<void> {
+    const isFull = (error: Error) => /MessageNacked/.test(error.message) || Promise.reject(error);
+    while ((await this.call('submit', ...values).catch(isFull)) === true) await delay(500);
   }
 
   /** Replaces the older worker. */
@@ -96,6 +107,7 @@ export class Shop {
 
   async close(): Promise<void> {
     for (const child of [...this.#workers, this.#web]) if (child) kill(child);
+    this.#backends.close?.();
   }
 
   #start(isWorker: boolean): ChildProcess {
@@ -104,12 +116,15 @@ export class Shop {
     const nodes = cluster.nodes.map((_, i, all) => all[(i + this.#started) % all.length]!);
     const urls = nodes.map(({ amqp }) => `amqp://127.0.0.1:${amqp}/${operator.vhost}`);
     const addresses = nodes.map(({ grpc }) => `127.0.0.1:${grpc}`);
+    const { all } = this.#backends;
+    const earlierWorkers = this.#names.size - Number(this.#web !== undefined);
     const env = {
       ...process.env,
       ORDERS: JSON.stringify({
         name,
         program: PROGRAM,
         urls,
+        ...all[isWorker ? earlierWorkers % all.length : 0],
         addresses,
         vhost: operator.vhost,
         bank,
