@@ -2,7 +2,8 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CLIENT_PORTS } from '../../src/node/config/client-ports.ts';
+import { portOf } from '../../src/cli/server/dev-nodes.ts';
+import { CLIENT_PORTS, PORT_NAMES } from '../../src/node/config/client-ports.ts';
 import { type Criterion, fact, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { Certificates } from '../harness/nodes/certificates.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
@@ -40,6 +41,12 @@ function install(): void {
   run('npm install --no-audit ./release/*.tgz');
 }
 
+/** Further lines of the section `listen`. */
+const tlsPorts = (offset: number): string =>
+  PORT_NAMES.filter(name => name.endsWith('Tls'))
+    .map(name => `  ${name}Port: ${name === 'grpcTls' ? portOf(name, 0, offset) : 'off'}`)
+    .join('\n');
+
 function runsJob(address: string): Criterion {
   const env = { ...process.env, NODE_EXTRA_CA_CERTS: certificates.tls.authorityFile, FORCE_COLOR: '0' };
   const { status, stdout, stderr } = spawnSync(`${tools}/bin/node`, ['app.mjs', address], {
@@ -63,9 +70,10 @@ await runAcceptance('the newest Node.js and npm', async () => {
       program: () => join(directory, 'node_modules/warren/bin/warren.js'),
       // The first word of the command is the Node.js of this process.
       wrap: () => ['sh', '-c', `exec ${tools}/bin/node --throw-deprecation "$@"`],
+      configuration: ({ grpc }) => tlsPorts(grpc - CLIENT_PORTS.grpc.port),
       environment: { WARREN_TLS_CERTIFICATE_FILE: certificateFile, WARREN_TLS_KEY_FILE: keyFile },
     });
-    const port = CLIENT_PORTS.grpcTls.port + cluster.portOffset;
+    const port = portOf('grpcTls', 0, cluster.portOffset);
     return [
       fact(
         'the package warren has its lock file',
