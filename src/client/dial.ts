@@ -119,6 +119,8 @@ export function dial({ address, endpoint, proxy }: Route, { tls, name }: DialOpt
 
 /** The codes of OpenSSL for a certificate that no trusted authority has signed. */
 const UNKNOWN_AUTHORITY = /^UNABLE_TO_(GET_ISSUER_CERT|VERIFY_LEAF)|SELF_SIGNED_CERT/;
+/** With this variable, grpc-js ignores the authorities of Node.js. */
+const GRPC_AUTHORITIES = 'GRPC_DEFAULT_SSL_ROOTS_FILE_PATH';
 
 /** Explains why a channel has not connected. `details` is the text of grpc-js, and `tlsCode` the code of a failed handshake. */
 export function dialFailure({ proxy }: Route, details: string, isPortOpen: boolean, tlsCode = ''): string {
@@ -127,10 +129,9 @@ export function dialFailure({ proxy }: Route, details: string, isPortOpen: boole
     '',
   );
   const reasons = [cause === 'undefined' ? 'no connection' : cause.trim()];
+  const variable = process.env[GRPC_AUTHORITIES] ? GRPC_AUTHORITIES : 'NODE_EXTRA_CA_CERTS';
   if (UNKNOWN_AUTHORITY.test(tlsCode))
-    reasons.push(
-      "to trust the node's authority, pass its certificate as tls.ca, or name its file in NODE_EXTRA_CA_CERTS",
-    );
+    reasons.push(`to trust the node's authority, pass its certificate as tls.ca, or add it to the file in ${variable}`);
   else if (isPortOpen && !/certificate/i.test(cause))
     reasons.push(
       `the port is open, but does not answer in gRPC (its default port is ${PORT}, or ${TLS_PORT} with tls)`,

@@ -181,7 +181,7 @@ it('lets warren/client check an IP address, and name the remedy for an unknown a
   const faultWith = (given: object): Promise<unknown> =>
     connect(address, { tls: given, timeoutMs: 300, onError() {} }).then(warren => warren.close(), String);
   await expect.poll(() => faultWith({ ...tls, serverName: '127.0.0.2' })).toContain('does not match');
-  await expect.poll(() => faultWith({ cert, key })).toContain('NODE_EXTRA_CA_CERTS');
+  await expect.poll(() => faultWith({ cert, key })).toContain('pass its certificate as tls.ca');
 });
 
 it('tells our own programs apart that name no user', async () => {

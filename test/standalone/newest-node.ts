@@ -48,7 +48,7 @@ const tlsPorts = (offset: number): string =>
     .join('\n');
 
 function runsJob(address: string): Criterion {
-  const env = { ...process.env, NODE_EXTRA_CA_CERTS: certificates.tls.authorityFile, FORCE_COLOR: '0' };
+  const env = { NODE_EXTRA_CA_CERTS: certificates.tls.authorityFile };
   const { status, stdout, stderr } = spawnSync(`${tools}/bin/node`, ['app.mjs', address], {
     cwd: directory,
     env,
