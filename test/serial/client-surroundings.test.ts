@@ -94,11 +94,11 @@ const PROXIES = {
   haproxy: (sample: string): string[] => ['-n', '100', '-f', file('haproxy.cfg', sample)],
 };
 
-async function behind(name: keyof typeof PROXIES, { onTestFinished }: TestContext) {
+async function behind(name: keyof typeof PROXIES, { onTestFinished }: TestContext, node = address) {
   const free = await startCutProxy(0);
   free.close();
   const sample = MANUAL.split(`\`\`\`${name}\n`)[1]!.split('```')[0]!;
-  const local = sample.replace(/(?<=listen |bind ):?7672/, free.address).replace(/10\.0\.0\.\d:7672/g, address);
+  const local = sample.replace(/(?<=listen |bind ):?7672/, free.address).replace(/10\.0\.0\.\d:7672/g, node);
   const proxy = spawn(`/usr/sbin/${name}`, PROXIES[name](local), { stdio: 'inherit' });
   onTestFinished(() => void proxy.kill('SIGKILL'));
   return { proxy, warren: await client({}, free.address) };
@@ -117,6 +117,21 @@ it.concurrent('keeps a message after a GOAWAY, and still notices that the proxy 
   proxy.kill('SIGSTOP');
   await context.expect.poll(() => lost.signal.aborted, { timeout: 15_000 }).toBe(true);
   await warren.close();
+});
+
+it.concurrent('renews the lease if only its node is silent, and nginx answers health checks', async context => {
+  const wire = await startCutProxy(cluster.nodes[0]!.grpc);
+  context.onTestFinished(wire.close);
+  const [{ warren }, direct] = [await behind('nginx', context, wire.address), await client()];
+  const job = await (await direct.jobs('silent', { attempts: 1 })).publish(1);
+  (await warren.jobs('silent')).work(async () => {
+    const before = wire.accepted();
+    await delay(14_000);
+    wire.freeze();
+    return { callsWhileHealthy: wire.accepted() - before };
+  });
+  expect(await job.result({ signal: AbortSignal.timeout(40_000) })).toEqual({ callsWhileHealthy: 0 });
+  await Promise.all([warren.stop(), direct.close()]);
 });
 
 it.concurrent.for(['nginx', 'haproxy'] as const)(

@@ -61,6 +61,35 @@ it.concurrent('aborts the signal of a worker that is cut off before another one 
   context.expect(await handle.result()).toEqual({ attempt: 2, wasTold: true });
 });
 
+it.concurrent('tries to connect often while its signals are about to abort', async context => {
+  const { proxy, job } = await running(context, 'hurried', 1);
+  const before = proxy.accepted();
+  proxy.setOpen(false);
+  await once(job.signal, 'abort');
+  // Pauses that double allow eight attempts.
+  context.expect(proxy.accepted() - before).toBeGreaterThan(9);
+});
+
+it.concurrent('renews the lease of a user who is at the limit of connections', async ({ expect, onTestFinished }) => {
+  const [user, all] = ['limited', '.*'];
+  await cluster.administration().putUser({ user, password: { clear: user }, tags: [] });
+  await cluster.administration().setPermissions({ user, vhost: '/', configure: all, write: all, read: all });
+  const proxy = await startCutProxy(cluster.ports[1]!.grpc);
+  const own = await connect(proxy.address, { user, password: user, onError() {} });
+  onTestFinished(() => own.close().then(proxy.close));
+  const [jobs, ownJobs] = [await warren.jobs('limited', { attempts: 1 }), await own.jobs('limited')];
+  await runWarren(cluster, 'limits', 'set', 'user', user, 'max-connections=1', 'max-channels=1');
+  const work = async (data: unknown, job: Job): Promise<unknown> => {
+    if (data === 'short') return data;
+    proxy.cut();
+    await job.saveProgress(1);
+    // The new stream has taken the only connection.
+    return (await jobs.publish('short')).result();
+  };
+  ownJobs.work(work, { concurrency: 2 });
+  expect(await (await jobs.publish('long')).result()).toBe('short');
+});
+
 it.concurrent('shows a lease to an operator, who releases it', async context => {
   const { proxy, handle, job } = await running(context, 'released', 1);
   proxy.cut();
@@ -123,7 +152,7 @@ it.concurrent('refuses a wrong, foreign or oversized renewal, and changes nothin
   });
   for (const one of [stream, twin]) {
     one.send({ request: { case: 'open', value: { queue: 'guarded', lease, window: 1 } } });
-    await one.until(() => one.responses.length === (one === stream ? 2 : 1));
+    await one.until(() => one.responses.length >= (one === stream ? 2 : 1));
   }
   expect(twin.responses[0]!.response.value).not.toHaveProperty('leaseTimeoutMs');
 

@@ -9,6 +9,10 @@ export class UnsettledDeliveries {
   readonly #numbers = new Map<number, number>();
   #last = 0;
 
+  get isEmpty(): boolean {
+    return this.#numbers.size === 0;
+  }
+
   has(number: number): boolean {
     return this.#numbers.has(number);
   }

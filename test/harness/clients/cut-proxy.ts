@@ -5,10 +5,12 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 export async function startCutProxy(port: number) {
   const sockets = new Set<Socket>();
   let isOpen = true;
+  let accepted = 0;
   const cut = (): void => {
     for (const socket of sockets) socket.destroy();
   };
   const server = createServer({ noDelay: true }, client => {
+    accepted++;
     const node = connect({ port, host: '127.0.0.1', noDelay: true });
     for (const [from, to] of [
       [client, node],
@@ -24,6 +26,7 @@ export async function startCutProxy(port: number) {
   return {
     address: `127.0.0.1:${(server.address() as AddressInfo).port}`,
     cut,
+    accepted: () => accepted,
     /** The present connections stay open, but pass nothing on. */
     freeze(): void {
       for (const socket of sockets) socket.unpipe().resume();
