@@ -19,6 +19,7 @@ const UNBUILT: ReadonlySet<string> = new Set([
   'simulate-nodes',
   'simulate-disasters',
   'simulate-gate',
+  'simulate-leases',
   'simulate-limits',
   'simulate-moves',
   'simulate-redrives',

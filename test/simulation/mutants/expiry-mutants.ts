@@ -40,7 +40,7 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     name: 'used-queue-expires',
     breaks: 'a queue expires though it has a consumer',
     file: 'src/queue/rules/next-deadline.ts',
-    find: 'return expiresMs === undefined || consumerCount > 0 ? NEVER : usedMs + expiresMs;',
+    find: 'return expiresMs === undefined || consumerCount > 0 || firstLeased !== undefined ? NEVER : usedMs + expiresMs;',
     replace: 'return expiresMs === undefined || consumerCount > 1 ? NEVER : usedMs + expiresMs;',
     runsMax: 200,
   },
