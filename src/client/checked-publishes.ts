@@ -24,6 +24,8 @@ export class CheckedPublishes {
   /** Resolves when all publishes so far are sent, have failed, or have lost their place. */
   #last: Promise<void> | undefined;
   readonly #lastOfGroup = new Map<string | undefined, Promise<void>>();
+  /** The groups whose first job has lost its place. Their further jobs get none, or each would delay the whole queue again. */
+  readonly #overtaken = new Set<string | undefined>();
 
   constructor(link: Pick<Link, 'after' | 'notices'>, queue: string) {
     this.#link = link;
@@ -44,22 +46,24 @@ export class CheckedPublishes {
       const turn = Promise.allSettled([verdict, this.#last, this.#lastOfGroup.get(group)])
         .then(([outcome]) => {
           signal?.removeEventListener('abort', abort);
+          this.#overtaken.delete(group);
           if (this.#lastOfGroup.get(group) === turn) this.#lastOfGroup.delete(group);
           if (outcome.status === 'rejected') reject(outcome.reason);
           else if (!signal?.aborted) resolve(send());
         })
         .catch(reject);
       if (group !== undefined) this.#lastOfGroup.set(group, turn);
-      this.#last = this.#placeOf(turn);
+      if (!this.#overtaken.has(group)) this.#last = this.#placeOf(turn, group);
     });
   }
 
-  #placeOf(turn: Promise<void>): Promise<void> {
+  #placeOf(turn: Promise<void>, group: string | undefined): Promise<void> {
     return new Promise(leave => {
       const cancel = afterRunning(this.#link, PLACE_MS, () => {
         this.#link.notices.warn(
           `the schema of queue '${this.#queue}' has not checked a job within ${PLACE_MS} ms: later jobs overtake it, except those of its group`,
         );
+        if (group !== undefined) this.#overtaken.add(group);
         leave();
       });
       void turn.then(cancel).then(leave);

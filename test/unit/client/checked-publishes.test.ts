@@ -40,5 +40,11 @@ it('lets only jobs of other groups overtake a check that hangs', async () => {
   publish('b', 1, { group: 'b' });
   publish('none', 0);
   expect(await after(5_000)).toEqual(['WARNING', 'b', 'none']);
-  expect(await after(55_000)).toEqual(['a1', 'a2']);
+  publish('a3', 0, { group: 'a' });
+  publish('c', 0, { group: 'c' });
+  expect(await after(1)).toEqual(['c']);
+  expect(await after(55_000)).toEqual(['a1', 'a2', 'a3']);
+  publish('a4', 100, { group: 'a' });
+  publish('d', 0, { group: 'd' });
+  expect(await after(100)).toEqual(['a4', 'd']);
 });
