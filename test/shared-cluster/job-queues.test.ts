@@ -190,6 +190,22 @@ describe('a declaration warns', () => {
     await expectWarning('diverted', {}, "policy 'diverted' sends dead letters to exchange 'amq.fanout'");
   });
 
+  it('also as a parameter, which takes the same durations', async () => {
+    await warren.jobs('raw');
+    await policy('raw.failed', 0, { expires: 600_000 });
+    const set = await runHere([
+      'parameters',
+      'set',
+      'job-settings',
+      'raw',
+      '{"track":"7d"}',
+      '--address',
+      addressOf(0),
+    ]);
+    expect(set).toMatchObject({ code: 0, error: expect.stringContaining('removes dead letters') });
+    expect(await http.get('/api/parameters/job-settings/%2F/raw')).toMatchObject({ value: { track: '7D' } });
+  });
+
   it('of fields without effect', async () => {
     await expectWarning('outside', { 'delivery-limit': 0 }, `put 'delivery-limit' into "settings"`);
     await expectWarning('among', { arguments: { 'delivery-limit': 0 } }, `put 'delivery-limit' into "settings"`);
