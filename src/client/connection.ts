@@ -116,6 +116,19 @@ export class Connection {
     return this.#client.getChannel().getConnectivityState(false) === connectivityState.READY;
   }
 
+  get #bytesRead(): number {
+    return this.#sockets.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
+  }
+
+  /** Whether the node leaves a health check open for `END_TIMEOUT_MS`, and sends nothing else, either. */
+  isSilent(): Promise<boolean> {
+    const bytes = this.#bytesRead;
+    return new Promise(resolve => {
+      afterRunning(BACKGROUND, END_TIMEOUT_MS, () => resolve(this.#bytesRead === bytes));
+      void detached(() => this.#request(Health.method.check, {})).then(() => resolve(false));
+    });
+  }
+
   /** Connects and logs in. Returns why the node does not serve this client. */
   async establish(): Promise<WarrenError | undefined> {
     let timeout: string | undefined;
@@ -231,7 +244,7 @@ export class Connection {
   #watchSilence(ageMs: number, earlierBytes: number): void {
     if (this.#isClosed) return;
     this.blocks.tick();
-    const bytes = this.#sockets.reduce((sum, { bytesRead }) => sum + bytesRead, 0);
+    const bytes = this.#bytesRead;
     this.#silentMs = bytes === earlierBytes ? this.#silentMs + SILENCE_STEP_MS : 0;
     if (this.#silentMs >= SILENCE_MAX_MS) {
       this.#lost?.(`no answer for ${SILENCE_MAX_MS} ms`);

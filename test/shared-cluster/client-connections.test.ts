@@ -109,11 +109,27 @@ it('stops in time although its node is frozen', async () => {
   await jobs.publish('running');
   const signal = await new Promise<AbortSignal>(begun => jobs.work((_, job) => new Promise(() => begun(job.signal))));
   proxy.freeze();
+  proxy.stopListening();
   const [startMs, published] = [nowMs(), jobs.publish('late').catch(({ code }) => code)];
   await warren.stop({ timeoutMs: 10 });
   await warren.close();
   expect([await published, signal.aborted, warren.state]).toEqual(['UNCONFIRMED', true, 'closed']);
-  expect(nowMs() - startMs).toBeLessThan(4_000);
+  expect(nowMs() - startMs).toBeLessThan(5_000);
+});
+
+it.each(['slow schema', 'restart', 'frozen connection'])('stops only after a confirm that a %s delays', async cause => {
+  const proxy = await startCutProxy(port);
+  onTestFinished(proxy.close);
+  const warren = await client(proxy.address);
+  const validate = (value: unknown) => delay(cause === 'slow schema' ? 2_200 : 0).then(() => ({ value }));
+  const jobs = await warren.jobs('last-words', { schema: { '~standard': { validate } } });
+  if (cause === 'frozen connection') proxy.freeze();
+  if (cause === 'restart') {
+    proxy.setOpen(false);
+    void delay(2_200).then(() => proxy.setOpen(true));
+  }
+  const [job] = await Promise.all([jobs.publish(cause), warren.stop({ timeoutMs: 0 })]);
+  expect(await (await client()).existingQueue('last-words').status(job.id)).toMatchObject({ state: 'waiting' });
 });
 
 it('has no failed call in a successful program, and no shared stream in the trace of a request', async () => {

@@ -31,6 +31,8 @@ export async function startCutProxy(port: number) {
     freeze(): void {
       for (const socket of sockets) socket.unpipe().resume();
     },
+    /** Refuses further connections. The present ones stay. */
+    stopListening: (): void => void server.close(),
     /** While the proxy is not open, it ends each connection. */
     setOpen(open: boolean): void {
       isOpen = open;
