@@ -12,7 +12,7 @@ let warren: Warren;
 let http: HttpTestClient;
 let channel: ConfirmChannel;
 let worker: RetryingWorker;
-/** Its channel takes no messages. */
+/** A client whose channel takes no messages. */
 let publisher: RetryingWorker;
 const warnings: string[] = [];
 

@@ -1,0 +1,85 @@
+import { expect, it } from 'vitest';
+import { digestOf } from '../../../../../src/lib/digest.ts';
+import { VERSIONS } from '../../../../../src/lib/versions.ts';
+import { Way, wayEntry } from '../../../../../src/message/job-way.ts';
+import { type ProducerSequence, TRACKED_ID } from '../../../../../src/message/message-block.ts';
+import { SHOVEL_TAG } from '../../../../../src/message/shovel-tags.ts';
+import { writeCommand } from '../../../../../src/queue/commands/command-table.ts';
+import { writeEnqueue } from '../../../../../src/queue/commands/command-writers.ts';
+import { Settlement } from '../../../../../src/queue/commands/commands.ts';
+import { ShardMachine } from '../../../../../src/queue/shard-machine.ts';
+import { ShardState } from '../../../../../src/queue/state/shard-state.ts';
+import { checkInvariants } from '../../../../harness/queue/invariants.ts';
+import {
+  ALICE,
+  consume,
+  declare,
+  message,
+  outcomes,
+  QUEUE,
+  ShardDriver,
+  settle,
+  type Write,
+} from '../../../../harness/queue/shard-driver.ts';
+
+const DAY = { ms: 86_400_000, idsMax: 1_000 };
+const JOB = { queue: QUEUE, id: digestOf('pay') };
+const RUN = Way.scheduled | Way.run;
+const SEQUENCE: ProducerSequence = { publisher: [7, 7], number: 1, settledTo: 0 };
+
+const send =
+  (ways: number, producerSequence?: ProducerSequence): Write =>
+  out => {
+    const ids = [...['message-id', TRACKED_ID].map(header => ({ header, digest: JOB.id })), wayEntry(ways)];
+    writeEnqueue(out, [QUEUE], { ...message('pay'), ids, producerSequence });
+  };
+
+/** A job queue with one job. Its machine is restored from a checkpoint after each step. */
+function jobQueue(version: number = VERSIONS.v0_8_0) {
+  const driver = new ShardDriver();
+  driver.machine = new ShardMachine(new ShardState(version));
+  const run = (...writes: Write[]) => {
+    const [outcome] = outcomes(driver.run(ALICE, ...writes));
+    checkInvariants(driver.machine);
+    driver.restore();
+    return outcome;
+  };
+  run(declare(QUEUE, { track: DAY, deduplication: { header: 'message-id', window: DAY } }), send(0));
+  return { driver, run, stored: () => driver.machine.queueTraffic(QUEUE)!.published };
+}
+
+it.each([
+  ['the next run', RUN, '', Settlement.settle],
+  ['a dead letter', Way.sentBack, '', Settlement.discard],
+  ['a moved job', Way.carried, SHOVEL_TAG, Settlement.settle],
+] as const)('stores %s only when all nodes are upgraded', (_, ways, tag, how) => {
+  const counts = [VERSIONS.v0_7_0, VERSIONS.v0_8_0].map(version => {
+    const { run, stored } = jobQueue(version);
+    run(consume(1, { tag }));
+    expect(run(settle(how, 1, 1, 1), send(ways))).toBeUndefined();
+    return stored();
+  });
+  expect(counts).toEqual([1, 2]);
+});
+
+it('tells a client of its duplicate again if the answer was lost', () => {
+  const { driver, run } = jobQueue();
+  driver.waitedMs += 4 * DAY.ms;
+  for (let i = 0; i < 2; i++) expect(run(send(Way.unique, SEQUENCE))).toEqual({ kind: 'duplicate', isLate: true });
+});
+
+it('does not store a skipped run that another node repeats', () => {
+  const { run, stored } = jobQueue();
+  expect(run(send(RUN, SEQUENCE), consume(1))).toMatchObject({ kind: 'duplicate' });
+  run(settle(Settlement.settle, 1, 1, 1), send(RUN, SEQUENCE));
+  expect(stored()).toBe(1);
+});
+
+it('names the cancelled delivery of a job that runs again', () => {
+  const { run } = jobQueue();
+  run(consume(5));
+  run(out => writeCommand(out, { kind: 'cancel-job', ...JOB, number: 1, isRevoked: false, freesId: true }), send(0));
+  expect(run(out => writeCommand(out, { kind: 'message-status', ...JOB, isCancelled: false }))).toMatchObject({
+    status: { state: 'running', isCancelled: false, cancelledDeliveries: [expect.stringMatching(/\.5\/1$/)] },
+  });
+});
