@@ -325,6 +325,7 @@ it.each(['calm', 'failover'])(
         (await cluster.status(here.node.name)).shards.every(({ leader }) => leader && leader !== name);
       await eventually('new leaders', isReplaced);
       await cluster.revive(name);
+      await cluster.allServing();
     }
     const found: Record<string, string> = {};
     for (const [way, cells] of rows) found[way] = await rowOf(way, cells).catch(String);
