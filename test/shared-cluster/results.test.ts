@@ -108,7 +108,9 @@ it('finds a job among many queues, and marks only those in which a revoked one c
   await publish('waiting', 'q7');
   expect(await statesOf('waiting')).toMatchObject([{ queue: 'q7', state: 'waiting' }]);
   expect(await cancelledIn('waiting')).toEqual(['q7']);
-  expect(await cancelledIn('expected', '&expected_in=q1,q2,missing')).toEqual(['q1', 'q2']);
+  await publish('expected', 'q7');
+  expect(await cancelledIn('expected', '&expected_in=q1,q2,missing')).toEqual(['q1', 'q2', 'q7']);
+  expect(await cancelledIn('next-step', '&expected_in=q1')).toHaveLength(queues.length);
   expect(await cancelledIn('anywhere')).toHaveLength(queues.length);
   await ask('PUT', 'jobs/waiting', { payload: '', final: true });
   expect(await statesOf('waiting')).toBeUndefined();

@@ -10,7 +10,7 @@ import { type MessageStates, QUEUES_MAX, type StatesGateway, tooManyQueues } fro
 const ALL_MARKED_MAX = 20;
 
 export interface Revocation {
-  /** The names of the queues in which the job may arrive later. Undefined: it may arrive in any. */
+  /** The names of the queues in which the job is likely to arrive later. */
   readonly expectedIn: readonly string[] | undefined;
 }
 
@@ -29,9 +29,11 @@ export async function cancelIn(
     const states = await cancel(({ name }) => names.has(name));
     if (!states.ok) return states;
     const { found } = states.value;
-    // A running job can publish its retry to another queue.
-    const mayRetry = found.some(({ state }) => state === 'running') && queues.length <= QUEUES_MAX;
-    if (revocation.expectedIn !== undefined || (found.length > 0 && !mayRetry)) {
+    // An unknown job can arrive in any queue, and so can the retry of a running one.
+    const mayArriveAnywhere = found.length === 0 || found.some(({ state }) => state === 'running');
+    const isEnough =
+      queues.length > QUEUES_MAX ? found.length > 0 || revocation.expectedIn !== undefined : !mayArriveAnywhere;
+    if (isEnough) {
       for (const { queue } of found) names.add(queue);
       return succeeded({ ...states.value, asked: queues.filter(({ name }) => names.has(name)) });
     }

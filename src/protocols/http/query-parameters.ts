@@ -28,12 +28,14 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'DELETE warren/messages/:vhost/:id': {
     ...JOB,
     revoke: ['boolean', 'Whether a job with this id is also cancelled if it arrives later.'],
+    expected_in: ['string', 'With `revoke`, queues that get the mark in any case, separated by commas.'],
   },
   'GET warren/messages/:vhost/:id/events': STATES,
   'PUT warren/messages/:vhost/:id/result': QUEUE,
   'GET warren/results/:vhost/:queue/:id': {
     wait: ['number', 'Waits at most this many seconds for the result.'],
     version: ['integer', 'With `wait`, waits for a result with another version.'],
+    states: ['boolean', 'Whether a result that is missing or not final comes with the states of its job.'],
   },
   'DELETE queues/:vhost/:queue': {
     'if-empty': ['boolean', 'Deletes the queue only if it has no messages.'],

@@ -12,7 +12,7 @@ from .api import Api, WarrenError, path_of, reason_of
 from .failures import State
 from .ids import replacement_id
 
-# A revocation with a longer list of queues names none, and so concerns all.
+# A revocation with a longer list of queues names none.
 NAMES_LENGTH_MAX = 4000
 
 
