@@ -121,5 +121,5 @@ await runAcceptance(`Orders with seed ${values.seed}`, async () => {
     await cluster.stop();
   }
   const promises = Object.entries(PROMISES).map(([key, name]) => none(name, broken.filter(one => one === key).length));
-  return [note('orders', count * setups.length), ...promises];
+  return [note('orders', count * setups.length), note('jobs that ran', bank.runs.jobs), ...promises];
 });

@@ -74,9 +74,12 @@ export function drawOrder(random: Random, name: string, setup: Setup): Order {
   const length = { single: 1, chain: 3, chord: 4 }[shape];
   const at = isFirst ? 0 : random.integer(0, length - 1);
   const queue = (): string => pick(random, QUEUES.slice(0, 3));
+  // Celery gives a task up if a full queue refuses its retry, so only other steps meet that queue.
+  const withRoom = (one: string): string => (setup === 'no-results' && one === 'slow' ? 'jobs' : one);
   const steps = Array.from({ length }, (_, i): Step => {
     const step = { id: `${name}-${i}`, queue: queue(), countdown: pick(random, [undefined, undefined, 1]) };
     if (i !== at) return step;
+    step.queue = withRoom(step.queue);
     if (event === 'expires') return { ...step, countdown: 2, expires: 1 };
     const countdown = event === 'is cancelled while it waits' ? LONG : step.countdown;
     // A job queue accepts the id of a cancelled job again.
@@ -88,7 +91,7 @@ export function drawOrder(random: Random, name: string, setup: Setup): Order {
     (): Answer => ({
       kind: 'retry',
       seconds: pick(random, [0, 0, 1]),
-      queue: pick(random, [undefined, queue()]),
+      queue: pick(random, [undefined, withRoom(queue())]),
     }),
   );
   // The body of a chord needs the values of its header.

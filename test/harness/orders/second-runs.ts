@@ -39,6 +39,11 @@ export class SecondRuns {
     this.#nowMs = clock;
   }
 
+  /** The number of jobs that have run. */
+  get jobs(): number {
+    return this.#runs.size;
+  }
+
   /** Records a run, and returns the function that records its end. Only the first end counts. */
   begin(job: string, worker: string, step?: string): (outcome?: Run['outcome']) => void {
     const run: Run = { job, step, worker, beganMs: this.#nowMs(), endedMs: Infinity, outcome: undefined };

@@ -58,7 +58,7 @@ export class Shop {
             'x-deduplication-header': 'message-id',
             'x-cache-ttl': 86_400_000,
           }),
-        ...(setup === 'no-results' && name === 'slow' && { 'x-max-length': 5, 'x-overflow': 'reject-publish' }),
+        ...(setup === 'no-results' && name === 'slow' && { 'x-max-length': 2, 'x-overflow': 'reject-publish' }),
         ...(setup === 'quorum' && { 'x-queue-type': 'quorum' }),
       };
       await operator.ask('PUT', `queues/%/${name}.failed`, {
