@@ -115,3 +115,17 @@ it('finds a job among many queues, and marks only those in which a revoked one c
   await ask('PUT', 'jobs/waiting', { payload: '', final: true });
   expect(await statesOf('waiting')).toBeUndefined();
 });
+
+it('reads the message of a job without the backlog before it', async () => {
+  const channel = await (await cluster.connect('guest')).createConfirmChannel();
+  await channel.assertQueue('backlog', { arguments: { 'x-track': '1D', 'x-max-priority': 2 } });
+  for (let i = 0; i < 30; i++)
+    channel.sendToQueue('backlog', Buffer.from(`${i}`), { messageId: `m${i}`, priority: i % 3 });
+  await channel.waitForConfirms();
+  const http = new HttpTestClient(cluster.ports[0]!.management!);
+  const find = async (id: string) =>
+    (await http.ask('POST', '/api/warren/queues/%2F/backlog/find', { where: { '@id': id }, from_id: id, count: 1 }))
+      .json;
+  expect(await find('m25')).toMatchObject({ messages: [{ payload: '25' }], looked: 1 });
+  expect(await find('missing')).toMatchObject({ messages: [] });
+});

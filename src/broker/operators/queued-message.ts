@@ -81,4 +81,6 @@ export interface SearchRequest extends Omit<PageRequest, 'skip' | 'countMax'> {
    * bounds that index. Release 0.7.0 ignores it.
    */
   readonly job?: { readonly id: string; readonly lookedMax: number };
+  /** The search begins at the message that the queue tracks under this id, if it has one. Release 0.7.0 ignores it. */
+  readonly fromId?: string | undefined;
 }

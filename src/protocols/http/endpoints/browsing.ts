@@ -77,9 +77,9 @@ const find = action(
   'user',
   async call => {
     const { vhost, name: queue } = shownQueue(call);
-    const { after, count, truncate } = call.body;
+    const { after, from_id: fromId, count, truncate } = call.body;
     const from = cursorIn(after, parseMessagePosition);
-    const request = { vhost, queue, from, count, bodyBytesMax: bytesToRead(truncate) };
+    const request = { vhost, queue, from, fromId, count, bodyBytesMax: bytesToRead(truncate) };
     const page = orRefuse(await call.management.messages.find(request, searchOrder(call.body)));
     const { rows, free, held, looked, next } = page;
     return ok({
@@ -93,6 +93,7 @@ const find = action(
   fields({
     ...SEARCH_FIELDS,
     after: optional(text),
+    from_id: optional(text),
     count: usually(SHOWN_COUNT, whole(0)),
     truncate: usually(SHOWN_BYTES, whole(0)),
   }),
