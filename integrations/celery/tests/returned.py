@@ -3,7 +3,7 @@
 import socket
 import time
 
-from celery import chord
+from celery import chord, signals
 from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until
 from kombu import Queue
 from scene import Scene
@@ -30,6 +30,13 @@ class Returned(Scene):
                 large.get(timeout=LIMIT_SECONDS)
             with self.assertRaisesRegex(warren_celery.WarrenError, "the card has expired"):
                 failed.get(timeout=LIMIT_SECONDS)
+
+    def test_an_expired_task_does_not_end_a_worker_whose_backend_refuses_it(self):
+        self.open()
+        self.work(result_backend=f"warren_celery:Results+http://nobody:x@127.0.0.1:{CLUSTER['amqp'][0] + 10_000}")
+        expired = self.s("add", 1, 1).apply_async(headers={"expires": "2020-01-01T00:00:00+00:00"})
+        self.assertEqual(self.end_of(expired)[1], "the task has expired")
+        self.assertEqual(self.s("add", 1, 2).delay().get(timeout=LIMIT_SECONDS), 3)
 
     def test_a_silent_backend_does_not_hold_a_task_until_its_time_limit(self):
         self.open()
@@ -91,6 +98,16 @@ class Chords(Scene):
         self.assertEqual(until("body", lambda: lines(self.file)), ["[2, 3]"])
         self.assertEqual(until("failed poll", self.dead_letters), 1)
 
+    def test_a_chord_waits_for_a_task_in_a_queue_without_states(self):
+        self.open(track="4s")
+        self.vhost.declare(
+            "slow", {"x-message-ttl": 9_000, "x-dead-letter-exchange": "", "x-dead-letter-routing-key": "celery"}
+        )
+        self.work(task_routes={"add": {"queue": "slow"}})
+        self.s("now").delay().get(timeout=LIMIT_SECONDS)
+        header = [self.s("add", 1, i).set(queue=Queue("slow", no_declare=True)) for i in (1, 2)]
+        self.assertEqual(chord(header, self.s("total")).delay().get(timeout=LIMIT_SECONDS), 5)
+
     def test_a_poll_that_has_read_no_results_for_a_day_fails(self):
         self.open()
         self.work(result_backend_transport_options={"queue": "failed"})
@@ -110,6 +127,23 @@ class Revoked(Scene):
             if backend != "disabled":
                 until("state", lambda result=result: result.state == "REVOKED")
 
+    def test_the_caller_announces_a_cancelled_task_once_as_a_worker_would(self):
+        seen = []
+
+        def on_revoked(sender, request, **_):
+            seen.append((sender.name, request.id, list(request.args), request.group, request.chord["task"]))
+
+        signals.task_revoked.connect(on_revoked)
+        self.addCleanup(signals.task_revoked.disconnect, on_revoked)
+        for settings in {}, {"task_protocol": 1}, {"task_compression": "gzip"}:
+            self.open(result_backend="disabled", **settings)
+            for length, options in (1, {"countdown": 60}), (1, {"retries": 2}), (600_000, {}):
+                result = self.s("add", "x" * length, "é").apply_async(group_id="g", chord=self.s("total"), **options)
+                result.revoke()
+                result.revoke()
+                self.assertEqual(seen, [("add", result.id, ["x" * length, "é"], "g", "total")])
+                seen.clear()
+
     def test_a_caller_that_the_api_refuses_gets_a_warning(self):
         self.open(result_backend="disabled")
         self.app.control.broadcast("ping")
@@ -123,4 +157,4 @@ class Revoked(Scene):
         )
         with self.assertLogs("warren_celery") as logs:
             self.app.control.revoke("payment")
-        self.assertIn("not cancelled in its queue", logs.output[0])
+        self.assertIn("not cancelled in its queue", logs.output[-1])

@@ -6,7 +6,7 @@ import tempfile
 from pathlib import Path
 
 from celery import chord, group
-from celery.exceptions import ChordError
+from celery.exceptions import BackendError, ChordError
 from cluster import LIMIT_SECONDS, administer, until
 from scene import Scene
 
@@ -20,6 +20,13 @@ class WithRedis(Scene):
         until("Redis", Path(folder, "redis").exists)
         self.open(result_backend=f"redis+socket://{folder}/redis")
         self.work(result_backend_transport_options={"retry_policy": {"max_retries": 1}})
+
+    def test_a_reader_learns_that_redis_has_refused_a_value(self):
+        self.app.backend.client.config_set("proto-max-bulk-len", "1mb")
+        result = self.s("text", 2_000_000).delay()
+        with self.assertRaisesRegex(BackendError, "has succeeded"):
+            result.get(timeout=LIMIT_SECONDS)
+        self.assertEqual(self.end_of(result), ("done", None))
 
     def test_chords_end_and_a_task_that_has_returned_is_done_without_redis(self):
         policy = {"pattern": "^celery$", "definition": {"history-max-age": "1D"}}

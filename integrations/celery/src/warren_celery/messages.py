@@ -1,4 +1,4 @@
-"""The states of the messages of tasks, in all queues with `x-track`."""
+"""The messages of tasks and their states, in all queues with `x-track`."""
 
 from __future__ import annotations
 
@@ -7,13 +7,19 @@ from typing import Any
 from urllib.parse import quote
 
 from celery import Celery
+from celery.app.task import Context
+from kombu.message import Message
+from kombu.serialization import prepare_accept_content
 
 from .api import Api, WarrenError, path_of, reason_of
-from .failures import State
+from .failures import State, living
 from .ids import replacement_id
+from .store import payload_of
 
 # A revocation with a longer list of queues names none.
 NAMES_LENGTH_MAX = 4000
+# A search returns this many bytes of a body. The request for a larger one needs the tag `management`.
+FOUND_BYTES_MAX = 512 * 1024
 
 
 class Messages:
@@ -26,24 +32,68 @@ class Messages:
 
         `first` has those of its first message, if the caller has read them.
         """
+        return self._latest(task_id, cancel, first)[1]
+
+    def request_of(self, task_id: str) -> Context | None:
+        """The request that a worker would make of a task's message. None if the task neither waits nor runs."""
+        message_id, states = self._latest(task_id)
+        if not (places := living(states)):
+            return None
+        path = path_of("warren", "queues", self._api.address.vhost, places[0]["queue"])
+        search = {"where": {"@id": message_id}, "from_id": message_id, "count": 1, "truncate": FOUND_BYTES_MAX}
+        page = self._answer("POST", f"{path}/find", search)
+        while not page["messages"]:
+            if "next" not in page:
+                return None
+            page = self._answer("POST", f"{path}/find", {**search, "after": page["next"]})
+        [found] = page["messages"]
+        body = payload_of(found)
+        if len(body) < found["payload_bytes"]:
+            body = self._answer("GET", f"{path}/{path_of('messages', found['position'], 'body')}")
+        return _request_in(self._app, body, found["properties"])
+
+    def may_be_untracked(self) -> bool:
+        """Whether the application has a queue in which a task would have no state."""
+        path = path_of("warren", "messages", self._api.address.vhost, "any")
+        answers = (self._api.ask("GET", f"{path}?queue={path_of(name)}") for name in _queue_names(self._app))
+        return any(status >= 300 for status, _ in answers)
+
+    def _latest(self, task_id: str, cancel: bool = False, first: list[State] | None = None) -> tuple[str, list[State]]:
         message_id = task_id
         found = self._ask(message_id, cancel) if first is None else first
         while any(one["state"] == "done" for one in found):
-            message_id = replacement_id(task_id, message_id)
-            if not (later := self._ask(message_id, cancel)):
+            later_id = replacement_id(task_id, message_id)
+            if not (later := self._ask(later_id, cancel)):
                 break
-            found = later
-        return found
+            message_id, found = later_id, later
+        return message_id, found
 
     def _ask(self, message_id: str, cancel: bool) -> list[State]:
         path = path_of("warren", "messages", self._api.address.vhost, message_id)
         if cancel:
-            names = quote(",".join({getattr(one, "name", one) for one in _queues_of(self._app) if one}), safe="")
+            names = quote(",".join(_queue_names(self._app)), safe="")
             path += "?revoke=true" + (f"&expected_in={names}" if len(names) <= NAMES_LENGTH_MAX else "")
-        status, answer = self._api.ask("DELETE" if cancel else "GET", path)
+        return list(self._answer("DELETE" if cancel else "GET", path)["states"])
+
+    def _answer(self, method: str, path: str, body: object = None) -> Any:
+        status, answer = self._api.ask(method, path, body)
         if status >= 300:
             raise WarrenError(f"{self._api.address} has refused a request for a task: {reason_of(status, answer)}")
-        return list(answer["states"])
+        return answer
+
+
+def _request_in(app: Celery, body: bytes, properties: dict[str, Any]) -> Context:
+    coding = {name: properties.get(name) for name in ("content_type", "content_encoding", "headers")}
+    fields = Message(body, accept=prepare_accept_content(app.conf.accept_content), **coding).decode()
+    # With version 1 of Celery's protocol, the body has all fields.
+    if not isinstance(fields, dict):
+        args, kwargs, embedded = fields
+        fields = {**properties["headers"], **(embedded or {}), "args": args, "kwargs": kwargs}
+    return Context(fields, reply_to=properties.get("reply_to"), correlation_id=properties.get("correlation_id"))
+
+
+def _queue_names(app: Celery) -> set[str]:
+    return {getattr(one, "name", one) for one in _queues_of(app) if one}
 
 
 def _queues_of(app: Celery) -> Iterator[Any]:

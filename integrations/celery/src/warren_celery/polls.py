@@ -87,7 +87,8 @@ def _read_ahead(poll: Any, backend: Results, kwargs: dict[str, Any]) -> None:
     kwargs["interval"] = min(max(kwargs.get("interval") or poll.default_retry_delay, pause), kept_seconds / 4)
     if BROKEN not in kwargs and age > kept_seconds and all(one["status"] == states.PENDING for one in metas.values()):
         unfinished = islice((task for task in tasks if str(task.id) not in values), SEARCHED_MAX)
-        poll.request.warren_is_stalled = not any(_shows_life(backend, task) for task in unfinished)
+        may_live = backend.may_be_untracked() or any(_shows_life(backend, task) for task in unfinished)
+        poll.request.warren_is_stalled = not may_live
 
 
 def _await_results(poll: Any, backend: Results, values: dict[str, Any]) -> None:
