@@ -111,11 +111,13 @@ def make_app(settings):
         raise self.retry(queue=Queue("idle", no_declare=True), countdown=0)
 
     @task(bind=True)
-    def report(self, file):
+    def report(self, file, retries=False):
         """Ends when the file exists."""
         self.update_state(state="PROGRESS", meta={"percent": 40})
         while not Path(file).exists():
             time.sleep(0.02)
+        if retries:
+            raise self.retry(countdown=0)
         return "report"
 
     @task(base=Task)

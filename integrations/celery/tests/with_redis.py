@@ -28,6 +28,16 @@ class WithRedis(Scene):
             result.get(timeout=LIMIT_SECONDS)
         self.assertEqual(self.end_of(result), ("done", None))
 
+    def test_the_cancelled_retry_of_a_running_task_fails_its_chord(self):
+        result = chord(
+            [self.s("report", self.file, True).set(task_id="running"), self.s("now")], self.s("total")
+        ).delay()
+        until("progress", lambda: self.app.backend.get_state("running") == "PROGRESS")
+        self.app.control.revoke("running", reply=True, limit=1, timeout=LIMIT_SECONDS)
+        Path(self.file).touch()
+        until("failure", lambda: result.state == "FAILURE")
+        self.assertEqual(self.app.backend.get_state("running"), "REVOKED")
+
     def test_chords_end_and_a_task_that_has_returned_is_done_without_redis(self):
         policy = {"pattern": "^celery$", "definition": {"history-max-age": "1D"}}
         administer("PUT", "policies", self.vhost.name, "history", body=policy)
