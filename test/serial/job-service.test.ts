@@ -8,7 +8,7 @@ import { runHere } from '../harness/nodes/run-warren.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { VALUES } from '../harness/orders/bank.ts';
 import { ODD_VALUES } from '../harness/orders/odd-values.mjs';
-import { SecondRuns } from '../harness/orders/second-runs.ts';
+import { type Run, SecondRuns } from '../harness/orders/second-runs.ts';
 import { FIRST_SEED } from '../harness/runs.ts';
 import { delay, nowMs } from '../harness/waiting.ts';
 
@@ -166,7 +166,9 @@ it(`each job of a service ends, runs again only with a cause, and each wait gets
     async () => {
       const old = workers;
       workers = await deploy('second', { attempts: 3, rateLimit: 100 });
-      await old.stop({ timeoutMs: 20_000 });
+      const nearDeadlineMs = nowMs() + 19_000;
+      const isLate = ({ worker, endedMs }: Run): boolean => worker === 'first' && endedMs > nearDeadlineMs;
+      await runs.interrupt('stopped at a deadline', isLate, () => old.stop({ timeoutMs: 20_000 }));
     },
   ];
   for (const fault of fc.sample(fc.shuffledSubarray(faults, { minLength: faults.length }), {
