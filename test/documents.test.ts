@@ -17,6 +17,7 @@ const documents = [
   'scripts/README.md',
   'test/README.md',
   'src/README.md',
+  'src/lib/versions.md',
   ...folders.map(folder => `src/${folder}/README.md`),
   ...readdirSync(join(root, 'docs'), { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('.md'))
