@@ -159,8 +159,17 @@ export interface EarlierRecords {
 /** A text that differs after each change of a state. Empty: the queue does not know the id. */
 export function markOf(status: MessageStatus | undefined): string {
   if (status === undefined || status.state === 'unknown') return '';
-  const { state, atMs, attempts, isCancelled, resultAt, progress } = status;
-  return [state, atMs, attempts, isCancelled, resultAt, progress?.timeMs, progress?.percent].join();
+  const { state, atMs, attempts, isCancelled, resultAt, progress, cancelledDeliveries = [] } = status;
+  return [
+    state,
+    atMs,
+    attempts,
+    isCancelled,
+    resultAt,
+    progress?.timeMs,
+    progress?.percent,
+    ...cancelledDeliveries,
+  ].join();
 }
 
 const CANCELLED = 0x80;

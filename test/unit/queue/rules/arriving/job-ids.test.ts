@@ -83,3 +83,15 @@ it('names the cancelled delivery of a job that runs again', () => {
     status: { state: 'running', isCancelled: false, cancelledDeliveries: [expect.stringMatching(/\.5\/1$/)] },
   });
 });
+
+it('wakes the watch of a cancelled handler although a job with its id waits both before and after', () => {
+  const { driver, run } = jobQueue();
+  run(consume(5, { prefetch: 1 }));
+  driver.waitedMs += 2 * DAY.ms;
+  run(send(0));
+  const mark = () => driver.machine.browser.statusMark(QUEUE, JOB.id);
+  const before = mark();
+  run(out => writeCommand(out, { kind: 'cancel-job', ...JOB, number: 1, isRevoked: false, freesId: true }), send(0));
+  expect([before, mark()].map(text => text.split(',')[0])).toEqual(['waiting', 'waiting']);
+  expect(mark()).not.toBe(before);
+});
