@@ -43,7 +43,7 @@ beforeAll(async () => {
 
 beforeEach(async () => {
   channel = await connection.createConfirmChannel();
-  warren = await connect(`127.0.0.1:${cluster.ports[0]!.grpc}`);
+  warren = await connectQuietly(`127.0.0.1:${cluster.ports[0]!.grpc}`);
 });
 
 afterEach(async () => {
@@ -267,25 +267,24 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     expect(read).toEqual(['one', 'two']);
   },
   'docs/use/long-jobs.md, Node.js': async code => {
-    const mails = await warren.queue('mails');
-    await mails.publish({ receivers: Array.from({ length: 250 }, (_, i) => i) }, { messageId: 'news' });
+    const mails = await warren.jobs('mails', { retryAfterMs: 1 });
+    await mails.publish({ receivers: Array.from({ length: 250 }, (_, i) => i) }, { id: 'news' });
     const sent: number[] = [];
     const send = async (receiver: number): Promise<void> => {
-      if (sent.length === 230) throw new Unforeseen();
-      sent.push(receiver);
+      if (sent.push(receiver) === 230) throw new Unforeseen();
     };
-    await expect(runSample(code, { warren, send })).rejects.toThrow(Unforeseen);
-    void runSample(code, { warren, send: async (receiver: number) => void sent.push(receiver) });
-    await eventually('all mails', () => sent.length === 280);
+    await runSample(code, { warren, send });
+    await mails.job('news').result();
+    expect(sent.length).toBe(280);
     expect(sent.slice(230, 232)).toEqual([200, 201]);
   },
   'docs/use/long-jobs.md, Steps': async code => {
-    const orders = await warren.queue('orders', { track: '7D' });
-    await orders.publish({ order: 17 }, { messageId: 'order-17' });
+    const orders = await warren.jobs('orders');
+    await orders.publish({ order: 17 }, { id: 'order-17' });
     const keys: string[] = [];
     const charge = async (_: unknown, { idempotencyKey }: { idempotencyKey: string }) => keys.push(idempotencyKey);
-    void runSample(code, { orders, charge, sendReceipt: async () => {} });
-    await eventually('the end', async () => (await orders.status('order-17')).state === 'done');
+    await runSample(code, { orders, charge, sendReceipt: async () => {} });
+    await orders.job('order-17').result();
     expect(keys).toEqual(['order-17/charge']);
   },
   'docs/use/job-state.md, Job state': async code => {
@@ -293,10 +292,10 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     expect(await run('messages', 'status', '4711')).toMatch(/^jobs +waiting /m);
   },
   'docs/use/job-state.md, Job results': async code => {
-    const jobs = await warren.queue('jobs', { track: '7D' });
-    await jobs.publish({ month: 3 }, { messageId: '4711' });
-    void runSample(code, { jobs, makeReport: async () => ({ total: 17 }) });
-    expect(await jobs.result('4711')).toEqual({ total: 17 });
+    const jobs = await warren.jobs('jobs');
+    const job = await jobs.publish({ month: 3 });
+    await runSample(code, { jobs, makeReport: async () => ({ total: 17 }) });
+    expect(await job.result()).toEqual({ total: 17 });
   },
   [SERVICE]: async () => {
     const broker = await startBroker();
@@ -336,7 +335,23 @@ const PROGRAMS: Readonly<Record<string, (code: string) => Promise<void>>> = {
     await channel.waitForConfirms();
     expect(await channel.get('previews')).toBe(false);
   },
-  'docs/use/groups.md, Message groups and ordering': async code => {
+  'docs/use/retries.md, Retries': async code => {
+    await runSample(code, { warren, charge: () => Promise.reject(new Unforeseen('no card')) });
+    const job = await (await warren.jobs('jobs')).publish({ order: 17 });
+    await eventually('the delay', async () => (await job.status()).state === 'delayed');
+    expect((await job.status()).reason).toContain('no card');
+  },
+  'docs/use/groups.md, One job per customer at a time': async code => {
+    const ended: number[] = [];
+    const book = async ({ amount }: { amount: number }): Promise<void> => {
+      if (amount === 500) await eventually('the other customer', () => ended.includes(20));
+      ended.push(amount);
+    };
+    await runSample(code, { warren, book });
+    await eventually('all bookings', () => ended.length === 3);
+    expect(ended).toEqual([20, 500, 70]);
+  },
+  'docs/use/groups.md, One job per customer at a time 2': async code => {
     await runSample(code, { channel, body: Buffer.from('500') });
     await channel.waitForConfirms();
     await hold({ bookings: 1 });
@@ -510,7 +525,7 @@ it('the queue of connect.md keeps a job after ten attempts, stores an id once, a
 
 it('the command of retries.md converts a queue, which then keeps a job after five attempts', async () => {
   await channel.assertQueue('jobs');
-  await type('docs/use/retries.md, Retries');
+  await type('docs/use/retries.md, Retries 2');
   expect(await attemptsIn('jobs')).toBe(5);
 });
 
