@@ -20,6 +20,9 @@ const QUEUE: QueryParameters = { queue: ['string', 'Looks for the id only in thi
 const STATES: QueryParameters = { ...QUEUE, attempts: ['boolean', 'Whether the states list their attempts.'] };
 const JOB: QueryParameters = { ...STATES, wait: ['integer', 'Waits at most this many seconds for the job to end.'] };
 const COUNTED: QueryParameters = { counted: ['boolean', 'Whether the answer has the number of deleted messages.'] };
+const AFTER: QueryParameters = { after: ['string', 'The value of `next` in the previous answer.'] };
+const COUNT: QueryParameters = { count: ['integer', 'The maximum number of rows in the answer.'] };
+const ALL: QueryParameters = { all: ['boolean', 'Whether all are deleted, instead of those that the body names.'] };
 const IMPORT: QueryParameters = { results: ['boolean', 'Whether the answer has counts and warnings.'] };
 
 /** The parameters other than `PAGING`, by the keys of `Answers`. */
@@ -37,6 +40,18 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
     version: ['integer', 'With `wait`, waits for a result with another version.'],
     states: ['boolean', 'Whether a result that is missing or not final comes with the states of its job.'],
   },
+  'GET warren/queues/:vhost/:queue/leases': { lease: ['integer', 'Only the lease with this id.'] },
+  'GET warren/queues/:vhost/:queue/messages': {
+    ...AFTER,
+    ...COUNT,
+    truncate: ['integer', 'The maximum number of bytes of each body.'],
+  },
+  'GET warren/queues/:vhost/:queue/failures': AFTER,
+  'GET warren/queues/:vhost/:queue/groups': COUNT,
+  'GET warren/delays/:vhost/:exchange': AFTER,
+  'GET warren/audit': { before: ['integer', 'The value of `next` in the previous answer.'], ...COUNT },
+  'DELETE warren/delays/:vhost/:exchange': ALL,
+  'DELETE warren/dead-letters/:vhost': ALL,
   'DELETE queues/:vhost/:queue': {
     'if-empty': ['boolean', 'Deletes the queue only if it has no messages.'],
     'if-unused': ['boolean', 'Deletes the queue only if it has no consumers.'],

@@ -72,6 +72,8 @@ it('describes how to wait for a job, to page, to delete an empty queue, and to i
     '/queues': { get: takes('page') },
     '/connections': { get: takes('page_size') },
     '/queues/{vhost}/{queue}': { delete: takes('if-empty') },
+    '/warren/queues/{vhost}/{queue}/messages': { get: takes('after') },
+    '/warren/delays/{vhost}/{exchange}': { get: takes('after'), delete: takes('all') },
     '/definitions': { post: { requestBody: { content: { 'application/json': { schema: { type: 'object' } } } } } },
   });
 });
