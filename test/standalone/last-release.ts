@@ -37,6 +37,8 @@ const { values } = parseArgs({
 const [seed, share, only] = [Number(values.seed), Number(values.share), new RegExp(values.only)];
 const AMQP_PROGRAMS = 100;
 const PARALLEL = 8;
+/** If a smaller share of a kind of calls succeeds with the release, their generator is broken, and the run proves nothing. */
+const SUCCEEDING_MIN = 0.1;
 
 const random = new SeededRandom(seed);
 const clusters: ServerCluster[] = [];
@@ -72,7 +74,8 @@ async function check<One extends { readonly text: string }>(
     }
   };
   await Promise.all(Array.from({ length: PARALLEL }, work));
-  return note(`${kind}: calls that succeed with ${values.earlier}`, `${compared - before} of ${chosen.length}`);
+  const name = `${kind}: of ${chosen.length} calls, those that succeed with ${values.earlier}`;
+  return atLeast(name, compared - before, values.only === '' ? Math.floor(chosen.length * SUCCEEDING_MIN) : 0);
 }
 
 function checkAmqp(earlier: Side, later: Side): Promise<Criterion> {

@@ -1,5 +1,6 @@
 import { inspect } from 'node:util';
 import fc, { type Arbitrary } from 'fast-check';
+import type { Job } from '../../../src/client/client.ts';
 import { CALLS, connectOptions, FIELDS_OF_OPTIONS, WRONG_VALUES } from '../clients/sloppy-calls.ts';
 import type { Call, Scene } from './scene.ts';
 
@@ -61,7 +62,28 @@ const connectCall = (addresses: unknown, options: unknown): Call => ({
   },
 });
 
+const HANDLERS: Readonly<Record<string, (value: unknown, job: Job) => unknown>> = {
+  returns: value => value,
+  'has a step that returns': (value, job) => job.step('a', () => value).then(() => {}),
+  'saves the progress': (value, job) => job.saveProgress(value),
+};
+
+/** A job that fails leaves no fewer messages, and `work` goes on. So these calls wait for the result. */
+function* jobCalls(): Generator<Call> {
+  for (const [name, handler] of Object.entries(HANDLERS))
+    for (const value of WRONG_VALUES)
+      yield {
+        text: `a job that ${name} ${shown(value)}`,
+        async run({ warren }) {
+          const jobs = await warren.jobs('once', { attempts: 1 });
+          jobs.work((_, job) => handler(value, job));
+          await (await jobs.publish({})).result();
+        },
+      };
+}
+
 export function* clientCalls(seed: number): Generator<Call> {
+  yield* jobCalls();
   for (const other of ['', undefined, null, NODE]) yield connectCall([NODE, other], {});
   // The port has no TLS.
   for (const [options] of argumentLists([connectOptions], seed))

@@ -3,6 +3,7 @@ import { pathToFileURL } from 'node:url';
 import type * as Client from '../../../src/client/client.ts';
 import { HttpTestClient } from '../clients/http-client.ts';
 import type { ClusterNode } from '../nodes/warren-cluster.ts';
+import { eventually } from '../waiting.ts';
 
 /** A node, and the build whose client and command line call it. */
 export interface Side {
@@ -33,7 +34,7 @@ export async function openScene({ program, node }: Side, hasJobs: boolean) {
   const address = `127.0.0.1:${node.grpc}`;
   const client: typeof Client = await import(pathToFileURL(join(dirname(program), '../dist/client/client.js')).href);
   await http.ask('PUT', `/api/vhosts/${vhost}`, {});
-  const warren = await client.connect(address, { vhost });
+  const warren = await client.connect(address, { vhost, onError() {} });
   const [failed, queue, exchange, jobs] = await Promise.all([
     warren.queue('orders.failed'),
     warren.queue('orders', {
@@ -50,7 +51,7 @@ export async function openScene({ program, node }: Side, hasJobs: boolean) {
   const consumer = queue.consume({ prefetch: 1 });
   (await consumer.next()).value!.reject();
   const message = (await consumer.next()).value!;
-  while ((await failed.count()).messages === 0);
+  await eventually('the dead letter', async () => (await failed.count()).messages > 0, { pauseMs: 1 });
 
   /** Deletes the virtual host, and returns the number of messages that each queue had. */
   const end = async (): Promise<Record<string, number>> => {
