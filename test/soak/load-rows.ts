@@ -1,4 +1,4 @@
-import { only, program, type Row, tests } from './row.ts';
+import { GUARANTEE, only, program, type Row, tests } from './row.ts';
 
 /** Rows with many messages, queues or connections. The short forms use small numbers, and do not judge speed. */
 export const LOAD: readonly Row[] = [
@@ -31,7 +31,7 @@ export const LOAD: readonly Row[] = [
   {
     name: 'records-upgrade',
     shows: 'three nodes of the previous release that are full of records are upgraded, get a new disk, and lose none',
-    paths: 'src/cluster/node-session/record-room.ts src/node/health/memory-alarm.ts',
+    paths: GUARANTEE,
     short: [program('records-upgrade --jobs 160000 --budget-mib 16')],
     full: [program('records-upgrade')],
   },
