@@ -20,7 +20,7 @@ export const ORDERS_PER_SECOND = 5;
 const CUSTOMERS = 50;
 const INVOICE_SECONDS_MAX = 60;
 const RESULTS_PER_REQUEST = 500;
-/** The recipe of 0.6.0, on which the shop opens. That release has no job queues. */
+/** A queue for tasks as applications declare it without the preset for jobs. */
 const TASK_QUEUE = {
   'x-delayed-retry-min': 5_000,
   'x-delayed-retry-multiplier': 2,

@@ -72,7 +72,7 @@ export class SimGateway {
   /** Wakes clients that wait for something without a notification. */
   tick(): void {
     const { version, swarm } = this.#node.cluster;
-    // Readers begin to fetch with the upgrade.
+    // As a node does, it asks its shards for the version after an upgrade.
     if (version > this.#version && (swarm.workload.streams ?? swarm.workload.histories) !== undefined)
       for (const { client } of this.#streams.values()) client.requireVersion(version);
     this.#version = version;
