@@ -60,7 +60,7 @@ const stepOf = (count: number): number => Math.min(IDS_PER_PAGE - 1, Math.floor(
 const BUNDLED_STEP = 1 / 20;
 
 /** The time for the next `drop-records`, which drops at least one record. `NEVER`: the queue has none. */
-export function nextCutMs(state: ShardState, id: QueueId): number {
+export function nextCutMs(state: ShardState, id: QueueId, areResults = false): number {
   const queue = state.stored(id);
   if (queue === undefined) return NEVER;
   const { tracking, history, messages } = queue;
@@ -74,7 +74,9 @@ export function nextCutMs(state: ShardState, id: QueueId): number {
   const othersMs = Math.min(historyMs, windowCutMs(tracking?.attempts), results ? resultsCutMs(results) : NEVER);
   // A large window loses only whole pages, so a time within a page would part results from their states.
   const isInPage = ends !== undefined && ends.end - ends.start > FEW_ENDS && ends.timeAt(ends.start) <= othersMs;
-  return Math.min(windowCutMs(ends), isInPage ? NEVER : othersMs);
+  if (!isInPage) return Math.min(windowCutMs(ends), othersMs);
+  // The next page may begin at the same time, and its jobs keep their results.
+  return areResults ? Math.min(windowCutMs(ends), ends.timeAt(ends.start + IDS_PER_PAGE) - 1) : windowCutMs(ends);
 }
 
 function windowCutMs(ends: IdWindow | undefined): number {

@@ -101,3 +101,32 @@ it('drops a history on all replicas when the memory of a follower is full, and k
     expect(machine.queueCounts([...machine.queueIds()][0]!)).toMatchObject({ ready: MESSAGES, historyMessages: 0 });
   }
 });
+
+it.each(['its disk', 'the log', 'a snapshot'])('a small node deletes no records that it gets from %s', async source => {
+  const { cluster, kept } = await remembering(options => {
+    const checkpoints = {
+      ...options.replica.checkpoints,
+      entries: source === 'a snapshot' ? 50 : 1e9,
+      trailingEntries: 0,
+      catchUpBytesMax: 0,
+      idleMs: 1e9,
+    };
+    return { ...options, replica: { ...options.replica, checkpoints } };
+  });
+  const client = await cluster.client('node-0');
+  const publish = async (): Promise<void> => {
+    await cluster.world.until('publishes are allowed', () => client.connection.mayPublish);
+    for (let i = 0; i < MESSAGES; i++) client.publish('q', 'more');
+    await cluster.world.until('all are confirmed', () => client.unanswered === 0);
+  };
+  if (source !== 'the log') await publish();
+  cluster.kill('node-2');
+  if (source === 'the log') await publish();
+  if (source === 'a snapshot') cluster.replaceDisk('node-2');
+  cluster.start('node-2').memory.recordBudget = 1;
+  await cluster.world.run(LONG_MS);
+  expect(cluster.log.some(line => line.includes('installed a snapshot'))).toBe(source === 'a snapshot');
+  expect(kept()).toBe(2 * MESSAGES);
+  await publish();
+  await cluster.world.until('new records replace old ones', () => kept() < 3 * MESSAGES);
+});

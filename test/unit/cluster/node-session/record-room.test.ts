@@ -76,8 +76,9 @@ it('drops the oldest records of the largest queue together, and never messages o
   const before = driver.machine.queueCounts(queueId(2))!;
   cutTo(driver, 0.8);
   expect([small.recordsOf(1), large.recordsOf(1), large.recordsOf(15_000)]).toEqual([ALL, [], ALL]);
-  const parted = Array.from({ length: 20_000 }, (_, i) => large.recordsOf(i + 1).length % 3).filter(Boolean);
-  expect(parted.length).toBeLessThan(100);
+  const parted = Array.from({ length: 20_000 }, (_, i) => large.recordsOf(i + 1)).filter(has => has.length % 3 > 0);
+  expect(parted.length).toBeLessThanOrEqual(100);
+  expect(parted.filter(has => !has.includes('result'))).toEqual([]);
   expect(driver.machine.queueCounts(queueId(2))!.statesSinceMs).toBeGreaterThan(before.statesSinceMs! + 40_000);
   const cut = [...driver.machine.keptPasts(0)].flatMap(({ kept }) => kept.filter(({ cutToMs }) => cutToMs));
   expect(cut.map(({ kind }) => kind)).toEqual(['histories', 'states', 'results']);
