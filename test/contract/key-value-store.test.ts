@@ -81,7 +81,7 @@ it('level replaces a MANIFEST that has grown, and keeps the batches of that time
   await rm(directory, { recursive: true });
 });
 
-it('level stops no node for a damaged table if the read is optional', async () => {
+it('level stops no node for a damaged table if the read is optional, or skips damage', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'warren-level-'));
   const open = () => LevelStore.open({ directory, ...LEVEL }, { room, failed: expect.fail, unreadable: expect.fail });
   const key = Uint8Array.of(1);
@@ -93,6 +93,9 @@ it('level stops no node for a damaged table if the read is optional', async () =
   truncateSync(table, statSync(table).size - 8);
   const store = await open();
   expect(await store.getMany([key], { isOptional: true })).toEqual([undefined]);
+  const intact = Uint8Array.of(2);
+  await store.batch([{ type: 'put', key: intact, value: intact }], { sync: true });
+  expect(await store.getMany([key, intact], { skipsDamage: true })).toEqual([undefined, intact]);
   await store.close();
   await rm(directory, { recursive: true });
 });

@@ -54,7 +54,7 @@ export interface CleaningStore {
   readStragglers(
     group: GroupId,
     stragglers: readonly StragglerId[],
-    options?: { readonly isOptional?: boolean },
+    options?: { readonly isOptional?: boolean; readonly skipsDamage?: boolean },
   ): Promise<(Uint8Array | undefined)[]>;
   /** Returns groups with many dead stragglers, the one with the most first. */
   sweepsWanted(): readonly SweepWanted[];

@@ -3,7 +3,10 @@ export type KeyValueOperation =
   | { readonly type: 'del'; readonly key: Uint8Array };
 
 export interface ReadOptions {
+  /** After damage or a read error, all values count as missing, and the node does not stop. */
   readonly isOptional?: boolean;
+  /** Exactly the values in damaged parts of the store count as missing. A read error still stops the node. */
+  readonly skipsDamage?: boolean;
 }
 
 /** Keys in [from, to), compared as bytes. */
@@ -21,7 +24,7 @@ export interface KeyRange {
  * - Returned values may be damaged, so callers must check them (R16).
  */
 export interface KeyValueStore {
-  /** The values of the keys, in the same order; undefined for missing ones. `isOptional`: also after a read error, which then stops no node. */
+  /** The values of the keys, in the same order; undefined for missing ones. */
   getMany(keys: readonly Uint8Array[], options?: ReadOptions): Promise<readonly (Uint8Array | undefined)[]>;
   batch(operations: readonly KeyValueOperation[], options: { readonly sync: boolean }): Promise<void>;
   /**

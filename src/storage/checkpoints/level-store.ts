@@ -106,11 +106,17 @@ export class LevelStore implements KeyValueStore {
 
   async getMany(
     keys: readonly Uint8Array[],
-    { isOptional = false } = {},
+    { isOptional = false, skipsDamage = false } = {},
   ): Promise<readonly (Uint8Array | undefined)[]> {
-    const ifUnreadable = isOptional ? keys.map(() => undefined) : undefined;
-    const values = await this.#read<(Uint8Array | undefined)[]>(() => this.#level.getMany([...keys]), ifUnreadable);
-    return values.map(value => value && plainBytes(value));
+    const values = await this.#read(() =>
+      this.#level.getMany([...keys]).catch((error: Error) => {
+        if (isUnreadable(error) ? isOptional || skipsDamage : isOptional && isBadSector(error)) return undefined;
+        throw error;
+      }),
+    );
+    if (values !== undefined) return values.map(value => value && plainBytes(value));
+    if (isOptional || keys.length === 1) return keys.map(() => undefined);
+    return (await Promise.all(keys.map(key => this.getMany([key], { skipsDamage })))).flat();
   }
 
   async batch(operations: readonly KeyValueOperation[], options: { readonly sync: boolean }): Promise<void> {
@@ -229,7 +235,7 @@ export class LevelStore implements KeyValueStore {
     await this.#level.close();
   }
 
-  async #read<Result>(read: () => Promise<Result>, ifUnreadable?: Result): Promise<Result> {
+  async #read<Result>(read: () => Promise<Result>): Promise<Result> {
     for (;;) {
       while (this.#isReopening) await this.#opened;
       const reopenings = this.#reopenings;
@@ -242,9 +248,7 @@ export class LevelStore implements KeyValueStore {
           await this.#deps.room(true);
           continue;
         }
-        const cannotBeRead = isUnreadable(error as Error) || isBadSector(error as Error);
-        if (cannotBeRead && ifUnreadable !== undefined) return ifUnreadable;
-        this.#failed(error as Error, cannotBeRead);
+        this.#failed(error as Error, isUnreadable(error as Error) || isBadSector(error as Error));
         return NEVER;
       }
     }
