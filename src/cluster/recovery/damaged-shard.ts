@@ -9,7 +9,7 @@ import {
   type QueueId,
 } from '../../lib/ids.ts';
 import { runToEnd } from '../../lib/steps.ts';
-import { VERSIONS } from '../../lib/versions.ts';
+import { OLDEST_VERSION, VERSIONS } from '../../lib/versions.ts';
 import { type Command, writeCommand } from '../../queue/commands/command-table.ts';
 import { DeadLetterEnd } from '../../queue/commands/commands.ts';
 import type { BodyReference } from '../../queue/commands/effects.ts';
@@ -25,6 +25,7 @@ import { historyId, resultsId } from '../../queue/commands/histories.ts';
 import { REMOVED_MAX } from '../../queue/commands/limits.ts';
 import { type Notes, piecesOf } from '../../queue/pages/notes.ts';
 import { ShardMachine } from '../../queue/shard-machine.ts';
+import type { PendingDeadLetter } from '../../queue/state/pending-dead-letter.ts';
 import type { QueuePage } from '../../queue/views/browse.ts';
 import type { BodyPiece } from '../../raft/bodies.ts';
 import type { EntryName, RecoveredGroup } from '../../raft/log-store.ts';
@@ -146,7 +147,9 @@ class ReplayedShard implements SalvagedShard {
     const hasLost = (pieces: readonly BodyPiece[]): boolean => pieces.some(piece => lost.has(nameOf(piece)));
     const isLost = (body: BodyReference): boolean => hasLost(body.pieces ?? [body]);
     const lacksNotes = ({ notes = {} }: { readonly notes?: Notes | undefined }): boolean => hasLost(piecesOf(notes));
-    // Messages return to their queues from consumers, which are gone.
+    // Messages return to their queues from consumers, which are gone. That must delete no auto-delete queue.
+    if (version >= OLDEST_VERSION)
+      this.#appendAsLeader(...sessions.map(([node]) => ({ kind: 'keep-queues-of', node }) as const));
     this.#appendAsLeader(...sessions.map(([node, last]) => ({ kind: 'fence', node, incarnation: last }) as const), {
       kind: 'set-version',
       version,
@@ -161,10 +164,12 @@ class ReplayedShard implements SalvagedShard {
       const header = { node: REMOVER, incarnation: remover, firstSequence: sequence++, commandCount: 1 };
       this.#append(out => writeBatch(out, { ...header, seenThrough: 0, topologyIndex: 0 }, commands.finish()));
     };
-    const drop = (queue: QueueId, positions: readonly number[]): void => {
-      if (version >= VERSIONS.v0_8_0) this.#appendAsLeader({ kind: 'drop-lost', queue, positions });
+    const drop = (queue: QueueId, positions: readonly number[], letters: readonly number[] = []): void => {
+      if (version >= VERSIONS.v0_8_0) this.#appendAsLeader({ kind: 'drop-lost', queue, positions, letters });
     };
     for (const queue of [...machine.queueIds()]) {
+      // Leased messages must return, too, before they can be removed.
+      if (machine.queueCounts(queue)?.unacked) drop(queue, []);
       for (const [kind, id, giveUp] of [
         ['messages', queue, machine.streamView(queue) ? drop : remove],
         ['notes of progress', queue, drop],
@@ -190,12 +195,16 @@ class ReplayedShard implements SalvagedShard {
     }
     for (const box of [...machine.deadLetterBoxes()]) {
       const { queue } = box;
-      const gone = [...box.all()].filter(letter => isLost(machine.bodyOf(letter)) || lacksNotes(letter));
-      for (let i = 0; i < gone.length; i += REMOVED_MAX) {
-        const numbers = gone.slice(i, i + REMOVED_MAX).map(({ number }) => number);
+      const removeLetters = (numbers: readonly number[]): void =>
         this.#appendAsLeader({ kind: 'letters-done', queue, how: DeadLetterEnd.dropped, numbers });
+      for (const [kind, isHit, giveUp] of [
+        ['dead letters', (letter: PendingDeadLetter) => isLost(machine.bodyOf(letter)), removeLetters],
+        ['notes of progress', lacksNotes, (numbers: readonly number[]) => drop(queue, [], numbers)],
+      ] as const) {
+        const numbers = [...box.all()].filter(isHit).map(({ number }) => number);
+        for (let i = 0; i < numbers.length; i += REMOVED_MAX) giveUp(numbers.slice(i, i + REMOVED_MAX));
+        if (numbers.length > 0) this.losses.push({ queue, kind, count: numbers.length });
       }
-      if (gone.length > 0) this.losses.push({ queue, kind: 'dead letters', count: gone.length });
     }
     this.#appendAsLeader({ kind: 'fence', node: REMOVER, incarnation: remover });
   }
@@ -277,7 +286,7 @@ class ReplayedShard implements SalvagedShard {
     const lost = new Set<string>();
     let [moved, movedBytes] = [[] as BodyPiece[], 0];
     const checkMoved = async (): Promise<void> => {
-      const bodies = await this.#store.readStragglers(group, moved);
+      const bodies = await this.#store.readStragglers(group, moved, { skipsDamage: true });
       for (const [i, piece] of moved.entries()) if (bodies[i] === undefined) lost.add(nameOf(piece));
       [moved, movedBytes] = [[], 0];
     };

@@ -15,6 +15,7 @@ import { useQueuesLater } from './next-deadline.ts';
 import { addBundle, openBundle, prepareBundles } from './remembering/bundling.ts';
 import { dropRecords } from './remembering/drop-records.ts';
 import { cutHistories } from './remembering/history.ts';
+import { endLeases } from './settling/leases.ts';
 import { closeSession, closeWithoutFailure } from './settling/settlement.ts';
 
 /** Executes a command that only the shard's leader proposes. It has no client session, and its results are in the effects. `end`: the position after it. */
@@ -79,6 +80,7 @@ export function applyLeaderCommand(state: ShardState, command: Command, end: num
       dropRecords(state, command);
       return;
     case 'drop-lost':
+      endLeases(state, command.queue);
       dropLost(state, command);
       return;
     case 'ensure-queue': {

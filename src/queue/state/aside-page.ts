@@ -56,6 +56,11 @@ export class AsidePage extends StatePage {
     this.#deadLetters.remove(this.#indexFrom(number));
   }
 
+  /** The dead letter must be on the page. */
+  dropNotes(number: number): void {
+    this.#deadLetters.dropNotes(this.#indexFrom(number));
+  }
+
   *all(): IterableIterator<PendingDeadLetter> {
     for (const place of this.#deadLetters.numbers()) yield this.#at(place)!;
   }

@@ -74,6 +74,10 @@ export class DeadLetterColumns {
     };
   }
 
+  dropNotes(number: number): void {
+    this.#notes.delete(number);
+  }
+
   /** The dead letter must exist. */
   remove(number: number): void {
     const key = Math.floor(number / BLOCK_DEAD_LETTERS);

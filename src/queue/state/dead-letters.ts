@@ -18,6 +18,7 @@ import type { DeadLetterTarget, QueueConfig } from '../commands/queue-config.ts'
 import { readQueueConfig, writeQueueConfig } from '../commands/queue-config-codec.ts';
 import { NEVER } from '../commands/shard-time.ts';
 import { PageKind, type PageTracker, StatePage } from '../pages/checkpoint-pages.ts';
+import type { Notes } from '../pages/notes.ts';
 import { AsidePage } from './aside-page.ts';
 import { DeadLetterColumns } from './dead-letter-columns.ts';
 import { type PendingDeadLetter, readDeadLetter, writeDeadLetter } from './pending-dead-letter.ts';
@@ -148,6 +149,14 @@ export class DeadLetterBox extends StatePage {
     return this.#takeOfRoom(number) ?? this.aside.take(tracker, number);
   }
 
+  takeNotes(tracker: PageTracker, number: number): Notes | undefined {
+    const notes = this.get(number)?.notes;
+    const page = this.aside.pageOf(number);
+    tracker.touch(page ?? this);
+    (page ?? this.#deadLetters).dropNotes(number);
+    return notes;
+  }
+
   /** The dead letter no longer counts towards the limits. */
   setAside(tracker: PageTracker, number: number, way: number): void {
     const deadLetter = this.#takeOfRoom(number);
@@ -228,7 +237,7 @@ class AsideDeadLetters {
   }
 
   get(number: number): PendingDeadLetter | undefined {
-    return this.#pageOf(number)?.get(number);
+    return this.pageOf(number)?.get(number);
   }
 
   /** There may be a million dead letters, so reasons are stored without their numbers and ids. */
@@ -243,7 +252,7 @@ class AsideDeadLetters {
   }
 
   take(tracker: PageTracker, number: number): PendingDeadLetter | undefined {
-    const page = this.#pageOf(number);
+    const page = this.pageOf(number);
     if (page === undefined) return undefined;
     const deadLetter = page.get(number);
     tracker.touch(page);
@@ -278,7 +287,7 @@ class AsideDeadLetters {
     else this.#ways.set(page.way, left);
   }
 
-  #pageOf(number: number): AsidePage | undefined {
+  pageOf(number: number): AsidePage | undefined {
     if (this.size === 0) return undefined;
     if (this.#latest?.get(number) !== undefined) return this.#latest;
     for (const page of this.pages()) {

@@ -14,7 +14,11 @@ import { removeReady } from './give-up.ts';
  * length 0, which no message block has. A gap has no body, and readers skip it.
  */
 
-export function dropLost(state: ShardState, { queue: id, positions }: CommandOf<'drop-lost'>): void {
+export function dropLost(state: ShardState, { queue: id, positions, letters }: CommandOf<'drop-lost'>): void {
+  for (const number of letters) {
+    const notes = state.deadLetterBoxes.get(id)?.takeNotes(state.tracker, number);
+    if (notes !== undefined) releaseNotes(state, notes);
+  }
   const queue = state.stored(id);
   if (queue === undefined) return;
   for (const position of positions) {
