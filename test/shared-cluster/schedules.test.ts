@@ -79,6 +79,15 @@ it('gives each run an id of its own, and the properties of the command', async (
   expect(new Set(came.map(({ messageId }) => messageId)).size).toBe(came.length);
 });
 
+it('warns of a zone that is an abbreviation', async () => {
+  await (await (await cluster.connect('guest')).createChannel()).assertQueue('teas');
+  const meant = "'BST' is an abbreviation, and is read as Asia/Dhaka";
+  const set = await runWarren(cluster, 'schedules', 'set', 'tea', '0 17 * * *', '--zone', 'BST', '--key', 'teas');
+  expect(set).toMatchObject({ code: 0, error: expect.stringContaining(meant) });
+  expect((await runWarren(cluster, 'status')).out).toContain(meant);
+  await ask('DELETE', 'schedules/vhost/%2F/tea');
+});
+
 it('is set, listed, paused and run by commands', async () => {
   const warren = async (...words: string[]) => {
     const { code, out } = await runWarren(cluster, ...words);

@@ -72,6 +72,6 @@ async function rowsOf(shard: ReplicatedShard, messages: readonly QueuedMessage[]
       messageId: known.messageId,
       jobName: jobNameOf(known, body)?.name,
     };
-    return [{ shard: shard.group, position, dueMs: timeMs, ...names, bytes: length }];
+    return [{ shard: shard.group, position, dueMs: shard.machine.dayTimes.dayMs(timeMs), ...names, bytes: length }];
   });
 }

@@ -30,9 +30,9 @@ export function failingQueuesOf(node: ClusterNode, max: number): LedFailing[] {
     const machine = record && node.leaderOf(record.home)?.machine;
     if (record === undefined || machine === undefined) return [];
     const about = { vhost: record.vhost, queue: record.name };
-    const sinceMs = withPartition(machine.queueCounts(id) ?? UNUSED, machine.otherPartition(id)).circuitOpenSinceMs;
-    if (sinceMs !== undefined)
-      return [{ ...about, sinceMs: machine.dayTimes.dayMs(sinceMs), reason: machine.frequentReason(id) }];
+    const counts = machine.dayTimes.dateNumbers({ ...(machine.queueCounts(id) ?? UNUSED) });
+    const sinceMs = withPartition(counts, machine.otherPartition(id)).circuitOpenSinceMs;
+    if (sinceMs !== undefined) return [{ ...about, sinceMs, reason: machine.frequentReason(id) }];
     return machine.failingConsumers(id).map(consumer => ({ ...about, consumer }));
   });
   return found.slice(0, max);

@@ -9,7 +9,7 @@ const PAGE_MESSAGES = 200;
 
 const ALL: readonly StreamRange[] = [{ first: 0, end: Number.POSITIVE_INFINITY }];
 
-/** From one shard time to another. */
+/** From one time of day to another. */
 export type Period = readonly [sinceMs: number, untilMs: number];
 
 /** Decides whether a search goes on, and learns of its failures. */

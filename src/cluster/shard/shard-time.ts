@@ -90,8 +90,9 @@ export class ShardTime {
 
   /** Called when another leader's entry was applied. If this replica leads later, it continues from that time. */
   follow(timeMs: number, monotonicMs: number): void {
-    // The last entries of a lost leader are applied after the election, whose whole time must count.
-    if (this.#isTold && timeMs < this.#leastMs(monotonicMs)) this.#saidMs = Math.max(this.#saidMs, timeMs);
+    // Entries are applied late, the last ones of a lost leader only after the election. Each such delay would add to the lag.
+    const isLate = this.#isTold && timeMs < this.#timeMs + monotonicMs - this.#monotonicMs;
+    if (isLate) this.#saidMs = Math.max(this.#saidMs, timeMs);
     this.#continueFrom(timeMs, monotonicMs);
   }
 
@@ -105,14 +106,11 @@ export class ShardTime {
     this.#begins = true;
     this.#jumpedToMs = 0;
     if (timeMs <= this.#saidMs) return;
-    this.#timeMs = this.#saidMs === 0 ? timeMs : Math.max(timeMs, this.#leastMs(monotonicMs));
+    // A time is heard late, and the leader's time has moved on at least to this one.
+    const leastMs = this.#timeMs + (monotonicMs - this.#monotonicMs) * (1 - SLOWING);
+    this.#timeMs = this.#saidMs === 0 ? timeMs : Math.max(timeMs, leastMs);
     this.#saidMs = timeMs;
     this.#monotonicMs = monotonicMs;
-  }
-
-  /** An entry is applied some time after it was written, and the leader's time has moved on at least to this one. */
-  #leastMs(monotonicMs: number): number {
-    return this.#timeMs + (monotonicMs - this.#monotonicMs) * (1 - SLOWING);
   }
 
   /**

@@ -14,7 +14,7 @@ import { PageKind, type PageTracker, StatePage } from './checkpoint-pages.ts';
  *
  * - A range of times of day includes each message that arrived within it. In case of doubt, the range becomes wider.
  * - Equal delivery times have equal shard times while the offset is unchanged, so that their messages keep their order.
- * - Before the first entry with an offset, all times stay as they are, so that old logs replay as before (R22).
+ * - Before the first entry with an offset, the times in commands stay as they are, so that old logs replay as before (R22).
  */
 
 /** Beyond this number, the two most similar neighbours become one period. */
@@ -27,6 +27,20 @@ const MARGIN_MS = LAG_STEP_MS + 3;
 const UNNOTICED_MS = 50;
 /** Readers begin earlier by this much more, because their times come from the clocks of clients. */
 const READER_MARGIN_MS = 40;
+
+/** The numbers of a queue that are times of its shard. */
+const QUEUE_TIMES = [
+  'waitingSinceMs',
+  'restsUntilMs',
+  'pausedSinceMs',
+  'rateHoldsUntilMs',
+  'circuitOpenSinceMs',
+  'historySinceMs',
+  'statesSinceMs',
+  'idsSinceMs',
+] as const;
+
+type QueueTimes = { [Name in (typeof QUEUE_TIMES)[number]]?: number | undefined };
 
 /** The entries from the shard time `fromMs` on, with the offset of the first one. */
 interface Period extends DayOffset {
@@ -63,14 +77,14 @@ export class DayTimes extends StatePage {
   }
 
   /** Whether an entry with this time and offset would change nothing. */
-  knows(timeMs: number, { lagMs, aheadMs }: DayOffset): boolean {
+  #knows(timeMs: number, { lagMs, aheadMs }: DayOffset): boolean {
     const last = this.#periods.at(-1);
     return last?.lagMs === lagMs && Math.abs(aheadIn(last, timeMs) - aheadMs) <= FORECAST_ERROR_MS;
   }
 
   /** Called for each entry with an offset. `previousMs` is the time of the entry before it. */
   add(tracker: Pick<PageTracker, 'touch'>, previousMs: number, timeMs: number, offset: DayOffset): void {
-    if (this.knows(timeMs, offset)) return;
+    if (this.#knows(timeMs, offset)) return;
     tracker.touch(this);
     const periods = this.#periods;
     const next = { ...SAME, fromMs: Math.max(previousMs, timeMs), lagMs: offset.lagMs, aheadMs: offset.aheadMs };
@@ -96,6 +110,13 @@ export class DayTimes extends StatePage {
     return records.map(record => ({ ...record, atMs: this.dayMs(record.atMs) }));
   }
 
+  /** Converts the times among the numbers of a queue in place, and returns these numbers. */
+  dateNumbers<Numbers extends QueueTimes>(numbers: Numbers): Numbers {
+    const times: QueueTimes = numbers;
+    for (const name of QUEUE_TIMES) times[name] &&= this.dayMs(times[name]);
+    return numbers;
+  }
+
   datedStatus(status: MessageStatus): MessageStatus {
     const { atMs, knownSinceMs, progress } = status;
     const times = { atMs: this.dayMs(atMs), knownSinceMs: this.dayMs(knownSinceMs) };
@@ -118,9 +139,9 @@ export class DayTimes extends StatePage {
     return this.#within(i, timeOfShard(dayMs - period.laterMs, period.fromMs, period));
   }
 
-  /** The shard time at which a range begins. */
+  /** The shard time at which a range begins. Entries without an offset may have had any lag. */
   sinceMs(dayMs: number): number {
-    return this.isUsed ? this.boundaryMs(dayMs - MARGIN_MS) : dayMs;
+    return this.isUsed ? this.boundaryMs(dayMs - MARGIN_MS) : Math.max(0, dayMs - LAG_MAX_MS);
   }
 
   /** The shard time before which a range ends. */

@@ -149,4 +149,20 @@ export const WORLD_MUTANTS: readonly Mutant[] = [
     replace: '[wallClocksMs.length - 1]!',
     runsMax: 200,
   },
+  {
+    name: 'lag-forgotten-in-checkpoint',
+    breaks: 'a change of the offset to the time of day is missing from checkpoints (R28)',
+    file: 'src/queue/pages/day-times.ts',
+    find: 'tracker.touch(this);',
+    replace: '',
+    runsMax: 200,
+  },
+  {
+    name: 'start-ignores-lag',
+    breaks: 'a reader starts at a time of day as if it were a shard time (R28)',
+    file: 'src/queue/rules/delivering/consumer-commands.ts',
+    find: 'state.dayTimes.start(command.offset, state.timeMs)',
+    replace: 'command.offset',
+    runsMax: 400,
+  },
 ];

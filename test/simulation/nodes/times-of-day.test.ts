@@ -1,4 +1,5 @@
 import { expect, it } from 'vitest';
+import { DelayedLists } from '../../../src/admin/collect/delayed-lists.ts';
 import { leaderAnswers } from '../../../src/admin/collect/leader-answers.ts';
 import type { FieldTable } from '../../../src/message/field-table.ts';
 import { encodeProperties } from '../../../src/message/properties.ts';
@@ -65,17 +66,17 @@ class Run {
     expect((await client.consume('due', 1)).ok).toBe(true);
   }
 
-  async #publish(queue: string, body: string, headers: FieldTable = new Map()): Promise<void> {
+  async publish(queue: string, body: string, headers: FieldTable = new Map(), exchange = ''): Promise<void> {
     const { client, cluster } = this;
     await cluster.world.until('it may publish', () => client.connection.mayPublish);
-    client.publish(queue, body, '', { properties: encodeProperties({ headers }), headers: () => headers });
+    client.publish(queue, body, exchange, { properties: encodeProperties({ headers }), headers: () => headers });
     await cluster.world.until('it is confirmed', () => client.unanswered === 0);
   }
 
-  async #publishTimed(kind: string, afterMs: number): Promise<void> {
+  async publishTimed(kind: string, afterMs: number): Promise<void> {
     const dueMs = Math.ceil(this.dayMs + afterMs);
     const headers = table({ 'x-opt-delivery-time': { type: 'int64', value: BigInt(dueMs) } });
-    await this.#publish('due', `${kind} ${dueMs} ${this.expected++}`, headers);
+    await this.publish('due', `${kind} ${dueMs} ${this.expected++}`, headers);
   }
 
   /** Publishes messages that are due before the next fault, and others that wait through it. */
@@ -83,11 +84,11 @@ class Run {
     const { world, random } = this.cluster;
     for (let i = 0; i < 4; i++) {
       const sentMs = this.dayMs;
-      await this.#publish('log', `${this.logged.length}`);
+      await this.publish('log', `${this.logged.length}`);
       this.logged.push({ sentMs, confirmedMs: this.dayMs });
-      await this.#publishTimed('soon', 100);
-      await this.#publishTimed('later', random.integer(1_000, 12_000));
-      await this.#publish('expiring', `ttl ${world.nowMs + TTL_MS} ${this.expected++}`);
+      await this.publishTimed('soon', 100);
+      await this.publishTimed('later', random.integer(1_000, 12_000));
+      await this.publish('expiring', `ttl ${world.nowMs + TTL_MS} ${this.expected++}`);
       await world.run(150);
     }
   }
@@ -212,3 +213,32 @@ it.each(seeds(5))(
   },
   120_000,
 );
+
+it('shows times of day for delayed messages of an exchange, and of a queue that has moved', async () => {
+  const cluster = await ShellCluster.formed();
+  const run = new Run(cluster);
+  await run.declare();
+  await run.client.declareExchange('x', 'x-delayed-message', table({ 'x-delayed-type': text('fanout') }));
+  const dueMs = run.dayMs + HOUR_MS;
+  await run.publish('', 'delayed', table({ 'x-delay': int(HOUR_MS) }), 'x');
+  await run.publishTimed('later', HOUR_MS);
+  await run.suffer('step');
+  await run.suffer('move');
+  await cluster.world.run(2_000);
+
+  const { topology } = run.client.gateway;
+  const shownMs: number[] = [];
+  for (const { cluster: node } of cluster.running()) {
+    const page = new DelayedLists(node!).page(topology.exchange('/', 'x')!.record.id, {
+      node: node!.self,
+      shard: 0,
+      position: 0,
+    });
+    shownMs.push(...(await cluster.world.answer('the list', page)).rows.map(row => row.dueMs));
+  }
+  const group = cluster.homeOf('due');
+  const { machine } = cluster.leaderOf(group)!.cluster!.replicas.shard(group)!;
+  shownMs.push(machine.otherPartition(topology.queue('/', 'due')!.id)!.restsUntilMs);
+  expect(shownMs).toHaveLength(2);
+  for (const ms of shownMs) expect(Math.abs(ms - dueMs - run.lagMs)).toBeLessThan(WIDER_MS);
+});

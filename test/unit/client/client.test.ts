@@ -88,6 +88,26 @@ describe('a consumer', () => {
     expect([again.text(), again.redelivered, again.ack()]).toEqual(['a', true, true]);
   });
 
+  it('asks for its time again if it reconnects before its first message, and later for the next offset', async () => {
+    const queue = await warren.queue('q');
+    broker.streams.add('q');
+    const consumers = () => broker.queues.get('q')!.consumers;
+    const startAfterReconnect = async () => {
+      await expect.poll(consumers).toHaveLength(1);
+      const [earlier] = consumers();
+      // The answer follows `opened` on the connection.
+      await queue.count();
+      for (const { listener } of [...broker.connections]) listener.dismissed('closed', 'administration');
+      await expect.poll(() => consumers().some(one => one !== earlier)).toBe(true);
+      return consumers().at(-1)!.request.arguments.get('x-stream-offset');
+    };
+    const first = take(queue.consume({ from: new Date(7_000) }));
+    expect(await startAfterReconnect()).toEqual({ type: 'timestamp', value: 7n });
+    await queue.publish('a');
+    await first;
+    expect(await startAfterReconnect()).toMatchObject({ value: 1 });
+  });
+
   const listeners = () => [...broker.connections].map(({ listener }) => listener);
   it.each<[end: string, act: () => unknown]>([
     ['its node is stopped', endNode],

@@ -130,10 +130,10 @@ export class ShardModel {
     return this.members.all().length + this.#all.returns.ending;
   }
 
-  /** As of the entry that was followed last. */
   /** The latest time of day that an entry has had, unless clocks were set back. */
   reachedDayMs = 0;
 
+  /** As of the entry that was followed last. */
   get timeMs(): number {
     return this.#all.timeMs;
   }

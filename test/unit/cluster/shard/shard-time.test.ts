@@ -60,6 +60,33 @@ describe("a shard's time", () => {
     expect(time.now(120, [], 3)).toBe(110_100);
   });
 
+  it('does not lose the time that the last entry took to be committed', () => {
+    const time = timeFrom(100_000, 0);
+    time.told(110_000, 0);
+    time.follow(110_400, 430);
+    expect(time.now(1_000, [111_000, 111_000, 111_000], 3)).toBe(111_000);
+  });
+
+  it('has an offset that fits into an entry, whatever the clocks do', () => {
+    const step = fc.tuple(fc.nat(1_000), fc.integer({ min: -6_000, max: 6_000 }), fc.boolean());
+    fc.assert(
+      fc.property(fc.array(step, { minLength: 50 }), steps => {
+        let [monotonicMs, wallMs] = [0, HOUR_MS];
+        const time: ShardTime = timeFrom(wallMs, 0, { ownWallMs: () => wallMs, recorded: () => time.offset });
+        for (const [elapsedMs, stepMs, isNewLeader] of steps) {
+          monotonicMs += elapsedMs;
+          wallMs += elapsedMs + stepMs;
+          const timeMs = time.now(monotonicMs, [wallMs], 1);
+          const { lagMs, aheadMs } = time.offset;
+          expect(lagMs).toBeLessThanOrEqual(5_000);
+          expect([lagMs, aheadMs].every(ms => Number.isInteger(ms) && ms >= 0)).toBe(true);
+          expect(Math.abs(timeMs + lagMs - aheadMs - wallMs)).toBeLessThanOrEqual(51);
+          if (isNewLeader) time.follow(timeMs, monotonicMs);
+        }
+      }),
+    );
+  });
+
   it('goes to the wall clocks while nothing waits for its end', () => {
     const time = timeFrom(100_000, 0);
     time.told(110_000, 0);

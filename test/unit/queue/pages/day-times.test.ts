@@ -17,9 +17,11 @@ function after(entries: readonly Entry[], previousMs = 0): DayTimes {
   return restored;
 }
 
-it('changes no time before an entry has an offset', () => {
+it('changes only the start of a range before an entry has an offset', () => {
   const times = after([]);
-  expect([times.dayMs(700), times.dueMs(700), times.sinceMs(700), times.untilMs(700)]).toEqual([700, 700, 700, 700]);
+  expect([times.dayMs(700), times.dueMs(700), times.untilMs(700)]).toEqual([700, 700, 700]);
+  expect(times.start({ from: 'time', timeMs: 700 }, 900)).toEqual({ from: 'time', timeMs: 700 });
+  expect(times.sinceMs(90_000)).toBe(85_000);
 });
 
 it('remembers a lag that has ended', () => {
