@@ -2,8 +2,11 @@ import { expect, it } from 'vitest';
 import { RecordRoom, type RecordRoomDependencies } from '../../../../src/cluster/node-session/record-room.ts';
 import { Bundler } from '../../../../src/cluster/shard/bundler.ts';
 import { groupId, queueId } from '../../../../src/lib/ids.ts';
+import { VERSIONS } from '../../../../src/lib/versions.ts';
 import { type Command, writeCommand } from '../../../../src/queue/commands/command-table.ts';
 import { BUNDLE_SIZES } from '../../../../src/queue/commands/limits.ts';
+import { ShardMachine } from '../../../../src/queue/shard-machine.ts';
+import { ShardState } from '../../../../src/queue/state/shard-state.ts';
 import { FinishedJobs, idOf, RECORDS, WEEK_MS } from '../../../harness/queue/finished-jobs.ts';
 import { checkInvariants } from '../../../harness/queue/invariants.ts';
 import { ALICE, declare, encodeCommands, enqueue, ShardDriver } from '../../../harness/queue/shard-driver.ts';
@@ -157,4 +160,14 @@ it('turns to other shards while the one with most has no leader', () => {
   expect(asked).not.toContain(100);
   run(3_000);
   expect(asked).toContain(100);
+});
+
+it('drops nothing in a shard that can still go back to a release without that command', () => {
+  const driver = new ShardDriver();
+  driver.machine = new ShardMachine(new ShardState(VERSIONS.v0_6_0));
+  const jobs = new FinishedJobs(driver, queueId(1), 200);
+  const { node, run } = nodeWith([driver]);
+  node.recordBudget = 0;
+  run(20_000);
+  expect(jobs.recordsOf(1)).toEqual(ALL);
 });
