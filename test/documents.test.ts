@@ -16,6 +16,7 @@ const documents = [
   'bench/README.md',
   'scripts/README.md',
   'test/README.md',
+  'test/invariants.md',
   'src/README.md',
   'src/lib/versions.md',
   ...folders.map(folder => `src/${folder}/README.md`),
@@ -42,6 +43,19 @@ it('links lead to files and headings that are there', () => {
       })
       .map(([link]) => `${path}: ${link}`),
   );
+  expect(dead).toEqual([]);
+});
+
+it('documents in the package link only to files in the package', () => {
+  const files: readonly string[] = ['README.md', 'LICENSE', ...JSON.parse(read('package.json')).files];
+  const isPackaged = (path: string): boolean => files.some(name => `${path}/`.startsWith(`${name}/`));
+  const dead = documents
+    .filter(({ path }) => isPackaged(path))
+    .flatMap(({ path, text }) =>
+      [...text.matchAll(/\]\((?!https?:)([^)#]+)/g)]
+        .filter(([, file]) => !isPackaged(join(dirname(path), file!)))
+        .map(([, file]) => `${path}: ${file}`),
+    );
   expect(dead).toEqual([]);
 });
 

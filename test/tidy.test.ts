@@ -488,8 +488,8 @@ describe('the code base', () => {
     expect(found.length, found.join('; ')).toBeLessThanOrEqual(max);
   });
 
-  it('names each mutant in docs/develop/invariants.md, and no mutant that there is not', () => {
-    const text = readFileSync(join(root, 'docs/develop/invariants.md'), 'utf8');
+  it('names each mutant in test/invariants.md, and no mutant that there is not', () => {
+    const text = readFileSync(join(root, 'test/invariants.md'), 'utf8');
     const name = '[a-z]+(?:-[a-z]+)+';
     const lists = text.matchAll(new RegExp(`\\bmutants?\\s+(${name}(?:,\\s+${name})*)`, 'g'));
     const named = [...lists].flatMap(match => match[1]!.split(/,\s+/));
