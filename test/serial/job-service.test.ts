@@ -8,7 +8,7 @@ import { runHere } from '../harness/nodes/run-warren.ts';
 import { ServerCluster } from '../harness/nodes/warren-cluster.ts';
 import { VALUES } from '../harness/orders/bank.ts';
 import { ODD_VALUES } from '../harness/orders/odd-values.mjs';
-import { type Run, SecondRuns } from '../harness/orders/second-runs.ts';
+import { SecondRuns } from '../harness/orders/second-runs.ts';
 import { FIRST_SEED } from '../harness/runs.ts';
 import { delay, nowMs } from '../harness/waiting.ts';
 
@@ -90,7 +90,16 @@ it(`each job of a service ends, runs again only with a cause, and each wait gets
       await command(cluster, 'users', release === 'first' ? 'add' : 'change-password', 'worker', release),
     ).toMatchObject({ code: 0 });
     await command(cluster, 'permissions', 'set', 'worker', '.*', '.*', '.*');
-    const warren = await client({ user: 'worker', password: release, onState: excuseOutages(runs, release) });
+    // A worker that has lost its connection cannot renew its leases with an outdated password.
+    const onError = ({ message }: Error): void => {
+      if (message.includes('lease is not renewed'))
+        void runs.interrupt(
+          'connection lost',
+          ({ worker }) => worker === release,
+          () => {},
+        );
+    };
+    const warren = await client({ user: 'worker', password: release, onError, onState: excuseOutages(runs, release) });
     for (const name of QUEUES) {
       const jobs = await warren.jobs<Order, string>(name, {
         retryAfterMs: 50,
@@ -166,9 +175,7 @@ it(`each job of a service ends, runs again only with a cause, and each wait gets
     async () => {
       const old = workers;
       workers = await deploy('second', { attempts: 3, rateLimit: 100 });
-      const nearDeadlineMs = nowMs() + 19_000;
-      const isLate = ({ worker, endedMs }: Run): boolean => worker === 'first' && endedMs > nearDeadlineMs;
-      await runs.interrupt('stopped at a deadline', isLate, () => old.stop({ timeoutMs: 20_000 }));
+      await old.stop({ timeoutMs: 20_000 });
     },
   ];
   for (const fault of fc.sample(fc.shuffledSubarray(faults, { minLength: faults.length }), {

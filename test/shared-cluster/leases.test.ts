@@ -203,3 +203,34 @@ it.concurrent('stops soon after the deadline although the node does not answer',
   await port.close();
   await own.close();
 });
+
+it.concurrent('warns of renewals with an outdated password, and goes on when it is valid again', async ({
+  expect,
+  onTestFinished,
+}) => {
+  const [user, all] = ['rotated', '.*'];
+  const setPassword = (clear: string) => cluster.administration().putUser({ user, password: { clear }, tags: [] });
+  await setPassword('first');
+  await cluster.administration().setPermissions({ user, vhost: '/', configure: all, write: all, read: all });
+  const proxy = await startCutProxy(cluster.ports[0]!.grpc);
+  const notices: string[] = [];
+  const own = await connect(proxy.address, {
+    user,
+    password: 'first',
+    onError: ({ message }) => notices.push(message),
+  });
+  onTestFinished(() => own.close().then(proxy.close));
+  const jobs = await warren.jobs('rotated', { attempts: 1 });
+  const work = async (data: unknown, job: Job): Promise<unknown> => {
+    if (data === 'short') return data;
+    proxy.cut();
+    await job.saveProgress(1);
+    await (await jobs.publish('short')).result();
+    await setPassword('second');
+    await expect.poll(() => notices.join()).toContain('lease is not renewed: wrong user or password');
+    await setPassword('first');
+    return job.attempt;
+  };
+  (await own.jobs('rotated')).work(work, { concurrency: 2 });
+  expect(await (await jobs.publish('long')).result()).toBe(1);
+});
