@@ -4,3 +4,10 @@ const DROPPED = 'the result is dropped: ';
 export const droppedResult = (why: string): string => DROPPED + why;
 
 export const tellsOfDroppedResult = (reason: string | undefined): boolean => reason?.startsWith(DROPPED) === true;
+
+/** The maximum size of the result of a job. */
+export const RESULT_BYTES_MAX = 64 * 1024;
+
+/** The reason for which a result of this size is dropped. Undefined: it fits. A refusal would repeat a job that has done its work. */
+export const oversizedResult = (bytes: number): string | undefined =>
+  bytes > RESULT_BYTES_MAX ? droppedResult(`it has ${bytes} bytes; at most ${RESULT_BYTES_MAX}`) : undefined;

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { type Body, connect, type Warren } from '../../src/client/client.ts';
+import { GrpcTestClient } from '../harness/clients/grpc-client.ts';
 import { runHere } from '../harness/nodes/run-warren.ts';
 import { RunningCluster } from '../harness/nodes/running-cluster.ts';
 import { ODD_VALUES } from '../harness/orders/odd-values.mjs';
@@ -88,3 +89,26 @@ it.concurrent.for(['100 kB', 'cyclic', 'BigInt', 'Map', 'Response'] as const)(
     );
   },
 );
+
+it('drops an oversized result that comes over AMQP or plain gRPC, and ends its job', async () => {
+  const jobs = await warren.jobs('raw', QUICK);
+  const handles = [await jobs.publish(1), await jobs.publish(2)];
+  const body = Buffer.alloc(65_537);
+  const channel = await (await cluster.connect('guest')).createConfirmChannel();
+  const message = (await channel.get('raw')) || expect.unreachable();
+  channel.sendToQueue(`amq.result.${message.fields.deliveryTag}`, body);
+  await channel.waitForConfirms();
+  channel.ack(message);
+  const client = new GrpcTestClient(cluster.ports[0]!.grpc);
+  const stream = client.consume();
+  onTestFinished(() => {
+    stream.call.cancel();
+    client.close();
+  });
+  stream.send({ request: { case: 'open', value: { queue: 'raw', window: 1 } } });
+  await stream.until(() => stream.responses.length >= 2);
+  stream.send({ request: { case: 'settle', value: { first: 1n, last: 1n, result: { body } } } });
+  const reason = 'the result is dropped: it has 65537 bytes; at most 65536';
+  for (const handle of handles)
+    await expect.poll(() => handle.status()).toMatchObject({ state: 'done', attempts: 1, reason });
+});

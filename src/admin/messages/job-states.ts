@@ -27,9 +27,10 @@ import {
   Variants,
 } from '../../lib/layout.ts';
 import { failed } from '../../lib/result.ts';
+import { RESULT_BYTES_MAX } from '../../message/dropped-result.ts';
 import { ResultMode } from '../../message/message-block.ts';
 import type { Command } from '../../queue/commands/command-table.ts';
-import { REMEMBERED_MAX, RESULT_BYTES_MAX } from '../../queue/commands/limits.ts';
+import { REMEMBERED_MAX } from '../../queue/commands/limits.ts';
 import { storedEnds, storedMarks } from '../../queue/commands/message-status.ts';
 import { type AskingDependencies, leaderAnswer } from './leader-answer.ts';
 import { TRIES_MAX } from './stored-piece.ts';

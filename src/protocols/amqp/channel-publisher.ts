@@ -1,5 +1,7 @@
 import type { PublishResult } from '../../broker/port/broker.ts';
+import { utf8Encode } from '../../lib/bytes.ts';
 import { numberIn } from '../../message/delay-header.ts';
+import { oversizedResult } from '../../message/dropped-result.ts';
 import { isPercent, PERCENT } from '../../message/note-headers.ts';
 import { type BasicProperties, decodeProperties, encodeProperties } from '../../message/properties.ts';
 import { publishNumberIn, wayIn } from '../../message/publish-header.ts';
@@ -151,7 +153,7 @@ export class ChannelPublisher {
       this.#assembler.reset();
       return assembled;
     }
-    const error = this.#reasonTag > 0 ? this.#takeReason() : this.#complete();
+    const error = this.#reasonTag > 0 ? this.#takeReason(this.#reasonTag, this.#assembler.pieces) : this.#complete();
     this.#publish.release();
     this.#assembler.reset();
     return error;
@@ -164,8 +166,8 @@ export class ChannelPublisher {
     return true;
   }
 
-  #takeReason(): undefined {
-    this.#context.reasons.add(this.#reasonTag, this.#assembler.properties, this.#assembler.pieces);
+  #takeReason(tag: number, text: readonly Uint8Array[]): undefined {
+    this.#context.reasons.add(tag, this.#assembler.properties, text);
     if (this.#confirms !== undefined) this.#confirmNow(this.#confirms.take());
   }
 
@@ -188,6 +190,10 @@ export class ChannelPublisher {
     publish.resultOf = held && { consumer: held.consumer, number: held.number, note: about.note, percent };
     if (about !== undefined && held === undefined) {
       return amqpError('precondition-failed', `unknown delivery tag ${about.tag}`);
+    }
+    if (about !== undefined && about.note === undefined) {
+      const dropped = oversizedResult(publish.bodyBytes);
+      if (dropped !== undefined) return this.#takeReason(about.tag, [utf8Encode(dropped)]);
     }
     if (this.#published.hasBrokerHeaders || this.#published.wantsReplies) {
       const refused = this.#rewrite(properties);
