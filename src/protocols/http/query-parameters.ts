@@ -53,7 +53,7 @@ export const QUERY_PARAMETERS: Readonly<Record<string, QueryParameters>> = {
   'DELETE warren/delays/:vhost/:exchange': ALL,
   'DELETE warren/dead-letters/:vhost': ALL,
   'DELETE queues/:vhost/:queue': {
-    'if-empty': ['boolean', 'Deletes the queue only if it has no messages.'],
+    'if-empty': ['boolean', 'Deletes the queue only if no message waits; unacknowledged ones do not count.'],
     'if-unused': ['boolean', 'Deletes the queue only if it has no consumers.'],
     ...COUNTED,
   },

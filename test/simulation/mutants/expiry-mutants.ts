@@ -41,7 +41,8 @@ export const EXPIRY_MUTANTS: readonly Mutant[] = [
     breaks: 'a queue expires though it has a consumer',
     file: 'src/queue/rules/next-deadline.ts',
     find: 'return expiresMs === undefined || consumerCount > 0 || firstLeased !== undefined ? NEVER : usedMs + expiresMs;',
-    replace: 'return expiresMs === undefined || consumerCount > 1 || firstLeased !== undefined ? NEVER : usedMs + expiresMs;',
+    replace:
+      'return expiresMs === undefined || consumerCount > 1 || firstLeased !== undefined ? NEVER : usedMs + expiresMs;',
     runsMax: 200,
   },
 ];
