@@ -3,7 +3,7 @@
 import socket
 import time
 
-from celery import chord, signals
+from celery import chord, group, signals
 from cluster import CLUSTER, LIMIT_SECONDS, PERMISSIONS, administer, until
 from kombu import Queue
 from scene import Scene
@@ -37,6 +37,13 @@ class Returned(Scene):
         expired = self.s("add", 1, 1).apply_async(headers={"expires": "2020-01-01T00:00:00+00:00"})
         self.assertEqual(self.end_of(expired)[1], "the task has expired")
         self.assertEqual(self.s("add", 1, 2).delay().get(timeout=LIMIT_SECONDS), 3)
+
+    def test_delayed_refusals_of_its_password_do_not_hold_a_worker_up(self):
+        self.open()
+        url = f"http://{self.vhost.user}:outdated@127.0.0.1:{CLUSTER['amqp'][0] + 10_000}"
+        self.work(result_backend=f"warren_celery:Results+{url}")
+        results = group(self.s("add", 0, i) for i in range(30)).delay()
+        self.assertEqual(results.get(timeout=LIMIT_SECONDS), list(range(30)))
 
     def test_a_silent_backend_does_not_hold_a_task_until_its_time_limit(self):
         self.open()
