@@ -160,8 +160,7 @@ export class Course {
       if ((found?.state === 'done' || result === 'SUCCESS') && !this.#hasRun(id)) this.#broken('done', said);
       if (found?.state === 'failed' && this.#world.bank.runs.hasSucceeded(id))
         this.#broken('returned', `${said}: ${found.reason}`);
-      const results =
-        found?.state === 'done' ? [this.#isStorable(id) ? 'SUCCESS' : 'FAILURE'] : ['SUCCESS', 'FAILURE', 'REVOKED'];
+      const results = found?.state === 'done' ? this.#resultsOfDone(id) : ['SUCCESS', 'FAILURE', 'REVOKED'];
       if (isConfirmed && result !== undefined && !results.includes(result)) this.#broken('end', said);
     }
     this.#checkCancellation();
@@ -177,6 +176,18 @@ export class Course {
       this.#broken('failed', `the workflow is ${JSON.stringify(jobs)}`);
     // This ends the poll of a broken chord.
     if (missing.length > 0) await operator.states(this.#id, 'DELETE');
+  }
+
+  /** Celery stores `RETRY` after it has published the retry, and `REVOKED` also for a task that has ended. Only a success withstands them. */
+  #resultsOfDone(id: string): string[] {
+    if (this.#isStorable(id)) return ['SUCCESS'];
+    const { retries, revokes } = this.order;
+    const isRevoked = revokes && this.#deliveredMax !== undefined && this.#world.setup === 'redis';
+    return [
+      'FAILURE',
+      ...(retries.some(one => 'seconds' in one && one.seconds === 0) ? ['RETRY'] : []),
+      ...(isRevoked ? ['REVOKED'] : []),
+    ];
   }
 
   async #accountedFor(id: string): Promise<State | undefined> {
