@@ -45,6 +45,16 @@ class Returned(Scene):
         results = group(self.s("add", 0, i) for i in range(30)).delay()
         self.assertEqual(results.get(timeout=LIMIT_SECONDS), list(range(30)))
 
+    def test_the_dead_letter_of_an_earlier_life_hides_no_result(self):
+        for url in "", f"+http://nobody:x@127.0.0.1:{CLUSTER['amqp'][0] + 10_000}":
+            self.open(result_backend_transport_options={"queue": "old"})
+            self.vhost.declare("old", {"x-track": "1D"})
+            self.work(result_backend=f"warren_celery:Results{url}")
+            for queue in "old", "celery":
+                result = self.s("text", 70_000).apply_async(task_id="again", queue=Queue(queue, no_declare=True))
+            with self.assertRaisesRegex(warren_celery.ResultTooLarge, "has succeeded"):
+                result.get(timeout=LIMIT_SECONDS)
+
     def test_a_silent_backend_does_not_hold_a_task_until_its_time_limit(self):
         self.open()
         port = self.stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1]

@@ -182,7 +182,7 @@ export class Course {
   #resultsOfDone(id: string): string[] {
     if (this.#isStorable(id)) return ['SUCCESS'];
     const { retries, revokes } = this.order;
-    const isRevoked = revokes && this.#deliveredMax !== undefined && this.#world.setup === 'redis';
+    const isRevoked = revokes && this.#deliveredMax !== undefined;
     return [
       'FAILURE',
       ...(retries.some(one => 'seconds' in one && one.seconds === 0) ? ['RETRY'] : []),

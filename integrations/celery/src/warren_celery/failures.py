@@ -63,7 +63,9 @@ class Failures:
         if state == states.REVOKED and _has_revoked_stamp(request):
             return {ATTEMPTS: [None]}
         times = [one.get("since") for one in living(self._found(task_id))]
-        return {ATTEMPTS: [since for since in times if since or request is None]}
+        # After a success, a message that waits is no further attempt, but the dead letter of an earlier one.
+        covers_waiting = request is None or getattr(request, "warren_has_succeeded", False)
+        return {ATTEMPTS: [since for since in times if since or covers_waiting]}
 
     def is_outdated(self, meta: Meta, found: list[State]) -> bool:
         """Whether the task has gone on since this failure."""
