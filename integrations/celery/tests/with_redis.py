@@ -38,6 +38,13 @@ class WithRedis(Scene):
         until("failure", lambda: result.state == "FAILURE")
         self.assertEqual(self.app.backend.get_state("running"), "REVOKED")
 
+    def test_a_failed_chord_does_not_cancel_the_group_that_is_its_body(self):
+        body = group(self.s("total").set(task_id="body"), self.s("total"))
+        chord([self.s("now"), self.s("fail")], body).delay()
+        until("dead letter", self.dead_letters)
+        again = self.s("total", [1]).apply_async(task_id="body", countdown=3600)
+        self.assertEqual(self.vhost.states(again.id)[0]["state"], "delayed")
+
     def test_chords_end_and_a_task_that_has_returned_is_done_without_redis(self):
         policy = {"pattern": "^celery$", "definition": {"history-max-age": "1D"}}
         administer("PUT", "policies", self.vhost.name, "history", body=policy)
