@@ -83,6 +83,17 @@ it('stores a dead letter that a script sends back, once', async () => {
   expect(lengths).toEqual([0, 1, 1]);
 });
 
+it('stores the dead letter of a scheduled run while the next run waits', async () => {
+  await (await warren.jobs('nightly', BY_ID)).schedule('a', { every: '1h', id: 'a' }, 1);
+  const run = () => http.ask('POST', '/api/schedules/vhost/%2F/nightly%2Fa/run', {});
+  await run();
+  await worker.giveUp(await worker.take('nightly'), 'no paper');
+  const { headers } = (await worker.take('nightly.failed')).properties;
+  await run();
+  await publisher.publish('nightly', 'a', { headers });
+  expect(await channel.checkQueue('nightly')).toMatchObject({ messageCount: 2 });
+});
+
 it('lets only retries and next steps into a full queue', async () => {
   await warren.jobs('full', { maxMessages: 1, ...BY_ID });
   const task = (id: string, parent: string | null) =>

@@ -3,7 +3,7 @@ import type { FieldTable } from '../../../message/field-table.ts';
 import { deathQueuesIn } from '../../../message/first-life.ts';
 import { encodedName, hasHeaders, mayHaveHeader } from '../../../message/header-scan.ts';
 import { isCeleryTask } from '../../../message/job-name.ts';
-import { TOLD_WAYS, Way, wayEntry } from '../../../message/job-way.ts';
+import { RUN_HEADER, TOLD_WAYS, Way, wayEntry } from '../../../message/job-way.ts';
 import { type PublishId, TRACKED_ID } from '../../../message/message-block.ts';
 import { BRIDGE_EXCHANGE } from '../../../message/shovel-tags.ts';
 import { PUBLISH_IDS_MAX } from '../../../queue/commands/limits.ts';
@@ -38,6 +38,7 @@ function waysInHeaders({ properties, headers }: Arriving, plan: RoutePlan, isOnl
   if (mayHaveHeader(properties, ENCODED_DEATHS)) {
     const queues = deathQueuesIn(headers());
     if (plan.route.some(({ name }) => queues.includes(name))) ways |= Way.sentBack;
+    if (ways & Way.sentBack && headers()?.has(RUN_HEADER)) ways |= Way.failedRun;
   }
   const mayBeStep = (plan.mayBeFull || isOnlyTracked) && mayHaveHeader(properties, ENCODED_PARENT);
   return mayBeStep && isCeleryTask(headers()) ? ways | Way.step : ways;
