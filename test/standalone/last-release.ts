@@ -112,7 +112,13 @@ async function run(): Promise<Criterion[]> {
 process.removeAllListeners('warning');
 await runAcceptance(
   'The same calls with the last release and with this build',
-  () => run().finally(() => Promise.all(clusters.map(cluster => cluster.stop()))),
+  async () => {
+    try {
+      return await run();
+    } finally {
+      await Promise.all(clusters.map(cluster => cluster.stop()));
+    }
+  },
   () =>
     `npm run long -- last-release ${Object.entries(values)
       .map(([name, value]) => `--${name} '${value}'`)
