@@ -177,10 +177,11 @@ export class Auditor extends Checker {
     this.cluster.statistics.delivered++;
     const { id } = this.#identify(content, queue);
     const message = this.#streamed.get(`${queue}/${offset}`);
-    if (message === undefined || this.idOf(message) !== id || message.cameMs !== arrivedMs)
+    const model = this.model(this.cluster.workload.homeOf(queue))!;
+    if (message === undefined || this.idOf(message) !== id || model.dayMs(message.cameMs) !== arrivedMs)
       this.fail(`delivery ${key} brought message ${id} of time ${arrivedMs}, which is not the one at offset ${offset}`);
     if (offset < next) this.fail(`delivery ${key} goes back from offset ${next} to ${offset}`);
-    const stream = this.model(this.cluster.workload.homeOf(queue))!.queues.get(queue);
+    const stream = model.queues.get(queue);
     if (offset > next && (stream?.ready[0]?.place ?? offset) < offset)
       this.fail(`delivery ${key} skips offset ${offset - 1}, which the stream still has`);
     if (streamEnd <= offset || !this.#streamed.has(`${queue}/${streamEnd - 1}`))

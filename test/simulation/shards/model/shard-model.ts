@@ -112,6 +112,9 @@ export class ShardModel {
   get applied(): LogIndex {
     return this.#index;
   }
+  dayMs(timeMs: number): number {
+    return this.#all.dayTimes.dayMs(timeMs);
+  }
   get queues(): ReadonlyMap<QueueId, ModelQueue> {
     return this.#all.all;
   }
