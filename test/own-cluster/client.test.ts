@@ -109,10 +109,19 @@ describe('a client of a cluster', () => {
     // Messages that were acknowledged right before their node died may be redelivered, and are marked as such.
     const again = [...seen.values()].flatMap(([, ...more]) => more);
     expect(again.every(({ redelivered }) => redelivered)).toBe(true);
-    for await (const message of queue.consume()) {
-      expect(seen.has(message.text()) && message.redelivered).toBe(true);
-      message.ack();
-      if ((await queue.count()).messages === 0) break;
-    }
+    // None is left if the client was not connected to the last node that died.
+    const rest = queue.consume();
+    const readRest = async (): Promise<void> => {
+      for await (const message of rest) {
+        expect(seen.has(message.text()) && message.redelivered).toBe(true);
+        message.ack();
+      }
+    };
+    const emptied = eventually('the queue to be empty', async () =>
+      (await cluster.status()).queues?.some(
+        ({ name, ready, unacked }) => name === 'jobs' && ready === 0 && unacked === 0,
+      ),
+    );
+    await Promise.all([readRest(), emptied.then(() => rest.close())]);
   });
 });

@@ -125,7 +125,7 @@ it('notes second jobs, but no retries under the same id', async () => {
     await second(queue);
   }
   const noted = async () => (await said('status')).match(/\S+(?= has stored a message with the id)/g)?.sort();
-  await expect.poll(noted, { timeout: 10_000 }).toEqual(['second-done', 'second-waiting']);
+  await expect.poll(noted).toEqual(['second-done', 'second-waiting']);
 });
 
 describe('a warning', () => {
@@ -194,7 +194,7 @@ describe('a cancel', () => {
     });
     for (const concurrency of slots) jobs.work((_, job) => signals.push(job.signal) && ended, { concurrency });
     const job = await jobs.publish(1, { id: 'a' });
-    await expect.poll(() => signals.length, { interval: 1, timeout: 10_000 }).toBe(1);
+    await expect.poll(() => signals.length, { interval: 1 }).toBe(1);
     await job.cancel();
     await jobs.publish(2, { id: 'a' });
     await eventually('the abort', () => signals[0]!.aborted);

@@ -61,15 +61,6 @@ it.concurrent('aborts the signal of a worker that is cut off before another one 
   context.expect(await handle.result()).toEqual({ attempt: 2, wasTold: true });
 });
 
-it.concurrent('tries to connect often while its signals are about to abort', async context => {
-  const { proxy, job } = await running(context, 'hurried', 1);
-  const before = proxy.accepted();
-  proxy.setOpen(false);
-  await once(job.signal, 'abort');
-  // Pauses that double allow eight attempts.
-  context.expect(proxy.accepted() - before).toBeGreaterThan(9);
-});
-
 it.concurrent('renews the lease of a user who is at the limit of connections', async ({ expect, onTestFinished }) => {
   const [user, all] = ['limited', '.*'];
   await cluster.administration().putUser({ user, password: { clear: user }, tags: [] });

@@ -1,6 +1,8 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import { create } from '@bufbuild/protobuf';
 import { Server, ServerCredentials, type ServerWritableStream, type sendUnaryData, status } from '@grpc/grpc-js';
-import { expect, it, onTestFinished } from 'vitest';
+import { expect, it, onTestFinished, vi } from 'vitest';
 import { Link } from '../../../src/client/link.ts';
 import { AdminService, type CallApiRequest, type CallApiResponse } from '../../../src/gen/warren/v1/admin_pb.ts';
 import { grpcMethod, METHODS } from '../../../src/grpc-wire/service-methods.ts';
@@ -36,4 +38,20 @@ async function linkToFailingNode(): Promise<Link> {
 
 it('repeats no request after the timeout', async () => {
   await expect((await linkToFailingNode()).api('GET', 'result')).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+});
+
+it('keeps the pauses between attempts short while it hurries', async () => {
+  const server = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const addresses = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+  const options = { login: 'guest:guest', vhost: '/', name: undefined, tls: undefined, timeoutMs: 300_000, addresses };
+  const link = new Link(options, new SystemClock());
+  onTestFinished(() => void server.close());
+  const pauses = vi.spyOn(link, 'pause').mock;
+  link.hurry(options.timeoutMs);
+  const ended = link.connection().catch(error => error);
+  await expect.poll(() => pauses.calls.length).toBeGreaterThanOrEqual(4);
+  link.close();
+  expect(Math.max(...pauses.calls.map(([pauseMs]) => pauseMs))).toBe(250);
+  expect(await ended).toMatchObject({ code: 'CLOSED' });
 });
