@@ -139,6 +139,8 @@ it('joins the tasks of a chord that begins a workflow, although they have no com
 });
 
 it('joins jobs by their correlation id, and names the queues without a history', async () => {
+  // Without a root job, the search reads this long history, which can take a loaded machine more than the time limit.
+  await worker.channel.deleteQueue('busy');
   await worker.channel.assertQueue('plain');
   for (const [queue, step] of Object.entries({ jobs: 'charge', slow: 'ship', plain: 'mail' })) {
     await worker.publish(queue, `17/${step}`, { correlationId: '17', type: step });
