@@ -36,7 +36,7 @@ export interface DiskRecovery {
   readonly doubtfulShards: number;
   /** Messages of these shards that cannot be read on this disk. */
   readonly lostMessages: number;
-  /** The same for each queue, in words. */
+  /** The losses of each queue, in words. */
   readonly losses: readonly string[];
   /** Entries of their logs that cannot be read. Each contains messages or acknowledgements of one moment. */
   readonly lostEntries: number;
