@@ -103,6 +103,11 @@ export class Connection {
     return this.#end.signal.aborted;
   }
 
+  /** Whether a machine has accepted the TCP connection. */
+  get isAccepted(): boolean {
+    return this.#sockets.length > 0;
+  }
+
   get #isClosed(): boolean {
     return this.isDestroyed || (this.#isRetired && this.#calls === 0);
   }

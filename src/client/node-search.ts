@@ -2,6 +2,9 @@
  * The search for a node that serves this client. A dead machine does not refuse a connection, so attempts overlap (RFC 8305, 5): the
  * next one begins when the previous one has failed, or after half a second. That includes the same address, behind which a load
  * balancer may have other nodes. The first login wins, and the other attempts are destroyed.
+ *
+ * While no machine has accepted an attempt, attempts are twice as frequent and twice as many, because they cost no node a login. A Service
+ * of Kubernetes leads every third connection to a dead machine for almost a minute, so several in a row can go there.
  */
 import { Metadata } from '@grpc/grpc-js';
 import { BACKGROUND, pause } from '../lib/clock.ts';
@@ -74,18 +77,28 @@ export class NodeSearch {
   async #run(): Promise<void> {
     for (let tries = 1; this.#resolve; tries++) {
       const routes = this.#searcher.next();
-      if ([...this.#attempts.values()].filter(other => other === routes).length < ATTEMPTS_MAX) {
+      const attemptsMax = this.#isUnanswered ? 2 * ATTEMPTS_MAX : ATTEMPTS_MAX;
+      if ([...this.#attempts.values()].filter(other => other === routes).length < attemptsMax) {
         this.#login ??= this.#metadata();
         const attempt = this.#attempt(routes, await this.#login).finally(() => this.#attempts.delete(attempt));
         this.#attempts.set(attempt, routes);
         // Attempts keep the process alive, so they overlap without end only while a call waits.
-        do await Promise.race([attempt, pause(BACKGROUND, NEXT_ATTEMPT_MS)]);
+        do await Promise.race([attempt, this.#nextIsDue()]);
         while (this.#attempts.has(attempt) && tries >= ATTEMPTS_MAX && !this.#searcher.isAwaited());
         if (this.#attempts.has(attempt)) continue;
       }
       const rounds = tries / this.#options.addresses.length;
       if (Number.isInteger(rounds) && this.#resolve !== undefined) await this.#searcher.pause(rounds);
     }
+  }
+
+  get #isUnanswered(): boolean {
+    return this.#connections.size > 0 && ![...this.#connections].some(({ isAccepted }) => isAccepted);
+  }
+
+  async #nextIsDue(): Promise<void> {
+    await pause(BACKGROUND, NEXT_ATTEMPT_MS / 2);
+    if (!this.#isUnanswered) await pause(BACKGROUND, NEXT_ATTEMPT_MS / 2);
   }
 
   async #attempt(routes: Routes, login: Result<Metadata, WarrenError>): Promise<void> {
