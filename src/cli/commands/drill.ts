@@ -4,7 +4,7 @@ import { type Command, complain, EXIT_OK, print } from '../lib/command.ts';
 import { durationMs } from '../lib/duration.ts';
 import { JSON_FLAG } from '../lib/list-command.ts';
 import type { DrillReport } from '../perf/drill.ts';
-import { shownSeconds } from '../perf/pauses.ts';
+import { longestPausesText } from '../perf/pauses.ts';
 
 /** One address may be a load balancer. A node places some of this many queues on the other nodes. */
 const QUEUES_OF_ONE_ADDRESS = 9;
@@ -17,7 +17,7 @@ export const DRILL_COMMAND: Command = {
   name: 'drill',
   help: 'Test a failover: check numbered messages while you restart or kill nodes',
   details:
-    'Publishes and consumes through all given nodes until Ctrl-C, and reports each pause. It causes no fault, and uses only its own queues, warren-drill-*. Works with Warren and RabbitMQ. The exit code is 1 if a confirmed message was lost or stored twice, if a pause was too long, or if the check could not be finished.',
+    'Publishes and consumes through all given nodes until Ctrl-C, and reports the longest pauses. It causes no fault, and uses only its own queues, warren-drill-*. Works with Warren and RabbitMQ. The exit code is 1 if a confirmed message was lost or stored twice, if a pause was too long, or if the check could not be finished.',
   flags: [
     {
       name: 'url',
@@ -96,21 +96,11 @@ function signals(): { readonly stopped: AbortSignal; readonly interrupted: Abort
 }
 
 function summaryOf(report: DrillReport): string {
-  const row = (...cells: readonly string[]): string =>
-    `${cells
-      .map(cell => cell.padEnd(16))
-      .join('')
-      .trimEnd()}\n`;
-  const pauses = report.pauses.map(({ fromMs, confirmsMs, deliveriesMs }) =>
-    row(shownSeconds(fromMs), ...[confirmsMs, deliveriesMs].map(ms => (ms === 0 ? '-' : shownSeconds(ms)))),
-  );
   const numbers = (['confirmed', 'lost', 'unconfirmed', 'repeated', 'doubled', 'reordered'] as const).map(
     name => `${name} ${report[name] ?? 'unknown'}`,
   );
   return [
-    pauses.length === 0 ? 'No pauses.\n' : row('pause at', 'no confirms', 'no deliveries'),
-    ...pauses,
-    report.omittedPauses > 0 ? `and ${report.omittedPauses} shorter pauses\n` : '',
+    longestPausesText(report.pauses, report.omittedPauses, Date.parse(report.startedAt)),
     `${numbers.join(', ')}\n`,
     report.passed ? 'The drill has passed.\n' : '',
   ].join('');

@@ -1,3 +1,5 @@
+import { timeText } from '../../broker/operators/problem.ts';
+
 /** A time in which queues confirmed or delivered nothing. Times count from the start of the drill. */
 export interface Pause {
   readonly fromMs: number;
@@ -37,3 +39,23 @@ export class Pauses {
 }
 
 export const shownSeconds = (ms: number): string => `${(ms / 1_000).toFixed(2)} s`;
+
+/** The maximum number of pauses in the summary. Shorter ones are only counted. */
+const LISTED_MAX = 10;
+
+/** Returns a table with the longest pause first. `startMs` is the time of day at which the drill began. */
+export function longestPausesText(pauses: readonly Pause[], omitted: number, startMs: number): string {
+  if (pauses.length === 0) return 'No pauses.\n';
+  const longest = pauses.toSorted((a, b) => longestMsOf(b) - longestMsOf(a)).slice(0, LISTED_MAX);
+  const rows = longest.map(({ fromMs, confirmsMs, deliveriesMs }) => [
+    shownSeconds(fromMs),
+    ...[confirmsMs, deliveriesMs].map(ms => (ms === 0 ? '-' : shownSeconds(ms))),
+    timeText(startMs + fromMs),
+  ]);
+  const lines = [['pause at', 'no confirms', 'no deliveries', 'time'], ...rows].map(cells =>
+    cells.map(cell => cell.padEnd(16)).join(''),
+  );
+  const shorter = omitted + pauses.length - longest.length;
+  if (shorter > 0) lines.push(`and ${shorter} shorter ${shorter === 1 ? 'pause' : 'pauses'}`);
+  return lines.map(line => `${line.trimEnd()}\n`).join('');
+}
