@@ -82,15 +82,20 @@ function* ofLostMajority({ lostMajority }: Facts): Generator<Problem> {
   };
 }
 
+const START_NODE = 'start it again, or look in its log for the reason why it does not start';
+const START_POD =
+  'look at its pod and its log; if its machine is dead, Kubernetes does not replace the pod by itself: see docs/operate/kubernetes.md#a-dead-machine';
+
 function* ofNodes({ nodes, brokenLinks, upgrade, lostMajority }: Facts): Generator<Problem> {
   const down = nodes.filter(({ up }) => !up);
+  const arePods = nodes.some(({ facts }) => facts?.machine !== undefined);
   for (const node of nodes) {
     const { name, up, diskAlarm, memoryAlarm, facts } = node;
     const about = { kind: 'node', name } as const;
     if (!up && !lostMajority?.includes(name)) {
       const isLast = (down.length + 1) * 2 > nodes.length;
       const risk = isLast ? 'if another node fails, queues become unavailable' : 'the cluster continues without it';
-      const next = `start it again, or look in its log for the reason why it does not start; ${risk}`;
+      const next = `${arePods ? START_POD : START_NODE}; ${risk}`;
       yield { level: 'error', text: `node ${name} does not answer`, next, about };
     }
     if (diskAlarm) yield { level: 'error', text: `node ${name} has little disk space left`, next: ROOM, about };
@@ -139,15 +144,32 @@ function* ofZones({ nodes, zoneLosses }: Facts): Generator<Problem> {
   const isThirdMissing = new Set(placed.map(({ zone }) => zone.split('/')[0])).size < ZONES_MIN;
   for (const loss of zoneLosses) {
     const remedy = isThirdMissing ? 'add nodes in a third zone' : 'add nodes in the zones with the fewest';
-    const next = isDown ? 'start the nodes that do not answer' : `${remedy}; shards move there automatically`;
+    const inside = nodes.filter(({ zone }) => `${zone}/`.startsWith(`${loss.zone}/`));
+    const next = isDown
+      ? 'start the nodes that do not answer'
+      : (podMoveFor(inside) ?? `${remedy}; shards move there automatically`);
     yield { level: 'warning', text: zoneLossText(loss), next };
   }
 }
 
+/** Returns the machine if these are several pods, and all run on it. */
+function sharedMachineOf(nodes: Facts['nodes']): string | undefined {
+  const machine = nodes[0]?.facts?.machine;
+  return nodes.length > 1 && nodes.every(({ facts }) => facts?.machine === machine) ? machine : undefined;
+}
+
+/** Kubernetes does not move a pod back after a drain. */
+function podMoveFor(nodes: Facts['nodes']): string | undefined {
+  const machine = sharedMachineOf(nodes);
+  if (machine === undefined) return undefined;
+  const names = nodes.map(({ name }) => name).join(', ');
+  return `the pods ${names} share machine ${machine}: uncordon or add another machine, and delete one of these pods, which keeps its volume; see docs/operate/kubernetes.md#two-pods-on-one-machine`;
+}
+
 /** A machine with only some of the nodes is a zone whose loss is reported. */
 function* ofSharedMachine({ nodes }: Facts): Generator<Problem> {
-  const machine = nodes[0]?.facts?.machine;
-  if (machine === undefined || nodes.length === 1 || nodes.some(({ facts }) => facts?.machine !== machine)) return;
+  const machine = sharedMachineOf(nodes);
+  if (machine === undefined) return;
   yield {
     level: 'warning',
     text: `all ${nodes.length} nodes run on machine ${machine}, so its loss would stop the cluster`,

@@ -4,7 +4,7 @@
  * clients. The hashes are written after the import, so a crash repeats it.
  *
  * An entry that is left out stays due, and is reported. It stops being due when the cluster gets another value for it, because that value
- * is newer than the entry.
+ * is newer than the entry. A due entry is tried again at each start, and when an upgrade of the cluster is finished.
  *
  * Other queues, exchanges and bindings of the file that the cluster lacks are only reported, because an operator may have deleted them.
  */
@@ -36,6 +36,8 @@ export interface ChangedDefinitionsDependencies {
   readonly nextTurn: () => Promise<void>;
   /** Undefined while the node has no place in the cluster. */
   readonly management: () => Management | undefined;
+  /** The behaviour version of the cluster. */
+  readonly version: () => number;
 }
 
 interface LeftOut {
@@ -51,6 +53,8 @@ export class ChangedDefinitions {
   readonly #deps: ChangedDefinitionsDependencies;
   #state: 'due' | 'importing' | 'done' | 'closed';
   #leftOut: readonly LeftOut[] = [];
+  /** The version of the cluster before the last import. */
+  #triedVersion = 0;
   #missing: readonly FileEntry[] = [];
   /** Why the hashes could not be read or written. */
   #storeFault: string | undefined;
@@ -79,6 +83,7 @@ export class ChangedDefinitions {
     const management = this.#deps.management();
     if (this.#state !== 'due' || management === undefined) return;
     this.#state = 'importing';
+    this.#triedVersion = this.#deps.version();
     void this.#import({ management, nextTurn }).then(async leftOut => {
       await this.#findMissing(leftOut, { management, nextTurn });
       if (this.#state === 'closed') return;
@@ -164,13 +169,18 @@ export class ChangedDefinitions {
         deps,
       );
     }
-    const entries = await withMissing(changed, all, deps);
+    return this.#importEntries(await withMissing(changed, all, deps), deps);
+  }
+
+  async #importEntries(entries: readonly FileEntry[], deps: EntryImportDependencies): Promise<LeftOut[]> {
+    const { logger } = this.#deps;
+    const { definitionsFile: path } = this.#config;
     const results = await importHarmless(entries, { ...deps, logger });
     const count = [...results.values()].filter(result => isImported(result) && !isUnchanged(result)).length;
     if (count > 0) logger.info({}, `imported ${formatCount(count)} changed definitions from ${path}`);
     return entries.flatMap(entry => {
       const result = results.get(entry.item)!;
-      return isImported(result) ? [] : leave(entry, result.detail);
+      return isImported(result) ? [] : { entry, reason: result.detail, mark: markOf(entry, deps.management) };
     });
   }
 
@@ -216,11 +226,23 @@ export class ChangedDefinitions {
   async #review(): Promise<void> {
     const { nextTurn } = this.#deps;
     const management = this.#deps.management();
-    const rest = management ? await stillLeftOut(this.#leftOut, { management, nextTurn }) : this.#leftOut;
+    const rest = management ? await this.#reviewLeftOut({ management, nextTurn }) : this.#leftOut;
     if (management) await this.#findMissing(rest, { management, nextTurn });
     if (this.#state === 'closed') return;
     if (rest.length < this.#leftOut.length) this.#record(rest);
+    this.#leftOut = rest;
     this.#reviewLater();
+  }
+
+  /** Returns the entries that stay left out. */
+  async #reviewLeftOut(deps: EntryImportDependencies): Promise<LeftOut[]> {
+    const due = await stillLeftOut(this.#leftOut, deps);
+    const version = this.#deps.version();
+    if (version <= this.#triedVersion || !this.#config.importChangedDefinitions || this.#state === 'closed') return due;
+    const entries = due.map(({ entry }) => entry);
+    const rest = await this.#importEntries(entries, deps);
+    if (deps.management === this.#deps.management()) this.#triedVersion = version;
+    return rest;
   }
 }
 

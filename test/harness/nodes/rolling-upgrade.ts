@@ -1,9 +1,11 @@
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, onTestFinished } from 'vitest';
+import { HttpTestClient } from '../clients/http-client.ts';
 import { checkHistory } from '../load/history-checker.ts';
 import { LoadedQueue } from '../load/loaded-queue.ts';
 import { eventually } from '../waiting.ts';
@@ -12,6 +14,14 @@ import { ServerCluster } from './warren-cluster.ts';
 /** A node of 0.4.0 that stops returns unseen messages unmarked. Only a single active consumer is sure to get them in order. */
 const queueArguments = { 'x-single-active-consumer': true };
 const LOAD = { queue: 'upgraded', perSecond: 300, bodyBytes: 500, prefetch: 200, queueArguments };
+/** Each start leaves this definition out, because its queue is declared only just before the upgrade is finished. */
+const LATE_BINDING = {
+  vhost: '/',
+  source: 'amq.topic',
+  destination: 'late',
+  destination_type: 'queue',
+  routing_key: '#',
+};
 
 interface Upgrade {
   /** The programs of both builds. */
@@ -24,7 +34,11 @@ interface Upgrade {
 /** Upgrades three nodes one at a time under load, rolls all of them back, upgrades them again, and finishes the upgrade. */
 export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Promise<void> {
   const programs = new Map<string, string>();
-  const one = await ServerCluster.start({ program: name => programs.get(name) ?? earlier });
+  const definitions = mkdtempSync(join(tmpdir(), 'warren-definitions-'));
+  onTestFinished(() => rmSync(definitions, { recursive: true }));
+  writeFileSync(join(definitions, 'late.json'), JSON.stringify({ bindings: [LATE_BINDING] }));
+  const configuration = `definitionsFile: ${definitions}\nimportChangedDefinitions: true\n`;
+  const one = await ServerCluster.start({ program: name => programs.get(name) ?? earlier, configuration });
   onTestFinished(() => one.stop());
   const nodes = one.nodes.map(({ name }) => name);
   const load = await LoadedQueue.start(one, LOAD);
@@ -50,6 +64,10 @@ export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Pr
   for (const name of nodes) await runOn(name, earlier);
   for (const name of nodes) await runOn(name, later);
 
+  const http = new HttpTestClient(one.node('warren-0').management);
+  const lateBindings = () => http.get<object[]>('/api/bindings/%2F/e/amq.topic/q/late');
+  await http.ask('PUT', '/api/queues/%2F/late', { durable: true });
+  expect(await lateBindings()).toEqual([]);
   expect(await finishUpgrade(one, later)).toBe('');
   for (const name of nodes) {
     expect((await one.status(name)).upgrade).toEqual({
@@ -58,6 +76,7 @@ export async function upgradeAndReturn({ earlier, later, version }: Upgrade): Pr
       waitsFor: [],
     });
   }
+  await eventually('the definition that was left out', async () => (await lateBindings()).length === 1);
   // Reads the log from before and behind the change, and another node leads.
   await runOn(await one.leaderOf(LOAD.queue), later);
   await load.drain(60_000);

@@ -132,6 +132,22 @@ it('warns if all nodes share a machine, but not if they only share a zone', () =
   expect([...on('m1', 'm2', 'm3'), ...on(undefined, undefined, undefined), ...on('m1')]).toEqual([]);
 });
 
+it('advises moving one of two pods on a machine, and names the recipe for a dead machine', () => {
+  const nextFor = (lost: string, ...zones: readonly string[]) => {
+    const nodes = zones.map((zone, i) => ({
+      name: `warren-${i}`,
+      up: zone !== 'dead',
+      zone,
+      facts: zone === 'dead' ? undefined : { machine: zone.split('/').at(-1), trends: {} },
+    })) as unknown as ClusterState['nodes'];
+    return problemsOf({ ...WELL, nodes, zoneLosses: [{ zone: lost, shards: [1] }] }, [])[0]?.next;
+  };
+  expect(nextFor('m1', 'm10', 'm1', 'm1')).toMatch(/^the pods warren-1, warren-2 share machine m1: /);
+  expect(nextFor('a', 'a/m1', 'b/m2', 'a/m1')).toMatch(/^the pods warren-0, warren-2 share machine m1: /);
+  expect(nextFor('a', 'a/m1', 'b/m2', 'a/m3')).toMatch(/third zone/);
+  expect(nextFor('m1', 'm1', 'm2', 'dead')).toContain('kubernetes.md#a-dead-machine');
+});
+
 it('reports the certificate and the secrets of a standby', () => {
   const problems = [{ level: 'error', text: 'has a TLS certificate that has expired', next: '' }];
   const standbys = [{ name: 'madrid', isUp: true, upToMs: 1, behindMs: 0, problems }];
