@@ -33,10 +33,9 @@ function refusalOf(settings: object, variables: object = {}, upgradeFields: Upgr
   writeFileSync(file, JSON.stringify({ dataDir: join(folder, 'data'), ...settings }));
   const { grpcTls = 1, managementTls = 1, grpc = 1, management = 1, metrics } = cluster.ports[0]!;
   const ports = { 7671: grpcTls, '15_671': managementTls, 7672: grpc, '15_672': management, 15692: metrics };
-  const script = SCRIPT.replace('/etc/warren/warren.yaml', file).replace(
-    /\b(767[12]|15_67[12]|15692)\b/g,
-    port => `${ports[port as keyof typeof ports]}`,
-  );
+  const script = SCRIPT.replace('/etc/warren/warren.yaml', file)
+    .replace('/sys/fs/cgroup', folder)
+    .replace(/\b(767[12]|15_67[12]|15692)\b/g, port => `${ports[port as keyof typeof ports]}`);
   // No node listens at the second address.
   const pods = Array.from({ length: podCount }, (_, n) => ({
     name: `warren-${n}`,
@@ -51,6 +50,8 @@ function refusalOf(settings: object, variables: object = {}, upgradeFields: Upgr
     template: 'new',
     variables: [],
     mounts: [],
+    containers: [{ name: 'warren', isInit: false }],
+    limitRules: [],
     ...more,
   };
   const env = {
@@ -166,4 +167,29 @@ it('refuses an authority that one side does not trust, if the nodes use TLS with
   cluster = await RunningCluster.start(3, { listen, tls: own.tls });
   for (const nodes of ['off', 'offered']) expect(await withTls(other.tls, nodes)).toBe('');
   expect(await withTls(own.tls)).toMatch(/^refused: .*it has tls.nodes off, not required/);
+}, 120_000);
+
+it('refuses pods that a LimitRange forbids', async () => {
+  cluster = await RunningCluster.start(1);
+  const containers = [
+    { name: 'init', isInit: true, resources: { requests: { cpu: '50m' }, limits: { memory: '128Mi' } } },
+    { name: 'warren', isInit: false, resources: { requests: { cpu: 0.5 }, limits: { memory: '2Gi' } } },
+    { name: 'sidecar', isInit: false, resources: { limits: { cpu: '100m', memory: '1Gi' } } },
+  ];
+  const under = (rule: object, more = {}) =>
+    refusalOf({}, {}, { containers, limitRules: [{ type: 'Container', ...rule }], ...more });
+  const exact = { default: { cpu: '500m' }, min: { cpu: '50m' }, max: { memory: '2048Mi' } };
+  expect(await under({ ...exact, maxLimitRequestRatio: { cpu: '10', memory: '1' } })).toBe('');
+  expect(await under({ ...exact, maxLimitRequestRatio: { cpu: '9500m' } })).toMatch(/^refused: .*init .* 9.5 times/);
+  expect(await under({ min: { cpu: '100m' }, max: { memory: '2G' } })).toMatch(/^refused: .*init must .*warren needs/);
+  expect(await under({ type: 'Pod', max: { memory: '3Gi' } })).toBe('');
+  expect(await under({ type: 'Pod', max: { memory: '3071Mi' } })).toMatch(/^refused: .*the pod needs/);
+  // The node has no template either, so it would not restart.
+  expect(await under({ max: { memory: '1Gi' } }, { template: undefined })).toMatch(/^A LimitRange/);
+
+  writeFileSync(join(folder, 'cpu.max'), '25000 100000\n');
+  const given = (what: string) =>
+    refusalOf({}, { SET_BY_LIMIT_RANGE: `LimitRanger plugin set: ${what} for container warren` }, { containers });
+  expect(await given('cpu limit')).toMatch(/^refused: .*container warren requests more cpu .* 250m/);
+  expect(await given('ephemeral-storage limit')).toBe('');
 }, 120_000);

@@ -51,6 +51,9 @@ serviceAccount:
 
 # Skips one check before an upgrade: that no ready pod restarts while a pod with a lower number is not ready.
 allowUnreadyPods: false
+# The check before an upgrade tests the nodes' pods against all rules of the namespace's LimitRanges. Helm then needs the right to `list limitranges`.
+# Default: it tests only their limit for CPU.
+readLimitRanges: false
 
 # Definitions that a new cluster imports, in RabbitMQ's format: as values, or with --set-file definitions=FILE.
 definitions: {}

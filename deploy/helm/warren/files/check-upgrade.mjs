@@ -2,7 +2,7 @@
 import { spawnSync } from 'node:child_process';
 import { createHmac, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { get as getPlain } from 'node:http';
 import { connect as connectHttp2 } from 'node:http2';
 import { connect } from 'node:net';
@@ -147,6 +147,68 @@ function checkOrder(nodes) {
   );
 }
 
+/** Converts a quantity of Kubernetes, such as 500m or 2Gi, to thousandths. A missing one is NaN, with which each comparison is false. */
+function amount(quantity) {
+  const [, digits, unit, binary] = /^(.*?)(?:([numkKMGTPE])(i)?)?$/.exec(quantity);
+  const power = unit === undefined ? 0 : 'num kMGTPE'.indexOf(unit.replace('K', 'k')) - 3;
+  return Math.round(digits * (binary ? 1_024 : 1_000) ** power * 1_000);
+}
+
+/** Returns the rule by which a LimitRange has limited the CPU of this job. The cgroup shows that limit without any permission. */
+function ownLimitRules() {
+  if (!/cpu[^;]* limit for container warren\b/.test(process.env.SET_BY_LIMIT_RANGE ?? '')) return [];
+  const files = ['cpu.max', 'cpu/cpu.cfs_quota_us', 'cpu/cpu.cfs_period_us'].map(file => `/sys/fs/cgroup/${file}`);
+  const [quota, period] = files.filter(existsSync).flatMap(file => readFileSync(file, 'utf8').split(' '));
+  return quota > 0 ? [{ type: 'Container', default: { cpu: `${Math.round((1_000 * quota) / period)}m` } }] : [];
+}
+
+/** Yields the reasons for which Kubernetes would not admit the pod of a node. */
+function* limitFaults(rules, resource) {
+  const usual = field => rules.find(rule => rule.type === 'Container' && rule[field]?.[resource])?.[field][resource];
+  const containers = upgrade.containers.map(({ name, resources, isInit }) => ({
+    what: `container ${name}`,
+    isInit,
+    request: amount(resources?.requests?.[resource] ?? resources?.limits?.[resource] ?? usual('defaultRequest')),
+    limit: amount(resources?.limits?.[resource] ?? usual('default')),
+  }));
+  const total = field => {
+    const of = isInit => containers.filter(one => one.isInit === isInit).map(one => one[field] || 0);
+    return (
+      Math.max(
+        ...of(true),
+        of(false).reduce((sum, one) => sum + one),
+      ) || Number.NaN
+    );
+  };
+  const subjects = {
+    Container: containers,
+    Pod: [{ what: 'the pod', request: total('request'), limit: total('limit') }],
+  };
+  for (const { what, request, limit } of containers)
+    if (usual('default') && request > limit)
+      yield `${what} requests more ${resource} than its limit, which is ${usual('default')} by default`;
+  for (const rule of rules) {
+    const [min, max, ratio] = [rule.min, rule.max, rule.maxLimitRequestRatio].map(bounds => bounds?.[resource]);
+    for (const { what, request, limit } of subjects[rule.type] ?? []) {
+      if (min && !(request >= amount(min))) yield `${what} must request at least ${min} of ${resource}`;
+      if (max && (!(limit <= amount(max)) || request > amount(max)))
+        yield `${what} needs a ${resource} limit of at most ${max}`;
+      if (ratio && !((1_000 * limit) / request <= amount(ratio)))
+        yield `${what} needs a ${resource} limit of at most ${amount(ratio) / 1_000} times its request`;
+    }
+  }
+}
+
+/** A rollout deletes a pod before Kubernetes refuses its successor. */
+function checkLimits(nodes) {
+  const rules = [...ownLimitRules(), ...upgrade.limitRules];
+  const faults = ['cpu', 'memory', 'ephemeral-storage'].flatMap(resource => [...limitFaults(rules, resource)]);
+  if (faults.length === 0) return;
+  const text = `A LimitRange forbids the nodes' pods, so a deleted pod would not come back: ${faults.join('; ')}. Change the value resources, or the LimitRange.`;
+  if (nodes.length === 0 || nodes.some(node => node.template !== template)) refuse(text);
+  console.log(text);
+}
+
 /** Calls `AdminService.CallApi`. Each field of the request is its tag, its length and its text. */
 async function askByGrpc(socket, authorization) {
   const request = Buffer.from('\x0a\x03GET\x12\x10config/effective');
@@ -257,8 +319,14 @@ async function checkLink(node, settings) {
 const settings = checkStart() ?? '';
 checkDefinitions();
 const nodes = (await Promise.allSettled(pods.map(readNode))).flatMap(({ value }) => value ?? []);
-if (nodes.length === 0) console.log('No majority answers, so the values were not checked against the running nodes.');
-else checkMembers(nodes);
+checkLimits(nodes);
+if (nodes.length === 0) {
+  console.log('No majority answers, so the values were not checked against the running nodes.');
+  console.log(
+    'If no pod is ready, Kubernetes replaces only one, which waits for the others. ' +
+      `Then run \`kubectl delete pods -l app.kubernetes.io/name=${name}\` in the namespace of the release; the volumes stay.`,
+  );
+} else checkMembers(nodes);
 await Promise.all(nodes.filter(node => node.hasLinks).map(node => checkLink(node, settings)));
 if (!allowsUnreadyPods) checkOrder(nodes);
 process.exit(0);

@@ -48,6 +48,18 @@ It has the variables and files of the first pod. Those from secrets and config m
 {{- $_ := set $upgrade "createsSecret" (not .Values.existingSecret) -}}
 {{- $_ := set $upgrade "allowsUnreadyPods" .Values.allowUnreadyPods -}}
 {{- $_ := set $upgrade "hasDefinitions" (not (empty .Values.definitions)) -}}
+{{- $pod := (include "warren.podTemplate" . | fromYaml).spec -}}
+{{- $containers := list -}}
+{{- range concat ($pod.initContainers | default list) $pod.containers -}}
+  {{- $isInit := and (not (has . $pod.containers)) (not .restartPolicy) -}}
+  {{- $containers = append $containers (dict "name" .name "resources" .resources "isInit" $isInit) -}}
+{{- end -}}
+{{- $_ := set $upgrade "containers" $containers -}}
+{{- $limitRules := list -}}
+{{- if and .Values.readLimitRanges .Release.IsUpgrade -}}
+  {{- range lookup "v1" "LimitRange" .Release.Namespace "" | dig "items" list }}{{ $limitRules = concat $limitRules (.spec.limits | default list) }}{{ end -}}
+{{- end -}}
+{{- $_ := set $upgrade "limitRules" $limitRules -}}
 {{- with .Values.definitions -}}
 apiVersion: v1
 kind: Secret
@@ -68,7 +80,7 @@ metadata:
   annotations:
     helm.sh/hook: pre-upgrade,pre-rollback
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
-    helm.sh/hook-output-log-policy: hook-failed
+    helm.sh/hook-output-log-policy: hook-failed,hook-succeeded
 spec:
   backoffLimit: 0
   # A pod that cannot start, for example without its image, must not hold the upgrade for ever.
@@ -91,6 +103,9 @@ spec:
             {{- range $env }}
             - {{ toJson . }}
             {{- end }}
+            - name: SET_BY_LIMIT_RANGE
+              valueFrom:
+                fieldRef: { fieldPath: "metadata.annotations['kubernetes.io/limit-ranger']" }
             - { name: UPGRADE, value: {{ toJson $upgrade | toJson }} }
           volumeMounts:
             - { name: data, mountPath: /var/lib/warren }
