@@ -1,5 +1,5 @@
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { parse, stringify } from 'yaml';
 import { ThrowAwayAuthority } from '../../src/cli/server/throw-away-authority.ts';
@@ -8,7 +8,7 @@ import { VERSION } from '../../src/node/config/version.ts';
 import { SECRET_HOLDER, secretPassword } from '../../src/node/secret-login.ts';
 import { samplesIn } from '../harness/documents/samples.ts';
 import * as cluster from '../harness/kubernetes/real-cluster.ts';
-import { type Criterion, fact, none, note, progress, runAcceptance } from '../harness/load/acceptance.ts';
+import { below, type Criterion, fact, none, note, progress, runAcceptance, speed } from '../harness/load/acceptance.ts';
 import { PREVIOUS_RELEASE as RELEASE } from '../harness/nodes/builds.ts';
 import { eventually, nowMs } from '../harness/waiting.ts';
 
@@ -18,7 +18,7 @@ import { eventually, nowMs } from '../harness/waiting.ts';
  *   npm run long -- kubernetes [--install] [--running] [PART ...]
  *
  * `--install` fetches Kubernetes, Helm and buildah first. `--running` uses the cluster and the images of `test/harness/kubernetes/kube.sh up`,
- * and leaves it running. The parts are `install`, `operate`, `secure`, `rotate`, `released`, `compose`, `standby`, `kustomize` and `drill`.
+ * and leaves it running. The parts are `first`, `jobs`, `limits`, `install`, `operate`, `secure`, `rotate`, `released`, `compose`, `standby` and `kustomize`.
  */
 const { values, positionals } = parseArgs({
   options: { install: { type: 'boolean', default: false }, running: { type: 'boolean', default: false } },
@@ -122,6 +122,20 @@ class Load {
     criteria.push(note(`${name}: longest wait for a confirm`, measured));
   }
 
+  /** Like `during`, with new clients that publish and run jobs. Returns the time of their longest publish. */
+  async withJobs(name: string, act: () => Promise<unknown>): Promise<number> {
+    await this.#ask('begin-jobs');
+    await this.during(name, act);
+    const counts = await this.#ask('end-jobs');
+    progress(`${name}: jobs ${JSON.stringify(counts)}`);
+    criteria.push(
+      fact(`${name}: workers lose their node`, counts.reconnects! > 0),
+      none(`${name}: lost of ${counts.confirmed} jobs`, counts.lost!),
+      none(`${name}: repeated jobs`, counts.repeated!),
+    );
+    return counts.longestPublishMs!;
+  }
+
   /** Stops the publishers. Half of the queues have no consumer, and keep their messages. */
   pause(): Promise<unknown> {
     return this.#ask('pause');
@@ -150,18 +164,14 @@ async function install(): Promise<void> {
     const metadata = { name: `other-${n}`, namespace: 'busy' };
     await apply({ apiVersion: 'v1', kind: 'Pod', metadata, spec: { nodeName: `machine-${n}`, containers } });
   }
-  await sh(printed('Install with Helm'));
+  await sh(printed('2. Install with Helm'));
   check('three pods are on three machines', new Set((await podsOf()).map(({ spec }) => spec.nodeName)).size === 3);
   await clearAway('busy');
-  const page = 'curl -s --retry 30 --retry-connrefused --retry-delay 1 http://localhost:15672/';
-  const output = await sh(`${printed('Install with Helm 2')} >/dev/null &\n${page}\nkill $!`);
-  check('the first message arrives, and the web UI opens', /Hello![\s\S]*<html/.test(output));
-
-  await warren("messages publish hello 'Still there'");
+  await warren("messages publish hello 'Still there' --create");
   const startMs = nowMs();
   await sh(`${printed('Remove')}\nkubectl -n warren wait --for delete pods --all --timeout 15m`);
   check('all pods stop within two minutes of the removal', nowMs() - startMs < 120_000);
-  await sh(printed('Install with Helm'));
+  await sh(printed('2. Install with Helm'));
   check('a new installation has the data', (await warren('messages get hello')).includes('Still there'));
 
   await sh('kubectl cordon -l kubernetes.io/os; kubectl -n warren delete pod warren-2');
@@ -195,7 +205,7 @@ async function install(): Promise<void> {
 
 async function operate(): Promise<void> {
   await sh(`${printed('Values')}\nkubectl label namespace warren pod-security.kubernetes.io/enforce=restricted`);
-  const [installation] = printed('Install with Helm').split('\n');
+  const [installation] = printed('2. Install with Helm').split('\n');
   await sh(`${installation} --set existingSecret=warren,image.tag=${RELEASE}`);
   await whole();
   const load = await new Load().start();
@@ -204,7 +214,6 @@ async function operate(): Promise<void> {
 
   await step(`rolling update from ${RELEASE}`, printed('Upgrade'));
   await warren('cluster finish-upgrade');
-  await step('a deleted pod', 'kubectl -n warren delete pod warren-1');
   await step('a lost volume', printed('Restart and replace pods'));
   await load.during('two pods at once', async () => {
     await sh('kubectl -n warren delete pod warren-1 warren-2 --wait=false');
@@ -220,7 +229,6 @@ async function operate(): Promise<void> {
     check('two pods that are deleted together stop one after the other', runningMin === 2);
     await whole();
   });
-  await step('a drained machine', 'kubectl drain machine-2 --ignore-daemonsets; kubectl uncordon machine-2');
   await step('three nodes become five', printed('Scale'), 5);
   await step('a changed setting with five nodes', `${HELM_UPGRADE} --set config.connectionsMax=5000`, 5);
   for (const [name, code] of Object.entries({
@@ -233,14 +241,6 @@ async function operate(): Promise<void> {
   await step('a rollback to the revision that runs', 'helm rollback warren 4 --namespace warren', 5);
   await step('five nodes become three', printed('Scale 2'));
   await step('all pods at once', 'kubectl -n warren delete pods --all --timeout 2m');
-  await load.during('a machine without power', async () => {
-    const machine = (await podsOf()).map(({ spec }) => spec.nodeName!).findLast(name => name !== 'machine-1')!;
-    kube('off', machine.slice(-1));
-    await sh(`kubectl wait --for condition=Ready=Unknown node/${machine} --timeout 5m`);
-    kube('boot', machine.slice(-1));
-    await sh(`kubectl wait --for condition=Ready node/${machine} --timeout 5m`);
-    await whole();
-  });
   // The volumes of this cluster cannot grow, so the first command is left out.
   await step('a larger size for new volumes', printed('Enlarge volumes').replace(/^.*\n/, ''));
   await step('a backup', printed('Back up and restore'));
@@ -287,7 +287,7 @@ async function secure(): Promise<void> {
   const authority = newAuthority('company');
   const issue = (...pods: readonly number[]): void => writeCertificate(authority, pods);
 
-  const [installation] = printed('Install with Helm').split('\n');
+  const [installation] = printed('2. Install with Helm').split('\n');
   await sh(`${installation} --set backup.enabled=true --wait --timeout 10m`);
   await whole();
   const users = await sh(`PASSWORD=of-the-shop\n${line()}`);
@@ -358,7 +358,7 @@ async function rotate(): Promise<void> {
   const authority = newAuthority('company');
   writeCertificate(authority, PODS);
   writeFileSync(join(WORK, 'topology.yaml'), printed('Definitions in Git'));
-  const [installation] = printed('Install with Helm').split('\n');
+  const [installation] = printed('2. Install with Helm').split('\n');
   await sh(`kubectl create namespace warren\n${createTls('company')}
     kubectl -n warren create secret generic shop-login --from-literal=password=of-the-shop
     ${installation} --values topology.yaml --set backup.enabled=true,tls.enabled=true,tls.existingSecret=company,tls.nodes=required`);
@@ -425,7 +425,7 @@ async function released(): Promise<void> {
   cluster.extract(RELEASE, join(WORK, 'released'), 'deploy/helm');
   const definitions = (field: string): string =>
     `--set-json 'definitions={"queues":[{"vhost":"/","name":"jobs",${field}}]}'`;
-  const [installation] = printed('Install with Helm').split('\n');
+  const [installation] = printed('2. Install with Helm').split('\n');
   await sh(
     `cd released\n${installation} --set image.tag=${RELEASE},backup.enabled=true,removedNodes={warren-3},config.connectionsMax=5000 ${definitions('"arguments":{}')}`,
   );
@@ -482,7 +482,7 @@ async function compose(): Promise<void> {
 
 /** Another namespace stands for the other site, and the services of the pods for its load balancers. */
 async function standby(): Promise<void> {
-  const [installation] = printed('Install with Helm').split('\n');
+  const [installation] = printed('2. Install with Helm').split('\n');
   await sh(`${installation} --set nodeServices.enabled=true,nodeServices.type=ClusterIP`);
   await whole();
   await warren("messages publish hello 'From the primary' --create");
@@ -531,22 +531,155 @@ async function kustomize(): Promise<void> {
   await clearAway();
 }
 
-async function drill(): Promise<void> {
-  const step = (number = ''): Promise<string> =>
-    sh(printed(`In Kubernetes${number}`, 'docs/operate/test-a-failover.md'));
-  await sh(printed('Install with Helm').split('\n')[0]!);
-  await sh('kubectl label namespace warren pod-security.kubernetes.io/enforce=restricted');
+const machineOf = (pod: string): Promise<string> =>
+  sh(`kubectl -n warren get pod ${pod} -o jsonpath='{.spec.nodeName}'`);
+const status = (pod?: string): Promise<string> => warren('status || true', pod);
+
+async function podApartFrom(machine: string): Promise<string> {
+  return (await podsOf()).findLast(({ spec }) => spec.nodeName !== machine)!.metadata.name;
+}
+
+async function cutPower(machine: string): Promise<void> {
+  kube('off', machine.slice(-1));
+  await sh(`kubectl wait --for condition=Ready=Unknown node/${machine} --timeout 5m`);
+}
+
+async function switchOn(machine: string): Promise<void> {
+  kube('boot', machine.slice(-1));
+  await sh(`kubectl wait --for condition=Ready node/${machine} --timeout 5m`);
+}
+
+/** Follows the advice for a pod that has left its machine. */
+async function moveBack(pod: string): Promise<void> {
+  await until('the advice to move a pod', async () => (await status()).includes('#two-pods-on-one-machine'));
+  await sh(printed('Two pods on one machine').replace('warren-1', pod));
   await whole();
-  await step();
-  progress(await until('the drill to begin', async () => (await sh('kubectl -n warren logs drill')) || false));
-  await step(' 2');
-  const result = await step(' 3');
+  check(
+    'the deleted pod moves to the free machine',
+    new Set((await podsOf()).map(({ spec }) => spec.nodeName)).size === 3,
+  );
+}
+
+/** The five steps, after a first try with a mistyped image. `buildImages` stands for the first step. */
+async function first(): Promise<void> {
+  const [installation, ...tests] = printed('2. Install with Helm').split('\n');
+  const [correction, remedy, wait] = printed('2. Install with Helm 2').split('\n');
+  await sh(installation!.replace(REPOSITORY, `${REPOSITORY}n`));
+  await until('the pull to fail', async () => /ImagePull/.test(await sh('kubectl -n warren get pods')));
+  const output = await sh(`${correction} 2>&1`);
+  const command = remedy!.replace(' -n warren', '');
+  check(
+    'the notes name the remedy and the gRPC address',
+    [remedy!, 'warren.warren:7672', 'service/warren 7672'].every(text => output.includes(text)),
+  );
+  check('the check names the remedy', output.includes(command));
+  await until('the waiting pod to name the remedy', async () =>
+    (await sh('kubectl -n warren logs warren-2 -c warren || true')).includes(command),
+  );
+  await sh([remedy, wait, ...tests].join('\n'));
+
+  // The files of the image stand for a checkout after `npm ci`.
+  const jobs = await sh(`mkdir -p ~/laptop; cd ~/laptop; PATH=${dirname(process.execPath)}:$PATH
+    kubectl -n warren exec warren-0 -c warren -- tar -cC /opt/warren package.json dist node_modules | tar -x
+    trap 'kill $!' EXIT
+    ${['3. Add a user', '4. Run a job', '4. Run a job 2', '4. Run a job 3', 'The administrator and other clients'].map(heading => printed(heading)).join('\n')}
+    curl -sS http://localhost:15672/`);
+  check(
+    'the job runs from a pod and from a laptop',
+    jobs.match(/^sent to ada@example.com in attempt 2$/gm)?.length === 2,
+  );
+  check('the first message arrives, and the web UI opens', /Hello![\s\S]*<html/.test(jobs));
+
+  await sh('kubectl label namespace warren pod-security.kubernetes.io/enforce=restricted');
+  progress(await sh(printed('5. Test a failover')));
+  await sh(printed('5. Test a failover 2'));
+  check(
+    'the crashed node has not handed over',
+    !(await sh('kubectl -n warren logs warren-1 -c warren --previous')).includes('"stopping"'),
+  );
+  await whole();
+
+  const pod = await podApartFrom(await machineOf('drill'));
+  const machine = await machineOf(pod);
+  const volume = (): Promise<string> => sh(`kubectl -n warren get pvc data-${pod} -o jsonpath='{.spec.volumeName}'`);
+  const before = await volume();
+  await cutPower(machine);
+  check(
+    'the status names the recipe for a dead machine',
+    (await status(await podApartFrom(machine))).includes('#a-dead-machine'),
+  );
+  await sh(printed('A dead machine').replace('warren-1', pod));
+  await whole();
+  check(
+    'the pod runs on another machine with its volume',
+    (await machineOf(pod)) !== machine && (await volume()) === before,
+  );
+  const result = await sh(printed('5. Test a failover 3'));
   progress(result);
-  check('the drill loses its consumers, and passes', /repeated [1-9].*The drill has passed/s.test(result));
+  check(
+    'the drill loses its consumers, lists its pauses, and passes',
+    /pause at.*:\d\dZ.*repeated [1-9].*The drill has passed/s.test(result),
+  );
+  await switchOn(machine);
+  await sh(`machine=${machine}\n${printed('A dead machine 2')}`);
+  await moveBack(pod);
+  await clearAway();
+}
+
+/** Running jobs, while nodes stop and fail. */
+async function jobs(): Promise<void> {
+  await sh(printed('2. Install with Helm').split('\n')[0]!);
+  await whole();
+  const load = await new Load().start();
+  const step = (name: string, code: string) => load.withJobs(name, () => sh(code).then(() => whole()));
+  const orderly = printed('In Kubernetes', 'docs/operate/test-a-failover.md').split('\n');
+  await step('a killed node', printed('5. Test a failover 2'));
+  await step('a deleted pod', orderly.slice(0, 2).join('\n'));
+  await step('a rollout', orderly.slice(2).join('\n'));
+
+  const pod = await podApartFrom('machine-1');
+  const machine = await machineOf(pod);
+  const longestMs = await load.withJobs('a machine without power', () => cutPower(machine));
+  criteria.push(speed(below('a machine without power: longest publish of a job', longestMs, 12_000, 'ms')));
+  await switchOn(machine);
+  await whole();
+
+  await step('a drained machine', `kubectl drain ${machine} --ignore-daemonsets`);
+  await sh(`kubectl uncordon ${machine}`);
+  await moveBack(pod);
+  await load.end('AMQP during the jobs');
+  await clearAway();
+}
+
+/** Each LimitRange admits the check before an upgrade, but no node. */
+async function limits(): Promise<void> {
+  await sh(`${printed('2. Install with Helm').split('\n')[0]} --set replicas=1`);
+  await ready(1);
+  const identity = (): Promise<string> =>
+    sh(`kubectl -n warren get pod warren-0 -o jsonpath='{.metadata.uid}{.metadata.deletionTimestamp}'`);
+  const before = await identity();
+  for (const [name, rule, given] of [
+    ['cpu', { default: { cpu: '250m' } }, 'config.connectionsMax=5000'],
+    ['memory', { max: { memory: '1536Mi' } }, 'resources.limits.cpu=1,readLimitRanges=true'],
+  ] as const) {
+    const spec = { limits: [{ type: 'Container', ...rule }] };
+    await apply({ apiVersion: 'v1', kind: 'LimitRange', metadata: { name, namespace: 'warren' }, spec });
+    const refusal = await refusalOf(`${HELM_UPGRADE} --set ${given}`);
+    check(`a LimitRange for ${name} stops the upgrade`, new RegExp(`LimitRange forbids.* ${name} `).test(refusal));
+  }
+  check('no pod was deleted', (await identity()) === before);
+  await sh(
+    `${HELM_UPGRADE} --set readLimitRanges=true,resources.limits.cpu=1,resources.limits.memory=1.5Gi,resources.requests.memory=1Gi`,
+  );
+  await ready(1);
+  check('resources within both LimitRanges are rolled out', (await identity()) !== before);
   await clearAway();
 }
 
 const PARTS: Readonly<Record<string, () => Promise<void>>> = {
+  first,
+  jobs,
+  limits,
   secure,
   rotate,
   released,
@@ -555,7 +688,6 @@ const PARTS: Readonly<Record<string, () => Promise<void>>> = {
   install,
   standby,
   kustomize,
-  drill,
 };
 
 await runAcceptance(`${MANUAL} on a real Kubernetes`, async () => {

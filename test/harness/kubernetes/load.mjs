@@ -1,6 +1,7 @@
 // Runs in a pod with Warren's image: publishers with confirms and consumers on twelve queues, through the service, and a checker.
 // GET /flowing: waits until every queue confirms, and tells the longest wait for a confirm since the last call.
 // GET /pause: stops publishing. GET /end: also empties the queues, and counts.
+// GET /begin-jobs: starts clients of `warren.jobs`. GET /end-jobs: stops them when their jobs are done, and counts.
 import { createServer } from 'node:http';
 import { createRequire } from 'node:module';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -73,7 +74,56 @@ const consume = queue =>
   });
 for (const [i, queue] of queues.entries()) if (i % 2 === 0) void consume(queue);
 
+/** With this many clients, the service almost certainly leads some to each node. */
+const JOB_CLIENTS = 18;
+const JOB_MS = 3_000;
+let endJobs;
+
+/** Each client publishes a job every second, and runs those of a queue of its own. Returns the function that ends them. */
+async function beginJobs() {
+  const client = await import('/opt/warren/dist/client/client.js');
+  const { hostname, username: user, password } = new URL(url);
+  const counts = { confirmed: 0, runs: 0, reconnects: 0, longestPublishMs: 0 };
+  const done = new Set();
+  const onState = state => state === 'reconnecting' && counts.reconnects++;
+  let isOver = false;
+  const run = async (warren, jobs) => {
+    const handler = async ({ id }, { signal }) => {
+      counts.runs++;
+      await pause(JOB_MS, undefined, { signal });
+      done.add(id);
+    };
+    jobs.work(handler, { concurrency: 10 });
+    const published = [];
+    while (!isOver) {
+      const sentMs = Date.now();
+      published.push(await jobs.publish({ id: offered++ }));
+      counts.confirmed++;
+      counts.longestPublishMs = Math.max(counts.longestPublishMs, Date.now() - sentMs);
+      await pause(1_000);
+    }
+    // A job can run again until the broker has stored its end.
+    await Promise.all(published.map(job => job.result()));
+    await warren.stop();
+  };
+  const running = [];
+  for (let i = 0; i < JOB_CLIENTS; i++) {
+    const warren = await client.connect(`${hostname}:7672`, { user, password, onState });
+    running.push(run(warren, await warren.jobs(`shop-jobs-${i}`)));
+  }
+  return async () => {
+    isOver = true;
+    await Promise.all(running);
+    return { ...counts, lost: counts.confirmed - done.size, repeated: counts.runs - done.size };
+  };
+}
+
 const answers = {
+  '/begin-jobs': async () => {
+    endJobs = await beginJobs();
+    return {};
+  },
+  '/end-jobs': () => endJobs(),
   '/flowing': async () => {
     const askedMs = Date.now();
     while (queues.some(({ lastMs }) => lastMs <= askedMs)) await pause(100);
