@@ -63,7 +63,6 @@ export function clusterOptions(config: Config): ClusterOptions {
       proposalBytesMax: LIMITS.proposalBytesMax,
       inflightEntriesMax: LIMITS.proposedEntriesMax,
       sliceMs: LIMITS.sliceMs,
-      commitLateMs: TIMING.commitLateMs,
       gatherMs: TIMING.gatherMs,
       checkpoints: {
         entries: LIMITS.checkpointEntries,

@@ -22,10 +22,7 @@ export interface RaftOptions extends LogOptions {
   readonly inflightBytesMax: number;
   /** The maximum size of an append, including the heads of its entries. A larger entry is sent alone. */
   readonly appendBytesMax: number;
-  /**
-   * Saves messages: new commit indexes, and entries for peers that no commit waits for, are sent with the next append, heartbeat or
-   * tick. Absent: they are sent at once.
-   */
+  /** Saves messages: a new commit index is sent with the next append or heartbeat. Absent: it is sent at once. */
   readonly commitsRide?: boolean;
   /** Selects the follower that campaigns first when the leader is gone, so that one node does not take over all groups. */
   readonly turn?: number;
@@ -54,10 +51,6 @@ export interface Leadership {
   readRound: number;
   reads: PendingRead[];
   transfer: { readonly to: NodeId; elapsed: number; asked: boolean } | undefined;
-  /** Payload bytes appended in this leadership. */
-  appendedBytes: number;
-  /** Spare peers get new entries, too: see `replication.ts`. */
-  sparesDue: boolean;
   /** The oldest unfinished write at the last quorum check. If it is still unfinished at the next one, the leadership ends (R10). */
   writeAtCheck: number | undefined;
 }

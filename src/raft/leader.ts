@@ -45,8 +45,6 @@ export function becomeLeader(core: Core): void {
     readRound: 0,
     reads: [],
     transfer: undefined,
-    appendedBytes: 0,
-    sparesDue: true,
     writeAtCheck: undefined,
   };
   core.becomeLeader(leadership);
@@ -177,7 +175,6 @@ function appendMembership(core: Core, membership: Membership): EntryId {
 function appendOwn(core: Core, kind: EntryKind, payload: Uint8Array): EntryId {
   const entry = { kind, payload, term: core.term, index: core.log.last + 1 };
   core.append([entry]);
-  core.leading.appendedBytes += payload.length;
   return { term: entry.term, index: entry.index };
 }
 
@@ -206,7 +203,6 @@ export function tickLeader(core: Core): void {
   const leadership = core.leading;
   core.electionElapsed += 1;
   leadership.heartbeatElapsed += 1;
-  leadership.sparesDue = true;
   if (leadership.transfer !== undefined) {
     leadership.transfer.elapsed += 1;
     if (leadership.transfer.elapsed >= core.options.electionTimeoutTicks) {

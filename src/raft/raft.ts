@@ -310,11 +310,6 @@ export class Raft {
     if (core.role === 'leader') maybeCommit(core);
   }
 
-  /** Sends new entries to spare peers, too, because the others are late. */
-  hurry(): void {
-    if (this.#core.leadership !== undefined) this.#core.leadership.sparesDue = true;
-  }
-
   /** Called when the machine has applied all entries up to `index`. */
   appliedTo(index: LogIndex): void {
     this.#core.log.appliedTo(index);

@@ -1,4 +1,4 @@
-import { assert, asserted } from '../lib/assert.ts';
+import { assert } from '../lib/assert.ts';
 import type { NodeId } from '../lib/ids.ts';
 import { reached } from '../lib/reached.ts';
 import type { Core } from './core.ts';
@@ -13,50 +13,13 @@ import { ENTRY_HEAD_BYTES } from './raft-log.ts';
  * - `replicate`: appends follow each other without waiting for answers, up to a bound.
  * - `snapshot`: the log no longer has the entries that the peer needs, so the peer gets a snapshot.
  *
- * A commit does not wait for all replicas, so shards save work with `commitsRide` (R6). Of three replicas, the follower
- * that is further ahead gets an entry at once. The other one is spare: it gets the entry with the next tick (50 ms),
- * when 64 KiB have been collected, or when the commit is 4 ms late. If a queue is not busy, this saves a node a sync
- * and several turns of its event loop for each message. Followers learn of a commit with the next entry or heartbeat.
- *
- * The rule for a commit is the same in both modes: a majority has the entry on disk.
+ * All peers get a new entry at once, so a commit waits only for the fastest majority of the disks (R42). With
+ * `commitsRide`, followers learn of a commit with the next entry or heartbeat, which saves a message for each entry (R6).
  */
-
-/** The maximum size of the new entries that a spare peer waits for, in bytes of payload. */
-const SPARE_BYTES_MAX = 64 * 1024;
 
 /** Sends new entries to all peers that can take them. Called once for each ready, so that they fit into few appends. */
 export function replicate(core: Core, commitsRide = core.options.commitsRide === true): void {
-  const leadership = core.leading;
-  for (const [peer, progress] of leadership.peers) {
-    if (commitsRide && isSparePeer(core, peer, progress)) continue;
-    replicateTo(core, peer, progress, commitsRide);
-    if (progress.next > core.log.last) progress.bytesOffered = leadership.appendedBytes;
-  }
-  leadership.sparesDue = false;
-}
-
-/**
- * Whether the peer is spare: the leader and the peers ahead of it are a majority, so no commit waits for it. It gets new entries at the next
- * tick, when they reach `SPARE_BYTES_MAX`, or when the others are late.
- */
-function isSparePeer(core: Core, peer: NodeId, progress: Progress): boolean {
-  const leadership = core.leading;
-  if (leadership.sparesDue || progress.state !== 'replicate' || progress.repeatAnswer) return false;
-  if (leadership.appendedBytes - progress.bytesOffered >= SPARE_BYTES_MAX) return false;
-  const { voters, outgoing } = core.memberships.current;
-  if (leadership.transfer !== undefined || outgoing.length > 0 || !voters.includes(core.id)) return false;
-  const others = voters.filter(voter => voter !== core.id && voter !== peer && isAhead(core, voter, peer));
-  return (1 + others.length) * 2 > voters.length;
-}
-
-/** Among equal peers the next id after the leader's is ahead, so that leaders on different nodes wait for different peers. */
-function isAhead(core: Core, one: NodeId, other: NodeId): boolean {
-  const { peers } = core.leading;
-  const { match, recentlyActive, state } = asserted(peers.get(one), 'each other voter is a peer');
-  const otherMatch = asserted(peers.get(other), 'only a peer can be spare').match;
-  if (!recentlyActive || state !== 'replicate') return false;
-  if (match !== otherMatch) return match > otherMatch;
-  return one > core.id === other > core.id ? one < other : one > core.id;
+  for (const [peer, progress] of core.leading.peers) replicateTo(core, peer, progress, commitsRide);
 }
 
 function replicateTo(core: Core, peer: NodeId, progress: Progress, commitsRide: boolean): void {

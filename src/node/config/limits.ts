@@ -90,8 +90,6 @@ export const TIMING = {
   /** Elections start after 10 to 20 ticks without a leader, or sooner if its process has ended. */
   electionTicks: 10,
   heartbeatTicks: 2,
-  /** If an entry is on the leader's disk for this time but not committed, it is also sent to the replicas that were left out. */
-  commitLateMs: 4,
   /** The minimum time between two entries of a shard, unless many commands wait. It is the maximum delay that this adds to a confirm. */
   gatherMs: 2,
   /** The interval at which nodes tell each other whom they hear, and the time without a message after which a link is closed. */

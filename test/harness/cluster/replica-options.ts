@@ -11,7 +11,6 @@ export const REPLICA_OPTIONS: ReplicaOptions = {
   proposalBytesMax: 4_096,
   inflightEntriesMax: 4,
   sliceMs: 8,
-  commitLateMs: 10,
   gatherMs: 0,
   checkpoints: {
     entries: 1_000,

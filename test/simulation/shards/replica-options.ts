@@ -3,7 +3,6 @@ import type { Swarm } from './swarm.ts';
 
 const HEARTBEAT_TICKS = 2;
 const SLICE_MS = 8;
-const COMMIT_LATE_MS = 10;
 const CHECKPOINT_IDLE_MS = 5_000;
 const CATCH_UP_SEGMENTS = 4;
 const SNAPSHOT_CHUNKS_AHEAD = 2;
@@ -26,7 +25,6 @@ export function replicaOptions({ limits, electionTicks, commitsRide, gatherMs }:
     proposalBytesMax: limits.proposalBytesMax,
     inflightEntriesMax: limits.inflightEntriesMax,
     sliceMs: SLICE_MS,
-    commitLateMs: COMMIT_LATE_MS,
     gatherMs: gatherMs ?? 0,
     checkpoints: {
       entries: limits.checkpointEntries,
