@@ -29,7 +29,8 @@ import { replicate, sendHeartbeats } from './replication.ts';
  * - Only an entry of the leader's own term is committed by counting. An older entry on a majority may still be replaced
  *   (Raft figure 8). A new leader therefore appends an empty entry, whose commit includes all earlier ones.
  * - A leader never overwrites its own log.
- * - A leader that hears no majority, or whose disk hangs, steps down, so that clients turn to another one.
+ * - A leader that hears no majority steps down, so that clients turn to another one. A leader whose disk hangs transfers
+ *   its leadership, and steps down if that fails.
  * - A read without an entry is answered only when a majority has confirmed the leadership after the read arrived.
  */
 
@@ -46,6 +47,7 @@ export function becomeLeader(core: Core): void {
     reads: [],
     transfer: undefined,
     writeAtCheck: undefined,
+    hungChecks: 0,
   };
   core.becomeLeader(leadership);
   followMembership(core, { countAsHeard: false });
@@ -220,7 +222,7 @@ export function tickLeader(core: Core): void {
   if (leadership.heartbeatElapsed >= core.options.heartbeatTicks) leadership.heartbeatDue = true;
 }
 
-/** CheckQuorum (thesis 6.2). A leader steps down if it hears no majority, or if its own disk hangs (R10). */
+/** CheckQuorum (thesis 6.2). A leader steps down if it hears no majority, or if its disk hangs and no voter takes over (R10). */
 function mayStayLeader(core: Core, leadership: Leadership): boolean {
   const heard = new Map<NodeId, boolean>([[core.id, true]]);
   for (const [peer, progress] of leadership.peers) heard.set(peer, progress.takeHeard());
@@ -232,7 +234,11 @@ function mayStayLeader(core: Core, leadership: Leadership): boolean {
   const oldest = core.pendingWrites[0]?.number;
   const hangs = oldest !== undefined && oldest === leadership.writeAtCheck;
   leadership.writeAtCheck = oldest;
-  return !hangs || membersOf({ ...membership, learners: [] }).every(voter => voter === core.id);
+  leadership.hungChecks = hangs ? leadership.hungChecks + 1 : 0;
+  if (!hangs || membersOf({ ...membership, learners: [] }).every(voter => voter === core.id)) return true;
+  if (leadership.hungChecks > 1) return false;
+  const longestFirst = [...leadership.peers].sort(([, a], [, b]) => b.match - a.match);
+  return longestFirst.some(([peer]) => transferLeadership(core, peer));
 }
 
 /** Begins a leadership transfer (thesis 3.10). Proposals are refused until the target has all entries and campaigns. */
