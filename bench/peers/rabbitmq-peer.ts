@@ -15,8 +15,10 @@ const DISTRIBUTION_PORT = 25_771;
 const EPMD_PORT = '24369';
 const READY_MS = 300_000;
 
-/** Three nodes without plugins. */
-export async function startRabbitMq(): Promise<Peer & { readonly url: string; readonly urls: string[] }> {
+/** Three nodes without plugins. `more`: variables for their environment. */
+export async function startRabbitMq(
+  more: NodeJS.ProcessEnv = {},
+): Promise<Peer & { readonly url: string; readonly urls: string[] }> {
   if (!existsSync(RABBITMQ_SERVER))
     throw new Error(`${RABBITMQ_SERVER} does not exist: install rabbitmq-server, or set RABBITMQ_SERVER`);
   const directory = mkdtempSync(join(tmpdir(), 'rabbitmq-'));
@@ -46,7 +48,7 @@ export async function startRabbitMq(): Promise<Peer & { readonly url: string; re
   };
   try {
     for (const [i, node] of NODES.entries()) {
-      const group = startNode(directory, node, i);
+      const group = startNode(directory, node, i, more);
       own(-group);
       groups.push(group);
       if (startsAlone) await isReady(i);
@@ -61,7 +63,7 @@ export async function startRabbitMq(): Promise<Peer & { readonly url: string; re
     name: 'RabbitMQ',
     url: urlOf(0),
     urls: [...NODES.keys()].map(urlOf),
-    pids: machinesOf(groups),
+    pids: groups.flatMap(group => machinesOf([group])),
     target: (nodes = NODES.length) => targetAt([...NODES.keys()].slice(0, nodes)),
     stop,
   };
@@ -105,7 +107,7 @@ async function isServing(node: number): Promise<boolean> {
 }
 
 /** A process group of its own: shell and virtual machine end together. */
-function startNode(directory: string, node: string, index: number): number {
+function startNode(directory: string, node: string, index: number, more: NodeJS.ProcessEnv): number {
   const own = join(directory, node);
   mkdirSync(join(own, 'mnesia'), { recursive: true });
   const onlyLoopback = '-kernel inet_dist_use_interface {127,0,0,1}';
@@ -114,6 +116,7 @@ function startNode(directory: string, node: string, index: number): number {
     stdio: 'ignore',
     env: {
       ...environment(directory),
+      ...more,
       RABBITMQ_NODENAME: `${node}@localhost`,
       RABBITMQ_NODE_IP_ADDRESS: '127.0.0.1',
       RABBITMQ_NODE_PORT: String(AMQP_PORT + index),

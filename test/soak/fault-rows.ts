@@ -20,8 +20,8 @@ export const FAULTS: readonly Row[] = [
   },
   {
     name: 'chaos',
-    shows: 'crashes, stops, network partitions and lost packets, one after the other, under load',
-    needs: 'root nftables libfaketime vde-wirefilter vdeplug',
+    shows: 'crashes, stops, slow nodes, network partitions and lost packets, one after the other, under load',
+    needs: 'root gcc nftables libfaketime vde-wirefilter vdeplug',
     paths: GUARANTEE,
     short: [program('chaos --seed $SEED --minutes 0.7 --per-second 50 --page node_modules/.cache/soak/chaos.html')],
     full: [

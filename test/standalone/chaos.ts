@@ -11,6 +11,7 @@ import { longestWaitMs } from '../harness/chaos/longest-wait.ts';
 import { OnceQueue } from '../harness/chaos/once-queue.ts';
 import { type Episode, renderPage } from '../harness/chaos/page.ts';
 import { PartitionedQueues } from '../harness/chaos/partitioned-queues.ts';
+import { SlowSyncs } from '../harness/chaos/sicknesses.ts';
 import { below, type Criterion, progress, runAcceptance } from '../harness/load/acceptance.ts';
 import { noStalledWork } from '../harness/load/stalled-work.ts';
 import { SmallDisks } from '../harness/nodes/small-disks.ts';
@@ -20,7 +21,7 @@ import { delay, nowMs } from '../harness/waiting.ts';
 
 /**
  * Faults of all kinds, one after the other, under load on all nodes; then what the clients saw is judged. Each node has
- * a network namespace and a file system of its own. Needs root, nftables and, for `clock`, libfaketime; for `far`,
+ * a network namespace and a file system of its own. Needs root, nftables, a C compiler and, for `clock`, libfaketime; for `far`,
  * Debian's vde-wirefilter and vdeplug.
  *
  *   npm run long -- chaos --minutes 20 [--faults all|kill,isolated] [--seed N] [--per-second 200] [--page chaos.html] [--parts 6]
@@ -32,7 +33,7 @@ const { values } = parseArgs({
   options: {
     minutes: { type: 'string', default: '5' },
     // The most frequent faults in production.
-    faults: { type: 'string', default: 'kill,stop,isolated,flapping,loss' },
+    faults: { type: 'string', default: 'kill,stop,isolated,flapping,loss,slow-disk,slow-cpu' },
     seed: { type: 'string', default: String(randomInt(2 ** 31)) },
     'per-second': { type: 'string', default: '200' },
     page: { type: 'string', default: 'chaos.html' },
@@ -66,17 +67,20 @@ await runAcceptance(`chaos, ${values.minutes} minutes, seed ${seed}`, async () =
   const hasClocks = names.includes('clock');
   if (hasClocks && !existsSync(FAKETIME)) throw new Error(`the fault 'clock' needs ${FAKETIME} (Debian's libfaketime)`);
   mkdirSync(join(directory, 'cluster'));
+  const syncs = new SlowSyncs(directory, 0);
   const cluster = await ServerCluster.start({
+    environment: syncs.environment,
     directory: join(directory, 'cluster'),
     readyTimeoutMs: HEALTHY_MAX_MS,
     host: name => network.hostOf(name),
     dataDirectory: name => join(points.get(name)!, 'data'),
     configuration: 'loopbackUsers: []',
-    wrap: name => [...network.enter(name), ...(hasClocks ? ['env', ...clockOf(shiftOf(name))] : [])],
+    wrap: name => [...network.enter(name), ...(hasClocks ? ['env', ...clockOf(shiftOf(name), syncs)] : [])],
   });
   const world: FaultWorld = {
     cluster,
     network,
+    syncs,
     random: new SeededRandom(seed),
     shiftClock: (node, seconds) => writeShift(shiftOf(node), seconds),
     diskOf: node => points.get(node)!,
@@ -94,9 +98,9 @@ await runAcceptance(`chaos, ${values.minutes} minutes, seed ${seed}`, async () =
   }
 });
 
-function clockOf(shift: string): string[] {
+function clockOf(shift: string, { environment }: SlowSyncs): string[] {
   return [
-    `LD_PRELOAD=${FAKETIME}`,
+    `LD_PRELOAD=${FAKETIME}:${environment.LD_PRELOAD}`,
     `FAKETIME_TIMESTAMP_FILE=${shift}`,
     'FAKETIME_DONT_FAKE_MONOTONIC=1',
     'FAKETIME_CACHE_DURATION=1',

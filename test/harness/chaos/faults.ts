@@ -15,6 +15,7 @@ import type { Random } from '../../../src/lib/random.ts';
 import type { ServerCluster } from '../nodes/warren-cluster.ts';
 import { delay } from '../waiting.ts';
 import type { ChaosNetwork } from './chaos-network.ts';
+import { SICKNESSES, type SlowSyncs } from './sicknesses.ts';
 
 /** A cluster for the faults that need Node.js alone. */
 export interface PlainWorld {
@@ -27,6 +28,7 @@ export interface PlainWorld {
 
 export interface FaultWorld extends PlainWorld {
   readonly network: ChaosNetwork;
+  readonly syncs: SlowSyncs;
   /** Sets the node's clock this many seconds ahead. */
   readonly shiftClock: (node: string, seconds: number) => void;
   /** The file system of the node's data. */
@@ -136,8 +138,35 @@ export const PLAIN_FAULTS: Readonly<Record<string, Fault<PlainWorld>>> = {
   },
 };
 
+/** The other nodes need some seconds to notice a slow one. */
+const NOTICED_MS = 10_000;
+
+const SLOW_NODES = Object.entries(SICKNESSES).map(([name, { what, run }]): [string, Fault<FaultWorld>] => [
+  `slow-${name}`,
+  {
+    what: `a node ${what}`,
+    leavesMajority: true,
+    run: async (world, victim) => {
+      const end = delay(NOTICED_MS).then(() => aWhile(world));
+      await run(world.cluster.node(victim).pid, end, world.syncs);
+    },
+  },
+]);
+
 export const FAULTS: Readonly<Record<string, Fault<FaultWorld>>> = {
   ...PLAIN_FAULTS,
+  ...Object.fromEntries(SLOW_NODES),
+  'slow-loss': {
+    what: 'a node loses 5 % of its packets',
+    leavesMajority: true,
+    run: (world, victim, others) =>
+      healed(world, () => {
+        for (const other of others) {
+          world.network.lose(victim, other, 5);
+          world.network.lose(other, victim, 5);
+        }
+      }),
+  },
   'one-link': {
     what: 'two nodes do not reach each other, the third reaches both',
     leavesMajority: true,
