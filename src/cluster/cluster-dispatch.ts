@@ -31,6 +31,7 @@ import {
   decodeRefused,
 } from './shard/shard-frames.ts';
 import type { ShardLeaderRole } from './shard/shard-leader-role.ts';
+import type { SlowWatch } from './slow-nodes/slow-watch.ts';
 
 export interface ClusterDispatchOptions {
   readonly self: NodeId;
@@ -48,6 +49,8 @@ export interface ClusterDispatchDependencies {
   /** Returns this node's leader role for the home, whether or not it leads. */
   readonly leaderOf: (home: QueueHome) => ShardLeaderRole | undefined;
   readonly gossip: (node: NodeId, payload: Uint8Array) => void;
+  readonly slow: Pick<SlowWatch, 'received'>;
+  readonly monotonicMs: () => number;
   readonly stamps: (node: NodeId, link: PeerLink, payload: Uint8Array) => void;
   readonly load: (node: NodeId, payload: Uint8Array) => void;
   readonly leads: (node: NodeId, group: GroupId, payload: Uint8Array) => void;
@@ -102,6 +105,12 @@ export class ClusterDispatch {
         if (message?.from === from && message.to === this.#options.self) host.step(groupId(group), message);
         return;
       }
+      case FrameKind.timestamp:
+        peers.roundTrips(from)?.received(payload, this.#deps.monotonicMs());
+        return;
+      case FrameKind.lateness:
+        this.#deps.slow.received(from, payload);
+        return;
       case FrameKind.leaseRenewal:
         metadata().leaderRole.renew(decodeRenewal(from, payload));
         return;

@@ -156,6 +156,8 @@ export type Member = {
   readonly filling: number;
   readonly up: boolean;
   readonly leaving: boolean;
+  /** `disk`, `cpu` or `network` while the node leads nothing because it is or was slow; otherwise empty. */
+  readonly slow: string;
   /** Groups that have no majority without this node. 0 is the metadata. */
   readonly neededBy: readonly number[];
 };

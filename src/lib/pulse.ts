@@ -41,6 +41,7 @@ export class Pulse implements Clock {
   /** The time up to which steps were taken. */
   #passedMs = 0;
   #dueMs = 0;
+  #lateMs = 0;
   #isBeating = false;
   #cancel: () => void = () => {};
 
@@ -90,6 +91,11 @@ export class Pulse implements Clock {
     if (this.monotonicMs() - this.#passedMs >= this.#options.stepMs / 2) this.#beat();
   }
 
+  /** The time by which the latest steps were taken too late. */
+  get lateMs(): number {
+    return this.#lateMs;
+  }
+
   get isIdle(): boolean {
     return this.#quietSteps >= this.#options.quietSteps;
   }
@@ -108,8 +114,9 @@ export class Pulse implements Clock {
     const { stepMs } = this.#options;
     const nowMs = this.monotonicMs();
     const stepsTo = (ms: number): number => Math.max(1, Math.round((ms - this.#passedMs) / stepMs));
+    this.#lateMs = Math.max(0, nowMs - this.#dueMs);
     // Timers are due by the clock, but the time in which the event loop was blocked does not count as steps (R10).
-    const stoodStill = nowMs - this.#dueMs > stepMs;
+    const stoodStill = this.#lateMs > stepMs;
     const steps = stepsTo(stoodStill ? this.#dueMs : nowMs);
     this.#steps += stepsTo(nowMs);
     this.#counted += steps;

@@ -23,7 +23,7 @@ import { DiskSpillFile } from '../storage/files/spill-file.ts';
 import { accessProblems } from './access-problems.ts';
 import { clusterOptions } from './cluster-options.ts';
 import type { Config } from './config/config.ts';
-import { LoopLoad } from './health/loop-load.ts';
+import { cpuMs, LoopLoad } from './health/loop-load.ts';
 import type { MemoryAlarm } from './health/memory-alarm.ts';
 import type { RootLogger } from './log/logging.ts';
 import type { NodeResources } from './resources.ts';
@@ -68,6 +68,7 @@ export function createMembership(
     memory,
     problems: () => accessProblems(config, identity),
     loop,
+    cpuMs,
     clock: pulse,
     random,
     logger: logger.child({ component: 'cluster' }),

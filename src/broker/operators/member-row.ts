@@ -1,3 +1,5 @@
+import type { SlowCause } from './slow-node.ts';
+
 /** Stored and sent as indexes in this list, so new values must come last. */
 export const MEMBER_STANDINGS = ['staying', 'leaving', 'removed', 'standby'] as const;
 
@@ -25,6 +27,8 @@ export interface MemberRow {
   readonly filling: number;
   /** Whether other nodes are taking over its shards. */
   readonly isLeaving: boolean;
+  /** Why the node leads nothing; empty if it is not slow. */
+  readonly slow: SlowCause | '';
   /** Groups that have no majority without this node; 0 is the metadata. */
   readonly neededBy: readonly number[];
 }

@@ -26,11 +26,19 @@ export function handOver({ group, raft }: HandedOver, mayLead: (node: NodeId) =>
   return heir !== undefined && raft.transferLeadership(heir.peer);
 }
 
+/** Like `handOver`, for a leader that must leave: a slow node takes over only if no other one can. */
+export const handOverToFast = (
+  group: HandedOver,
+  mayLead: (node: NodeId) => boolean,
+  isSlow: (node: NodeId) => boolean,
+): boolean => handOver(group, node => mayLead(node) && !isSlow(node)) || handOver(group, mayLead);
+
 export interface DepartureDependencies {
   /** Group 0 and the shards. */
   readonly groups: () => Iterable<HandedOver>;
   /** Whether the node may become a leader: it must be reachable, and not leaving. */
   readonly mayLead: (node: NodeId) => boolean;
+  readonly isSlow: (node: NodeId) => boolean;
   readonly wake: (group: GroupId) => void;
 }
 
@@ -57,7 +65,7 @@ export class Departure {
     let isLeading = false;
     for (const driver of this.#deps.groups()) {
       if (driver.raft.role !== 'leader') continue;
-      if (handOver(driver, this.#deps.mayLead)) isLeading = true;
+      if (handOverToFast(driver, this.#deps.mayLead, this.#deps.isSlow)) isLeading = true;
       this.#deps.wake(driver.group);
     }
     if (!isLeading || nowMs >= this.#untilMs) this.#isOver?.();

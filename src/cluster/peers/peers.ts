@@ -1,17 +1,23 @@
 import { ByteWriter } from '../../lib/bytes.ts';
 import type { GroupId, NodeId } from '../../lib/ids.ts';
+import { VERSIONS } from '../../lib/versions.ts';
 import { epochOf } from '../../raft/epochs.ts';
 import type { RaftMessage } from '../../raft/messages.ts';
 import { FrameKind } from '../../replication/transport/frames.ts';
 import { encodeRaftMessage, laneOf } from '../../replication/transport/raft-wire.ts';
-import type { PeerLink } from '../../replication/transport/transport.ts';
+import type { Lane, PeerLink } from '../../replication/transport/transport.ts';
 import { RemoteShardLeader } from '../shard/remote-shard.ts';
 import { DeliveryAssembler } from '../shard/shard-frames.ts';
 import type { ShardLeaderPort, ShardLink } from '../shard/shard-link.ts';
+import { RoundTrips } from './round-trips.ts';
+
+/** No timestamp is sent behind more bytes than this, because it would measure the load. */
+const TIMESTAMP_BEHIND_BYTES_MAX = 16 * 1024;
 
 interface Peer {
   readonly link: PeerLink;
   readonly connectedMs: number;
+  readonly roundTrips: RoundTrips | undefined;
   /** The leaders on that node, by group and term: clients must attach to each new one. */
   readonly leaders: Map<string, RemoteShardLeader>;
   /** Each is freed with its receiver, because a link can outlast the receiver's incarnation. */
@@ -21,15 +27,20 @@ interface Peer {
 /** The nodes that this one is linked to. */
 export class Peers {
   readonly #queuedBytesMax: number;
+  readonly #monotonicMs: () => number;
   readonly #byNode = new Map<NodeId, Peer>();
   readonly #writer = new ByteWriter(512);
 
-  constructor(options: { readonly queuedBytesMax: number }) {
+  constructor(options: { readonly queuedBytesMax: number }, monotonicMs: () => number) {
+    this.#monotonicMs = monotonicMs;
     this.#queuedBytesMax = options.queuedBytesMax;
   }
 
-  connected(node: NodeId, link: PeerLink, nowMs: number): void {
-    this.#byNode.set(node, { link, connectedMs: nowMs, leaders: new Map(), assemblers: new WeakMap() });
+  connected(node: NodeId, link: PeerLink): void {
+    const { newestVersion, isStandby } = link.peer;
+    const roundTrips = newestVersion >= VERSIONS.v0_8_0 && !isStandby ? new RoundTrips() : undefined;
+    const connectedMs = this.#monotonicMs();
+    this.#byNode.set(node, { link, connectedMs, roundTrips, leaders: new Map(), assemblers: new WeakMap() });
   }
 
   /** Returns false if the node has another link already. */
@@ -80,7 +91,22 @@ export class Peers {
     if (link === undefined) return;
     this.#writer.reset();
     const payloads = encodeRaftMessage(this.#writer, message);
-    link.send(laneOf(message), FrameKind.raft, group, this.#writer.view(), payloads);
+    const lane = laneOf(message);
+    link.send(lane, FrameKind.raft, group, this.#writer.view(), payloads);
+    this.timestamp(message.to, lane);
+  }
+
+  /** Returns the round trips on the present link; undefined for a standby, and for a node of an earlier release. */
+  roundTrips(node: NodeId): RoundTrips | undefined {
+    return this.#byNode.get(node)?.roundTrips;
+  }
+
+  /** Adds a timestamp to the message that the lane sends in this turn, if one is due. */
+  timestamp(node: NodeId, lane: Lane): void {
+    const peer = this.#byNode.get(node);
+    if (peer?.roundTrips === undefined || peer.link.queuedBytes(lane) > TIMESTAMP_BEHIND_BYTES_MAX) return;
+    const frame = peer.roundTrips.frame(this.#monotonicMs());
+    if (frame !== undefined) peer.link.send(lane, FrameKind.timestamp, 0, frame);
   }
 
   /** Returns the leader of a group in a term on another node; undefined without a link. The object stays the same for the same link. */

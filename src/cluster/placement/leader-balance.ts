@@ -9,6 +9,8 @@ const LAG_ENTRIES_MAX = 64;
 const OUTSIDE_MS = 2_000;
 /** A node without an incarnation repeats its transfers at this interval, because a voter with one may have been away. */
 const ROUND_MS = 30_000;
+/** A slow node repeats the transfer of a group after this time. One that fails holds up the group's clients. */
+const AGAIN_MS = 5_000;
 
 export interface LeaderBalanceDependencies {
   readonly replicas: Replicas;
@@ -16,11 +18,12 @@ export interface LeaderBalanceDependencies {
   readonly hasIncarnation: () => boolean;
   /** Whether a node is leaving; then it gets no leaderships. */
   readonly isLeaving: (node: NodeId) => boolean;
+  readonly isSlow: (node: NodeId) => boolean;
 }
 
 /**
  * Transfers leaderships back to the nodes that the shard map prefers, so that leaders stay spread after restarts (R5). A node without an
- * incarnation serves no clients, and transfers all its leaderships.
+ * incarnation serves no clients, and transfers all its leaderships. So does a slow node (R42).
  */
 export class LeaderBalance {
   readonly #options: { readonly self: NodeId; readonly afterMs: number };
@@ -29,6 +32,8 @@ export class LeaderBalance {
   #roundSinceMs: number | undefined;
   /** The transfers of each group in this round: one for each other voter, because those may have no incarnation either. */
   readonly #handedOver = new Map<GroupId, number>();
+  /** The latest transfer of each group while this node is slow. */
+  readonly #shed = new Map<GroupId, { readonly atMs: number; readonly turn: number }>();
 
   constructor(options: { readonly self: NodeId; readonly afterMs: number }, deps: LeaderBalanceDependencies) {
     this.#options = options;
@@ -38,9 +43,10 @@ export class LeaderBalance {
   /** Transfers one shard at a time. The preferred node must have been linked for a while, and be up to date. */
   tick(nowMs: number): void {
     const { self, afterMs } = this.#options;
+    const { replicas, peers, hasIncarnation, isLeaving, isSlow } = this.#deps;
+    if (isSlow(self)) this.#shedAll(nowMs);
     if (nowMs - this.#lastMs < afterMs / 10) return;
     this.#lastMs = nowMs;
-    const { replicas, peers, hasIncarnation, isLeaving } = this.#deps;
     if (!hasIncarnation()) {
       if (this.#roundSinceMs === undefined || nowMs - this.#roundSinceMs >= ROUND_MS) {
         this.#roundSinceMs = nowMs;
@@ -54,12 +60,26 @@ export class LeaderBalance {
     for (const { group, driver } of replicas.shards()) {
       const preferred = shards.get(group)?.preferredLeader;
       if (preferred === undefined || preferred === self || !driver.isServing || isLeaving(preferred)) continue;
-      if (members.currentIncarnation(preferred) === undefined) continue;
+      if (isSlow(preferred) || members.currentIncarnation(preferred) === undefined) continue;
       const sinceMs = peers.connectedSinceMs(preferred);
       if (sinceMs === undefined || nowMs - sinceMs < afterMs) continue;
       const peer = driver.raft.status().peers.find(status => status.peer === preferred);
-      if (peer === undefined || driver.raft.lastId.index - peer.match > LAG_ENTRIES_MAX) continue;
+      // A node whose disk hangs answers heartbeats, but has acknowledged no entry of this leader.
+      if (peer === undefined || peer.match === 0 || driver.raft.lastId.index - peer.match > LAG_ENTRIES_MAX) continue;
       if (driver.raft.transferLeadership(preferred)) return;
+    }
+  }
+
+  #shedAll(nowMs: number): void {
+    const { replicas, isLeaving } = this.#deps;
+    const { members, shards } = replicas.metadata.machine;
+    for (const { driver } of [replicas.metadata, ...replicas.shards()]) {
+      const { atMs = Number.NEGATIVE_INFINITY, turn = 0 } = this.#shed.get(driver.group) ?? {};
+      if (driver.raft.role !== 'leader' || nowMs - atMs < AGAIN_MS) continue;
+      const staying = shards.get(driver.group)?.replicas;
+      const mayLead = (node: NodeId): boolean =>
+        !isLeaving(node) && members.currentIncarnation(node) !== undefined && staying?.includes(node) !== false;
+      if (handOver(driver, mayLead, turn)) this.#shed.set(driver.group, { atMs: nowMs, turn: turn + 1 });
     }
   }
 

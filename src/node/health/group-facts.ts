@@ -19,6 +19,10 @@ export function peerFacts({ replicas, peers, self }: ClusterNode): PeerFacts[] {
   const others = replicas.metadata.machine.members.list().filter(({ id }) => id !== self);
   return others.map(({ id, name }) => {
     const link = peers.link(id);
-    return { name: rabbitName(name), isLinked: link !== undefined && link.over === undefined };
+    return {
+      name: rabbitName(name),
+      isLinked: link !== undefined && link.over === undefined,
+      roundTrips: peers.roundTrips(id),
+    };
   });
 }

@@ -14,10 +14,13 @@ export interface LoopTimes {
   readonly cpuMs: number;
 }
 
-function readTimes(): LoopTimes {
+/** Returns the CPU time of the process since its start. */
+export function cpuMs(): number {
   const { user, system } = process.cpuUsage();
-  return { activeMs: performance.eventLoopUtilization().active, cpuMs: (user + system) / 1_000 };
+  return (user + system) / 1_000;
 }
+
+const readTimes = (): LoopTimes => ({ activeMs: performance.eventLoopUtilization().active, cpuMs: cpuMs() });
 
 interface Sample extends LoopTimes {
   readonly atMs: number;

@@ -1,3 +1,5 @@
+import { BUCKETS_MS, type Histogram } from '../../lib/waits.ts';
+
 /** Labels of a metric in the text format of Prometheus (0.0.4). */
 export type Labels = Readonly<Record<string, string>>;
 
@@ -33,4 +35,19 @@ export class Family {
     this.#text = '';
     return text;
   }
+}
+
+/** One metric with a histogram in seconds for each set of labels. */
+export function histogramText(name: string, help: string, all: readonly (readonly [Histogram, Labels])[]): string {
+  let text = `# TYPE ${name} histogram\n# HELP ${name} ${help}\n`;
+  for (const [{ counts, sumMs }, labels] of all) {
+    let total = 0;
+    for (const [bucket, count] of counts.entries()) {
+      total += count;
+      const le = bucket < BUCKETS_MS.length ? String(BUCKETS_MS[bucket]! / 1_000) : '+Inf';
+      text += `${name}_bucket${labelsText({ ...labels, le })} ${total}\n`;
+    }
+    text += `${name}_sum${labelsText(labels)} ${sumMs / 1_000}\n${name}_count${labelsText(labels)} ${total}\n`;
+  }
+  return text;
 }

@@ -8,7 +8,7 @@ import { FAILING_CLIENT, type Problem, STALLED } from '../../broker/operators/pr
 import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 import { RABBITMQ_VERSION } from '../../broker/port/rabbitmq-version.ts';
 import { type QueueKind, TakenTraffic } from '../../broker/session/listing/traffic.ts';
-import { Family } from './exposition.ts';
+import { Family, histogramText } from './exposition.ts';
 import type { MonitorSources, PeerFacts } from './sources.ts';
 
 /** RabbitMQ's labels for protocols; others keep their names. */
@@ -143,6 +143,7 @@ export function nodeMetrics(sources: MonitorSources, queues: number): string {
     one('warren_resident_memory_bytes', 'Resident memory of the process', facts.residentBytes ?? 0),
     facts.memory === undefined ? '' : memoryMetrics(facts.memory),
     one('warren_journal_bytes', 'Size of the journal', sources.journalBytes()),
+    histogramText('warren_journal_sync_seconds', 'Time of a write to the journal with its sync', [[sources.syncs, {}]]),
     one(
       'warren_event_loop_delay_seconds',
       'Event loop delay, 99th percentile since the last scrape',
@@ -162,11 +163,13 @@ function memoryMetrics({ use, largest }: NodeMemory): string {
 /** Erlang's numbers for the states of a connection between nodes. */
 const LINK_STATES = { pending: 1, up: 3 } as const;
 
-/** The links to the other members of the cluster. Alerts for RabbitMQ use this metric. */
+/** The links to the other members of the cluster. Alerts for RabbitMQ use the first metric. */
 export function peerMetrics(peers: readonly PeerFacts[]): string {
   const family = new Family('erlang_vm_dist_node_state', 'Connection to another node: 3 if it is up, 1 if it is not');
   for (const { name, isLinked } of peers) family.add(LINK_STATES[isLinked ? 'up' : 'pending'], { peer: name });
-  return family.take();
+  const trips = peers.flatMap(({ name, roundTrips }) => (roundTrips ? [[roundTrips, { peer: name }] as const] : []));
+  const help = 'Round trip to another node, including the waits for both event loops';
+  return family.take() + histogramText('warren_peer_round_trip_seconds', help, trips);
 }
 
 /** The number of problems in the whole cluster. All nodes report the same number. */

@@ -6,6 +6,7 @@ import type { ShovelRow } from '../../broker/operators/shovel-row.ts';
 import type { ServerInfo } from '../../broker/port/broker.ts';
 import type { StreamLag } from '../../broker/session/listing/stream-watch.ts';
 import type { Traffic } from '../../broker/session/listing/traffic.ts';
+import type { Histogram } from '../../lib/waits.ts';
 
 /** One Raft group of this node. */
 export interface GroupFacts {
@@ -23,6 +24,8 @@ export interface PeerFacts {
   /** The name that RabbitMQ's tools see. */
   readonly name: string;
   readonly isLinked: boolean;
+  /** Those of the present link. */
+  readonly roundTrips: Histogram | undefined;
 }
 
 /** Sources of metrics about this node; other nodes report their own. */
@@ -52,6 +55,7 @@ export interface MonitorSources {
   readonly links: () => readonly LinkRow[];
   /** Shovels that run on this node. */
   readonly shovels: () => readonly ShovelRow[];
+  readonly syncs: Histogram;
   readonly journalBytes: () => number;
   /** The 99th percentile since the previous call, in seconds. */
   readonly loopDelay: () => number;

@@ -1,4 +1,5 @@
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
+import type { Waits } from '../../lib/waits.ts';
 import type { BodyPiece, StragglerRun } from '../../raft/bodies.ts';
 import type { Page } from '../../raft/checkpoint.ts';
 import type {
@@ -165,6 +166,9 @@ export interface NodeStore extends SnapshotStore, CleaningStore, MendingStore {
   /** The numbers of the journal's last batch at the start, and of its last synced one. */
   readonly recoveredBatch: number;
   readonly syncedBatch: number;
+  /** The times of the journal's writes with their syncs, and the number of the one that is in progress. */
+  readonly syncs: Waits;
+  readonly unfinishedWork: number | undefined;
 
   readonly journal: GroupJournal;
   readonly recovered: ReadonlyMap<GroupId, RecoveredGroup>;

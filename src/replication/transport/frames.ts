@@ -5,6 +5,10 @@ export const FrameKind = {
   linkUsed: 3,
   /** any lane: a frame between two nodes that a third one forwards (`relayed-links.ts`). */
   relayed: 4,
+  /** control and log: a timestamp, and one that is returned (`round-trips.ts`). From version 75. */
+  timestamp: 5,
+  /** control: how late the sender's syncs, timers and peers are, and whether it is slow (R42). From version 75. */
+  lateness: 6,
   /** control and log: one Raft message for the frame's group. */
   raft: 1,
   /** control: a lease renewal for group 0's leader, its answer, and the progress of the topology (R2, R24). */

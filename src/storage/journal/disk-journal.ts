@@ -133,9 +133,9 @@ class WriteThread implements JournalThread {
       this.#worker.postMessage(operations.map(operation => this.#toSharedMemory(operation)));
       this.#mailbox.announce();
     }
-    this.#mailbox.post(outcome => {
+    this.#mailbox.post((outcome, tookMs) => {
       if (outcome.outcome === 'done') operations.forEach(releaseBuffers);
-      this.#replied({ did: 'work', number, ...outcome });
+      this.#replied({ did: 'work', number, tookMs, ...outcome });
     });
   }
 

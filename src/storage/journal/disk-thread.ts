@@ -35,7 +35,9 @@ class DiskThread {
   /** Serves a thread that receives all of its works through the mailbox. */
   serveMailbox(mailbox: ThreadMailbox): never {
     for (;;) {
-      mailbox.finish(this.#perform(mailbox.take() ?? this.#receiveWork()));
+      const operations = mailbox.take() ?? this.#receiveWork();
+      const begunMs = performance.now();
+      mailbox.finish(this.#perform(operations), performance.now() - begunMs);
     }
   }
 

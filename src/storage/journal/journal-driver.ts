@@ -1,5 +1,6 @@
 import { assert } from '../../lib/assert.ts';
 import type { GroupId, LogIndex } from '../../lib/ids.ts';
+import { Waits } from '../../lib/waits.ts';
 import type { GroupWrite } from '../../raft/log-store.ts';
 import type { Entry } from '../../raft/messages.ts';
 import type { Allocate } from './batch-writer.ts';
@@ -59,6 +60,8 @@ export class JournalDriver {
   readonly #options: JournalDriverOptions;
   readonly #deps: JournalDriverDependencies;
   readonly core: Journal;
+  /** The times of works, most of which are a write and its sync. */
+  readonly syncs = new Waits();
   readonly #writer: JournalThread;
   readonly #reader: JournalThread;
   /** Callbacks of appends that are not durable yet, by the number that `durableThrough` has to reach. */
@@ -72,8 +75,7 @@ export class JournalDriver {
   #isFull = false;
   /** Cancels the timer of a work that waits for room (R18). Nothing else is started while it runs. */
   #cancelRetry: (() => void) | undefined;
-  /** Whether the writing thread has a work. */
-  #isWriting = false;
+  #unfinishedWork: number | undefined;
   #isClosed = false;
   /** Called when the current work is done, if the driver is being closed. */
   #written: (() => void) | undefined;
@@ -96,6 +98,11 @@ export class JournalDriver {
   /** Whether the last write found no room. Writes wait until there is some. */
   get isFull(): boolean {
     return this.#isFull;
+  }
+
+  /** The number of the work that the writing thread has. */
+  get unfinishedWork(): number | undefined {
+    return this.#unfinishedWork;
   }
 
   append(write: GroupWrite, durable: () => void): void {
@@ -234,7 +241,7 @@ export class JournalDriver {
   }
 
   async #whenWritten(): Promise<void> {
-    if (!this.#isWriting) return;
+    if (this.#unfinishedWork === undefined) return;
     await new Promise<void>(resolve => {
       this.#written = resolve;
     });
@@ -242,7 +249,8 @@ export class JournalDriver {
 
   #onReply(reply: DiskReply): void {
     if (reply.did === 'work') {
-      this.#isWriting = false;
+      this.#unfinishedWork = undefined;
+      if (reply.tookMs !== undefined) this.syncs.add(reply.tookMs);
       if (this.#isClosed) this.#onLastWorkReply(reply);
       else this.#onWorkReply(reply);
       return;
@@ -258,7 +266,7 @@ export class JournalDriver {
       if (operation.do === 'delete') this.#leavingFiles.add(operation.file);
       else if (operation.do === 'rename') this.#leavingFiles.add(operation.from);
     }
-    this.#isWriting = true;
+    this.#unfinishedWork = work.number;
     this.#writer.post({ do: 'work', number: work.number, operations: work.operations });
   }
 

@@ -89,8 +89,8 @@ export const WORLD_MUTANTS: readonly Mutant[] = [
     name: 'leader-with-hung-disk',
     breaks: 'a leader whose disk hangs goes on (R10)',
     file: 'src/raft/leader.ts',
-    find: 'return !hangs || membersOf',
-    replace: 'return heard.size > 0 || membersOf',
+    find: 'if (!hangs || membersOf',
+    replace: 'if (heard.size > 0 || membersOf',
     runsMax: 400,
   },
   {

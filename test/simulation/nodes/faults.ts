@@ -1,6 +1,7 @@
 import type { Random } from '../../../src/lib/random.ts';
 import type { ShellCluster } from './shell-cluster.ts';
 import type { ShellNode } from './shell-node.ts';
+import { SICKNESSES, sicken } from './sicknesses.ts';
 import type { Slots } from './workload/slots.ts';
 import { pick } from './workload/worker.ts';
 
@@ -16,6 +17,7 @@ export class Faults {
   readonly counts = new Map<string, number>();
   #drawn = 0;
   #hasEnded = false;
+  #healSlowNode: (() => void) | undefined;
 
   constructor(cluster: ShellCluster, slots: Slots, random: Random) {
     this.#cluster = cluster;
@@ -56,6 +58,7 @@ export class Faults {
   }
 
   next(): void {
+    if (this.#drawn === 0) this.#drawSlowNode();
     this.#drawn++;
     pick(this.#random, this.#kinds)();
   }
@@ -76,6 +79,7 @@ export class Faults {
   end(chosen: string | undefined): void {
     const { world, names } = this.#cluster;
     this.#hasEnded = true;
+    this.#healSlowNode?.();
     const dead = this.#cluster.isRedundant ? chosen : undefined;
     if (dead !== undefined && !this.#cluster.node(dead).life.isOver) this.#kill(dead);
     for (const name of names) {
@@ -193,6 +197,15 @@ export class Faults {
 
   #slowDisk(): void {
     this.#node().diskMsMax = this.#random.integer(0, 3) ** 4;
+  }
+
+  /** In a third of the runs, one node is slow during all other faults. */
+  #drawSlowNode(): void {
+    const random = this.#random.fork('slow node');
+    if (random.integer(0, 2) > 0) return;
+    const name = pick(random, this.#cluster.names);
+    this.counts.set('slow node', 1);
+    this.#healSlowNode = sicken(this.#cluster, pick(random, Object.values(SICKNESSES)), () => name);
   }
 
   #hungDisk(): void {

@@ -7,6 +7,8 @@ import type { Life, World } from './world.ts';
 
 /** A refused node tries again after this time. */
 const REFUSED_MS = 1_000;
+/** Keeps the messages of a lane in order although times are rounded. */
+const ORDER_MS = 0.001;
 
 interface Place {
   readonly listener: TransportListener;
@@ -24,7 +26,7 @@ class End implements PeerLink {
   readonly peer: NodeIdentity;
   readonly #network: Network;
   readonly #place: Place;
-  readonly #lanes: Record<Lane, { frames: Frame[]; arrivesMs: number }>;
+  readonly #lanes: Record<Lane, { frames: Frame[]; sentMs: number; arrivesMs: number }>;
   other!: End;
   isOpen = true;
   /** The path between the two is cut, but neither of them has noticed it. */
@@ -35,7 +37,7 @@ class End implements PeerLink {
     this.#network = network;
     this.#place = place;
     this.peer = peer;
-    const lane = () => ({ frames: [], arrivesMs: 0 });
+    const lane = () => ({ frames: [], sentMs: 0, arrivesMs: 0 });
     this.#lanes = { control: lane(), log: lane(), clients: lane() };
   }
 
@@ -49,12 +51,16 @@ class End implements PeerLink {
       at += piece.length;
     }
     const out = this.#lanes[lane];
-    out.frames.push({ kind, group, payload: bytes });
-    if (out.frames.length > 1) return;
     const { world } = this.#network;
     const moreMs = this.#network.slowLinks.get(keyOf(this.peer.nodeName, this.other.peer.nodeName)) ?? 0;
-    out.arrivesMs = Math.max(out.arrivesMs, world.nowMs + this.#network.delayMs() + moreMs);
-    world.schedule(out.arrivesMs - world.nowMs, () => this.#arrive(lane, out.frames.splice(0)));
+    // A frame joins the message that is on its way, unless it would skip the delay of a slow link.
+    if (moreMs > 0 && out.sentMs < world.nowMs) out.frames = [];
+    const { frames } = out;
+    frames.push({ kind, group, payload: bytes });
+    if (frames.length > 1) return;
+    out.sentMs = world.nowMs;
+    out.arrivesMs = Math.max(out.arrivesMs + ORDER_MS, world.nowMs + this.#network.delayMs() + moreMs);
+    world.schedule(out.arrivesMs - world.nowMs, () => this.#arrive(lane, frames.splice(0)));
   }
 
   queuedBytes(lane: Lane): number {

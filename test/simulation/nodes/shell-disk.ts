@@ -54,6 +54,7 @@ export interface ShellStoreDependencies {
   readonly disk: ShellDisk;
   /** Calls back after the time that the disk takes, in order; never once the process is gone. */
   readonly later: (callback: () => void) => void;
+  readonly monotonicMs?: () => number;
   readonly after: (delayMs: number, callback: () => void) => () => void;
   readonly defer: (callback: () => void) => void;
   readonly log: (text: string) => void;
@@ -64,16 +65,20 @@ export interface ShellStoreDependencies {
 /** The writing thread, which may be in the middle of something when the process ends. */
 class Writer extends FilesThread {
   readonly #underWay: JournalWork[] = [];
+  readonly #monotonicMs: () => number;
+  #postedMs = 0;
 
-  constructor(files: SimulatedFiles, later: (callback: () => void) => void, replied: (reply: DiskReply) => void) {
-    super(files, later, reply => {
+  constructor({ disk, later, monotonicMs = () => 0 }: ShellStoreDependencies, replied: (reply: DiskReply) => void) {
+    super(disk.files, later, reply => {
       this.#underWay.shift();
-      replied(reply);
+      replied(reply.did === 'work' ? { ...reply, tookMs: monotonicMs() - this.#postedMs } : reply);
     });
+    this.#monotonicMs = monotonicMs;
   }
 
   override post(request: DiskRequest): void {
     if (request.do === 'work') this.#underWay.push(request);
+    this.#postedMs = this.#monotonicMs();
     super.post(request);
   }
 
@@ -101,7 +106,7 @@ export class ShellStore extends GroupStore {
     const threads: Writer[] = [];
     const journal = new JournalDriver({ retryMs: RETRY_MS }, recovery.value.journal, {
       thread: (_, replied) => {
-        const thread = new Writer(disk.files, later, replied);
+        const thread = new Writer(deps, replied);
         threads.push(thread);
         return thread;
       },

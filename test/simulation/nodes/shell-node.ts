@@ -78,6 +78,7 @@ export class ShellNode {
     this.#pulse = new Pulse(pulseOptions, this.clock);
     this.store = new ShellStore({
       disk: deps.disk,
+      monotonicMs: () => this.clock.monotonicMs(),
       later: callback => this.#onDisk(callback),
       after: (delayMs, callback) => this.clock.after(delayMs, callback),
       defer: callback => deps.world.schedule(0, callback, this.life),
@@ -225,6 +226,7 @@ export class ShellNode {
       newestEntryMs: this.#newestEntryMs,
       memory: this.memory,
       loop: this.loop,
+      cpuMs: () => 0,
       clock: this.#pulse,
       random: random.fork('cluster'),
       logger: this.#logger(),

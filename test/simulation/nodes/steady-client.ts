@@ -16,7 +16,7 @@ export class SteadyClient {
     this.#queue = queue;
   }
 
-  static async start(cluster: ShellCluster, node: string, queue: string): Promise<SteadyClient> {
+  static async start(cluster: ShellCluster, node: string, queue: string, everyMs = PUBLISH_MS): Promise<SteadyClient> {
     const client = await cluster.client(node);
     await client.declare(queue);
     await client.consume(queue, 1);
@@ -26,7 +26,7 @@ export class SteadyClient {
       client.settle(received);
       steady.#noteWait('deliveryMs', Number(received.body));
     };
-    steady.#next();
+    steady.#next(everyMs);
     return steady;
   }
 
@@ -38,11 +38,11 @@ export class SteadyClient {
     return longest;
   }
 
-  #next(): void {
+  #next(everyMs: number): void {
     const { world } = this.#cluster;
     const life = this.client.node.life;
     this.#publish(world.nowMs);
-    world.schedule(PUBLISH_MS, () => this.#next(), life);
+    world.schedule(everyMs, () => this.#next(everyMs), life);
   }
 
   #publish(wantedMs: number): void {

@@ -316,7 +316,7 @@ describe('a leader', () => {
     expect(raft.takeReady()!.role).toEqual({ role: 'follower', term: 2, leader: undefined });
   });
 
-  it('makes room for another when its own disk hangs (R10)', () => {
+  it('begins a transfer when its own disk hangs, and steps down if that fails (R10)', () => {
     const raft = newLeader();
     raft.propose(new Uint8Array(1));
     raft.takeReady();
@@ -326,6 +326,8 @@ describe('a leader', () => {
     };
     for (let tick = 0; tick < DEFAULT_OPTIONS.electionTimeoutTicks; tick++) heard();
     expect(raft.role).toBe('leader');
+    for (let tick = 0; tick < DEFAULT_OPTIONS.electionTimeoutTicks; tick++) heard();
+    expect([raft.role, raft.acceptsProposals]).toEqual(['leader', false]);
     for (let tick = 0; tick < DEFAULT_OPTIONS.electionTimeoutTicks; tick++) heard();
     expect(raft.role).toBe('follower');
   });

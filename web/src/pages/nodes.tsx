@@ -51,6 +51,7 @@ export function NodesPage() {
               isUp={up}
               address={address}
               zone={member?.zone ?? ''}
+              slow={member?.slow ?? ''}
               row={nodes?.find(row => nodeName(row.name) === name)}
               period={period}
               leads={status.shards.filter(({ leader }) => leader === name).length}
@@ -71,6 +72,7 @@ interface NodeCardProps {
   readonly isUp: boolean;
   readonly address: string;
   readonly zone: string;
+  readonly slow: string;
   readonly row: NodeRow | undefined;
   readonly period: Period;
   readonly leads: number;
@@ -78,7 +80,7 @@ interface NodeCardProps {
   readonly standing: ComponentChildren;
 }
 
-function NodeCard({ name, isUp, address, zone, row, period, leads, ports, standing }: NodeCardProps) {
+function NodeCard({ name, isUp, address, zone, slow, row, period, leads, ports, standing }: NodeCardProps) {
   return (
     <article class={isUp ? 'node' : 'node down'}>
       <h2>
@@ -104,7 +106,9 @@ function NodeCard({ name, isUp, address, zone, row, period, leads, ports, standi
               </>
             )}
             <dt>Leads</dt>
-            <dd>{plural(leads, 'shard')}</dd>
+            <dd>
+              {plural(leads, 'shard')} {slow !== '' && <Mark kind="bad">slow {slow === 'cpu' ? 'CPU' : slow}</Mark>}
+            </dd>
           </dl>
           <details>
             <summary>Ports</summary>

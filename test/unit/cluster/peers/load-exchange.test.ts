@@ -25,11 +25,11 @@ beforeEach(() => {
 });
 
 function exchangeOf(other: NodeId, own: () => NodeLoad | undefined): LoadExchange {
-  const peers = new Peers({ queuedBytesMax: 1_000_000 });
+  const peers = new Peers({ queuedBytesMax: 1_000_000 }, () => 0);
   const send = (_lane: string, _kind: number, _group: number, payload: Uint8Array): void => {
     frames.push({ to: other, payload });
   };
-  peers.connected(other, { send, peer: {} } as unknown as Parameters<Peers['connected']>[1], 0);
+  peers.connected(other, { send, peer: {} } as unknown as Parameters<Peers['connected']>[1]);
   return new LoadExchange({ peers, access: () => access, own });
 }
 

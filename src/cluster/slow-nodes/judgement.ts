@@ -1,0 +1,161 @@
+import type { SlowCause, SlowNode, Slowness } from '../../broker/operators/slow-node.ts';
+import type { NodeId } from '../../lib/ids.ts';
+
+/**
+ * A slow follower delays nobody, but a slow leader delays all clients of its shard. So a slow node leads nothing (R42).
+ * This file decides which node that is. It is pure: `slow-watch.ts` measures, and exchanges the reports.
+ *
+ * All nodes have the same reports, and find the same suspect in them. Each node then decides only about itself:
+ *
+ * - Well: it may lead.
+ * - Slow: it is the suspect, and no other node has given up its leaders.
+ * - On probation: it is no longer the suspect, and still leads nothing. Each relapse doubles this time.
+ *
+ * This must hold:
+ *
+ * - At most one node is slow or on probation, because the other nodes must lead. A new suspect ends a probation.
+ * - A node is compared with the slowest other one, so none is slow if all are busy or far apart.
+ * - Leaders do not circle. Time that a node spends working is no lateness. If the lateness follows the leaders to
+ *   another node anyway, their load is its cause: they return, and stay.
+ */
+
+/** A node is judged by its third worst of the last ten seconds, so one or two hiccups mean nothing. */
+export const SECONDS_KEPT = 10;
+const SECONDS_FORGIVEN = 2;
+/** A slow node is later than all others by this factor, and by enough for clients to notice. */
+const TIMES_LATER = 4;
+const LATE_MS_MIN = 40;
+/** Up to this time, the shortest round trip to a node is its distance, and no lateness. */
+const DISTANCE_MS_MAX = 100;
+/** A message can wait for this number of turns of a busy event loop. */
+const BUSY_TURNS = 2;
+const PROBATION_MS_FIRST = 20_000;
+const PROBATION_MS_MAX = 20 * 60_000;
+/** After this time, relapses are forgotten, and so is the finding that load was the cause. */
+const MEMORY_MS = 60 * 60_000;
+/** Lateness that follows the leaders shows at their new node within this time. It needs as long again to show that it has left. */
+const FOLLOWS_MS = 15_000;
+
+/** The measurements of one node, each as `lastingMs` of its seconds. */
+export interface Report {
+  readonly syncMs: number;
+  /** The lateness of its timers. */
+  readonly stallMs: number;
+  /** The most CPU time that it has used between two ticks. */
+  readonly workMs: number;
+  readonly roundTrips: ReadonlyMap<NodeId, { readonly lateMs: number; readonly shortestMs: number }>;
+  /** Set while the node is slow or on probation. */
+  readonly verdict: SlowCause | undefined;
+}
+
+export type Reports = ReadonlyMap<NodeId, Report>;
+
+export const lastingMs = (secondsMs: readonly number[]): number =>
+  secondsMs.toSorted((a, b) => b - a)[SECONDS_FORGIVEN] ?? 0;
+
+const isFarLater = (lateMs: number, othersMs: number): boolean =>
+  lateMs > Math.max(LATE_MS_MIN, TIMES_LATER * othersMs);
+
+/** Returns the node that is far later than all others. Two nodes cannot tell which of them is late. */
+export function suspectIn(reports: Reports): (Slowness & { readonly node: NodeId }) | undefined {
+  if (reports.size < 3 || ![...reports.values()].some(hasLateness)) return undefined;
+  const suspects = [...reports].flatMap(([node, own]) => {
+    const others = [...reports.values()].filter(report => report !== own);
+    const slowness = lateAnswers(node, own, others) ?? lateSyncs(own, others);
+    return slowness === undefined ? [] : [{ node, ...slowness }];
+  });
+  // Commits need not wait for the leader's disk, so late answers are worse.
+  return suspects.find(({ cause }) => cause !== 'disk') ?? suspects[0];
+}
+
+const hasLateness = ({ syncMs, roundTrips }: Report): boolean =>
+  syncMs > LATE_MS_MIN || [...roundTrips.values()].some(({ lateMs }) => lateMs > LATE_MS_MIN);
+
+function lateAnswers(node: NodeId, own: Report, others: readonly Report[]): Slowness | undefined {
+  const seenMs = others.map(({ roundTrips }) => {
+    const { lateMs = 0, shortestMs = 0 } = roundTrips.get(node) ?? {};
+    return lateMs - Math.min(shortestMs, DISTANCE_MS_MAX);
+  });
+  // A majority of the other nodes has seen at least this.
+  const lateMs = seenMs.sort((a, b) => a - b)[(seenMs.length - 1) >> 1]!;
+  let othersMs = 0;
+  for (const { roundTrips } of others)
+    for (const [peer, trip] of roundTrips) if (peer !== node) othersMs = Math.max(othersMs, trip.lateMs);
+  if (!isFarLater(lateMs, othersMs) || lateMs <= othersMs + BUSY_TURNS * own.workMs) return undefined;
+  const isStalled = own.stallMs > LATE_MS_MIN / 2 && others.every(({ stallMs }) => own.stallMs > 2 * stallMs);
+  return { cause: isStalled ? 'cpu' : 'network', lateMs, othersMs };
+}
+
+function lateSyncs({ syncMs: lateMs, stallMs }: Report, others: readonly Report[]): Slowness | undefined {
+  const othersMs = Math.max(...others.map(({ syncMs }) => syncMs));
+  // A sync also takes long if the whole process stands still.
+  return isFarLater(lateMs, othersMs) && lateMs > 2 * stallMs ? { cause: 'disk', lateMs, othersMs } : undefined;
+}
+
+/** The judgement of one node about itself. */
+export class Judgement {
+  readonly #self: NodeId;
+  #verdict: SlowNode | undefined;
+  #probationMs = PROBATION_MS_FIRST;
+  /** The last time at which this node was slow. */
+  #slowMs = Number.NEGATIVE_INFINITY;
+  /** The last time at which a node gave up its leaders. */
+  #handover: { readonly node: NodeId; readonly cause: SlowCause; readonly atMs: number } | undefined;
+  #slowOther: NodeId | undefined;
+  /** A lateness of this node that has turned out to come from load. */
+  #excused: { readonly cause: SlowCause; readonly untilMs: number } | undefined;
+
+  constructor(self: NodeId) {
+    this.#self = self;
+  }
+
+  /** Takes the present reports, including this node's. Returns undefined if this node may lead. */
+  judge(nowMs: number, reports: Reports): SlowNode | undefined {
+    const self = this.#self;
+    const other = this.#noteSlowOther(nowMs, reports);
+    const suspect = suspectIn(reports);
+    const was = this.#verdict;
+    // Two nodes can have decided at the same time, or on both sides of a network partition.
+    if (other !== undefined && (was === undefined || other < self)) this.#verdict = undefined;
+    else if (suspect === undefined) {
+      const returnsInMs = this.#slowMs + this.#probationMs - nowMs;
+      this.#verdict = was !== undefined && returnsInMs > 0 ? { ...was, returnsInMs } : undefined;
+    } else if (suspect.node === self) this.#suspected(nowMs, suspect);
+    else {
+      const { cause } = suspect;
+      if (this.#handedOver(cause, nowMs - FOLLOWS_MS) === self) this.#excused = { cause, untilMs: nowMs + MEMORY_MS };
+      this.#verdict = undefined;
+    }
+    return this.#verdict;
+  }
+
+  #suspected(nowMs: number, { cause, lateMs, othersMs }: Slowness): void {
+    if (this.#verdict === undefined) {
+      if (this.#excused?.cause === cause && nowMs < this.#excused.untilMs) return;
+      if ((this.#handedOver(cause, nowMs - 2 * FOLLOWS_MS) ?? this.#self) !== this.#self) return;
+      const isRelapse = nowMs - this.#slowMs < MEMORY_MS;
+      this.#probationMs = isRelapse ? Math.min(2 * this.#probationMs, PROBATION_MS_MAX) : PROBATION_MS_FIRST;
+      this.#handover = { node: this.#self, cause, atMs: nowMs };
+    }
+    this.#slowMs = nowMs;
+    this.#verdict = { cause, lateMs, othersMs, returnsInMs: undefined };
+  }
+
+  /** Returns the node that has given up its leaders for this cause since that time. */
+  #handedOver(cause: SlowCause, sinceMs: number): NodeId | undefined {
+    const last = this.#handover;
+    return last?.cause === cause && last.atMs >= sinceMs ? last.node : undefined;
+  }
+
+  /** Returns another node that is slow or on probation. */
+  #noteSlowOther(atMs: number, reports: Reports): NodeId | undefined {
+    const known = this.#slowOther;
+    this.#slowOther = undefined;
+    for (const [node, { verdict: cause }] of reports) {
+      if (node === this.#self || cause === undefined) continue;
+      if (node !== known) this.#handover = { node, cause, atMs };
+      this.#slowOther = node;
+    }
+    return this.#slowOther;
+  }
+}

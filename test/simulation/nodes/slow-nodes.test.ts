@@ -1,0 +1,80 @@
+import { expect, it } from 'vitest';
+import { slowNodeOf, slowNodeProblem } from '../../../src/admin/collect/slow-node.ts';
+import { keyOf } from './network.ts';
+import { ShellCluster } from './shell-cluster.ts';
+import { SICKNESSES, sicken } from './sicknesses.ts';
+import { SteadyClient } from './steady-client.ts';
+
+/** `sick` leads group 0 and the queue, which a client of another node uses. */
+async function scene() {
+  const cluster = await ShellCluster.formed();
+  await cluster.world.run(10_000);
+  const sick = cluster.leaderOf()!.name;
+  const [healthy, third] = cluster.names.filter(name => name !== sick) as [string, string];
+  await (await cluster.client(sick)).declare('q');
+  const leader = () => cluster.leaderOf(cluster.homeOf('q'))?.name;
+  expect(leader()).toBe(sick);
+  const client = await SteadyClient.start(cluster, healthy, 'q', 23);
+  const slow = () => cluster.running().flatMap(node => slowNodeOf(node.cluster!));
+  return { cluster, world: cluster.world, sick, healthy, third, leader, client, slow };
+}
+
+it.each(Object.entries(SICKNESSES))('a node with %s delays no other one after ten seconds', async (_, sickness) => {
+  const { cluster, world, sick, healthy, client, slow } = await scene();
+  sicken(cluster, sickness, () => sick);
+  await world.run(10_000);
+  client.takeLongest();
+  await world.run(6_000);
+  expect(Math.max(...Object.values(client.takeLongest()))).toBeLessThan(25);
+  expect(slow().map(slowNodeProblem)).toMatchObject([
+    {
+      level: 'warning',
+      text: expect.stringMatching(new RegExp(`${sick} is slow because of its ${sickness.cause}`, 'i')),
+    },
+  ]);
+  const members = await world.answer('the members', cluster.node(healthy).cluster!.members.overview.list());
+  expect(members.filter(({ slow }) => slow !== '')).toMatchObject([{ name: sick, slow: sickness.cause, leads: 0 }]);
+  expect(cluster.leaderOf()!.name).not.toBe(sick);
+});
+
+it('a node that stops passes the slow one over, which leads again when it has been well', async () => {
+  const { cluster, world, sick, healthy, third, leader, slow } = await scene();
+  const heal = sicken(cluster, SICKNESSES['a slow disk'], () => sick);
+  await world.until('it is slow', () => slow().length > 0);
+  await world.run(1_000);
+  await world.answer('the handover', cluster.node(third).cluster!.members.handOver(2_000));
+  await world.run(20);
+  const { groups } = cluster.node(healthy).cluster!.replicas.metadata.machine.shards;
+  expect(groups.map(group => cluster.leaderOf(group)?.name)).toEqual(groups.map(() => healthy));
+  heal();
+  await world.run(20_000);
+  expect([leader(), slow().map(slowNodeProblem)]).toMatchObject([healthy, [{ level: 'note' }]]);
+  await world.until('it leads again', () => leader() === sick, 15_000);
+  expect(slow()).toEqual([]);
+});
+
+it('a leader whose disk hangs hands over while clients hardly wait', async () => {
+  const { cluster, world, sick, leader, client } = await scene();
+  cluster.node(sick).hangDisk(10_000);
+  await world.run(2_500);
+  expect(leader()).not.toBe(sick);
+  expect(client.takeLongest().confirmMs).toBeLessThan(40);
+});
+
+it('a leader whose load makes each node slow returns once, and stays', async () => {
+  const { cluster, world, sick, leader } = await scene();
+  const leaders = [sick];
+  sicken(cluster, { ...SICKNESSES.pauses, everyMs: 1_000 }, () => {
+    if (leader() !== undefined && leader() !== leaders.at(-1)) leaders.push(leader()!);
+    return leader();
+  });
+  await world.run(60_000);
+  expect(leaders).toEqual([sick, expect.any(String), sick]);
+});
+
+it('a node that is 30 ms away is not slow', async () => {
+  const { cluster, world, sick, leader, slow } = await scene();
+  for (const other of cluster.names) cluster.network.slowLinks.set(keyOf(sick, other), 30);
+  await world.run(15_000);
+  expect([leader(), slow()]).toEqual([sick, []]);
+});

@@ -1,0 +1,93 @@
+import { expect, it } from 'vitest';
+import { Judgement, type Report, suspectIn } from '../../../../src/cluster/slow-nodes/judgement.ts';
+import { nodeId } from '../../../../src/lib/ids.ts';
+
+interface Health extends Partial<Omit<Report, 'roundTrips'>> {
+  /** What the node adds to each round trip: always, and often. */
+  readonly farMs?: number;
+  readonly lateMs?: number;
+}
+
+function reportsOf(...nodes: readonly Health[]) {
+  const all = nodes.map((health, at) => ({ id: nodeId(at + 1), farMs: 0, lateMs: 1, ...health }));
+  return new Map(
+    all.map(own => {
+      const trips = all
+        .filter(other => other !== own)
+        .map(({ id, farMs, lateMs }) => {
+          const shortestMs = own.farMs + farMs;
+          return [id, { shortestMs, lateMs: shortestMs + own.lateMs + lateMs }] as const;
+        });
+      return [own.id, { syncMs: 2, stallMs: 0, workMs: 5, verdict: undefined, ...own, roundTrips: new Map(trips) }];
+    }),
+  );
+}
+
+const PAUSED = { lateMs: 400, stallMs: 380, syncMs: 400 };
+const DISK = { syncMs: 100 };
+
+it.each<[string, Health[]]>([
+  ['disk', [DISK, {}, {}]],
+  ['cpu', [PAUSED, {}, {}]],
+  ['cpu', [PAUSED, DISK, {}, {}, {}]],
+  ['cpu', [{ ...PAUSED, workMs: 60, farMs: 15 }, { farMs: 15 }, { farMs: 15 }]],
+  ['network', [{ lateMs: 200 }, {}, {}]],
+  ['network', [{ farMs: 300 }, {}, {}]],
+])('finds a slow %s in %j', (cause, nodes) => {
+  expect(suspectIn(reportsOf(...nodes))).toMatchObject({ node: 1, cause });
+});
+
+it.each<[string, Health[]]>([
+  ['all are busy', [{ lateMs: 200 }, { lateMs: 60 }, { lateMs: 60 }]],
+  ['all disks are slow', [DISK, { syncMs: 40 }, { syncMs: 40 }]],
+  ['all are far apart', [{ farMs: 200 }, { farMs: 50 }, { farMs: 50 }]],
+  ['one is 30 ms away', [{ farMs: 60 }, {}, {}]],
+  ['one works hard', [{ lateMs: 150, stallMs: 100, workMs: 140 }, {}, {}]],
+  ['two are late', [PAUSED, PAUSED, {}]],
+  ['there are only two', [PAUSED, {}]],
+])('finds no slow node if %s', (_, nodes) => {
+  expect(suspectIn(reportsOf(...nodes))).toBeUndefined();
+});
+
+it('blames no node for one bad link', () => {
+  const reports = reportsOf({}, {}, {});
+  reports.get(nodeId(1))!.roundTrips.set(nodeId(2), { shortestMs: 0, lateMs: 500 });
+  expect(suspectIn(reports)).toBeUndefined();
+});
+
+/** Returns a function that lets seconds pass, and counts those in which each of three nodes led nothing. */
+function threeNodes() {
+  const judges = [1, 2, 3].map(id => new Judgement(nodeId(id)));
+  let verdicts: Report['verdict'][] = [];
+  let nowMs = 0;
+  return (seconds: number, ...nodes: Health[]): number[] => {
+    const counts = [0, 0, 0];
+    for (let left = seconds; left > 0; left--, nowMs += 1_000) {
+      const reports = reportsOf(...judges.map((_, at) => ({ ...nodes[at], verdict: verdicts[at] })));
+      verdicts = judges.map(one => one.judge(nowMs, reports)?.cause);
+      expect(verdicts.filter(Boolean).length).toBeLessThan(2);
+      for (const [at, verdict] of verdicts.entries()) if (verdict) counts[at]!++;
+    }
+    return counts;
+  };
+}
+
+it('doubles the probation with each relapse, up to 20 minutes, and forgets after an hour', () => {
+  const pass = threeNodes();
+  const probation = (wellSeconds: number) => pass(1, DISK)[0]! + pass(wellSeconds)[0]!;
+  const probations = [30, 50, 100, 200, 400, 700, 3_700, 30].map(probation);
+  expect(probations).toEqual([20, 40, 80, 160, 320, 640, 1_200, 20]);
+});
+
+it('ends a probation when another node becomes slow', () => {
+  const pass = threeNodes();
+  pass(60, DISK);
+  expect(pass(5, {}, DISK)).toEqual([0, 4, 0]);
+});
+
+it('calls a second node slow that stays late after the leaders have returned', () => {
+  const pass = threeNodes();
+  pass(10, PAUSED);
+  expect(pass(20, {}, PAUSED)).toEqual([0, 0, 0]);
+  expect(pass(10, {}, PAUSED)[1]).toBeGreaterThan(5);
+});
